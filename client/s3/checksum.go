@@ -1,16 +1,12 @@
 package s3
 
 import (
-	"bytes"
 	"crypto/md5"
 	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/sha512"
-	"encoding/base64"
-	"encoding/hex"
 	"hash"
 	"hash/crc32"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -20,7 +16,6 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/s3/internal/sigv4"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -156,95 +151,4 @@ func (s *checksums) agrees(stored *checksum) bool {
 		}
 	}
 	return true
-}
-
-// content reads an upload. It returns io.EOF only if the content agrees with every checksum of
-// the client.
-type content struct {
-	body *sigv4.Body
-	md5  hash.Hash
-	// wantMD5 comes from Content-MD5; nil means that there was none.
-	wantMD5 []byte
-	// sum is the checksum of the client; its value is empty until the trailer has come.
-	sum  *checksum
-	hash hash.Hash
-}
-
-func newContent(body *sigv4.Body, h http.Header) (*content, error) {
-	c := &content{body: body, md5: md5.New()}
-	if _, sent := h["Content-Md5"]; sent {
-		text, err := h.Get("Content-Md5"), error(nil)
-		if c.wantMD5, err = base64.StdEncoding.DecodeString(text); err != nil || len(c.wantMD5) != md5.Size {
-			return nil, refuse("InvalidDigest", "Content-MD5 is 16 bytes in Base64")
-		}
-	}
-	for name, values := range h {
-		if a := checksumOf(name); a != nil {
-			if c.sum != nil || len(values) != 1 {
-				return nil, refuse("InvalidRequest", "an upload has one checksum only")
-			}
-			c.sum = &checksum{a, values[0]}
-			if sum, err := base64.StdEncoding.DecodeString(values[0]); err != nil || len(sum) != a.start().Size() {
-				return nil, refuse("InvalidRequest", "the value of "+strings.ToLower(name)+" is no "+a.name+" in Base64")
-			}
-		}
-	}
-	for name := range strings.SplitSeq(strings.Join(h.Values("X-Amz-Trailer"), ","), ",") {
-		name = strings.TrimSpace(name)
-		a := checksumOf(name)
-		switch {
-		case name == "":
-		case a == nil:
-			return nil, notImplemented("the trailer " + name)
-		case c.sum != nil:
-			return nil, refuse("InvalidRequest", "an upload has one checksum only")
-		default:
-			c.sum = &checksum{algorithm: a}
-		}
-	}
-	if c.sum != nil && c.sum.algorithm.name == "MD5" {
-		c.hash = c.md5
-	} else if c.sum != nil {
-		c.hash = c.sum.algorithm.start()
-	}
-	return c, nil
-}
-
-func (c *content) Read(p []byte) (int, error) {
-	n, err := c.body.Read(p)
-	c.md5.Write(p[:n])
-	if c.hash != nil && c.hash != c.md5 {
-		c.hash.Write(p[:n])
-	}
-	if err == io.EOF {
-		if wrong := c.check(); wrong != nil {
-			return n, wrong
-		}
-	}
-	return n, err
-}
-
-func (c *content) check() error {
-	if c.wantMD5 != nil && !bytes.Equal(c.md5.Sum(nil), c.wantMD5) {
-		return refuse("BadDigest", "the content does not have the MD5 that Content-MD5 says")
-	}
-	if c.sum == nil {
-		return nil
-	}
-	if c.sum.value == "" {
-		c.sum.value, _ = c.body.Trailer(strings.ToLower(c.sum.algorithm.header))
-	}
-	if got := base64.StdEncoding.EncodeToString(c.hash.Sum(nil)); got != c.sum.value {
-		return refuse("BadDigest", "the "+c.sum.algorithm.name+" of the content is "+got+", not the one that the client has sent")
-	}
-	return nil
-}
-
-// metadata returns what is known after the last byte.
-func (c *content) metadata() (map[string]string, error) {
-	out := map[string]string{keyETag: hex.EncodeToString(c.md5.Sum(nil))}
-	if c.sum != nil {
-		out[c.sum.algorithm.key] = c.sum.value
-	}
-	return out, nil
 }
