@@ -139,7 +139,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	wire := rpc.ClientConfig{Cluster: cfg.Cluster, Timeout: longestCall, MaxConnsPerHost: rpc.DefaultMaxConnsPerHost, MaxAnswer: protocol.MaxStoredSize + protocol.MaxMetaAnswer, Trust: source, Servers: trust.Meta, Key: cfg.Key}
 	transport := rpc.NewClient(wire)
-	group, err := meta.NewGroup(meta.Config{Caller: meta.Batching(transport), Endpoints: cfg.Endpoints, MaxSessions: cfg.MaxSessions, AttemptTimeout: cfg.AttemptTimeout, Logger: cfg.Logger, Waiting: cfg.Waiting, Cluster: transport.Cluster, Pinned: !cfg.Cluster.IsZero(), VersionAge: versionAge})
+	group, err := meta.NewGroup(meta.Config{Caller: transport, Batch: true, Endpoints: cfg.Endpoints, MaxSessions: cfg.MaxSessions, AttemptTimeout: cfg.AttemptTimeout, Logger: cfg.Logger, Waiting: cfg.Waiting, Cluster: transport.Cluster, Pinned: !cfg.Cluster.IsZero(), VersionAge: versionAge})
 	if err != nil {
 		transport.Close()
 		return nil, err

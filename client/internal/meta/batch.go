@@ -29,17 +29,12 @@ const (
 	longestWait = 2 * time.Millisecond
 )
 
-// Batching returns a Caller that sends requests as one batch if they are made at the same
-// moment, to the same server and path. For a small request, the HTTP exchange costs more
-// than the work itself.
+// batcher sends requests as one batch if they are made at the same moment, to the same
+// server and path. For a small request, the HTTP exchange costs more than the work itself.
 //
 // No request waits for a batch to fill: a batch takes the requests of the goroutines that
 // are ready to run, and lookups that had to wait (maxExchanges). A request that has no
 // company goes to next as it is.
-func Batching(next Caller) Caller {
-	return &batcher{next: next, longestWait: longestWait, lanes: map[target]*lane{}, unable: map[string]time.Time{}}
-}
-
 type batcher struct {
 	next Caller
 	// longestWait is the constant, except in tests.
@@ -54,7 +49,23 @@ type batcher struct {
 	unable map[string]time.Time
 }
 
-type target struct{ addr, path string }
+func newBatcher(next Caller) *batcher {
+	return &batcher{next: next, longestWait: longestWait, lanes: map[target]*lane{}, unable: map[string]time.Time{}}
+}
+
+// target says where a request goes, and how long the server may take. The requests of a batch have
+// the same, so one timer is enough for them.
+type target struct {
+	addr, path string
+	timeout    time.Duration
+}
+
+// callAlone sends one request without a batch.
+func (to target) callAlone(ctx context.Context, by Caller, req, ans rpc.Message) error {
+	ctx, cancel := context.WithTimeout(ctx, to.timeout)
+	defer cancel()
+	return by.Call(ctx, to.addr, to.path, req, ans)
+}
 
 // lane has the requests for one target.
 type lane struct {
@@ -82,24 +93,23 @@ func (l *lane) take() []*batched {
 	return all
 }
 
-// Call implements Caller.
-func (b *batcher) Call(ctx context.Context, addr, path string, req, ans rpc.Message) error {
+// call sends one request, in a batch if possible. Its errors are those of a Caller.
+func (b *batcher) call(ctx context.Context, to target, req, ans rpc.Message) error {
 	defer b.calls.Add(-1)
-	if b.calls.Add(1) == 1 || !mayBatch(path, req) {
-		return b.next.Call(ctx, addr, path, req, ans)
+	if b.calls.Add(1) == 1 || !mayBatch(to.path, req) {
+		return to.callAlone(ctx, b.next, req, ans)
 	}
 	mine := &batched{req: req, done: make(chan struct{})}
-	to := target{addr, path}
 	switch b.addToBatch(to, mine) {
 	case sendAlone:
-		return b.next.Call(ctx, addr, path, req, ans)
+		return to.callAlone(ctx, b.next, req, ans)
 	case sendFirst:
 		defer b.endExchange(to)
-		return b.next.Call(ctx, addr, path, req, ans)
+		return to.callAlone(ctx, b.next, req, ans)
 	}
 	switch err := mine.awaitOutcome(ctx); {
 	case err == errAlone:
-		return b.next.Call(ctx, addr, path, req, ans)
+		return to.callAlone(ctx, b.next, req, ans)
 	case err != nil:
 		return err
 	}
@@ -278,7 +288,7 @@ type batch struct {
 
 func newBatch(to target) *batch {
 	e := &batch{to: to, request: pb.BatchRequest{Path: to.path}}
-	e.ctx, e.cancel = context.WithCancel(context.Background())
+	e.ctx, e.cancel = context.WithTimeout(context.Background(), to.timeout)
 	e.held.Store(1)
 	return e
 }

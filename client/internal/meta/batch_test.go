@@ -63,10 +63,11 @@ func (l *leader) Call(ctx context.Context, _, path string, req, ans rpc.Message)
 	return nil
 }
 
+var lookups = target{"a:1", protocol.PathLookup, time.Hour}
+
 // lookUpTogether makes n lookups at the same moment and returns their errors.
-func lookUpTogether(t *testing.T, ctx context.Context, l *leader, b *batcher, n int, bucket string) []error {
+func lookUpTogether(t *testing.T, ctx context.Context, to target, b *batcher, n int, bucket string) []error {
 	t.Helper()
-	to := target{"a:1", protocol.PathLookup}
 	// With an earlier caller that sends nothing, all others gather.
 	b.calls.Add(1)
 	defer b.calls.Add(-1)
@@ -79,7 +80,7 @@ func lookUpTogether(t *testing.T, ctx context.Context, l *leader, b *batcher, n 
 		all.Go(func() {
 			var ans pb.LookupAnswer
 			name := fmt.Sprint(i)
-			errs[i] = b.Call(ctx, to.addr, to.path, &pb.LookupRequest{Bucket: bucket, Name: name}, &ans)
+			errs[i] = b.call(ctx, to, &pb.LookupRequest{Bucket: bucket, Name: name}, &ans)
 			if errs[i] == nil && string(ans.GetInline()) != name {
 				t.Errorf("lookup %s got the answer of %s", name, ans.GetInline())
 			}
@@ -105,18 +106,18 @@ func waitForRequests(b *batcher, to target, n int) []*batched {
 
 func TestBatching(t *testing.T) {
 	l := &leader{}
-	b := Batching(l).(*batcher)
-	for i, err := range lookUpTogether(t, t.Context(), l, b, 3, "") {
+	b := newBatcher(l)
+	for i, err := range lookUpTogether(t, t.Context(), lookups, b, 3, "") {
 		if i == 1 && protocol.KindOf(err) != protocol.NotFound || i != 1 && err != nil {
 			t.Errorf("lookup %d: %v", i, err)
 		}
 	}
 	l.wantSent(t, "3 lookups", 1, 0)
-	lookUpTogether(t, t.Context(), l, b, protocol.MaxBatchRequests+2, "")
+	lookUpTogether(t, t.Context(), lookups, b, protocol.MaxBatchRequests+2, "")
 	l.wantSent(t, "2 more than fit", 2, 0)
-	lookUpTogether(t, t.Context(), l, b, 3, string(make([]byte, maxBatchBytes/2)))
+	lookUpTogether(t, t.Context(), lookups, b, 3, string(make([]byte, maxBatchBytes/2)))
 	l.wantSent(t, "3 large requests", 0, 3)
-	if err := b.Call(t.Context(), "a:1", protocol.PathLookup, &pb.LookupRequest{}, &pb.LookupAnswer{}); err != nil {
+	if err := b.call(t.Context(), lookups, &pb.LookupRequest{}, &pb.LookupAnswer{}); err != nil {
 		t.Error(err)
 	}
 	l.wantSent(t, "a single lookup", 0, 1)
@@ -135,12 +136,12 @@ func (l *leader) wantSent(t *testing.T, what string, batches, alone int) {
 // alone.
 func TestBatchingWithAnEarlierRelease(t *testing.T) {
 	l := &leader{fails: protocol.Errorf(protocol.NotFound, "no such path: /v1/batch")}
-	b := Batching(l).(*batcher)
-	if err := errors.Join(lookUpTogether(t, t.Context(), l, b, 3, "")...); err != nil {
+	b := newBatcher(l)
+	if err := errors.Join(lookUpTogether(t, t.Context(), lookups, b, 3, "")...); err != nil {
 		t.Error(err)
 	}
 	l.wantSent(t, "3 lookups", 1, 3)
-	if b.addToBatch(target{"a:1", protocol.PathLookup}, nil) != sendAlone {
+	if b.addToBatch(lookups, nil) != sendAlone {
 		t.Error("the server still gets batches")
 	}
 }
@@ -150,7 +151,7 @@ func TestBatchingWithAnEarlierRelease(t *testing.T) {
 func TestBatchingIsPrompt(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	l := &leader{arrived: cancel, left: make(chan struct{})}
-	for _, err := range lookUpTogether(t, ctx, l, Batching(l).(*batcher), 3, "") {
+	for _, err := range lookUpTogether(t, ctx, lookups, newBatcher(l), 3, "") {
 		if protocol.KindOf(err) != protocol.UnknownOutcome {
 			t.Errorf("after its end: %v", err)
 		}
@@ -158,32 +159,44 @@ func TestBatchingIsPrompt(t *testing.T) {
 	<-l.left
 }
 
+// TestBatchTimesOut: a server that hangs keeps no caller for longer than the timeout.
+func TestBatchTimesOut(t *testing.T) {
+	to := lookups
+	to.timeout = time.Millisecond
+	l := &leader{arrived: func() {}, left: make(chan struct{})}
+	for _, err := range lookUpTogether(t, t.Context(), to, newBatcher(l), 3, "") {
+		if protocol.KindOf(err) != protocol.UnknownOutcome || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("after the timeout: %v", err)
+		}
+	}
+}
+
 // TestLookupsWaitForAnExchange: while enough exchanges are on their way, further lookups gather for the
 // next one, but not for long.
 func TestLookupsWaitForAnExchange(t *testing.T) {
-	to := target{"a:1", protocol.PathLookup}
+	to := lookups
 	for name, test := range map[string]struct {
 		longestWait time.Duration
 		ends        bool
 	}{"one ends": {time.Hour, true}, "none ends": {time.Millisecond, false}} {
 		t.Run(name, func(t *testing.T) {
 			l := &leader{}
-			b := Batching(l).(*batcher)
+			b := newBatcher(l)
 			b.longestWait = test.longestWait
 			b.calls.Add(1)
 			b.lanes[to] = &lane{exchanges: maxExchanges}
 			var all sync.WaitGroup
-			const lookups = 5
-			for i := range lookups {
+			const callers = 5
+			for i := range callers {
 				all.Go(func() {
 					var ans pb.LookupAnswer
-					if err := b.Call(t.Context(), to.addr, to.path, &pb.LookupRequest{Name: fmt.Sprint("n", i)}, &ans); err != nil || string(ans.GetInline()) != fmt.Sprint("n", i) {
+					if err := b.call(t.Context(), to, &pb.LookupRequest{Name: fmt.Sprint("n", i)}, &ans); err != nil || string(ans.GetInline()) != fmt.Sprint("n", i) {
 						t.Errorf("lookup %d got %q, %v", i, ans.GetInline(), err)
 					}
 				})
 			}
 			if test.ends {
-				waitForHeld(b, to, lookups)
+				waitForHeld(b, to, callers)
 				l.wantSent(t, "before the end of an exchange", 0, 0)
 				b.endExchange(to)
 			}

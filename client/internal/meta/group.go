@@ -55,6 +55,8 @@ type Caller interface {
 // Config describes a Group. Caller and Endpoints are required.
 type Config struct {
 	Caller Caller
+	// Batch sends lookups and commits together if they are made at the same moment.
+	Batch bool
 	// Endpoints are host:port addresses of metaservers' client ports.
 	Endpoints []string
 	// MaxSessions bounds the sessions; 0 means DefaultMaxSessions.
@@ -89,6 +91,8 @@ type Config struct {
 type Group struct {
 	cfg      Config
 	sessions *pool
+	// batcher is nil without Config.Batch.
+	batcher *batcher
 	// notified is done when Config.Waiting was called.
 	notified sync.Once
 
@@ -149,6 +153,9 @@ func NewGroup(cfg Config) (*Group, error) {
 		cfg.DrawID = drawID
 	}
 	g := &Group{cfg: cfg}
+	if cfg.Batch {
+		g.batcher = newBatcher(cfg.Caller)
+	}
 	g.life, g.end = context.WithCancel(context.Background())
 	g.sessions = newPool(cfg.MaxSessions, g.openSession)
 	g.AddEndpoints(cfg.Endpoints)
@@ -271,16 +278,20 @@ func clearerError(before, now error) error {
 
 // callOnce sends one request to addr and remembers whether the server answered in time.
 func (g *Group) callOnce(ctx context.Context, timeout time.Duration, addr, path string, req, ans rpc.Message) error {
-	attempt, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	err := g.cfg.Caller.Call(attempt, addr, path, req, ans)
+	to, begun := target{addr, path, timeout}, time.Now()
+	var err error
+	if g.batcher != nil {
+		err = g.batcher.call(ctx, to, req, ans)
+	} else {
+		err = to.callAlone(ctx, g.cfg.Caller, req, ans)
+	}
 	if err != nil {
 		g.cfg.Logger.Debug("metaserver call failed", "addr", addr, "path", path, "err", err)
 	}
 	switch kind := protocol.KindOf(err); {
 	case err == nil || kind != protocol.Unavailable && !mayHaveRun(err):
 		g.markAnswering(addr)
-	case errors.Is(attempt.Err(), context.DeadlineExceeded):
+	case time.Since(begun) >= timeout || errors.Is(ctx.Err(), context.DeadlineExceeded):
 		g.markSilent(addr)
 	}
 	return err
