@@ -175,10 +175,6 @@ func cutCredential(text string) (keyID, day, region string, ok bool) {
 	return text[:at], text[at+1:], region, true
 }
 
-func (s *Signature) scope() string {
-	return s.Day + "/" + s.Region + "/" + Service + "/" + terminator
-}
-
 func (s *Signature) checkDay(code string) error {
 	if day := s.stamp[:len("20060102")]; day != s.Day {
 		return refuse(code, "the credential is for the day %q, but the request was signed on %s", s.Day, day)

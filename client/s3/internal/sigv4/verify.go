@@ -2,9 +2,7 @@ package sigv4
 
 import (
 	"cmp"
-	"crypto/hmac"
 	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/hex"
 	"net/http"
 	"slices"
@@ -78,7 +76,7 @@ func isCapital(c rune) bool { return c >= 'A' && c <= 'Z' }
 func (s *Signature) hashRequest(r *http.Request) string {
 	var room [1 << 10]byte // enough for most requests
 	sum := sha256.Sum256(s.appendCanonical(room[:0], r))
-	return hex.EncodeToString(sum[:])
+	return string(hex.AppendEncode(room[:0], sum[:]))
 }
 
 // appendCanonical appends the text whose hash is signed.
@@ -110,7 +108,7 @@ func (s *Signature) appendCanonical(b []byte, r *http.Request) []byte {
 }
 
 // storedNames says how net/http writes the headers that most requests sign. It spares them the conversion.
-var storedNames = map[string]string{"x-amz-date": "X-Amz-Date", "x-amz-content-sha256": "X-Amz-Content-Sha256"}
+var storedNames = map[string]string{"host": "Host", "x-amz-date": "X-Amz-Date", "x-amz-content-sha256": "X-Amz-Content-Sha256"}
 
 // canonicalValue returns a header as it is signed. net/http keeps some headers elsewhere.
 func canonicalValue(r *http.Request, name string) string {
@@ -135,41 +133,6 @@ func canonicalValue(r *http.Request, name string) string {
 		trimmed[i] = strings.Join(strings.FieldsFunc(v, func(c rune) bool { return c == ' ' || c == '\t' }), " ")
 	}
 	return strings.Join(trimmed, ",")
-}
-
-// matches reports whether signature signs the lines under the time and scope of the request.
-func (s *Signature) matches(signature, kind string, lines ...string) bool {
-	return subtle.ConstantTimeCompare([]byte(s.sign(kind, lines...)), []byte(signature)) == 1
-}
-
-// sign signs the lines under the time and scope of the request.
-func (s *Signature) sign(kind string, lines ...string) string {
-	var room [512]byte // enough for most regions
-	b := append(append(room[:0], kind...), '\n')
-	b = append(append(b, s.stamp...), '\n')
-	b = append(append(b, s.scope()...), '\n')
-	for i, line := range lines {
-		if i > 0 {
-			b = append(b, '\n')
-		}
-		b = append(b, line...)
-	}
-	return hex.EncodeToString(sum(s.key, b))
-}
-
-// DeriveKey returns the key that clients with this secret sign with on one day in one region.
-func DeriveKey(secret, day, region string) []byte {
-	key := []byte("AWS4" + secret)
-	for _, part := range []string{day, region, Service, terminator} {
-		key = sum(key, []byte(part))
-	}
-	return key
-}
-
-func sum(key, text []byte) []byte {
-	h := hmac.New(sha256.New, key)
-	h.Write(text)
-	return h.Sum(nil)
 }
 
 // Escape encodes text as signatures and listings have it: everything but letters, digits
