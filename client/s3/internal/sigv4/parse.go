@@ -70,7 +70,7 @@ func Parse(r *http.Request) (*Signature, error) {
 }
 
 func refuseAlgorithm() *Error {
-	return refuse("InvalidRequest", "only signatures of version 4 are supported; sign with %s", algorithm)
+	return refuse("InvalidRequest", "only signatures of version 4 are supported; sign with %s (in boto3 and aws, set signature_version to s3v4)", algorithm)
 }
 
 func parseHeader(r *http.Request, query parameters, header string) (*Signature, error) {

@@ -211,3 +211,16 @@ func TestChunkedExamples(t *testing.T) {
 		t.Errorf("with a trailer: %d bytes, checksum %q, %v", len(got), sum, err)
 	}
 }
+
+// TestProxyRemovesHeader: of all signed headers, only Expect may be lost on the way.
+func TestProxyRemovesHeader(t *testing.T) {
+	for header, want := range map[string]string{"Expect": "", "If-Match": "SignatureDoesNotMatch"} {
+		r := httptest.NewRequest(http.MethodPut, "/bucket/name", nil)
+		r.Header.Set(header, "100-continue")
+		Sign(r, "id", "secret", "us-east-1", "", exampleTime(t))
+		r.Header.Del(header)
+		if _, err := verify(r, "secret", exampleTime(t)); codeOf(err) != want {
+			t.Errorf("without %s: %v, want %q", header, err, want)
+		}
+	}
+}

@@ -124,6 +124,9 @@ func canonicalValue(r *http.Request, name string) string {
 		values = []string{strconv.FormatInt(max(r.ContentLength, 0), 10)}
 	case name == "transfer-encoding" && len(values) == 0:
 		values = r.TransferEncoding
+	case name == "expect" && len(values) == 0:
+		// A proxy such as nginx answers this header itself and removes it. It has only one value.
+		return "100-continue"
 	}
 	if len(values) == 1 && !strings.ContainsAny(values[0], " \t") {
 		return values[0]
