@@ -5,7 +5,7 @@
 // caller's context or a named time limit ends ([DefaultPatience]). A server that let an
 // attempt time out is tried last until it answers again.
 //
-// Commits and lookups that are made at the same moment travel as one request (Batching).
+// Commits and lookups that are made at the same moment travel as one request (Config.Batch).
 //
 // Reads may be repeated freely. A change carries a session and a sequence number, and
 // every retry repeats both, so the metaservers run it at most once.
