@@ -135,7 +135,8 @@ func WithContentType(s string) Option {
 }
 
 // WithUserMetadata stores keys and values with the object, at most
-// protocol.MaxUserMetadata bytes in all.
+// protocol.MaxUserMetadata bytes in all. Ashlar's own keys have room of their own
+// (protocol.MaxOwnMetadata).
 func WithUserMetadata(m map[string]string) Option {
 	return Option{"WithUserMetadata", verbPut | verbCompose, func(o *options) {
 		o.metadata = make([]*pb.Meta, 0, len(m))

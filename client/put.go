@@ -74,17 +74,19 @@ func checkPut(bucket, name string, o *options) error {
 }
 
 func checkMetadata(o *options) error {
-	sum := 0
 	for _, m := range o.metadata {
 		if err := protocol.CheckUserMetadata(m.GetKey(), m.GetValue()); err != nil {
 			return err
 		}
-		sum += len(m.GetKey()) + len(m.GetValue())
 	}
-	if sum > protocol.MaxUserMetadata {
-		return protocol.Errorf(protocol.TooLarge, "user metadata has at most %d bytes; this has %d", protocol.MaxUserMetadata, sum)
+	return measureMetadata(o.metadata).Check()
+}
+
+func measureMetadata(metadata []*pb.Meta) (size protocol.MetadataSize) {
+	for _, m := range metadata {
+		size.Add(m.GetKey(), m.GetValue())
 	}
-	return nil
+	return size
 }
 
 // put is one running Put.
@@ -176,6 +178,9 @@ func (p *put) commitObject(ctx context.Context, pg *page) (Object, error) {
 	if err := p.addFinalMetadata(); err != nil {
 		return Object{}, err
 	}
+	if err := p.checkFeatureLevel(ctx); err != nil {
+		return Object{}, err
+	}
 	var ans pb.CommitAnswer
 	send := func() error {
 		err := p.client.meta.Mutate(ctx, p.session, protocol.PathCommit, func(call *pb.Call) rpc.Message {
@@ -194,6 +199,26 @@ func (p *put) commitObject(ctx context.Context, pg *page) (Object, error) {
 		return Object{}, err
 	}
 	return p.committedObject(&ans)
+}
+
+// checkFeatureLevel refuses a commit that needs feature level 2 while the cluster is below
+// it. A leader of the first release could not say so.
+func (p *put) checkFeatureLevel(ctx context.Context) error {
+	if p.client.maxInline > protocol.MaxInlineSize {
+		return nil // Open has seen level 2, and the level never falls.
+	}
+	var what string
+	switch {
+	case !measureMetadata(p.request.GetUserMetadata()).FitsLevel1():
+		what = fmt.Sprintf("more than %d bytes of metadata, with Ashlar's own keys,", protocol.MaxUserMetadata)
+	default:
+		return nil
+	}
+	status, err := p.client.Status(ctx)
+	if err == nil && status.GetFeatureLevel() < 2 {
+		err = protocol.Errorf(protocol.Unsupported, "%s need feature level 2, and the cluster is at %d; upgrade all metaservers", what, status.GetFeatureLevel())
+	}
+	return err
 }
 
 // addFinalMetadata adds the metadata of WithFinalMetadata to the request.

@@ -23,8 +23,12 @@ const (
 	MaxNameLength = 1024
 	// MaxContentTypeLength bounds a content type, in bytes.
 	MaxContentTypeLength = 255
-	// MaxUserMetadata bounds the sum of all user metadata keys and values.
+	// MaxUserMetadata bounds the sum of all user metadata keys and values. From feature
+	// level 2 on, Ashlar's own keys do not count.
 	MaxUserMetadata = 2 << 10
+	// MaxOwnMetadata bounds the sum of Ashlar's own metadata keys and their values, from
+	// feature level 2 on. These keys begin with "ashlar-" or "s3:".
+	MaxOwnMetadata = 4 << 10
 	// MaxListPage bounds one page of a listing, prefixes included.
 	MaxListPage = 1000
 	// MaxDeleteBatch bounds the names of one delete request.
@@ -111,7 +115,7 @@ const (
 	// MaxMetaRequest bounds the body of a request to a metaserver.
 	MaxMetaRequest = 1 << 20
 	// MaxMetaAnswer bounds the body of a metaserver's answer.
-	MaxMetaAnswer = 8 << 20
+	MaxMetaAnswer = 16 << 20
 	// MaxBatchRequests bounds the requests of one batch.
 	MaxBatchRequests = 256
 	// Partitions is the number of hash prefixes for which a layout lists nodes.

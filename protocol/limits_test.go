@@ -5,11 +5,13 @@ import "testing"
 // TestLimitsRelate checks the relations between limits on which packages depend.
 func TestLimitsRelate(t *testing.T) {
 	const (
-		hashes  = MaxBlocksPerPage * HashSize
-		sizes   = MaxBlocksPerPage * 2 * 4 // two varints of up to 16 MiB, packed
-		claim   = 40                       // a claim with its tag, in the wire's form, at its usual largest
-		claims  = MaxBlocksPerPage * MaxClaimsPerBlock * claim
-		objects = MaxNameLength + MaxUserMetadata + MaxContentTypeLength + MaxBucketLength
+		hashes = MaxBlocksPerPage * HashSize
+		sizes  = MaxBlocksPerPage * 2 * 4 // two varints of up to 16 MiB, packed
+		claim  = 40                       // a claim with its tag, in the wire's form, at its usual largest
+		claims = MaxBlocksPerPage * MaxClaimsPerBlock * claim
+		// On the wire, metadata of very short keys is about this much larger.
+		metadata = 3*MaxUserMetadata + 2*MaxOwnMetadata + 512
+		objects  = MaxNameLength + metadata + MaxContentTypeLength + MaxBucketLength
 	)
 	for _, c := range []struct {
 		what string

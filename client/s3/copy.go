@@ -153,7 +153,7 @@ func (q *request) copyOptions(from copiedObject) ([]client.Option, error) {
 		}
 		return []client.Option{client.WithUserMetadata(metadata), client.WithContentType(from.ContentType)}, nil
 	case "REPLACE":
-		metadata, err := readMetadata(h, 0)
+		metadata, err := readMetadata(h)
 		if err != nil {
 			return nil, err
 		}

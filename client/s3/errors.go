@@ -93,6 +93,7 @@ var codes = map[protocol.Kind]string{
 	protocol.InvalidArgument:    "InvalidArgument",
 	protocol.TooLarge:           "EntityTooLarge",
 	protocol.RangeInvalid:       "InvalidRange",
+	protocol.Unsupported:        "NotImplemented",
 	protocol.Full:               "InsufficientStorage",
 	protocol.Busy:               "SlowDown",
 	protocol.LimitExceeded:      "SlowDown",

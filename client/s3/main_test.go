@@ -53,6 +53,24 @@ func (w *world) serve(cfg s3.Config) *httptest.Server {
 	return server
 }
 
+// openBucket makes a bucket that everybody may write to. It returns a world whose gateway allows that.
+func (w *world) openBucket(name string) *world {
+	w.t.Helper()
+	open := *w
+	open.server = w.serve(s3.Config{AllowPublic: true})
+	open.must(200, "PUT", "/"+name, "", "X-Amz-Acl", "public-read-write")
+	return &open
+}
+
+// check fails the test if a call of the SDK has failed.
+func (w *world) check(o client.Object, err error) client.Object {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return o
+}
+
 // hashHex returns the SHA-256 of text.
 func hashHex(text string) string {
 	sum := sha256.Sum256([]byte(text))
@@ -175,6 +193,7 @@ func TestGateway(t *testing.T) {
 		"Copies": testCopies, "Multipart": testMultipart, "CompleteTwice": testCompleteTwice, "AbortTwice": testAbortTwice, "MultipartRefusals": testMultipartRefusals, "MultipartChecksums": testMultipartChecksums,
 		"PartCopies": testPartCopies, "UploadLists": testUploadLists, "AbandonedUploads": testAbandonedUploads,
 		"Owners": testOwners, "NewOwner": testNewOwner, "ControlCharacters": testControlCharacters, "IfNoneMatch": testIfNoneMatch, "ACLs": testACLs, "Tags": testTags, "CORS": testCORS, "Attributes": testAttributes, "Forms": testForms, "Requests of programs": testProgramRequests,
+		"MetadataRoom": testMetadataRoom,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := *shared

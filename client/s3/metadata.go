@@ -3,6 +3,7 @@ package s3
 import (
 	"cmp"
 	"encoding/hex"
+	"fmt"
 	"maps"
 	"mime"
 	"net/http"
@@ -17,13 +18,16 @@ import (
 const (
 	// own begins the metadata keys of the gateway. A colon cannot be in the name of a header, so
 	// no S3 client can write such a key.
-	own = "s3:"
+	own = protocol.S3KeyPrefix
 	// keyETag is the MD5 of the content in hexadecimal digits.
 	keyETag = own + "etag"
 	// escaped precedes keys of S3 clients that mean something to Ashlar, such as ashlar-type.
 	escaped = own + "meta:"
 	// ashlarKeys begins the keys in which `ashlar cp` keeps modes and links.
-	ashlarKeys = "ashlar-"
+	ashlarKeys = protocol.FileKeyPrefix
+	// maxKeptHeaders bounds keptHeaders and escaped keys in the metadata. The rest of the room is for what the
+	// gateway adds: the ETag, checksums, the owner, and the keys of multipart uploads.
+	maxKeptHeaders = protocol.MaxOwnMetadata - 1<<10
 
 	metaHeader         = "X-Amz-Meta-"
 	defaultContentType = "binary/octet-stream"
@@ -86,20 +90,20 @@ func refuseHeaders(h http.Header, operation string) error {
 	return nil
 }
 
-// readMetadata returns what an upload wants to be stored beside its content. extra is the room that the
-// gateway needs for metadata of its own, in addition to an ETag and a checksum.
-func readMetadata(h http.Header, extra int) (map[string]string, error) {
-	out := map[string]string{}
+// readMetadata returns what an upload wants to be stored beside its content.
+func readMetadata(h http.Header) (map[string]string, error) {
+	out, user := map[string]string{}, 0
 	for name, values := range h {
 		key, isMeta := strings.CutPrefix(name, metaHeader)
 		if !isMeta {
 			continue
 		}
-		key = strings.ToLower(key)
+		key, value := strings.ToLower(key), strings.Join(values, ",")
+		user += len(key) + len(value)
 		if strings.HasPrefix(key, ashlarKeys) {
 			key = escaped + key
 		}
-		out[key] = strings.Join(values, ",")
+		out[key] = value
 	}
 	for _, kept := range keptHeaders {
 		value := strings.Join(h[kept.name], ",")
@@ -110,16 +114,18 @@ func readMetadata(h http.Header, extra int) (map[string]string, error) {
 			out[kept.key] = value
 		}
 	}
-	sum := 0
+	var size protocol.MetadataSize
 	for key, value := range out {
 		if !utf8.ValidString(value) {
 			return nil, refuse("InvalidArgument", "the value of "+protocol.Quote(key)+" must be UTF-8")
 		}
-		sum += len(key) + len(value)
+		size.Add(key, value)
 	}
-	// The ETag and the longest checksum need room as well.
-	if room := protocol.MaxUserMetadata - len(keyETag) - 32 - len(own+"sha512") - 88 - extra; sum > room {
-		return nil, refuse("MetadataTooLarge", "the metadata is too large")
+	switch {
+	case user > protocol.MaxUserMetadata:
+		return nil, refuse("MetadataTooLarge", fmt.Sprintf("user metadata has at most %d bytes; this has %d", protocol.MaxUserMetadata, user))
+	case size.Own > maxKeptHeaders:
+		return nil, refuse("MetadataTooLarge", fmt.Sprintf("headers such as Content-Disposition have at most %d bytes in all; these have %d", maxKeptHeaders, size.Own))
 	}
 	return out, nil
 }

@@ -41,8 +41,6 @@ const (
 	keyType      = own + "checksum-type"
 	// keyUpload has the id of the upload that made an object.
 	keyUpload = own + "upload"
-	// multipartRoom is what the gateway adds to the metadata of a multipart upload, at most.
-	multipartRoom = len(keyAlgorithm+"CRC64NVME"+keyType+fullObject+keyUpload+keyParts) + idLength + maxPartsText + len("-10000-10000")
 
 	checksumAlgorithm = "X-Amz-Checksum-Algorithm"
 	checksumType      = "X-Amz-Checksum-Type"
@@ -84,7 +82,7 @@ func (q *request) showRule(begun time.Time) {
 
 func (q *request) createUpload() error {
 	h := q.http.Header
-	metadata, err := readMetadata(h, multipartRoom)
+	metadata, err := readMetadata(h)
 	if err != nil {
 		return err
 	}

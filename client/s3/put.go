@@ -20,7 +20,7 @@ func (q *request) putObject() error {
 // storeObject stores the body of the request as an object, with what its headers say.
 func (q *request) storeObject() (o client.Object, sum *checksum, err error) {
 	h := q.http.Header
-	metadata, err := readMetadata(h, 0)
+	metadata, err := readMetadata(h)
 	if err != nil {
 		return o, nil, err
 	}

@@ -85,16 +85,21 @@ func validatePrecondition(p *pb.Precondition) error {
 	return protocol.Errorf(protocol.Unsupported, "this build does not know precondition %d", p.GetKind())
 }
 
+func measureMetadata(metadata []*pb.Meta) (size protocol.MetadataSize) {
+	for _, m := range metadata {
+		size.Add(m.Key, m.Value)
+	}
+	return size
+}
+
 func validateMetadata(metadata []*pb.Meta) error {
-	total := 0
 	for _, m := range metadata {
 		if err := protocol.CheckUserMetadata(m.Key, m.Value); err != nil {
 			return err
 		}
-		total += len(m.Key) + len(m.Value)
 	}
-	if total > protocol.MaxUserMetadata {
-		return protocol.Errorf(protocol.TooLarge, "user metadata has at most %d bytes; these are %d", protocol.MaxUserMetadata, total)
+	if err := measureMetadata(metadata).Check(); err != nil {
+		return err
 	}
 	keys := make([]string, len(metadata))
 	for i, m := range metadata {
@@ -133,10 +138,10 @@ func validateContent(q *pb.CommitRequest) error {
 	return nil
 }
 
-// levelOfCommit returns the feature level that a commit needs for its inline content, or to
-// delete another object.
+// levelOfCommit returns the feature level that a commit needs for its inline content, for its
+// metadata, or to delete another object.
 func levelOfCommit(q *pb.CommitRequest) uint32 {
-	if _, removes := splitPrecondition(q); len(q.Inline) > protocol.MaxInlineSize || removes != nil {
+	if _, removes := splitPrecondition(q); len(q.Inline) > protocol.MaxInlineSize || removes != nil || !measureMetadata(q.UserMetadata).FitsLevel1() {
 		return 2
 	}
 	return 0

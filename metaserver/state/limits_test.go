@@ -292,3 +292,25 @@ func TestInlineLimitOfLevel1(t *testing.T) {
 		}
 	}
 }
+
+// TestMetadataLimitOfLevel1: Ashlar's own keys have their own room only from feature level 2 on.
+func TestMetadataLimitOfLevel1(t *testing.T) {
+	for _, c := range []struct {
+		level     uint32
+		user, own int
+		want      protocol.Kind
+	}{
+		{1, protocol.MaxUserMetadata - 10, 10, 0},
+		{1, protocol.MaxUserMetadata - 10, 11, protocol.Unsupported},
+		{2, protocol.MaxUserMetadata, protocol.MaxOwnMetadata, 0},
+		{2, 1, protocol.MaxOwnMetadata + 1, protocol.TooLarge},
+	} {
+		m := newMachine(t)
+		m.bootstrapAt(c.level, 3)
+		q := inlineRequest("i", 1)
+		q.UserMetadata = []*pb.Meta{{Key: strings.Repeat("k", c.user)}, {Key: "s3:k", Value: strings.Repeat("v", c.own-4)}}
+		if r := m.applyOne(commitCommand(q)); protocol.Kind(r.Kind) != c.want {
+			t.Errorf("%+v: %v", c, r)
+		}
+	}
+}

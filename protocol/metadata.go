@@ -1,0 +1,38 @@
+package protocol
+
+import "strings"
+
+// Ashlar's own keys in the metadata of an object begin with one of these.
+const (
+	// FileKeyPrefix is for what `ashlar cp` keeps about a file, such as its mode.
+	FileKeyPrefix = "ashlar-"
+	// S3KeyPrefix is for what the S3 gateway keeps, such as checksums and content headers.
+	S3KeyPrefix = "s3:"
+)
+
+// MetadataSize counts the bytes of an object's metadata: the user's, and Ashlar's own.
+type MetadataSize struct{ User, Own int }
+
+// Add counts one key and its value.
+func (s *MetadataSize) Add(key, value string) {
+	if strings.HasPrefix(key, S3KeyPrefix) || strings.HasPrefix(key, FileKeyPrefix) {
+		s.Own += len(key) + len(value)
+	} else {
+		s.User += len(key) + len(value)
+	}
+}
+
+// Check returns TooLarge if the metadata exceeds MaxUserMetadata or MaxOwnMetadata.
+func (s MetadataSize) Check() error {
+	switch {
+	case s.User > MaxUserMetadata:
+		return Errorf(TooLarge, "user metadata has at most %d bytes; this has %d", MaxUserMetadata, s.User)
+	case s.Own > MaxOwnMetadata:
+		return Errorf(TooLarge, "metadata whose keys begin with %q or %q has at most %d bytes; this has %d", FileKeyPrefix, S3KeyPrefix, MaxOwnMetadata, s.Own)
+	}
+	return nil
+}
+
+// FitsLevel1 reports whether feature level 1 accepts the metadata. There, all keys share
+// MaxUserMetadata.
+func (s MetadataSize) FitsLevel1() bool { return s.User+s.Own <= MaxUserMetadata }
