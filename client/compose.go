@@ -24,7 +24,8 @@ type Source struct {
 
 // Copy stores the content of an object under another name, without moving its bytes. The copy keeps
 // the content type and the user metadata, unless WithContentType or WithUserMetadata replace them.
-// An object can be copied to its own name, to change these.
+// An object can be copied to its own name, to change these. Only a copy of the whole content keeps
+// the ETag and the checksums of S3.
 //
 // It fails with ErrNotFound if there is no such object, and with ErrChanged if from.Version is set and
 // the object has another one, or if the object changed during the copy. Then nothing is stored.

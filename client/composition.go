@@ -264,12 +264,25 @@ func (m *composition) inherit(s Source, object *pb.ObjectInfo, whole bool) {
 	if m.inherits && !m.options.hasContentType {
 		q.ContentType = object.GetContentType()
 	}
-	if m.inherits && m.options.metadata == nil {
-		q.UserMetadata = object.GetUserMetadata()
+	if m.inherits {
+		m.inheritMetadata(object, whole)
 	}
 	if m.moves {
 		q.Removes = &pb.ObjectVersion{Bucket: s.Bucket, Name: s.Name, Version: object.GetVersion()}
 	}
+}
+
+// inheritMetadata takes the keys that describe the source's content if the copy has all of it, and the other
+// keys unless the caller replaces them.
+func (m *composition) inheritMetadata(object *pb.ObjectInfo, whole bool) {
+	kept := map[string]string{}
+	for _, one := range object.GetUserMetadata() {
+		if content := protocol.IsContentKey(one.GetKey()); content && whole || !content && m.options.metadata == nil {
+			kept[one.GetKey()] = one.GetValue()
+		}
+	}
+	m.put.options.addMetadata(kept)
+	m.put.request.UserMetadata = m.put.options.metadata
 }
 
 // addBlock adds a whole block of s. It belongs to run, the blocks of the same page before it, unless

@@ -137,10 +137,14 @@ func WithContentType(s string) Option {
 // WithUserMetadata stores keys and values with the object, at most
 // protocol.MaxUserMetadata bytes in all. Ashlar's own keys have room of their own
 // (protocol.MaxOwnMetadata).
+//
+// It leaves out the ETag and the checksums of S3 (protocol.IsContentKey), because m may come
+// from an object with other content. WithFinalMetadata can set them.
 func WithUserMetadata(m map[string]string) Option {
 	return Option{"WithUserMetadata", verbPut | verbCompose, func(o *options) {
 		o.metadata = make([]*pb.Meta, 0, len(m))
 		o.addMetadata(m)
+		o.metadata = slices.DeleteFunc(o.metadata, func(m *pb.Meta) bool { return protocol.IsContentKey(m.GetKey()) })
 	}}
 }
 
@@ -154,11 +158,11 @@ func (o *options) addMetadata(m map[string]string) {
 }
 
 // WithFinalMetadata is for metadata that depends on the content, such as a checksum. fn is
-// called once, when the put has read the whole content. What it returns is added to the metadata
+// called once, when the put or copy has the whole content. What it returns is added to the metadata
 // of WithUserMetadata, and wins where both have a key. An error of fn ends the put, and nothing
 // is stored.
 func WithFinalMetadata(fn func() (map[string]string, error)) Option {
-	return Option{"WithFinalMetadata", verbPut, func(o *options) { o.final = fn }}
+	return Option{"WithFinalMetadata", verbPut | verbCompose, func(o *options) { o.final = fn }}
 }
 
 // WithBlockSize cuts this put into blocks of n bytes, 1 KiB to

@@ -36,3 +36,14 @@ func (s MetadataSize) Check() error {
 // FitsLevel1 reports whether feature level 1 accepts the metadata. There, all keys share
 // MaxUserMetadata.
 func (s MetadataSize) FitsLevel1() bool { return s.User+s.Own <= MaxUserMetadata }
+
+// IsContentKey reports whether a metadata key is true only for the exact bytes of its
+// object: the ETag, a checksum or the parts that the S3 gateway has noted.
+func IsContentKey(key string) bool {
+	switch key {
+	case "s3:etag", "s3:parts", "s3:upload", "s3:crc32", "s3:crc32c", "s3:crc64nvme", "s3:md5",
+		"s3:sha1", "s3:sha256", "s3:sha512", "s3:xxhash64", "s3:xxhash3", "s3:xxhash128":
+		return true
+	}
+	return false
+}

@@ -136,7 +136,7 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 	for i, p := range parts {
 		sources[i] = client.Source{Bucket: StateBucket, Name: p.Name, Version: p.Version}
 	}
-	opts := append(condition.options, client.WithUserMetadata(metadata), client.WithContentType(upload.ContentType), client.Deleting(StateBucket, upload.Name, upload.Version))
+	opts := append(condition.options, withContentKeys(metadata), client.WithContentType(upload.ContentType), client.Deleting(StateBucket, upload.Name, upload.Version))
 	if o, err = q.gateway.client.Compose(q.ctx(), q.bucket, q.name, sources, opts...); err != nil {
 		return o, q.explain(q.ctx(), condition, err)
 	}

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
@@ -19,9 +18,9 @@ const (
 	metadataDirective = "X-Amz-Metadata-Directive"
 )
 
-// isContentKey reports whether a metadata key describes the content, so that every copy of it keeps it.
-func isContentKey(key string) bool {
-	return key == keyETag || key == keyParts || slices.ContainsFunc(algorithms, func(a *algorithm) bool { return key == a.key })
+// withContentKeys stores metadata that has an ETag or checksums, which client.WithUserMetadata would leave out.
+func withContentKeys(metadata map[string]string) client.Option {
+	return client.WithFinalMetadata(func() (map[string]string, error) { return metadata, nil })
 }
 
 // copiedObject is the object that a copy takes its content from.
@@ -157,9 +156,6 @@ func (q *request) copyOptions(from copiedObject) ([]client.Option, error) {
 		if err != nil {
 			return nil, err
 		}
-		kept := maps.Clone(from.UserMetadata)
-		maps.DeleteFunc(kept, func(key, _ string) bool { return !isContentKey(key) })
-		maps.Copy(metadata, kept)
 		if err := q.writerMetadata(metadata); err != nil {
 			return nil, err
 		}

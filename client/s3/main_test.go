@@ -194,6 +194,7 @@ func TestGateway(t *testing.T) {
 		"PartCopies": testPartCopies, "UploadLists": testUploadLists, "AbandonedUploads": testAbandonedUploads,
 		"Owners": testOwners, "NewOwner": testNewOwner, "ControlCharacters": testControlCharacters, "IfNoneMatch": testIfNoneMatch, "ACLs": testACLs, "Tags": testTags, "CORS": testCORS, "Attributes": testAttributes, "Forms": testForms, "Requests of programs": testProgramRequests,
 		"MetadataRoom": testMetadataRoom,
+		"StaleETags":   testStaleETags,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := *shared

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // TestMetadataOfOneVersion: an object was replaced while a GET opened it. The answer describes only
@@ -32,6 +33,19 @@ func TestMetadataOfOneVersion(t *testing.T) {
 		}
 		if got, want := describe(c.before, c.now), describe(c.now); !reflect.DeepEqual(got, want) {
 			t.Errorf("headers of both versions: %v; want %v", got, want)
+		}
+	}
+}
+
+// TestContentKeys: the SDK knows every key that it must not pass on to other content.
+func TestContentKeys(t *testing.T) {
+	keys := []string{keyETag, keyParts, keyUpload}
+	for _, a := range algorithms {
+		keys = append(keys, a.key)
+	}
+	for _, key := range keys {
+		if !protocol.IsContentKey(key) {
+			t.Errorf("protocol.IsContentKey lacks %s", key)
 		}
 	}
 }

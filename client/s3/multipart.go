@@ -200,7 +200,7 @@ func (q *request) copyPart() error {
 	}
 	if source.Length == 0 || source.Length == from.Size {
 		for key, value := range from.UserMetadata {
-			if isContentKey(key) {
+			if protocol.IsContentKey(key) {
 				metadata[key] = value
 			}
 		}
@@ -208,7 +208,7 @@ func (q *request) copyPart() error {
 		sum := md5.Sum(fmt.Appendf(nil, "%s %d %d", etagOf(from.Object), source.Offset, source.Length))
 		metadata[keyETag] = hex.EncodeToString(sum[:]) + "-range"
 	}
-	o, err := q.gateway.client.Compose(q.ctx(), StateBucket, partName(id, number), []client.Source{source}, client.WithUserMetadata(metadata))
+	o, err := q.gateway.client.Compose(q.ctx(), StateBucket, partName(id, number), []client.Source{source}, withContentKeys(metadata))
 	if err != nil {
 		return err
 	}
