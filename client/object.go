@@ -38,6 +38,10 @@ type Object struct {
 	// cluster's default. It is the bucket's setting at the time of the put. It is 0 in
 	// Put's answer and for inline objects.
 	Redundancy int `json:"redundancy,omitempty"`
+	// Labels are those of WithLabels. Origin is the version at which a renewed object was
+	// first stored, and zero for other objects. Only Stat and Get return these two.
+	Labels string  `json:"-"`
+	Origin Version `json:"-"`
 }
 
 // Entry is one line of a listing: an object, or a prefix. A prefix ends in the delimiter
@@ -72,6 +76,9 @@ func objectFromWire(i *pb.ObjectInfo) (Object, error) {
 		Size: int64(i.GetSize()), ContentType: i.GetContentType(), Digest: digest,
 		Modified: time.UnixMilli(i.GetModifiedUnixMs()), Inline: i.GetIsInline(), Blocks: int64(i.GetBlockCount()),
 		Redundancy: int(i.GetRedundancy()),
+	}
+	if l := i.GetLabels(); l != nil {
+		o.Labels, o.Origin = string(l.GetData()), versionFromWire(l.GetOrigin())
 	}
 	if len(i.GetUserMetadata()) > 0 {
 		o.UserMetadata = make(map[string]string, len(i.GetUserMetadata()))

@@ -66,6 +66,7 @@ type options struct {
 	// hasContentType tells an empty content type from none. metadata is nil if there was no option for it.
 	hasContentType bool
 	metadata       []*pb.Meta
+	labels         *pb.Labels
 	// removes is an object that the call deletes too.
 	removes      *pb.ObjectVersion
 	blockSize    int
@@ -163,6 +164,14 @@ func (o *options) addMetadata(m map[string]string) {
 // is stored.
 func WithFinalMetadata(fn func() (map[string]string, error)) Option {
 	return Option{"WithFinalMetadata", verbPut | verbCompose, func(o *options) { o.final = fn }}
+}
+
+// WithLabels stores up to protocol.MaxLabels bytes that belong to this object alone. Renew
+// keeps them; Copy, Move and Undelete do not. They are for the S3 gateway, which keeps tags
+// and access control lists there. Below feature level 2, the call fails with the kind
+// protocol.Unsupported.
+func WithLabels(labels string) Option {
+	return Option{"WithLabels", verbPut | verbCompose, func(o *options) { o.labels = &pb.Labels{Data: []byte(labels)} }}
 }
 
 // WithBlockSize cuts this put into blocks of n bytes, 1 KiB to

@@ -61,13 +61,13 @@ func (c *Client) newPut(bucket, name string, o options, from *source) *put {
 	p := &put{client: c, uploaded: sync.OnceFunc(c.meta.BeginUpload()), options: o, source: from, counters: counters{parent: &c.stats}}
 	p.request = pb.CommitRequest{
 		Bucket: bucket, Name: name, Precondition: o.precondition,
-		ContentType: o.contentType, UserMetadata: o.metadata, Removes: o.removes,
+		ContentType: o.contentType, UserMetadata: o.metadata, Removes: o.removes, Labels: o.labels,
 	}
 	return p
 }
 
 func checkPut(bucket, name string, o *options) error {
-	if err := errors.Join(protocol.CheckBucket(bucket), protocol.CheckName(name), protocol.CheckContentType(o.contentType)); err != nil {
+	if err := errors.Join(protocol.CheckBucket(bucket), protocol.CheckName(name), protocol.CheckContentType(o.contentType), protocol.CheckLabels(o.labels.GetData())); err != nil {
 		return err
 	}
 	return checkMetadata(o)
@@ -209,6 +209,8 @@ func (p *put) checkFeatureLevel(ctx context.Context) error {
 	}
 	var what string
 	switch {
+	case len(p.request.GetLabels().GetData()) > 0:
+		what = "labels, such as the tags or the access control list of an upload,"
 	case !measureMetadata(p.request.GetUserMetadata()).FitsLevel1():
 		what = fmt.Sprintf("more than %d bytes of metadata, with Ashlar's own keys,", protocol.MaxUserMetadata)
 	default:

@@ -1,16 +1,19 @@
 package client
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // Renew applies the bucket's present number of copies (SetBucket) to an object. It copies the
 // object to its own name; the old version is treated like any overwritten object. Blocks that
 // already have enough copies are neither read nor sent. An object that already asks for this
 // number, or that is inline, is returned unchanged. Renew fails with ErrPreconditionFailed if the
-// object is replaced or deleted meanwhile.
+// object is replaced or deleted meanwhile. From feature level 2 on, the object keeps its tags and its
+// access control list of S3.
 func (c *Client) Renew(ctx context.Context, bucket, name string) (Object, error) {
 	settings, err := c.Bucket(ctx, bucket)
 	if err != nil {
@@ -28,7 +31,10 @@ func (c *Client) renewFound(ctx context.Context, o Object, redundancy int) (Obje
 	if o.Inline || o.Redundancy == redundancy {
 		return o, nil
 	}
-	renewed, err := c.Copy(ctx, Source{Bucket: o.Bucket, Name: o.Name, Version: o.Version}, o.Bucket, o.Name)
+	same := Option{"Renew", verbCompose, func(to *options) {
+		to.labels = &pb.Labels{Data: []byte(o.Labels), Origin: versionToWire(cmp.Or(o.Origin, o.Version))}
+	}}
+	renewed, err := c.Copy(ctx, Source{Bucket: o.Bucket, Name: o.Name, Version: o.Version}, o.Bucket, o.Name, same)
 	if protocol.KindOf(err) == protocol.Changed {
 		err = protocol.Errorf(protocol.PreconditionFailed, "the object was replaced or deleted while it was renewed: %w", err)
 	}

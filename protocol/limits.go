@@ -29,6 +29,9 @@ const (
 	// MaxOwnMetadata bounds the sum of Ashlar's own metadata keys and their values, from
 	// feature level 2 on. These keys begin with "ashlar-" or "s3:".
 	MaxOwnMetadata = 4 << 10
+	// MaxLabels bounds the labels of an object, in which the S3 gateway keeps the tags and
+	// the access control list of an upload. They need feature level 2.
+	MaxLabels = 24 << 10
 	// MaxListPage bounds one page of a listing, prefixes included.
 	MaxListPage = 1000
 	// MaxDeleteBatch bounds the names of one delete request.

@@ -47,3 +47,11 @@ func IsContentKey(key string) bool {
 	}
 	return false
 }
+
+// CheckLabels returns TooLarge for labels of more than MaxLabels bytes.
+func CheckLabels(labels []byte) error {
+	if len(labels) > MaxLabels {
+		return Errorf(TooLarge, "labels have at most %d bytes; these have %d", MaxLabels, len(labels))
+	}
+	return nil
+}

@@ -175,6 +175,9 @@ func (a *applier) commitObject(q *pb.CommitRequest) *record.Result {
 		Size: q.Size, ContentType: q.ContentType, UserMetadata: knownMetadataFields(q.UserMetadata), Digest: q.Digest,
 		ModifiedUnixMs: a.nowUnixMs, Inline: q.Inline,
 	}
+	if err := a.attachLabels(object, q.Labels); err != nil {
+		return a.refuseWith(err)
+	}
 	if refusal := a.attachContent(object, q); refusal != nil {
 		return refusal
 	}
@@ -221,6 +224,20 @@ func (a *applier) findRemoved(r *pb.ObjectVersion) (*record.Object, *record.Resu
 		return nil, a.refuse(protocol.Changed, "%s in bucket %s is not at version %s any more", protocol.Quote(r.Name), r.Bucket, VersionFromPB(r.Version))
 	}
 	return object, nil
+}
+
+// attachLabels gives the object its labels. A build of feature level 1 ignores the field
+// whatever it holds, so at that level no replica may store or refuse it. The SDK checks the
+// level before it sends labels.
+func (a *applier) attachLabels(object *record.Object, l *pb.Labels) error {
+	if l == nil || a.level() < 2 {
+		return nil
+	}
+	object.Labels = &pb.Labels{Data: l.Data}
+	if l.Origin != nil {
+		object.Labels.Origin = VersionToPB(VersionFromPB(l.Origin))
+	}
+	return protocol.CheckLabels(l.Data)
 }
 
 // attachContent gives the object its blocks or the pages of its upload. If it returns a

@@ -45,6 +45,8 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 		a.endObject(q.Bucket, q.Name, live, version, pb.TrashCause_TRASH_CAUSE_OVERWRITTEN)
 	}
 	object.Version = answer.Version
+	// The labels may make the object public, and what has revoked that is gone.
+	object.Labels = nil
 	countObject(a.cluster.Counters, object, 1)
 	a.store(key, object)
 	if replaced {

@@ -32,6 +32,9 @@ func (f *request) addCommit(q *pb.CommitRequest) {
 	if removes != nil {
 		f.addNumber(21).addText(removes.Bucket).addText(removes.Name).addVersion(removes.Version)
 	}
+	if l := q.Labels; l != nil {
+		f.addNumber(31).addText(string(l.Data)).addVersion(l.Origin)
+	}
 	f.addNumber(1).addText(q.Bucket).addText(q.Name).addPrecondition(own).addText(q.ContentType).addNumber(q.Size).
 		addText(string(q.Digest)).addBlocks(q.Blocks).addText(string(q.Upload)).addNumber(uint64(len(q.UserMetadata)))
 	for _, m := range knownMetadataFields(q.UserMetadata) {

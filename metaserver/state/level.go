@@ -21,7 +21,8 @@ import (
 //	   (apply_commit.go); emptying the trash can belong to a session (apply_emptytrash.go);
 //	   uploads copy blocks from objects (apply_copypage.go); a commit can delete another object
 //	   (apply_commit.go); revoked certificates (apply_revokecertificate.go);
-//	   a new authority (apply_replaceauthority.go); protocol.MaxOwnMetadata (apply_commit.go)
+//	   a new authority (apply_replaceauthority.go); protocol.MaxOwnMetadata, and labels
+//	   of objects (apply_commit.go)
 const FeatureLevel = 2
 
 // Level returns the present feature level; 0 before Bootstrap.

@@ -314,3 +314,27 @@ func TestMetadataLimitOfLevel1(t *testing.T) {
 		}
 	}
 }
+
+// TestLabelsOfLevel1: until the feature level rises, labels are ignored, as a build of level 1
+// ignores them.
+func TestLabelsOfLevel1(t *testing.T) {
+	for _, c := range []struct {
+		level        uint32
+		sent, stored int
+		want         protocol.Kind
+	}{
+		{1, protocol.MaxLabels + 1, 0, 0},
+		{2, protocol.MaxLabels, protocol.MaxLabels, 0},
+		{2, protocol.MaxLabels + 1, 0, protocol.TooLarge},
+	} {
+		m := newMachine(t)
+		m.bootstrapAt(c.level, 3)
+		q := inlineRequest("i", 1)
+		q.Labels = &pb.Labels{Data: make([]byte, c.sent)}
+		r := m.applyOne(commitCommand(q))
+		found, err := state.LookupObject(m.table, &pb.LookupRequest{Bucket: q.Bucket, Name: q.Name})
+		if stored := len(found.GetObject().GetLabels().GetData()); protocol.Kind(r.Kind) != c.want || stored != c.stored {
+			t.Errorf("%+v: %v, %d bytes, %v", c, r, stored, err)
+		}
+	}
+}

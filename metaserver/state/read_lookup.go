@@ -45,6 +45,7 @@ func LookupObject(r Reader, q *pb.LookupRequest) (*pb.LookupAnswer, error) {
 		return nil, protocol.Errorf(protocol.Changed, "the object is at version %s, not %s any more", VersionFromPB(object.Version), VersionFromPB(q.IfVersion))
 	}
 	answer := &pb.LookupAnswer{Object: objectInfo(q.Bucket, q.Name, object), Version: VersionToPB(PresentVersion(cluster))}
+	answer.Object.Labels = object.Labels
 	if q.StatOnly {
 		return answer, nil
 	}

@@ -640,7 +640,7 @@ func (x NodeChange_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeChange_Kind.Descriptor instead.
 func (NodeChange_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{129, 0}
+	return file_wire_proto_rawDescGZIP(), []int{130, 0}
 }
 
 type Finding_Severity int32
@@ -694,7 +694,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{160, 0}
+	return file_wire_proto_rawDescGZIP(), []int{161, 0}
 }
 
 // Version is protocol.Version.
@@ -2117,7 +2117,9 @@ type CommitRequest struct {
 	Removes *ObjectVersion `protobuf:"bytes,13,opt,name=removes,proto3" json:"removes,omitempty"`
 	// If the client's key may not read all objects: a pass to each block, from a blockserver
 	// that got its bytes, or from a lookup.
-	Passes        [][]byte `protobuf:"bytes,14,rep,name=passes,proto3" json:"passes,omitempty"`
+	Passes [][]byte `protobuf:"bytes,14,rep,name=passes,proto3" json:"passes,omitempty"`
+	// Ignored below feature level 2.
+	Labels        *Labels `protobuf:"bytes,15,opt,name=labels,proto3" json:"labels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2250,6 +2252,69 @@ func (x *CommitRequest) GetPasses() [][]byte {
 	return nil
 }
 
+func (x *CommitRequest) GetLabels() *Labels {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+// Labels belong to one object. Unlike metadata they are not for copies of it, and an object
+// that comes back from the trash has none.
+type Labels struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The S3 gateway keeps the tags and the access control list of an upload here.
+	Data []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	// For an object that was renewed: the version at which it was first stored.
+	Origin        *Version `protobuf:"bytes,2,opt,name=origin,proto3" json:"origin,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Labels) Reset() {
+	*x = Labels{}
+	mi := &file_wire_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Labels) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Labels) ProtoMessage() {}
+
+func (x *Labels) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Labels.ProtoReflect.Descriptor instead.
+func (*Labels) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Labels) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *Labels) GetOrigin() *Version {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
 // ObjectVersion names an object and the version that it must have.
 type ObjectVersion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2262,7 +2327,7 @@ type ObjectVersion struct {
 
 func (x *ObjectVersion) Reset() {
 	*x = ObjectVersion{}
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2274,7 +2339,7 @@ func (x *ObjectVersion) String() string {
 func (*ObjectVersion) ProtoMessage() {}
 
 func (x *ObjectVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2287,7 +2352,7 @@ func (x *ObjectVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectVersion.ProtoReflect.Descriptor instead.
 func (*ObjectVersion) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{20}
+	return file_wire_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ObjectVersion) GetBucket() string {
@@ -2326,7 +2391,7 @@ type CommitAnswer struct {
 
 func (x *CommitAnswer) Reset() {
 	*x = CommitAnswer{}
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2338,7 +2403,7 @@ func (x *CommitAnswer) String() string {
 func (*CommitAnswer) ProtoMessage() {}
 
 func (x *CommitAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2351,7 +2416,7 @@ func (x *CommitAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitAnswer.ProtoReflect.Descriptor instead.
 func (*CommitAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{21}
+	return file_wire_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CommitAnswer) GetVersion() *Version {
@@ -2394,7 +2459,7 @@ type UploadCreateRequest struct {
 
 func (x *UploadCreateRequest) Reset() {
 	*x = UploadCreateRequest{}
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2406,7 +2471,7 @@ func (x *UploadCreateRequest) String() string {
 func (*UploadCreateRequest) ProtoMessage() {}
 
 func (x *UploadCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2419,7 +2484,7 @@ func (x *UploadCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCreateRequest.ProtoReflect.Descriptor instead.
 func (*UploadCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{22}
+	return file_wire_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *UploadCreateRequest) GetCall() *Call {
@@ -2446,7 +2511,7 @@ type UploadCreateAnswer struct {
 
 func (x *UploadCreateAnswer) Reset() {
 	*x = UploadCreateAnswer{}
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2458,7 +2523,7 @@ func (x *UploadCreateAnswer) String() string {
 func (*UploadCreateAnswer) ProtoMessage() {}
 
 func (x *UploadCreateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2471,7 +2536,7 @@ func (x *UploadCreateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCreateAnswer.ProtoReflect.Descriptor instead.
 func (*UploadCreateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{23}
+	return file_wire_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *UploadCreateAnswer) GetUpload() []byte {
@@ -2504,7 +2569,7 @@ type UploadAppendRequest struct {
 
 func (x *UploadAppendRequest) Reset() {
 	*x = UploadAppendRequest{}
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2516,7 +2581,7 @@ func (x *UploadAppendRequest) String() string {
 func (*UploadAppendRequest) ProtoMessage() {}
 
 func (x *UploadAppendRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2529,7 +2594,7 @@ func (x *UploadAppendRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAppendRequest.ProtoReflect.Descriptor instead.
 func (*UploadAppendRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{24}
+	return file_wire_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UploadAppendRequest) GetCall() *Call {
@@ -2583,7 +2648,7 @@ type UploadAppendAnswer struct {
 
 func (x *UploadAppendAnswer) Reset() {
 	*x = UploadAppendAnswer{}
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2595,7 +2660,7 @@ func (x *UploadAppendAnswer) String() string {
 func (*UploadAppendAnswer) ProtoMessage() {}
 
 func (x *UploadAppendAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2608,7 +2673,7 @@ func (x *UploadAppendAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAppendAnswer.ProtoReflect.Descriptor instead.
 func (*UploadAppendAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{25}
+	return file_wire_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UploadAppendAnswer) GetVersion() *Version {
@@ -2632,7 +2697,7 @@ type UploadCopyRequest struct {
 
 func (x *UploadCopyRequest) Reset() {
 	*x = UploadCopyRequest{}
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2644,7 +2709,7 @@ func (x *UploadCopyRequest) String() string {
 func (*UploadCopyRequest) ProtoMessage() {}
 
 func (x *UploadCopyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2657,7 +2722,7 @@ func (x *UploadCopyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCopyRequest.ProtoReflect.Descriptor instead.
 func (*UploadCopyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{26}
+	return file_wire_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *UploadCopyRequest) GetCall() *Call {
@@ -2704,7 +2769,7 @@ type CopySource struct {
 
 func (x *CopySource) Reset() {
 	*x = CopySource{}
-	mi := &file_wire_proto_msgTypes[27]
+	mi := &file_wire_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2716,7 +2781,7 @@ func (x *CopySource) String() string {
 func (*CopySource) ProtoMessage() {}
 
 func (x *CopySource) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[27]
+	mi := &file_wire_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2729,7 +2794,7 @@ func (x *CopySource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySource.ProtoReflect.Descriptor instead.
 func (*CopySource) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{27}
+	return file_wire_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CopySource) GetBucket() string {
@@ -2777,7 +2842,7 @@ type UploadAbortRequest struct {
 
 func (x *UploadAbortRequest) Reset() {
 	*x = UploadAbortRequest{}
-	mi := &file_wire_proto_msgTypes[28]
+	mi := &file_wire_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2789,7 +2854,7 @@ func (x *UploadAbortRequest) String() string {
 func (*UploadAbortRequest) ProtoMessage() {}
 
 func (x *UploadAbortRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[28]
+	mi := &file_wire_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2802,7 +2867,7 @@ func (x *UploadAbortRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAbortRequest.ProtoReflect.Descriptor instead.
 func (*UploadAbortRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{28}
+	return file_wire_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *UploadAbortRequest) GetCall() *Call {
@@ -2828,7 +2893,7 @@ type UploadAbortAnswer struct {
 
 func (x *UploadAbortAnswer) Reset() {
 	*x = UploadAbortAnswer{}
-	mi := &file_wire_proto_msgTypes[29]
+	mi := &file_wire_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2840,7 +2905,7 @@ func (x *UploadAbortAnswer) String() string {
 func (*UploadAbortAnswer) ProtoMessage() {}
 
 func (x *UploadAbortAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[29]
+	mi := &file_wire_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2853,7 +2918,7 @@ func (x *UploadAbortAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAbortAnswer.ProtoReflect.Descriptor instead.
 func (*UploadAbortAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{29}
+	return file_wire_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UploadAbortAnswer) GetVersion() *Version {
@@ -2883,7 +2948,7 @@ type LookupRequest struct {
 
 func (x *LookupRequest) Reset() {
 	*x = LookupRequest{}
-	mi := &file_wire_proto_msgTypes[30]
+	mi := &file_wire_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2895,7 +2960,7 @@ func (x *LookupRequest) String() string {
 func (*LookupRequest) ProtoMessage() {}
 
 func (x *LookupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[30]
+	mi := &file_wire_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2908,7 +2973,7 @@ func (x *LookupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupRequest.ProtoReflect.Descriptor instead.
 func (*LookupRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{30}
+	return file_wire_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LookupRequest) GetBucket() string {
@@ -2981,14 +3046,16 @@ type ObjectInfo struct {
 	IsInline       bool   `protobuf:"varint,9,opt,name=is_inline,json=isInline,proto3" json:"is_inline,omitempty"`
 	BlockCount     uint64 `protobuf:"varint,10,opt,name=block_count,json=blockCount,proto3" json:"block_count,omitempty"`
 	// The number of copies that the object asks for; 0: the cluster's default.
-	Redundancy    uint32 `protobuf:"varint,11,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
+	Redundancy uint32 `protobuf:"varint,11,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
+	// Only in the answer to a lookup.
+	Labels        *Labels `protobuf:"bytes,12,opt,name=labels,proto3" json:"labels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ObjectInfo) Reset() {
 	*x = ObjectInfo{}
-	mi := &file_wire_proto_msgTypes[31]
+	mi := &file_wire_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3000,7 +3067,7 @@ func (x *ObjectInfo) String() string {
 func (*ObjectInfo) ProtoMessage() {}
 
 func (x *ObjectInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[31]
+	mi := &file_wire_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3013,7 +3080,7 @@ func (x *ObjectInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectInfo.ProtoReflect.Descriptor instead.
 func (*ObjectInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{31}
+	return file_wire_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ObjectInfo) GetBucket() string {
@@ -3093,6 +3160,13 @@ func (x *ObjectInfo) GetRedundancy() uint32 {
 	return 0
 }
 
+func (x *ObjectInfo) GetLabels() *Labels {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
 type Copy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Block         uint32                 `protobuf:"varint,1,opt,name=block,proto3" json:"block,omitempty"`
@@ -3104,7 +3178,7 @@ type Copy struct {
 
 func (x *Copy) Reset() {
 	*x = Copy{}
-	mi := &file_wire_proto_msgTypes[32]
+	mi := &file_wire_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3116,7 +3190,7 @@ func (x *Copy) String() string {
 func (*Copy) ProtoMessage() {}
 
 func (x *Copy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[32]
+	mi := &file_wire_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3129,7 +3203,7 @@ func (x *Copy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copy.ProtoReflect.Descriptor instead.
 func (*Copy) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{32}
+	return file_wire_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Copy) GetBlock() uint32 {
@@ -3174,7 +3248,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_wire_proto_msgTypes[33]
+	mi := &file_wire_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3186,7 +3260,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[33]
+	mi := &file_wire_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3199,7 +3273,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{33}
+	return file_wire_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LookupAnswer) GetObject() *ObjectInfo {
@@ -3275,7 +3349,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_wire_proto_msgTypes[34]
+	mi := &file_wire_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3287,7 +3361,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[34]
+	mi := &file_wire_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3300,7 +3374,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{34}
+	return file_wire_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListRequest) GetBucket() string {
@@ -3365,7 +3439,7 @@ type ListAnswer struct {
 
 func (x *ListAnswer) Reset() {
 	*x = ListAnswer{}
-	mi := &file_wire_proto_msgTypes[35]
+	mi := &file_wire_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3377,7 +3451,7 @@ func (x *ListAnswer) String() string {
 func (*ListAnswer) ProtoMessage() {}
 
 func (x *ListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[35]
+	mi := &file_wire_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3390,7 +3464,7 @@ func (x *ListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAnswer.ProtoReflect.Descriptor instead.
 func (*ListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{35}
+	return file_wire_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListAnswer) GetObjects() []*ObjectInfo {
@@ -3432,7 +3506,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_wire_proto_msgTypes[36]
+	mi := &file_wire_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3444,7 +3518,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[36]
+	mi := &file_wire_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3457,7 +3531,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{36}
+	return file_wire_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DeleteRequest) GetCall() *Call {
@@ -3491,7 +3565,7 @@ type DeleteItem struct {
 
 func (x *DeleteItem) Reset() {
 	*x = DeleteItem{}
-	mi := &file_wire_proto_msgTypes[37]
+	mi := &file_wire_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3503,7 +3577,7 @@ func (x *DeleteItem) String() string {
 func (*DeleteItem) ProtoMessage() {}
 
 func (x *DeleteItem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[37]
+	mi := &file_wire_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3516,7 +3590,7 @@ func (x *DeleteItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteItem.ProtoReflect.Descriptor instead.
 func (*DeleteItem) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{37}
+	return file_wire_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DeleteItem) GetName() string {
@@ -3546,7 +3620,7 @@ type DeleteAnswer struct {
 
 func (x *DeleteAnswer) Reset() {
 	*x = DeleteAnswer{}
-	mi := &file_wire_proto_msgTypes[38]
+	mi := &file_wire_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3558,7 +3632,7 @@ func (x *DeleteAnswer) String() string {
 func (*DeleteAnswer) ProtoMessage() {}
 
 func (x *DeleteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[38]
+	mi := &file_wire_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3571,7 +3645,7 @@ func (x *DeleteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAnswer.ProtoReflect.Descriptor instead.
 func (*DeleteAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{38}
+	return file_wire_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DeleteAnswer) GetKinds() []uint32 {
@@ -3606,7 +3680,7 @@ type ClaimsRequest struct {
 
 func (x *ClaimsRequest) Reset() {
 	*x = ClaimsRequest{}
-	mi := &file_wire_proto_msgTypes[39]
+	mi := &file_wire_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3618,7 +3692,7 @@ func (x *ClaimsRequest) String() string {
 func (*ClaimsRequest) ProtoMessage() {}
 
 func (x *ClaimsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[39]
+	mi := &file_wire_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3631,7 +3705,7 @@ func (x *ClaimsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimsRequest.ProtoReflect.Descriptor instead.
 func (*ClaimsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{39}
+	return file_wire_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ClaimsRequest) GetBlocks() *Blocks {
@@ -3658,7 +3732,7 @@ type ClaimsAnswer struct {
 
 func (x *ClaimsAnswer) Reset() {
 	*x = ClaimsAnswer{}
-	mi := &file_wire_proto_msgTypes[40]
+	mi := &file_wire_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3670,7 +3744,7 @@ func (x *ClaimsAnswer) String() string {
 func (*ClaimsAnswer) ProtoMessage() {}
 
 func (x *ClaimsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[40]
+	mi := &file_wire_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3683,7 +3757,7 @@ func (x *ClaimsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimsAnswer.ProtoReflect.Descriptor instead.
 func (*ClaimsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{40}
+	return file_wire_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ClaimsAnswer) GetCounted() uint32 {
@@ -3713,7 +3787,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_wire_proto_msgTypes[41]
+	mi := &file_wire_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3725,7 +3799,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[41]
+	mi := &file_wire_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3738,7 +3812,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{41}
+	return file_wire_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReportRequest) GetHash() []byte {
@@ -3770,7 +3844,7 @@ type ReportAnswer struct {
 
 func (x *ReportAnswer) Reset() {
 	*x = ReportAnswer{}
-	mi := &file_wire_proto_msgTypes[42]
+	mi := &file_wire_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3782,7 +3856,7 @@ func (x *ReportAnswer) String() string {
 func (*ReportAnswer) ProtoMessage() {}
 
 func (x *ReportAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[42]
+	mi := &file_wire_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3795,7 +3869,7 @@ func (x *ReportAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAnswer.ProtoReflect.Descriptor instead.
 func (*ReportAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{42}
+	return file_wire_proto_rawDescGZIP(), []int{43}
 }
 
 // BlockListRequest asks for records of blocks in the order of hashes; a read.
@@ -3811,7 +3885,7 @@ type BlockListRequest struct {
 
 func (x *BlockListRequest) Reset() {
 	*x = BlockListRequest{}
-	mi := &file_wire_proto_msgTypes[43]
+	mi := &file_wire_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3823,7 +3897,7 @@ func (x *BlockListRequest) String() string {
 func (*BlockListRequest) ProtoMessage() {}
 
 func (x *BlockListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[43]
+	mi := &file_wire_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3836,7 +3910,7 @@ func (x *BlockListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockListRequest.ProtoReflect.Descriptor instead.
 func (*BlockListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{43}
+	return file_wire_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *BlockListRequest) GetAfter() []byte {
@@ -3875,7 +3949,7 @@ type BlockListAnswer struct {
 
 func (x *BlockListAnswer) Reset() {
 	*x = BlockListAnswer{}
-	mi := &file_wire_proto_msgTypes[44]
+	mi := &file_wire_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3887,7 +3961,7 @@ func (x *BlockListAnswer) String() string {
 func (*BlockListAnswer) ProtoMessage() {}
 
 func (x *BlockListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[44]
+	mi := &file_wire_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3900,7 +3974,7 @@ func (x *BlockListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockListAnswer.ProtoReflect.Descriptor instead.
 func (*BlockListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{44}
+	return file_wire_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *BlockListAnswer) GetBlocks() []*BlockInfoAnswer {
@@ -3943,7 +4017,7 @@ type DamagedRequest struct {
 
 func (x *DamagedRequest) Reset() {
 	*x = DamagedRequest{}
-	mi := &file_wire_proto_msgTypes[45]
+	mi := &file_wire_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3955,7 +4029,7 @@ func (x *DamagedRequest) String() string {
 func (*DamagedRequest) ProtoMessage() {}
 
 func (x *DamagedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[45]
+	mi := &file_wire_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3968,7 +4042,7 @@ func (x *DamagedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DamagedRequest.ProtoReflect.Descriptor instead.
 func (*DamagedRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{45}
+	return file_wire_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DamagedRequest) GetAfter() []byte {
@@ -3991,7 +4065,7 @@ type DamagedAnswer struct {
 
 func (x *DamagedAnswer) Reset() {
 	*x = DamagedAnswer{}
-	mi := &file_wire_proto_msgTypes[46]
+	mi := &file_wire_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4003,7 +4077,7 @@ func (x *DamagedAnswer) String() string {
 func (*DamagedAnswer) ProtoMessage() {}
 
 func (x *DamagedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[46]
+	mi := &file_wire_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4016,7 +4090,7 @@ func (x *DamagedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DamagedAnswer.ProtoReflect.Descriptor instead.
 func (*DamagedAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{46}
+	return file_wire_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DamagedAnswer) GetObjects() []*Holder {
@@ -4050,7 +4124,7 @@ type BlockInfoRequest struct {
 
 func (x *BlockInfoRequest) Reset() {
 	*x = BlockInfoRequest{}
-	mi := &file_wire_proto_msgTypes[47]
+	mi := &file_wire_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4062,7 +4136,7 @@ func (x *BlockInfoRequest) String() string {
 func (*BlockInfoRequest) ProtoMessage() {}
 
 func (x *BlockInfoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[47]
+	mi := &file_wire_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4075,7 +4149,7 @@ func (x *BlockInfoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockInfoRequest.ProtoReflect.Descriptor instead.
 func (*BlockInfoRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{47}
+	return file_wire_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *BlockInfoRequest) GetHash() []byte {
@@ -4118,7 +4192,7 @@ type BlockInfoAnswer struct {
 
 func (x *BlockInfoAnswer) Reset() {
 	*x = BlockInfoAnswer{}
-	mi := &file_wire_proto_msgTypes[48]
+	mi := &file_wire_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4130,7 +4204,7 @@ func (x *BlockInfoAnswer) String() string {
 func (*BlockInfoAnswer) ProtoMessage() {}
 
 func (x *BlockInfoAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[48]
+	mi := &file_wire_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4143,7 +4217,7 @@ func (x *BlockInfoAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockInfoAnswer.ProtoReflect.Descriptor instead.
 func (*BlockInfoAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{48}
+	return file_wire_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *BlockInfoAnswer) GetHash() []byte {
@@ -4248,7 +4322,7 @@ type BlockCopy struct {
 
 func (x *BlockCopy) Reset() {
 	*x = BlockCopy{}
-	mi := &file_wire_proto_msgTypes[49]
+	mi := &file_wire_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4260,7 +4334,7 @@ func (x *BlockCopy) String() string {
 func (*BlockCopy) ProtoMessage() {}
 
 func (x *BlockCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[49]
+	mi := &file_wire_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4273,7 +4347,7 @@ func (x *BlockCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockCopy.ProtoReflect.Descriptor instead.
 func (*BlockCopy) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{49}
+	return file_wire_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *BlockCopy) GetNode() uint32 {
@@ -4310,7 +4384,7 @@ type DiskInfo struct {
 
 func (x *DiskInfo) Reset() {
 	*x = DiskInfo{}
-	mi := &file_wire_proto_msgTypes[50]
+	mi := &file_wire_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4322,7 +4396,7 @@ func (x *DiskInfo) String() string {
 func (*DiskInfo) ProtoMessage() {}
 
 func (x *DiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[50]
+	mi := &file_wire_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4335,7 +4409,7 @@ func (x *DiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskInfo.ProtoReflect.Descriptor instead.
 func (*DiskInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{50}
+	return file_wire_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DiskInfo) GetDisk() []byte {
@@ -4385,7 +4459,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_wire_proto_msgTypes[51]
+	mi := &file_wire_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4397,7 +4471,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[51]
+	mi := &file_wire_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4410,7 +4484,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{51}
+	return file_wire_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RegisterRequest) GetIdentity() []byte {
@@ -4472,7 +4546,7 @@ type RegisterAnswer struct {
 
 func (x *RegisterAnswer) Reset() {
 	*x = RegisterAnswer{}
-	mi := &file_wire_proto_msgTypes[52]
+	mi := &file_wire_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4484,7 +4558,7 @@ func (x *RegisterAnswer) String() string {
 func (*RegisterAnswer) ProtoMessage() {}
 
 func (x *RegisterAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[52]
+	mi := &file_wire_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4497,7 +4571,7 @@ func (x *RegisterAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterAnswer.ProtoReflect.Descriptor instead.
 func (*RegisterAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{52}
+	return file_wire_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RegisterAnswer) GetNode() uint32 {
@@ -4554,7 +4628,7 @@ type NodeKeysRequest struct {
 
 func (x *NodeKeysRequest) Reset() {
 	*x = NodeKeysRequest{}
-	mi := &file_wire_proto_msgTypes[53]
+	mi := &file_wire_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4566,7 +4640,7 @@ func (x *NodeKeysRequest) String() string {
 func (*NodeKeysRequest) ProtoMessage() {}
 
 func (x *NodeKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[53]
+	mi := &file_wire_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4579,7 +4653,7 @@ func (x *NodeKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeKeysRequest.ProtoReflect.Descriptor instead.
 func (*NodeKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{53}
+	return file_wire_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *NodeKeysRequest) GetNode() uint32 {
@@ -4615,7 +4689,7 @@ type NodeKeysAnswer struct {
 
 func (x *NodeKeysAnswer) Reset() {
 	*x = NodeKeysAnswer{}
-	mi := &file_wire_proto_msgTypes[54]
+	mi := &file_wire_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4627,7 +4701,7 @@ func (x *NodeKeysAnswer) String() string {
 func (*NodeKeysAnswer) ProtoMessage() {}
 
 func (x *NodeKeysAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[54]
+	mi := &file_wire_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4640,7 +4714,7 @@ func (x *NodeKeysAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeKeysAnswer.ProtoReflect.Descriptor instead.
 func (*NodeKeysAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{54}
+	return file_wire_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *NodeKeysAnswer) GetFirst() uint32 {
@@ -4695,7 +4769,7 @@ type CertificateRevokeRequest struct {
 
 func (x *CertificateRevokeRequest) Reset() {
 	*x = CertificateRevokeRequest{}
-	mi := &file_wire_proto_msgTypes[55]
+	mi := &file_wire_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4707,7 +4781,7 @@ func (x *CertificateRevokeRequest) String() string {
 func (*CertificateRevokeRequest) ProtoMessage() {}
 
 func (x *CertificateRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[55]
+	mi := &file_wire_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4720,7 +4794,7 @@ func (x *CertificateRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRevokeRequest.ProtoReflect.Descriptor instead.
 func (*CertificateRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{55}
+	return file_wire_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CertificateRevokeRequest) GetId() []byte {
@@ -4739,7 +4813,7 @@ type CertificateRevokeAnswer struct {
 
 func (x *CertificateRevokeAnswer) Reset() {
 	*x = CertificateRevokeAnswer{}
-	mi := &file_wire_proto_msgTypes[56]
+	mi := &file_wire_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4751,7 +4825,7 @@ func (x *CertificateRevokeAnswer) String() string {
 func (*CertificateRevokeAnswer) ProtoMessage() {}
 
 func (x *CertificateRevokeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[56]
+	mi := &file_wire_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4764,7 +4838,7 @@ func (x *CertificateRevokeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRevokeAnswer.ProtoReflect.Descriptor instead.
 func (*CertificateRevokeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{56}
+	return file_wire_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CertificateRevokeAnswer) GetVersion() *Version {
@@ -4789,7 +4863,7 @@ type AuthorityReplaceRequest struct {
 
 func (x *AuthorityReplaceRequest) Reset() {
 	*x = AuthorityReplaceRequest{}
-	mi := &file_wire_proto_msgTypes[57]
+	mi := &file_wire_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4801,7 +4875,7 @@ func (x *AuthorityReplaceRequest) String() string {
 func (*AuthorityReplaceRequest) ProtoMessage() {}
 
 func (x *AuthorityReplaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[57]
+	mi := &file_wire_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4814,7 +4888,7 @@ func (x *AuthorityReplaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityReplaceRequest.ProtoReflect.Descriptor instead.
 func (*AuthorityReplaceRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{57}
+	return file_wire_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AuthorityReplaceRequest) GetKeepOld() bool {
@@ -4840,7 +4914,7 @@ type AuthorityReplaceAnswer struct {
 
 func (x *AuthorityReplaceAnswer) Reset() {
 	*x = AuthorityReplaceAnswer{}
-	mi := &file_wire_proto_msgTypes[58]
+	mi := &file_wire_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4852,7 +4926,7 @@ func (x *AuthorityReplaceAnswer) String() string {
 func (*AuthorityReplaceAnswer) ProtoMessage() {}
 
 func (x *AuthorityReplaceAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[58]
+	mi := &file_wire_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4865,7 +4939,7 @@ func (x *AuthorityReplaceAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityReplaceAnswer.ProtoReflect.Descriptor instead.
 func (*AuthorityReplaceAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{58}
+	return file_wire_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AuthorityReplaceAnswer) GetVersion() *Version {
@@ -4885,7 +4959,7 @@ type CertificateUpdateRequest struct {
 
 func (x *CertificateUpdateRequest) Reset() {
 	*x = CertificateUpdateRequest{}
-	mi := &file_wire_proto_msgTypes[59]
+	mi := &file_wire_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4897,7 +4971,7 @@ func (x *CertificateUpdateRequest) String() string {
 func (*CertificateUpdateRequest) ProtoMessage() {}
 
 func (x *CertificateUpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[59]
+	mi := &file_wire_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4910,7 +4984,7 @@ func (x *CertificateUpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateUpdateRequest.ProtoReflect.Descriptor instead.
 func (*CertificateUpdateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{59}
+	return file_wire_proto_rawDescGZIP(), []int{60}
 }
 
 type CertificateUpdateAnswer struct {
@@ -4923,7 +4997,7 @@ type CertificateUpdateAnswer struct {
 
 func (x *CertificateUpdateAnswer) Reset() {
 	*x = CertificateUpdateAnswer{}
-	mi := &file_wire_proto_msgTypes[60]
+	mi := &file_wire_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4935,7 +5009,7 @@ func (x *CertificateUpdateAnswer) String() string {
 func (*CertificateUpdateAnswer) ProtoMessage() {}
 
 func (x *CertificateUpdateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[60]
+	mi := &file_wire_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4948,7 +5022,7 @@ func (x *CertificateUpdateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateUpdateAnswer.ProtoReflect.Descriptor instead.
 func (*CertificateUpdateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{60}
+	return file_wire_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CertificateUpdateAnswer) GetCertificate() string {
@@ -4972,7 +5046,7 @@ type AuthorityChange struct {
 
 func (x *AuthorityChange) Reset() {
 	*x = AuthorityChange{}
-	mi := &file_wire_proto_msgTypes[61]
+	mi := &file_wire_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4984,7 +5058,7 @@ func (x *AuthorityChange) String() string {
 func (*AuthorityChange) ProtoMessage() {}
 
 func (x *AuthorityChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[61]
+	mi := &file_wire_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4997,7 +5071,7 @@ func (x *AuthorityChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityChange.ProtoReflect.Descriptor instead.
 func (*AuthorityChange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{61}
+	return file_wire_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AuthorityChange) GetKeepOld() bool {
@@ -5030,7 +5104,7 @@ type ClusterStatusRequest struct {
 
 func (x *ClusterStatusRequest) Reset() {
 	*x = ClusterStatusRequest{}
-	mi := &file_wire_proto_msgTypes[62]
+	mi := &file_wire_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5042,7 +5116,7 @@ func (x *ClusterStatusRequest) String() string {
 func (*ClusterStatusRequest) ProtoMessage() {}
 
 func (x *ClusterStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[62]
+	mi := &file_wire_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5055,7 +5129,7 @@ func (x *ClusterStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusRequest.ProtoReflect.Descriptor instead.
 func (*ClusterStatusRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{62}
+	return file_wire_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ClusterStatusRequest) GetLevel() Level {
@@ -5114,7 +5188,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_wire_proto_msgTypes[63]
+	mi := &file_wire_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5126,7 +5200,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[63]
+	mi := &file_wire_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5139,7 +5213,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{63}
+	return file_wire_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Counters) GetObjects() uint64 {
@@ -5358,7 +5432,7 @@ type MetaMember struct {
 
 func (x *MetaMember) Reset() {
 	*x = MetaMember{}
-	mi := &file_wire_proto_msgTypes[64]
+	mi := &file_wire_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5370,7 +5444,7 @@ func (x *MetaMember) String() string {
 func (*MetaMember) ProtoMessage() {}
 
 func (x *MetaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[64]
+	mi := &file_wire_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5383,7 +5457,7 @@ func (x *MetaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetaMember.ProtoReflect.Descriptor instead.
 func (*MetaMember) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{64}
+	return file_wire_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *MetaMember) GetId() string {
@@ -5491,7 +5565,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_wire_proto_msgTypes[65]
+	mi := &file_wire_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5503,7 +5577,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[65]
+	mi := &file_wire_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5516,7 +5590,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{65}
+	return file_wire_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ClusterStatus) GetCluster() []byte {
@@ -5708,7 +5782,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_wire_proto_msgTypes[66]
+	mi := &file_wire_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5720,7 +5794,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[66]
+	mi := &file_wire_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5733,7 +5807,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{66}
+	return file_wire_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Ack) GetHash() []byte {
@@ -5818,7 +5892,7 @@ type TouchRequest struct {
 
 func (x *TouchRequest) Reset() {
 	*x = TouchRequest{}
-	mi := &file_wire_proto_msgTypes[67]
+	mi := &file_wire_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5830,7 +5904,7 @@ func (x *TouchRequest) String() string {
 func (*TouchRequest) ProtoMessage() {}
 
 func (x *TouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[67]
+	mi := &file_wire_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5843,7 +5917,7 @@ func (x *TouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TouchRequest.ProtoReflect.Descriptor instead.
 func (*TouchRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{67}
+	return file_wire_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *TouchRequest) GetHashes() []byte {
@@ -5881,7 +5955,7 @@ type TouchAnswer struct {
 
 func (x *TouchAnswer) Reset() {
 	*x = TouchAnswer{}
-	mi := &file_wire_proto_msgTypes[68]
+	mi := &file_wire_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5893,7 +5967,7 @@ func (x *TouchAnswer) String() string {
 func (*TouchAnswer) ProtoMessage() {}
 
 func (x *TouchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[68]
+	mi := &file_wire_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5906,7 +5980,7 @@ func (x *TouchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TouchAnswer.ProtoReflect.Descriptor instead.
 func (*TouchAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{68}
+	return file_wire_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *TouchAnswer) GetAcks() []*Ack {
@@ -5952,7 +6026,7 @@ type InventoryItem struct {
 
 func (x *InventoryItem) Reset() {
 	*x = InventoryItem{}
-	mi := &file_wire_proto_msgTypes[69]
+	mi := &file_wire_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5964,7 +6038,7 @@ func (x *InventoryItem) String() string {
 func (*InventoryItem) ProtoMessage() {}
 
 func (x *InventoryItem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[69]
+	mi := &file_wire_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5977,7 +6051,7 @@ func (x *InventoryItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryItem.ProtoReflect.Descriptor instead.
 func (*InventoryItem) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{69}
+	return file_wire_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *InventoryItem) GetHash() []byte {
@@ -6036,7 +6110,7 @@ type InventoryPage struct {
 
 func (x *InventoryPage) Reset() {
 	*x = InventoryPage{}
-	mi := &file_wire_proto_msgTypes[70]
+	mi := &file_wire_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6048,7 +6122,7 @@ func (x *InventoryPage) String() string {
 func (*InventoryPage) ProtoMessage() {}
 
 func (x *InventoryPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[70]
+	mi := &file_wire_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6061,7 +6135,7 @@ func (x *InventoryPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryPage.ProtoReflect.Descriptor instead.
 func (*InventoryPage) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{70}
+	return file_wire_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *InventoryPage) GetItems() []*InventoryItem {
@@ -6122,7 +6196,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_wire_proto_msgTypes[71]
+	mi := &file_wire_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6134,7 +6208,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[71]
+	mi := &file_wire_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6147,7 +6221,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{71}
+	return file_wire_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DiskStatus) GetNumber() uint32 {
@@ -6276,7 +6350,7 @@ type ForgetDiskRequest struct {
 
 func (x *ForgetDiskRequest) Reset() {
 	*x = ForgetDiskRequest{}
-	mi := &file_wire_proto_msgTypes[72]
+	mi := &file_wire_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6288,7 +6362,7 @@ func (x *ForgetDiskRequest) String() string {
 func (*ForgetDiskRequest) ProtoMessage() {}
 
 func (x *ForgetDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[72]
+	mi := &file_wire_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6301,7 +6375,7 @@ func (x *ForgetDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDiskRequest.ProtoReflect.Descriptor instead.
 func (*ForgetDiskRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{72}
+	return file_wire_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ForgetDiskRequest) GetDisk() []byte {
@@ -6326,7 +6400,7 @@ type ForgetDiskAnswer struct {
 
 func (x *ForgetDiskAnswer) Reset() {
 	*x = ForgetDiskAnswer{}
-	mi := &file_wire_proto_msgTypes[73]
+	mi := &file_wire_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6338,7 +6412,7 @@ func (x *ForgetDiskAnswer) String() string {
 func (*ForgetDiskAnswer) ProtoMessage() {}
 
 func (x *ForgetDiskAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[73]
+	mi := &file_wire_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6351,7 +6425,7 @@ func (x *ForgetDiskAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDiskAnswer.ProtoReflect.Descriptor instead.
 func (*ForgetDiskAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{73}
+	return file_wire_proto_rawDescGZIP(), []int{74}
 }
 
 type BlockserverStatus struct {
@@ -6372,7 +6446,7 @@ type BlockserverStatus struct {
 
 func (x *BlockserverStatus) Reset() {
 	*x = BlockserverStatus{}
-	mi := &file_wire_proto_msgTypes[74]
+	mi := &file_wire_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6384,7 +6458,7 @@ func (x *BlockserverStatus) String() string {
 func (*BlockserverStatus) ProtoMessage() {}
 
 func (x *BlockserverStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[74]
+	mi := &file_wire_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6397,7 +6471,7 @@ func (x *BlockserverStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockserverStatus.ProtoReflect.Descriptor instead.
 func (*BlockserverStatus) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{74}
+	return file_wire_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *BlockserverStatus) GetCluster() []byte {
@@ -6487,7 +6561,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_wire_proto_msgTypes[75]
+	mi := &file_wire_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6499,7 +6573,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[75]
+	mi := &file_wire_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6512,7 +6586,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{75}
+	return file_wire_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Order) GetId() uint64 {
@@ -6586,7 +6660,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_wire_proto_msgTypes[76]
+	mi := &file_wire_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6598,7 +6672,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[76]
+	mi := &file_wire_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6611,7 +6685,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{76}
+	return file_wire_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *OrdersRequest) GetGeneration() uint32 {
@@ -6670,7 +6744,7 @@ type OrderAnswer struct {
 
 func (x *OrderAnswer) Reset() {
 	*x = OrderAnswer{}
-	mi := &file_wire_proto_msgTypes[77]
+	mi := &file_wire_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6682,7 +6756,7 @@ func (x *OrderAnswer) String() string {
 func (*OrderAnswer) ProtoMessage() {}
 
 func (x *OrderAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[77]
+	mi := &file_wire_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6695,7 +6769,7 @@ func (x *OrderAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderAnswer.ProtoReflect.Descriptor instead.
 func (*OrderAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{77}
+	return file_wire_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *OrderAnswer) GetId() uint64 {
@@ -6747,7 +6821,7 @@ type OrdersAnswer struct {
 
 func (x *OrdersAnswer) Reset() {
 	*x = OrdersAnswer{}
-	mi := &file_wire_proto_msgTypes[78]
+	mi := &file_wire_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6759,7 +6833,7 @@ func (x *OrdersAnswer) String() string {
 func (*OrdersAnswer) ProtoMessage() {}
 
 func (x *OrdersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[78]
+	mi := &file_wire_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6772,7 +6846,7 @@ func (x *OrdersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersAnswer.ProtoReflect.Descriptor instead.
 func (*OrdersAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{78}
+	return file_wire_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *OrdersAnswer) GetAnswers() []*OrderAnswer {
@@ -6816,7 +6890,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_wire_proto_msgTypes[79]
+	mi := &file_wire_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6828,7 +6902,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[79]
+	mi := &file_wire_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6841,7 +6915,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{79}
+	return file_wire_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ExplainRequest) GetHash() []byte {
@@ -6880,7 +6954,7 @@ type ExplainAnswer struct {
 
 func (x *ExplainAnswer) Reset() {
 	*x = ExplainAnswer{}
-	mi := &file_wire_proto_msgTypes[80]
+	mi := &file_wire_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6892,7 +6966,7 @@ func (x *ExplainAnswer) String() string {
 func (*ExplainAnswer) ProtoMessage() {}
 
 func (x *ExplainAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[80]
+	mi := &file_wire_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6905,7 +6979,7 @@ func (x *ExplainAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAnswer.ProtoReflect.Descriptor instead.
 func (*ExplainAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{80}
+	return file_wire_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ExplainAnswer) GetBlock() *BlockInfoAnswer {
@@ -6980,7 +7054,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_wire_proto_msgTypes[81]
+	mi := &file_wire_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6992,7 +7066,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[81]
+	mi := &file_wire_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7005,7 +7079,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{81}
+	return file_wire_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Holder) GetBucket() string {
@@ -7061,7 +7135,7 @@ type WorkRow struct {
 
 func (x *WorkRow) Reset() {
 	*x = WorkRow{}
-	mi := &file_wire_proto_msgTypes[82]
+	mi := &file_wire_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7073,7 +7147,7 @@ func (x *WorkRow) String() string {
 func (*WorkRow) ProtoMessage() {}
 
 func (x *WorkRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[82]
+	mi := &file_wire_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7086,7 +7160,7 @@ func (x *WorkRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRow.ProtoReflect.Descriptor instead.
 func (*WorkRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{82}
+	return file_wire_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *WorkRow) GetClass() uint32 {
@@ -7151,7 +7225,7 @@ type WorkListRequest struct {
 
 func (x *WorkListRequest) Reset() {
 	*x = WorkListRequest{}
-	mi := &file_wire_proto_msgTypes[83]
+	mi := &file_wire_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7163,7 +7237,7 @@ func (x *WorkListRequest) String() string {
 func (*WorkListRequest) ProtoMessage() {}
 
 func (x *WorkListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[83]
+	mi := &file_wire_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7176,7 +7250,7 @@ func (x *WorkListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkListRequest.ProtoReflect.Descriptor instead.
 func (*WorkListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{83}
+	return file_wire_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *WorkListRequest) GetClass() uint32 {
@@ -7214,7 +7288,7 @@ type WorkListAnswer struct {
 
 func (x *WorkListAnswer) Reset() {
 	*x = WorkListAnswer{}
-	mi := &file_wire_proto_msgTypes[84]
+	mi := &file_wire_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7226,7 +7300,7 @@ func (x *WorkListAnswer) String() string {
 func (*WorkListAnswer) ProtoMessage() {}
 
 func (x *WorkListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[84]
+	mi := &file_wire_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7239,7 +7313,7 @@ func (x *WorkListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkListAnswer.ProtoReflect.Descriptor instead.
 func (*WorkListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{84}
+	return file_wire_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *WorkListAnswer) GetRows() []*WorkRow {
@@ -7299,7 +7373,7 @@ type WorkSettings struct {
 
 func (x *WorkSettings) Reset() {
 	*x = WorkSettings{}
-	mi := &file_wire_proto_msgTypes[85]
+	mi := &file_wire_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7311,7 +7385,7 @@ func (x *WorkSettings) String() string {
 func (*WorkSettings) ProtoMessage() {}
 
 func (x *WorkSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[85]
+	mi := &file_wire_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7324,7 +7398,7 @@ func (x *WorkSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkSettings.ProtoReflect.Descriptor instead.
 func (*WorkSettings) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{85}
+	return file_wire_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *WorkSettings) GetPausedClasses() uint32 {
@@ -7395,7 +7469,7 @@ type WorkRetryRequest struct {
 
 func (x *WorkRetryRequest) Reset() {
 	*x = WorkRetryRequest{}
-	mi := &file_wire_proto_msgTypes[86]
+	mi := &file_wire_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7407,7 +7481,7 @@ func (x *WorkRetryRequest) String() string {
 func (*WorkRetryRequest) ProtoMessage() {}
 
 func (x *WorkRetryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[86]
+	mi := &file_wire_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7420,7 +7494,7 @@ func (x *WorkRetryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRetryRequest.ProtoReflect.Descriptor instead.
 func (*WorkRetryRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{86}
+	return file_wire_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *WorkRetryRequest) GetClass() uint32 {
@@ -7453,7 +7527,7 @@ type WorkRetryAnswer struct {
 
 func (x *WorkRetryAnswer) Reset() {
 	*x = WorkRetryAnswer{}
-	mi := &file_wire_proto_msgTypes[87]
+	mi := &file_wire_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7465,7 +7539,7 @@ func (x *WorkRetryAnswer) String() string {
 func (*WorkRetryAnswer) ProtoMessage() {}
 
 func (x *WorkRetryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[87]
+	mi := &file_wire_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7478,7 +7552,7 @@ func (x *WorkRetryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRetryAnswer.ProtoReflect.Descriptor instead.
 func (*WorkRetryAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{87}
+	return file_wire_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *WorkRetryAnswer) GetVersion() *Version {
@@ -7507,7 +7581,7 @@ type WorkSetRequest struct {
 
 func (x *WorkSetRequest) Reset() {
 	*x = WorkSetRequest{}
-	mi := &file_wire_proto_msgTypes[88]
+	mi := &file_wire_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7519,7 +7593,7 @@ func (x *WorkSetRequest) String() string {
 func (*WorkSetRequest) ProtoMessage() {}
 
 func (x *WorkSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[88]
+	mi := &file_wire_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7532,7 +7606,7 @@ func (x *WorkSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkSetRequest.ProtoReflect.Descriptor instead.
 func (*WorkSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{88}
+	return file_wire_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *WorkSetRequest) GetPause() uint32 {
@@ -7608,7 +7682,7 @@ type WorkSetAnswer struct {
 
 func (x *WorkSetAnswer) Reset() {
 	*x = WorkSetAnswer{}
-	mi := &file_wire_proto_msgTypes[89]
+	mi := &file_wire_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7620,7 +7694,7 @@ func (x *WorkSetAnswer) String() string {
 func (*WorkSetAnswer) ProtoMessage() {}
 
 func (x *WorkSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[89]
+	mi := &file_wire_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7633,7 +7707,7 @@ func (x *WorkSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkSetAnswer.ProtoReflect.Descriptor instead.
 func (*WorkSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{89}
+	return file_wire_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *WorkSetAnswer) GetSettings() *WorkSettings {
@@ -7663,7 +7737,7 @@ type WorkPlanRequest struct {
 
 func (x *WorkPlanRequest) Reset() {
 	*x = WorkPlanRequest{}
-	mi := &file_wire_proto_msgTypes[90]
+	mi := &file_wire_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7675,7 +7749,7 @@ func (x *WorkPlanRequest) String() string {
 func (*WorkPlanRequest) ProtoMessage() {}
 
 func (x *WorkPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[90]
+	mi := &file_wire_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7688,7 +7762,7 @@ func (x *WorkPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkPlanRequest.ProtoReflect.Descriptor instead.
 func (*WorkPlanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{90}
+	return file_wire_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *WorkPlanRequest) GetCount() uint32 {
@@ -7720,7 +7794,7 @@ type WorkPlanAnswer struct {
 
 func (x *WorkPlanAnswer) Reset() {
 	*x = WorkPlanAnswer{}
-	mi := &file_wire_proto_msgTypes[91]
+	mi := &file_wire_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7732,7 +7806,7 @@ func (x *WorkPlanAnswer) String() string {
 func (*WorkPlanAnswer) ProtoMessage() {}
 
 func (x *WorkPlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[91]
+	mi := &file_wire_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7745,7 +7819,7 @@ func (x *WorkPlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkPlanAnswer.ProtoReflect.Descriptor instead.
 func (*WorkPlanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{91}
+	return file_wire_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *WorkPlanAnswer) GetSteps() []string {
@@ -7791,7 +7865,7 @@ type WorkWaiting struct {
 
 func (x *WorkWaiting) Reset() {
 	*x = WorkWaiting{}
-	mi := &file_wire_proto_msgTypes[92]
+	mi := &file_wire_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7803,7 +7877,7 @@ func (x *WorkWaiting) String() string {
 func (*WorkWaiting) ProtoMessage() {}
 
 func (x *WorkWaiting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[92]
+	mi := &file_wire_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7816,7 +7890,7 @@ func (x *WorkWaiting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkWaiting.ProtoReflect.Descriptor instead.
 func (*WorkWaiting) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{92}
+	return file_wire_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *WorkWaiting) GetClass() uint32 {
@@ -7870,7 +7944,7 @@ type TrashedObject struct {
 
 func (x *TrashedObject) Reset() {
 	*x = TrashedObject{}
-	mi := &file_wire_proto_msgTypes[93]
+	mi := &file_wire_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7882,7 +7956,7 @@ func (x *TrashedObject) String() string {
 func (*TrashedObject) ProtoMessage() {}
 
 func (x *TrashedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[93]
+	mi := &file_wire_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7895,7 +7969,7 @@ func (x *TrashedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashedObject.ProtoReflect.Descriptor instead.
 func (*TrashedObject) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{93}
+	return file_wire_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *TrashedObject) GetObject() *ObjectInfo {
@@ -7942,7 +8016,7 @@ type UndeleteRequest struct {
 
 func (x *UndeleteRequest) Reset() {
 	*x = UndeleteRequest{}
-	mi := &file_wire_proto_msgTypes[94]
+	mi := &file_wire_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7954,7 +8028,7 @@ func (x *UndeleteRequest) String() string {
 func (*UndeleteRequest) ProtoMessage() {}
 
 func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[94]
+	mi := &file_wire_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7967,7 +8041,7 @@ func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteRequest.ProtoReflect.Descriptor instead.
 func (*UndeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{94}
+	return file_wire_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *UndeleteRequest) GetCall() *Call {
@@ -8019,7 +8093,7 @@ type UndeleteAnswer struct {
 
 func (x *UndeleteAnswer) Reset() {
 	*x = UndeleteAnswer{}
-	mi := &file_wire_proto_msgTypes[95]
+	mi := &file_wire_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8031,7 +8105,7 @@ func (x *UndeleteAnswer) String() string {
 func (*UndeleteAnswer) ProtoMessage() {}
 
 func (x *UndeleteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[95]
+	mi := &file_wire_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8044,7 +8118,7 @@ func (x *UndeleteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteAnswer.ProtoReflect.Descriptor instead.
 func (*UndeleteAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{95}
+	return file_wire_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *UndeleteAnswer) GetVersion() *Version {
@@ -8092,7 +8166,7 @@ type TrashListRequest struct {
 
 func (x *TrashListRequest) Reset() {
 	*x = TrashListRequest{}
-	mi := &file_wire_proto_msgTypes[96]
+	mi := &file_wire_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8104,7 +8178,7 @@ func (x *TrashListRequest) String() string {
 func (*TrashListRequest) ProtoMessage() {}
 
 func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[96]
+	mi := &file_wire_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8117,7 +8191,7 @@ func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListRequest.ProtoReflect.Descriptor instead.
 func (*TrashListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{96}
+	return file_wire_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *TrashListRequest) GetBucket() string {
@@ -8184,7 +8258,7 @@ type TrashListAnswer struct {
 
 func (x *TrashListAnswer) Reset() {
 	*x = TrashListAnswer{}
-	mi := &file_wire_proto_msgTypes[97]
+	mi := &file_wire_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8196,7 +8270,7 @@ func (x *TrashListAnswer) String() string {
 func (*TrashListAnswer) ProtoMessage() {}
 
 func (x *TrashListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[97]
+	mi := &file_wire_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8209,7 +8283,7 @@ func (x *TrashListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListAnswer.ProtoReflect.Descriptor instead.
 func (*TrashListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{97}
+	return file_wire_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *TrashListAnswer) GetObjects() []*TrashedObject {
@@ -8264,7 +8338,7 @@ type TrashEmptyRequest struct {
 
 func (x *TrashEmptyRequest) Reset() {
 	*x = TrashEmptyRequest{}
-	mi := &file_wire_proto_msgTypes[98]
+	mi := &file_wire_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8276,7 +8350,7 @@ func (x *TrashEmptyRequest) String() string {
 func (*TrashEmptyRequest) ProtoMessage() {}
 
 func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[98]
+	mi := &file_wire_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8289,7 +8363,7 @@ func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyRequest.ProtoReflect.Descriptor instead.
 func (*TrashEmptyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{98}
+	return file_wire_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *TrashEmptyRequest) GetBucket() string {
@@ -8342,7 +8416,7 @@ type TrashEmptyAnswer struct {
 
 func (x *TrashEmptyAnswer) Reset() {
 	*x = TrashEmptyAnswer{}
-	mi := &file_wire_proto_msgTypes[99]
+	mi := &file_wire_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8354,7 +8428,7 @@ func (x *TrashEmptyAnswer) String() string {
 func (*TrashEmptyAnswer) ProtoMessage() {}
 
 func (x *TrashEmptyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[99]
+	mi := &file_wire_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8367,7 +8441,7 @@ func (x *TrashEmptyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyAnswer.ProtoReflect.Descriptor instead.
 func (*TrashEmptyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{99}
+	return file_wire_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *TrashEmptyAnswer) GetEmptied() uint32 {
@@ -8424,7 +8498,7 @@ type BucketInfo struct {
 
 func (x *BucketInfo) Reset() {
 	*x = BucketInfo{}
-	mi := &file_wire_proto_msgTypes[100]
+	mi := &file_wire_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8436,7 +8510,7 @@ func (x *BucketInfo) String() string {
 func (*BucketInfo) ProtoMessage() {}
 
 func (x *BucketInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[100]
+	mi := &file_wire_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8449,7 +8523,7 @@ func (x *BucketInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketInfo.ProtoReflect.Descriptor instead.
 func (*BucketInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{100}
+	return file_wire_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *BucketInfo) GetBucket() string {
@@ -8494,7 +8568,7 @@ type BucketSetRequest struct {
 
 func (x *BucketSetRequest) Reset() {
 	*x = BucketSetRequest{}
-	mi := &file_wire_proto_msgTypes[101]
+	mi := &file_wire_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8506,7 +8580,7 @@ func (x *BucketSetRequest) String() string {
 func (*BucketSetRequest) ProtoMessage() {}
 
 func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[101]
+	mi := &file_wire_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8519,7 +8593,7 @@ func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetRequest.ProtoReflect.Descriptor instead.
 func (*BucketSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{101}
+	return file_wire_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *BucketSetRequest) GetBucket() string {
@@ -8560,7 +8634,7 @@ type BucketSetAnswer struct {
 
 func (x *BucketSetAnswer) Reset() {
 	*x = BucketSetAnswer{}
-	mi := &file_wire_proto_msgTypes[102]
+	mi := &file_wire_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8572,7 +8646,7 @@ func (x *BucketSetAnswer) String() string {
 func (*BucketSetAnswer) ProtoMessage() {}
 
 func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[102]
+	mi := &file_wire_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8585,7 +8659,7 @@ func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{102}
+	return file_wire_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *BucketSetAnswer) GetBucket() *BucketInfo {
@@ -8613,7 +8687,7 @@ type BucketGetRequest struct {
 
 func (x *BucketGetRequest) Reset() {
 	*x = BucketGetRequest{}
-	mi := &file_wire_proto_msgTypes[103]
+	mi := &file_wire_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8625,7 +8699,7 @@ func (x *BucketGetRequest) String() string {
 func (*BucketGetRequest) ProtoMessage() {}
 
 func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[103]
+	mi := &file_wire_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8638,7 +8712,7 @@ func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetRequest.ProtoReflect.Descriptor instead.
 func (*BucketGetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{103}
+	return file_wire_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *BucketGetRequest) GetBucket() string {
@@ -8672,7 +8746,7 @@ type BucketGetAnswer struct {
 
 func (x *BucketGetAnswer) Reset() {
 	*x = BucketGetAnswer{}
-	mi := &file_wire_proto_msgTypes[104]
+	mi := &file_wire_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8684,7 +8758,7 @@ func (x *BucketGetAnswer) String() string {
 func (*BucketGetAnswer) ProtoMessage() {}
 
 func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[104]
+	mi := &file_wire_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8697,7 +8771,7 @@ func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketGetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{104}
+	return file_wire_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *BucketGetAnswer) GetBucket() *BucketInfo {
@@ -8727,7 +8801,7 @@ type DeletePrefixRequest struct {
 
 func (x *DeletePrefixRequest) Reset() {
 	*x = DeletePrefixRequest{}
-	mi := &file_wire_proto_msgTypes[105]
+	mi := &file_wire_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8739,7 +8813,7 @@ func (x *DeletePrefixRequest) String() string {
 func (*DeletePrefixRequest) ProtoMessage() {}
 
 func (x *DeletePrefixRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[105]
+	mi := &file_wire_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8752,7 +8826,7 @@ func (x *DeletePrefixRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePrefixRequest.ProtoReflect.Descriptor instead.
 func (*DeletePrefixRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{105}
+	return file_wire_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *DeletePrefixRequest) GetCall() *Call {
@@ -8786,7 +8860,7 @@ type DeletePrefixAnswer struct {
 
 func (x *DeletePrefixAnswer) Reset() {
 	*x = DeletePrefixAnswer{}
-	mi := &file_wire_proto_msgTypes[106]
+	mi := &file_wire_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8798,7 +8872,7 @@ func (x *DeletePrefixAnswer) String() string {
 func (*DeletePrefixAnswer) ProtoMessage() {}
 
 func (x *DeletePrefixAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[106]
+	mi := &file_wire_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8811,7 +8885,7 @@ func (x *DeletePrefixAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePrefixAnswer.ProtoReflect.Descriptor instead.
 func (*DeletePrefixAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{106}
+	return file_wire_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *DeletePrefixAnswer) GetJob() *Version {
@@ -8833,7 +8907,7 @@ type PrefixListRequest struct {
 
 func (x *PrefixListRequest) Reset() {
 	*x = PrefixListRequest{}
-	mi := &file_wire_proto_msgTypes[107]
+	mi := &file_wire_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8845,7 +8919,7 @@ func (x *PrefixListRequest) String() string {
 func (*PrefixListRequest) ProtoMessage() {}
 
 func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[107]
+	mi := &file_wire_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8858,7 +8932,7 @@ func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListRequest.ProtoReflect.Descriptor instead.
 func (*PrefixListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{107}
+	return file_wire_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *PrefixListRequest) GetEnded() bool {
@@ -8902,7 +8976,7 @@ type PrefixJobInfo struct {
 
 func (x *PrefixJobInfo) Reset() {
 	*x = PrefixJobInfo{}
-	mi := &file_wire_proto_msgTypes[108]
+	mi := &file_wire_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8914,7 +8988,7 @@ func (x *PrefixJobInfo) String() string {
 func (*PrefixJobInfo) ProtoMessage() {}
 
 func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[108]
+	mi := &file_wire_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8927,7 +9001,7 @@ func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJobInfo.ProtoReflect.Descriptor instead.
 func (*PrefixJobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{108}
+	return file_wire_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *PrefixJobInfo) GetJob() *Version {
@@ -9032,7 +9106,7 @@ type PrefixListAnswer struct {
 
 func (x *PrefixListAnswer) Reset() {
 	*x = PrefixListAnswer{}
-	mi := &file_wire_proto_msgTypes[109]
+	mi := &file_wire_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9044,7 +9118,7 @@ func (x *PrefixListAnswer) String() string {
 func (*PrefixListAnswer) ProtoMessage() {}
 
 func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[109]
+	mi := &file_wire_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9057,7 +9131,7 @@ func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{109}
+	return file_wire_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *PrefixListAnswer) GetJobs() []*PrefixJobInfo {
@@ -9083,7 +9157,7 @@ type PrefixCancelRequest struct {
 
 func (x *PrefixCancelRequest) Reset() {
 	*x = PrefixCancelRequest{}
-	mi := &file_wire_proto_msgTypes[110]
+	mi := &file_wire_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9095,7 +9169,7 @@ func (x *PrefixCancelRequest) String() string {
 func (*PrefixCancelRequest) ProtoMessage() {}
 
 func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[110]
+	mi := &file_wire_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9108,7 +9182,7 @@ func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelRequest.ProtoReflect.Descriptor instead.
 func (*PrefixCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{110}
+	return file_wire_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *PrefixCancelRequest) GetJob() *Version {
@@ -9127,7 +9201,7 @@ type PrefixCancelAnswer struct {
 
 func (x *PrefixCancelAnswer) Reset() {
 	*x = PrefixCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[111]
+	mi := &file_wire_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9139,7 +9213,7 @@ func (x *PrefixCancelAnswer) String() string {
 func (*PrefixCancelAnswer) ProtoMessage() {}
 
 func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[111]
+	mi := &file_wire_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9152,7 +9226,7 @@ func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{111}
+	return file_wire_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *PrefixCancelAnswer) GetVersion() *Version {
@@ -9220,7 +9294,7 @@ type AuditRow struct {
 
 func (x *AuditRow) Reset() {
 	*x = AuditRow{}
-	mi := &file_wire_proto_msgTypes[112]
+	mi := &file_wire_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9232,7 +9306,7 @@ func (x *AuditRow) String() string {
 func (*AuditRow) ProtoMessage() {}
 
 func (x *AuditRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[112]
+	mi := &file_wire_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9245,7 +9319,7 @@ func (x *AuditRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRow.ProtoReflect.Descriptor instead.
 func (*AuditRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{112}
+	return file_wire_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *AuditRow) GetVersion() *Version {
@@ -9442,7 +9516,7 @@ type AuditSetting struct {
 
 func (x *AuditSetting) Reset() {
 	*x = AuditSetting{}
-	mi := &file_wire_proto_msgTypes[113]
+	mi := &file_wire_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9454,7 +9528,7 @@ func (x *AuditSetting) String() string {
 func (*AuditSetting) ProtoMessage() {}
 
 func (x *AuditSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[113]
+	mi := &file_wire_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9467,7 +9541,7 @@ func (x *AuditSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditSetting.ProtoReflect.Descriptor instead.
 func (*AuditSetting) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{113}
+	return file_wire_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *AuditSetting) GetName() string {
@@ -9505,7 +9579,7 @@ type AuditObject struct {
 
 func (x *AuditObject) Reset() {
 	*x = AuditObject{}
-	mi := &file_wire_proto_msgTypes[114]
+	mi := &file_wire_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9517,7 +9591,7 @@ func (x *AuditObject) String() string {
 func (*AuditObject) ProtoMessage() {}
 
 func (x *AuditObject) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[114]
+	mi := &file_wire_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9530,7 +9604,7 @@ func (x *AuditObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditObject.ProtoReflect.Descriptor instead.
 func (*AuditObject) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{114}
+	return file_wire_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *AuditObject) GetName() string {
@@ -9572,7 +9646,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_wire_proto_msgTypes[115]
+	mi := &file_wire_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9584,7 +9658,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[115]
+	mi := &file_wire_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9597,7 +9671,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{115}
+	return file_wire_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *AuditRequest) GetAfter() *Version {
@@ -9672,7 +9746,7 @@ type AuditAnswer struct {
 
 func (x *AuditAnswer) Reset() {
 	*x = AuditAnswer{}
-	mi := &file_wire_proto_msgTypes[116]
+	mi := &file_wire_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9684,7 +9758,7 @@ func (x *AuditAnswer) String() string {
 func (*AuditAnswer) ProtoMessage() {}
 
 func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[116]
+	mi := &file_wire_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9697,7 +9771,7 @@ func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditAnswer.ProtoReflect.Descriptor instead.
 func (*AuditAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{116}
+	return file_wire_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *AuditAnswer) GetRows() []*AuditRow {
@@ -9756,7 +9830,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_wire_proto_msgTypes[117]
+	mi := &file_wire_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9768,7 +9842,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[117]
+	mi := &file_wire_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9781,7 +9855,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{117}
+	return file_wire_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Grant) GetVerbs() uint32 {
@@ -9828,7 +9902,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_wire_proto_msgTypes[118]
+	mi := &file_wire_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9840,7 +9914,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[118]
+	mi := &file_wire_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9853,7 +9927,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{118}
+	return file_wire_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *KeyInfo) GetId() string {
@@ -9943,7 +10017,7 @@ type KeyCreateRequest struct {
 
 func (x *KeyCreateRequest) Reset() {
 	*x = KeyCreateRequest{}
-	mi := &file_wire_proto_msgTypes[119]
+	mi := &file_wire_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9955,7 +10029,7 @@ func (x *KeyCreateRequest) String() string {
 func (*KeyCreateRequest) ProtoMessage() {}
 
 func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[119]
+	mi := &file_wire_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9968,7 +10042,7 @@ func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateRequest.ProtoReflect.Descriptor instead.
 func (*KeyCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{119}
+	return file_wire_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *KeyCreateRequest) GetName() string {
@@ -10018,7 +10092,7 @@ type KeyCreateAnswer struct {
 
 func (x *KeyCreateAnswer) Reset() {
 	*x = KeyCreateAnswer{}
-	mi := &file_wire_proto_msgTypes[120]
+	mi := &file_wire_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10030,7 +10104,7 @@ func (x *KeyCreateAnswer) String() string {
 func (*KeyCreateAnswer) ProtoMessage() {}
 
 func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[120]
+	mi := &file_wire_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10043,7 +10117,7 @@ func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCreateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{120}
+	return file_wire_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *KeyCreateAnswer) GetKey() *KeyInfo {
@@ -10081,7 +10155,7 @@ type KeyListRequest struct {
 
 func (x *KeyListRequest) Reset() {
 	*x = KeyListRequest{}
-	mi := &file_wire_proto_msgTypes[121]
+	mi := &file_wire_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10093,7 +10167,7 @@ func (x *KeyListRequest) String() string {
 func (*KeyListRequest) ProtoMessage() {}
 
 func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[121]
+	mi := &file_wire_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10106,7 +10180,7 @@ func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{121}
+	return file_wire_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *KeyListRequest) GetId() string {
@@ -10141,7 +10215,7 @@ type KeyListAnswer struct {
 
 func (x *KeyListAnswer) Reset() {
 	*x = KeyListAnswer{}
-	mi := &file_wire_proto_msgTypes[122]
+	mi := &file_wire_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10153,7 +10227,7 @@ func (x *KeyListAnswer) String() string {
 func (*KeyListAnswer) ProtoMessage() {}
 
 func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[122]
+	mi := &file_wire_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10166,7 +10240,7 @@ func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListAnswer.ProtoReflect.Descriptor instead.
 func (*KeyListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{122}
+	return file_wire_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *KeyListAnswer) GetKeys() []*KeyInfo {
@@ -10207,7 +10281,7 @@ type KeyRotateRequest struct {
 
 func (x *KeyRotateRequest) Reset() {
 	*x = KeyRotateRequest{}
-	mi := &file_wire_proto_msgTypes[123]
+	mi := &file_wire_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10219,7 +10293,7 @@ func (x *KeyRotateRequest) String() string {
 func (*KeyRotateRequest) ProtoMessage() {}
 
 func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[123]
+	mi := &file_wire_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10232,7 +10306,7 @@ func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateRequest.ProtoReflect.Descriptor instead.
 func (*KeyRotateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{123}
+	return file_wire_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *KeyRotateRequest) GetId() string {
@@ -10274,7 +10348,7 @@ type KeyRotateAnswer struct {
 
 func (x *KeyRotateAnswer) Reset() {
 	*x = KeyRotateAnswer{}
-	mi := &file_wire_proto_msgTypes[124]
+	mi := &file_wire_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10286,7 +10360,7 @@ func (x *KeyRotateAnswer) String() string {
 func (*KeyRotateAnswer) ProtoMessage() {}
 
 func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[124]
+	mi := &file_wire_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10299,7 +10373,7 @@ func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRotateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{124}
+	return file_wire_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *KeyRotateAnswer) GetKey() *KeyInfo {
@@ -10338,7 +10412,7 @@ type KeySigningRequest struct {
 
 func (x *KeySigningRequest) Reset() {
 	*x = KeySigningRequest{}
-	mi := &file_wire_proto_msgTypes[125]
+	mi := &file_wire_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10350,7 +10424,7 @@ func (x *KeySigningRequest) String() string {
 func (*KeySigningRequest) ProtoMessage() {}
 
 func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[125]
+	mi := &file_wire_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10363,7 +10437,7 @@ func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningRequest.ProtoReflect.Descriptor instead.
 func (*KeySigningRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{125}
+	return file_wire_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *KeySigningRequest) GetId() string {
@@ -10406,7 +10480,7 @@ type KeySigningAnswer struct {
 
 func (x *KeySigningAnswer) Reset() {
 	*x = KeySigningAnswer{}
-	mi := &file_wire_proto_msgTypes[126]
+	mi := &file_wire_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10418,7 +10492,7 @@ func (x *KeySigningAnswer) String() string {
 func (*KeySigningAnswer) ProtoMessage() {}
 
 func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[126]
+	mi := &file_wire_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10431,7 +10505,7 @@ func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningAnswer.ProtoReflect.Descriptor instead.
 func (*KeySigningAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{126}
+	return file_wire_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *KeySigningAnswer) GetKey() *KeyInfo {
@@ -10464,7 +10538,7 @@ type KeyRevokeRequest struct {
 
 func (x *KeyRevokeRequest) Reset() {
 	*x = KeyRevokeRequest{}
-	mi := &file_wire_proto_msgTypes[127]
+	mi := &file_wire_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10476,7 +10550,7 @@ func (x *KeyRevokeRequest) String() string {
 func (*KeyRevokeRequest) ProtoMessage() {}
 
 func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[127]
+	mi := &file_wire_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10489,7 +10563,7 @@ func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeRequest.ProtoReflect.Descriptor instead.
 func (*KeyRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{127}
+	return file_wire_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *KeyRevokeRequest) GetId() string {
@@ -10508,7 +10582,7 @@ type KeyRevokeAnswer struct {
 
 func (x *KeyRevokeAnswer) Reset() {
 	*x = KeyRevokeAnswer{}
-	mi := &file_wire_proto_msgTypes[128]
+	mi := &file_wire_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10520,7 +10594,7 @@ func (x *KeyRevokeAnswer) String() string {
 func (*KeyRevokeAnswer) ProtoMessage() {}
 
 func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[128]
+	mi := &file_wire_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10533,7 +10607,7 @@ func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRevokeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{128}
+	return file_wire_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *KeyRevokeAnswer) GetVersion() *Version {
@@ -10556,7 +10630,7 @@ type NodeChange struct {
 
 func (x *NodeChange) Reset() {
 	*x = NodeChange{}
-	mi := &file_wire_proto_msgTypes[129]
+	mi := &file_wire_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10568,7 +10642,7 @@ func (x *NodeChange) String() string {
 func (*NodeChange) ProtoMessage() {}
 
 func (x *NodeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[129]
+	mi := &file_wire_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10581,7 +10655,7 @@ func (x *NodeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChange.ProtoReflect.Descriptor instead.
 func (*NodeChange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{129}
+	return file_wire_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *NodeChange) GetNode() uint32 {
@@ -10623,7 +10697,7 @@ type NodeListRequest struct {
 
 func (x *NodeListRequest) Reset() {
 	*x = NodeListRequest{}
-	mi := &file_wire_proto_msgTypes[130]
+	mi := &file_wire_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10635,7 +10709,7 @@ func (x *NodeListRequest) String() string {
 func (*NodeListRequest) ProtoMessage() {}
 
 func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[130]
+	mi := &file_wire_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10648,7 +10722,7 @@ func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListRequest.ProtoReflect.Descriptor instead.
 func (*NodeListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{130}
+	return file_wire_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *NodeListRequest) GetLevel() Level {
@@ -10697,7 +10771,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_wire_proto_msgTypes[131]
+	mi := &file_wire_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10709,7 +10783,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[131]
+	mi := &file_wire_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10722,7 +10796,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{131}
+	return file_wire_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *NodeInfo) GetNode() *BlockNode {
@@ -10847,7 +10921,7 @@ type NodeListAnswer struct {
 
 func (x *NodeListAnswer) Reset() {
 	*x = NodeListAnswer{}
-	mi := &file_wire_proto_msgTypes[132]
+	mi := &file_wire_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10859,7 +10933,7 @@ func (x *NodeListAnswer) String() string {
 func (*NodeListAnswer) ProtoMessage() {}
 
 func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[132]
+	mi := &file_wire_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10872,7 +10946,7 @@ func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListAnswer.ProtoReflect.Descriptor instead.
 func (*NodeListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{132}
+	return file_wire_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *NodeListAnswer) GetNodes() []*NodeInfo {
@@ -10901,7 +10975,7 @@ type NodeStopRequest struct {
 
 func (x *NodeStopRequest) Reset() {
 	*x = NodeStopRequest{}
-	mi := &file_wire_proto_msgTypes[133]
+	mi := &file_wire_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10913,7 +10987,7 @@ func (x *NodeStopRequest) String() string {
 func (*NodeStopRequest) ProtoMessage() {}
 
 func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[133]
+	mi := &file_wire_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10926,7 +11000,7 @@ func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopRequest.ProtoReflect.Descriptor instead.
 func (*NodeStopRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{133}
+	return file_wire_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *NodeStopRequest) GetNode() uint32 {
@@ -10959,7 +11033,7 @@ type NodeStopAnswer struct {
 
 func (x *NodeStopAnswer) Reset() {
 	*x = NodeStopAnswer{}
-	mi := &file_wire_proto_msgTypes[134]
+	mi := &file_wire_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10971,7 +11045,7 @@ func (x *NodeStopAnswer) String() string {
 func (*NodeStopAnswer) ProtoMessage() {}
 
 func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[134]
+	mi := &file_wire_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10984,7 +11058,7 @@ func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopAnswer.ProtoReflect.Descriptor instead.
 func (*NodeStopAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{134}
+	return file_wire_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *NodeStopAnswer) GetMayStop() bool {
@@ -11035,7 +11109,7 @@ type NodeSetRequest struct {
 
 func (x *NodeSetRequest) Reset() {
 	*x = NodeSetRequest{}
-	mi := &file_wire_proto_msgTypes[135]
+	mi := &file_wire_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11047,7 +11121,7 @@ func (x *NodeSetRequest) String() string {
 func (*NodeSetRequest) ProtoMessage() {}
 
 func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[135]
+	mi := &file_wire_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11060,7 +11134,7 @@ func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetRequest.ProtoReflect.Descriptor instead.
 func (*NodeSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{135}
+	return file_wire_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *NodeSetRequest) GetNode() uint32 {
@@ -11093,7 +11167,7 @@ type NodeSetAnswer struct {
 
 func (x *NodeSetAnswer) Reset() {
 	*x = NodeSetAnswer{}
-	mi := &file_wire_proto_msgTypes[136]
+	mi := &file_wire_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11105,7 +11179,7 @@ func (x *NodeSetAnswer) String() string {
 func (*NodeSetAnswer) ProtoMessage() {}
 
 func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[136]
+	mi := &file_wire_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11118,7 +11192,7 @@ func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetAnswer.ProtoReflect.Descriptor instead.
 func (*NodeSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{136}
+	return file_wire_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *NodeSetAnswer) GetVersion() *Version {
@@ -11138,7 +11212,7 @@ type NodeRemoveRequest struct {
 
 func (x *NodeRemoveRequest) Reset() {
 	*x = NodeRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[137]
+	mi := &file_wire_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11150,7 +11224,7 @@ func (x *NodeRemoveRequest) String() string {
 func (*NodeRemoveRequest) ProtoMessage() {}
 
 func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[137]
+	mi := &file_wire_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11163,7 +11237,7 @@ func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveRequest.ProtoReflect.Descriptor instead.
 func (*NodeRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{137}
+	return file_wire_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *NodeRemoveRequest) GetNode() uint32 {
@@ -11189,7 +11263,7 @@ type NodeRemoveAnswer struct {
 
 func (x *NodeRemoveAnswer) Reset() {
 	*x = NodeRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[138]
+	mi := &file_wire_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11201,7 +11275,7 @@ func (x *NodeRemoveAnswer) String() string {
 func (*NodeRemoveAnswer) ProtoMessage() {}
 
 func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[138]
+	mi := &file_wire_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11214,7 +11288,7 @@ func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*NodeRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{138}
+	return file_wire_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *NodeRemoveAnswer) GetVersion() *Version {
@@ -11234,7 +11308,7 @@ type LayoutPlanRequest struct {
 
 func (x *LayoutPlanRequest) Reset() {
 	*x = LayoutPlanRequest{}
-	mi := &file_wire_proto_msgTypes[139]
+	mi := &file_wire_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11246,7 +11320,7 @@ func (x *LayoutPlanRequest) String() string {
 func (*LayoutPlanRequest) ProtoMessage() {}
 
 func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[139]
+	mi := &file_wire_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11259,7 +11333,7 @@ func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanRequest.ProtoReflect.Descriptor instead.
 func (*LayoutPlanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{139}
+	return file_wire_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *LayoutPlanRequest) GetChanges() []*NodeChange {
@@ -11293,7 +11367,7 @@ type LayoutPlanAnswer struct {
 
 func (x *LayoutPlanAnswer) Reset() {
 	*x = LayoutPlanAnswer{}
-	mi := &file_wire_proto_msgTypes[140]
+	mi := &file_wire_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11305,7 +11379,7 @@ func (x *LayoutPlanAnswer) String() string {
 func (*LayoutPlanAnswer) ProtoMessage() {}
 
 func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[140]
+	mi := &file_wire_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11318,7 +11392,7 @@ func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutPlanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{140}
+	return file_wire_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *LayoutPlanAnswer) GetLayoutVersion() uint64 {
@@ -11421,7 +11495,7 @@ type LayoutShare struct {
 
 func (x *LayoutShare) Reset() {
 	*x = LayoutShare{}
-	mi := &file_wire_proto_msgTypes[141]
+	mi := &file_wire_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11433,7 +11507,7 @@ func (x *LayoutShare) String() string {
 func (*LayoutShare) ProtoMessage() {}
 
 func (x *LayoutShare) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[141]
+	mi := &file_wire_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11446,7 +11520,7 @@ func (x *LayoutShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutShare.ProtoReflect.Descriptor instead.
 func (*LayoutShare) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{141}
+	return file_wire_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *LayoutShare) GetNode() uint32 {
@@ -11511,7 +11585,7 @@ type LayoutApplyRequest struct {
 
 func (x *LayoutApplyRequest) Reset() {
 	*x = LayoutApplyRequest{}
-	mi := &file_wire_proto_msgTypes[142]
+	mi := &file_wire_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11523,7 +11597,7 @@ func (x *LayoutApplyRequest) String() string {
 func (*LayoutApplyRequest) ProtoMessage() {}
 
 func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[142]
+	mi := &file_wire_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11536,7 +11610,7 @@ func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyRequest.ProtoReflect.Descriptor instead.
 func (*LayoutApplyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{142}
+	return file_wire_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *LayoutApplyRequest) GetIfLayoutVersion() uint64 {
@@ -11585,7 +11659,7 @@ type LayoutApplyAnswer struct {
 
 func (x *LayoutApplyAnswer) Reset() {
 	*x = LayoutApplyAnswer{}
-	mi := &file_wire_proto_msgTypes[143]
+	mi := &file_wire_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11597,7 +11671,7 @@ func (x *LayoutApplyAnswer) String() string {
 func (*LayoutApplyAnswer) ProtoMessage() {}
 
 func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[143]
+	mi := &file_wire_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11610,7 +11684,7 @@ func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutApplyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{143}
+	return file_wire_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *LayoutApplyAnswer) GetLayoutVersion() uint64 {
@@ -11642,7 +11716,7 @@ type LayoutHistoryRequest struct {
 
 func (x *LayoutHistoryRequest) Reset() {
 	*x = LayoutHistoryRequest{}
-	mi := &file_wire_proto_msgTypes[144]
+	mi := &file_wire_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11654,7 +11728,7 @@ func (x *LayoutHistoryRequest) String() string {
 func (*LayoutHistoryRequest) ProtoMessage() {}
 
 func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[144]
+	mi := &file_wire_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11667,7 +11741,7 @@ func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryRequest.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{144}
+	return file_wire_proto_rawDescGZIP(), []int{145}
 }
 
 type LayoutHistoryAnswer struct {
@@ -11679,7 +11753,7 @@ type LayoutHistoryAnswer struct {
 
 func (x *LayoutHistoryAnswer) Reset() {
 	*x = LayoutHistoryAnswer{}
-	mi := &file_wire_proto_msgTypes[145]
+	mi := &file_wire_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11691,7 +11765,7 @@ func (x *LayoutHistoryAnswer) String() string {
 func (*LayoutHistoryAnswer) ProtoMessage() {}
 
 func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[145]
+	mi := &file_wire_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11704,7 +11778,7 @@ func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{145}
+	return file_wire_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *LayoutHistoryAnswer) GetLayouts() []*LayoutEvent {
@@ -11731,7 +11805,7 @@ type LayoutEvent struct {
 
 func (x *LayoutEvent) Reset() {
 	*x = LayoutEvent{}
-	mi := &file_wire_proto_msgTypes[146]
+	mi := &file_wire_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11743,7 +11817,7 @@ func (x *LayoutEvent) String() string {
 func (*LayoutEvent) ProtoMessage() {}
 
 func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[146]
+	mi := &file_wire_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11756,7 +11830,7 @@ func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutEvent.ProtoReflect.Descriptor instead.
 func (*LayoutEvent) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{146}
+	return file_wire_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *LayoutEvent) GetLayoutVersion() uint64 {
@@ -11818,7 +11892,7 @@ type JobListRequest struct {
 
 func (x *JobListRequest) Reset() {
 	*x = JobListRequest{}
-	mi := &file_wire_proto_msgTypes[147]
+	mi := &file_wire_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11830,7 +11904,7 @@ func (x *JobListRequest) String() string {
 func (*JobListRequest) ProtoMessage() {}
 
 func (x *JobListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[147]
+	mi := &file_wire_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11843,7 +11917,7 @@ func (x *JobListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListRequest.ProtoReflect.Descriptor instead.
 func (*JobListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{147}
+	return file_wire_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *JobListRequest) GetEnded() bool {
@@ -11880,7 +11954,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_wire_proto_msgTypes[148]
+	mi := &file_wire_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11892,7 +11966,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[148]
+	mi := &file_wire_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11905,7 +11979,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{148}
+	return file_wire_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *JobInfo) GetId() string {
@@ -12016,7 +12090,7 @@ type JobListAnswer struct {
 
 func (x *JobListAnswer) Reset() {
 	*x = JobListAnswer{}
-	mi := &file_wire_proto_msgTypes[149]
+	mi := &file_wire_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12028,7 +12102,7 @@ func (x *JobListAnswer) String() string {
 func (*JobListAnswer) ProtoMessage() {}
 
 func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[149]
+	mi := &file_wire_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12041,7 +12115,7 @@ func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListAnswer.ProtoReflect.Descriptor instead.
 func (*JobListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{149}
+	return file_wire_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *JobListAnswer) GetJobs() []*JobInfo {
@@ -12067,7 +12141,7 @@ type JobCancelRequest struct {
 
 func (x *JobCancelRequest) Reset() {
 	*x = JobCancelRequest{}
-	mi := &file_wire_proto_msgTypes[150]
+	mi := &file_wire_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12079,7 +12153,7 @@ func (x *JobCancelRequest) String() string {
 func (*JobCancelRequest) ProtoMessage() {}
 
 func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[150]
+	mi := &file_wire_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12092,7 +12166,7 @@ func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelRequest.ProtoReflect.Descriptor instead.
 func (*JobCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{150}
+	return file_wire_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *JobCancelRequest) GetId() string {
@@ -12111,7 +12185,7 @@ type JobCancelAnswer struct {
 
 func (x *JobCancelAnswer) Reset() {
 	*x = JobCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[151]
+	mi := &file_wire_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12123,7 +12197,7 @@ func (x *JobCancelAnswer) String() string {
 func (*JobCancelAnswer) ProtoMessage() {}
 
 func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[151]
+	mi := &file_wire_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12136,7 +12210,7 @@ func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelAnswer.ProtoReflect.Descriptor instead.
 func (*JobCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{151}
+	return file_wire_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *JobCancelAnswer) GetVersion() *Version {
@@ -12155,7 +12229,7 @@ type MemberListRequest struct {
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_wire_proto_msgTypes[152]
+	mi := &file_wire_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12167,7 +12241,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[152]
+	mi := &file_wire_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12180,7 +12254,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{152}
+	return file_wire_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *MemberListRequest) GetLevel() Level {
@@ -12203,7 +12277,7 @@ type MemberListAnswer struct {
 
 func (x *MemberListAnswer) Reset() {
 	*x = MemberListAnswer{}
-	mi := &file_wire_proto_msgTypes[153]
+	mi := &file_wire_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12215,7 +12289,7 @@ func (x *MemberListAnswer) String() string {
 func (*MemberListAnswer) ProtoMessage() {}
 
 func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[153]
+	mi := &file_wire_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12228,7 +12302,7 @@ func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListAnswer.ProtoReflect.Descriptor instead.
 func (*MemberListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{153}
+	return file_wire_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *MemberListAnswer) GetMembers() []*MetaMember {
@@ -12258,7 +12332,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[154]
+	mi := &file_wire_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12270,7 +12344,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[154]
+	mi := &file_wire_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12283,7 +12357,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{154}
+	return file_wire_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *MemberRemoveRequest) GetId() string {
@@ -12313,7 +12387,7 @@ type MemberRemoveAnswer struct {
 
 func (x *MemberRemoveAnswer) Reset() {
 	*x = MemberRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[155]
+	mi := &file_wire_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12325,7 +12399,7 @@ func (x *MemberRemoveAnswer) String() string {
 func (*MemberRemoveAnswer) ProtoMessage() {}
 
 func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[155]
+	mi := &file_wire_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12338,7 +12412,7 @@ func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*MemberRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{155}
+	return file_wire_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *MemberRemoveAnswer) GetVoters() uint32 {
@@ -12373,7 +12447,7 @@ type MemberTransferRequest struct {
 
 func (x *MemberTransferRequest) Reset() {
 	*x = MemberTransferRequest{}
-	mi := &file_wire_proto_msgTypes[156]
+	mi := &file_wire_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12385,7 +12459,7 @@ func (x *MemberTransferRequest) String() string {
 func (*MemberTransferRequest) ProtoMessage() {}
 
 func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[156]
+	mi := &file_wire_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12398,7 +12472,7 @@ func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferRequest.ProtoReflect.Descriptor instead.
 func (*MemberTransferRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{156}
+	return file_wire_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *MemberTransferRequest) GetTo() string {
@@ -12419,7 +12493,7 @@ type MemberTransferAnswer struct {
 
 func (x *MemberTransferAnswer) Reset() {
 	*x = MemberTransferAnswer{}
-	mi := &file_wire_proto_msgTypes[157]
+	mi := &file_wire_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12431,7 +12505,7 @@ func (x *MemberTransferAnswer) String() string {
 func (*MemberTransferAnswer) ProtoMessage() {}
 
 func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[157]
+	mi := &file_wire_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12444,7 +12518,7 @@ func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferAnswer.ProtoReflect.Descriptor instead.
 func (*MemberTransferAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{157}
+	return file_wire_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *MemberTransferAnswer) GetFrom() string {
@@ -12471,7 +12545,7 @@ type FindingsRequest struct {
 
 func (x *FindingsRequest) Reset() {
 	*x = FindingsRequest{}
-	mi := &file_wire_proto_msgTypes[158]
+	mi := &file_wire_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12483,7 +12557,7 @@ func (x *FindingsRequest) String() string {
 func (*FindingsRequest) ProtoMessage() {}
 
 func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[158]
+	mi := &file_wire_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12496,7 +12570,7 @@ func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsRequest.ProtoReflect.Descriptor instead.
 func (*FindingsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{158}
+	return file_wire_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *FindingsRequest) GetLevel() Level {
@@ -12519,7 +12593,7 @@ type FindingsAnswer struct {
 
 func (x *FindingsAnswer) Reset() {
 	*x = FindingsAnswer{}
-	mi := &file_wire_proto_msgTypes[159]
+	mi := &file_wire_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12531,7 +12605,7 @@ func (x *FindingsAnswer) String() string {
 func (*FindingsAnswer) ProtoMessage() {}
 
 func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[159]
+	mi := &file_wire_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12544,7 +12618,7 @@ func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsAnswer.ProtoReflect.Descriptor instead.
 func (*FindingsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{159}
+	return file_wire_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *FindingsAnswer) GetFindings() []*Finding {
@@ -12583,7 +12657,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_proto_msgTypes[160]
+	mi := &file_wire_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12595,7 +12669,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[160]
+	mi := &file_wire_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12608,7 +12682,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{160}
+	return file_wire_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -12652,7 +12726,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_wire_proto_msgTypes[161]
+	mi := &file_wire_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12664,7 +12738,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[161]
+	mi := &file_wire_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12677,7 +12751,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{161}
+	return file_wire_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *BatchRequest) GetPath() string {
@@ -12704,7 +12778,7 @@ type BatchAnswer struct {
 
 func (x *BatchAnswer) Reset() {
 	*x = BatchAnswer{}
-	mi := &file_wire_proto_msgTypes[162]
+	mi := &file_wire_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12716,7 +12790,7 @@ func (x *BatchAnswer) String() string {
 func (*BatchAnswer) ProtoMessage() {}
 
 func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[162]
+	mi := &file_wire_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12729,7 +12803,7 @@ func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchAnswer.ProtoReflect.Descriptor instead.
 func (*BatchAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{162}
+	return file_wire_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *BatchAnswer) GetOutcomes() []*BatchOutcome {
@@ -12756,7 +12830,7 @@ type BatchOutcome struct {
 
 func (x *BatchOutcome) Reset() {
 	*x = BatchOutcome{}
-	mi := &file_wire_proto_msgTypes[163]
+	mi := &file_wire_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12768,7 +12842,7 @@ func (x *BatchOutcome) String() string {
 func (*BatchOutcome) ProtoMessage() {}
 
 func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[163]
+	mi := &file_wire_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12781,7 +12855,7 @@ func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOutcome.ProtoReflect.Descriptor instead.
 func (*BatchOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{163}
+	return file_wire_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *BatchOutcome) GetAnswer() []byte {
@@ -12964,7 +13038,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x13SessionCloseRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\fR\asession\"B\n" +
 	"\x12SessionCloseAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xf3\x03\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x9e\x04\n" +
 	"\rCommitRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x12\n" +
@@ -12980,7 +13054,11 @@ const file_wire_proto_rawDesc = "" +
 	"\x06upload\x18\v \x01(\fR\x06upload\x12(\n" +
 	"\x06claims\x18\f \x03(\v2\x10.ashlar.v1.ClaimR\x06claims\x122\n" +
 	"\aremoves\x18\r \x01(\v2\x18.ashlar.v1.ObjectVersionR\aremoves\x12\x16\n" +
-	"\x06passes\x18\x0e \x03(\fR\x06passes\"i\n" +
+	"\x06passes\x18\x0e \x03(\fR\x06passes\x12)\n" +
+	"\x06labels\x18\x0f \x01(\v2\x11.ashlar.v1.LabelsR\x06labels\"H\n" +
+	"\x06Labels\x12\x12\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\x12*\n" +
+	"\x06origin\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x06origin\"i\n" +
 	"\rObjectVersion\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12,\n" +
@@ -13032,7 +13110,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x06length\x18\x06 \x01(\x04R\x06length\x12\x1b\n" +
 	"\tstat_only\x18\a \x01(\bR\bstatOnly\x121\n" +
 	"\n" +
-	"if_version\x18\b \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\"\xf3\x02\n" +
+	"if_version\x18\b \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\"\x9e\x03\n" +
 	"\n" +
 	"ObjectInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
@@ -13049,7 +13127,8 @@ const file_wire_proto_rawDesc = "" +
 	"blockCount\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\v \x01(\rR\n" +
-	"redundancy\"J\n" +
+	"redundancy\x12)\n" +
+	"\x06labels\x18\f \x01(\v2\x11.ashlar.v1.LabelsR\x06labels\"J\n" +
 	"\x04Copy\x12\x14\n" +
 	"\x05block\x18\x01 \x01(\rR\x05block\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12\x18\n" +
@@ -13955,7 +14034,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 164)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 165)
 var file_wire_proto_goTypes = []any{
 	(Level)(0),                       // 0: ashlar.v1.Level
 	(NodeState)(0),                   // 1: ashlar.v1.NodeState
@@ -13987,150 +14066,151 @@ var file_wire_proto_goTypes = []any{
 	(*SessionCloseRequest)(nil),      // 27: ashlar.v1.SessionCloseRequest
 	(*SessionCloseAnswer)(nil),       // 28: ashlar.v1.SessionCloseAnswer
 	(*CommitRequest)(nil),            // 29: ashlar.v1.CommitRequest
-	(*ObjectVersion)(nil),            // 30: ashlar.v1.ObjectVersion
-	(*CommitAnswer)(nil),             // 31: ashlar.v1.CommitAnswer
-	(*UploadCreateRequest)(nil),      // 32: ashlar.v1.UploadCreateRequest
-	(*UploadCreateAnswer)(nil),       // 33: ashlar.v1.UploadCreateAnswer
-	(*UploadAppendRequest)(nil),      // 34: ashlar.v1.UploadAppendRequest
-	(*UploadAppendAnswer)(nil),       // 35: ashlar.v1.UploadAppendAnswer
-	(*UploadCopyRequest)(nil),        // 36: ashlar.v1.UploadCopyRequest
-	(*CopySource)(nil),               // 37: ashlar.v1.CopySource
-	(*UploadAbortRequest)(nil),       // 38: ashlar.v1.UploadAbortRequest
-	(*UploadAbortAnswer)(nil),        // 39: ashlar.v1.UploadAbortAnswer
-	(*LookupRequest)(nil),            // 40: ashlar.v1.LookupRequest
-	(*ObjectInfo)(nil),               // 41: ashlar.v1.ObjectInfo
-	(*Copy)(nil),                     // 42: ashlar.v1.Copy
-	(*LookupAnswer)(nil),             // 43: ashlar.v1.LookupAnswer
-	(*ListRequest)(nil),              // 44: ashlar.v1.ListRequest
-	(*ListAnswer)(nil),               // 45: ashlar.v1.ListAnswer
-	(*DeleteRequest)(nil),            // 46: ashlar.v1.DeleteRequest
-	(*DeleteItem)(nil),               // 47: ashlar.v1.DeleteItem
-	(*DeleteAnswer)(nil),             // 48: ashlar.v1.DeleteAnswer
-	(*ClaimsRequest)(nil),            // 49: ashlar.v1.ClaimsRequest
-	(*ClaimsAnswer)(nil),             // 50: ashlar.v1.ClaimsAnswer
-	(*ReportRequest)(nil),            // 51: ashlar.v1.ReportRequest
-	(*ReportAnswer)(nil),             // 52: ashlar.v1.ReportAnswer
-	(*BlockListRequest)(nil),         // 53: ashlar.v1.BlockListRequest
-	(*BlockListAnswer)(nil),          // 54: ashlar.v1.BlockListAnswer
-	(*DamagedRequest)(nil),           // 55: ashlar.v1.DamagedRequest
-	(*DamagedAnswer)(nil),            // 56: ashlar.v1.DamagedAnswer
-	(*BlockInfoRequest)(nil),         // 57: ashlar.v1.BlockInfoRequest
-	(*BlockInfoAnswer)(nil),          // 58: ashlar.v1.BlockInfoAnswer
-	(*BlockCopy)(nil),                // 59: ashlar.v1.BlockCopy
-	(*DiskInfo)(nil),                 // 60: ashlar.v1.DiskInfo
-	(*RegisterRequest)(nil),          // 61: ashlar.v1.RegisterRequest
-	(*RegisterAnswer)(nil),           // 62: ashlar.v1.RegisterAnswer
-	(*NodeKeysRequest)(nil),          // 63: ashlar.v1.NodeKeysRequest
-	(*NodeKeysAnswer)(nil),           // 64: ashlar.v1.NodeKeysAnswer
-	(*CertificateRevokeRequest)(nil), // 65: ashlar.v1.CertificateRevokeRequest
-	(*CertificateRevokeAnswer)(nil),  // 66: ashlar.v1.CertificateRevokeAnswer
-	(*AuthorityReplaceRequest)(nil),  // 67: ashlar.v1.AuthorityReplaceRequest
-	(*AuthorityReplaceAnswer)(nil),   // 68: ashlar.v1.AuthorityReplaceAnswer
-	(*CertificateUpdateRequest)(nil), // 69: ashlar.v1.CertificateUpdateRequest
-	(*CertificateUpdateAnswer)(nil),  // 70: ashlar.v1.CertificateUpdateAnswer
-	(*AuthorityChange)(nil),          // 71: ashlar.v1.AuthorityChange
-	(*ClusterStatusRequest)(nil),     // 72: ashlar.v1.ClusterStatusRequest
-	(*Counters)(nil),                 // 73: ashlar.v1.Counters
-	(*MetaMember)(nil),               // 74: ashlar.v1.MetaMember
-	(*ClusterStatus)(nil),            // 75: ashlar.v1.ClusterStatus
-	(*Ack)(nil),                      // 76: ashlar.v1.Ack
-	(*TouchRequest)(nil),             // 77: ashlar.v1.TouchRequest
-	(*TouchAnswer)(nil),              // 78: ashlar.v1.TouchAnswer
-	(*InventoryItem)(nil),            // 79: ashlar.v1.InventoryItem
-	(*InventoryPage)(nil),            // 80: ashlar.v1.InventoryPage
-	(*DiskStatus)(nil),               // 81: ashlar.v1.DiskStatus
-	(*ForgetDiskRequest)(nil),        // 82: ashlar.v1.ForgetDiskRequest
-	(*ForgetDiskAnswer)(nil),         // 83: ashlar.v1.ForgetDiskAnswer
-	(*BlockserverStatus)(nil),        // 84: ashlar.v1.BlockserverStatus
-	(*Order)(nil),                    // 85: ashlar.v1.Order
-	(*OrdersRequest)(nil),            // 86: ashlar.v1.OrdersRequest
-	(*OrderAnswer)(nil),              // 87: ashlar.v1.OrderAnswer
-	(*OrdersAnswer)(nil),             // 88: ashlar.v1.OrdersAnswer
-	(*ExplainRequest)(nil),           // 89: ashlar.v1.ExplainRequest
-	(*ExplainAnswer)(nil),            // 90: ashlar.v1.ExplainAnswer
-	(*Holder)(nil),                   // 91: ashlar.v1.Holder
-	(*WorkRow)(nil),                  // 92: ashlar.v1.WorkRow
-	(*WorkListRequest)(nil),          // 93: ashlar.v1.WorkListRequest
-	(*WorkListAnswer)(nil),           // 94: ashlar.v1.WorkListAnswer
-	(*WorkSettings)(nil),             // 95: ashlar.v1.WorkSettings
-	(*WorkRetryRequest)(nil),         // 96: ashlar.v1.WorkRetryRequest
-	(*WorkRetryAnswer)(nil),          // 97: ashlar.v1.WorkRetryAnswer
-	(*WorkSetRequest)(nil),           // 98: ashlar.v1.WorkSetRequest
-	(*WorkSetAnswer)(nil),            // 99: ashlar.v1.WorkSetAnswer
-	(*WorkPlanRequest)(nil),          // 100: ashlar.v1.WorkPlanRequest
-	(*WorkPlanAnswer)(nil),           // 101: ashlar.v1.WorkPlanAnswer
-	(*WorkWaiting)(nil),              // 102: ashlar.v1.WorkWaiting
-	(*TrashedObject)(nil),            // 103: ashlar.v1.TrashedObject
-	(*UndeleteRequest)(nil),          // 104: ashlar.v1.UndeleteRequest
-	(*UndeleteAnswer)(nil),           // 105: ashlar.v1.UndeleteAnswer
-	(*TrashListRequest)(nil),         // 106: ashlar.v1.TrashListRequest
-	(*TrashListAnswer)(nil),          // 107: ashlar.v1.TrashListAnswer
-	(*TrashEmptyRequest)(nil),        // 108: ashlar.v1.TrashEmptyRequest
-	(*TrashEmptyAnswer)(nil),         // 109: ashlar.v1.TrashEmptyAnswer
-	(*BucketInfo)(nil),               // 110: ashlar.v1.BucketInfo
-	(*BucketSetRequest)(nil),         // 111: ashlar.v1.BucketSetRequest
-	(*BucketSetAnswer)(nil),          // 112: ashlar.v1.BucketSetAnswer
-	(*BucketGetRequest)(nil),         // 113: ashlar.v1.BucketGetRequest
-	(*BucketGetAnswer)(nil),          // 114: ashlar.v1.BucketGetAnswer
-	(*DeletePrefixRequest)(nil),      // 115: ashlar.v1.DeletePrefixRequest
-	(*DeletePrefixAnswer)(nil),       // 116: ashlar.v1.DeletePrefixAnswer
-	(*PrefixListRequest)(nil),        // 117: ashlar.v1.PrefixListRequest
-	(*PrefixJobInfo)(nil),            // 118: ashlar.v1.PrefixJobInfo
-	(*PrefixListAnswer)(nil),         // 119: ashlar.v1.PrefixListAnswer
-	(*PrefixCancelRequest)(nil),      // 120: ashlar.v1.PrefixCancelRequest
-	(*PrefixCancelAnswer)(nil),       // 121: ashlar.v1.PrefixCancelAnswer
-	(*AuditRow)(nil),                 // 122: ashlar.v1.AuditRow
-	(*AuditSetting)(nil),             // 123: ashlar.v1.AuditSetting
-	(*AuditObject)(nil),              // 124: ashlar.v1.AuditObject
-	(*AuditRequest)(nil),             // 125: ashlar.v1.AuditRequest
-	(*AuditAnswer)(nil),              // 126: ashlar.v1.AuditAnswer
-	(*Grant)(nil),                    // 127: ashlar.v1.Grant
-	(*KeyInfo)(nil),                  // 128: ashlar.v1.KeyInfo
-	(*KeyCreateRequest)(nil),         // 129: ashlar.v1.KeyCreateRequest
-	(*KeyCreateAnswer)(nil),          // 130: ashlar.v1.KeyCreateAnswer
-	(*KeyListRequest)(nil),           // 131: ashlar.v1.KeyListRequest
-	(*KeyListAnswer)(nil),            // 132: ashlar.v1.KeyListAnswer
-	(*KeyRotateRequest)(nil),         // 133: ashlar.v1.KeyRotateRequest
-	(*KeyRotateAnswer)(nil),          // 134: ashlar.v1.KeyRotateAnswer
-	(*KeySigningRequest)(nil),        // 135: ashlar.v1.KeySigningRequest
-	(*KeySigningAnswer)(nil),         // 136: ashlar.v1.KeySigningAnswer
-	(*KeyRevokeRequest)(nil),         // 137: ashlar.v1.KeyRevokeRequest
-	(*KeyRevokeAnswer)(nil),          // 138: ashlar.v1.KeyRevokeAnswer
-	(*NodeChange)(nil),               // 139: ashlar.v1.NodeChange
-	(*NodeListRequest)(nil),          // 140: ashlar.v1.NodeListRequest
-	(*NodeInfo)(nil),                 // 141: ashlar.v1.NodeInfo
-	(*NodeListAnswer)(nil),           // 142: ashlar.v1.NodeListAnswer
-	(*NodeStopRequest)(nil),          // 143: ashlar.v1.NodeStopRequest
-	(*NodeStopAnswer)(nil),           // 144: ashlar.v1.NodeStopAnswer
-	(*NodeSetRequest)(nil),           // 145: ashlar.v1.NodeSetRequest
-	(*NodeSetAnswer)(nil),            // 146: ashlar.v1.NodeSetAnswer
-	(*NodeRemoveRequest)(nil),        // 147: ashlar.v1.NodeRemoveRequest
-	(*NodeRemoveAnswer)(nil),         // 148: ashlar.v1.NodeRemoveAnswer
-	(*LayoutPlanRequest)(nil),        // 149: ashlar.v1.LayoutPlanRequest
-	(*LayoutPlanAnswer)(nil),         // 150: ashlar.v1.LayoutPlanAnswer
-	(*LayoutShare)(nil),              // 151: ashlar.v1.LayoutShare
-	(*LayoutApplyRequest)(nil),       // 152: ashlar.v1.LayoutApplyRequest
-	(*LayoutApplyAnswer)(nil),        // 153: ashlar.v1.LayoutApplyAnswer
-	(*LayoutHistoryRequest)(nil),     // 154: ashlar.v1.LayoutHistoryRequest
-	(*LayoutHistoryAnswer)(nil),      // 155: ashlar.v1.LayoutHistoryAnswer
-	(*LayoutEvent)(nil),              // 156: ashlar.v1.LayoutEvent
-	(*JobListRequest)(nil),           // 157: ashlar.v1.JobListRequest
-	(*JobInfo)(nil),                  // 158: ashlar.v1.JobInfo
-	(*JobListAnswer)(nil),            // 159: ashlar.v1.JobListAnswer
-	(*JobCancelRequest)(nil),         // 160: ashlar.v1.JobCancelRequest
-	(*JobCancelAnswer)(nil),          // 161: ashlar.v1.JobCancelAnswer
-	(*MemberListRequest)(nil),        // 162: ashlar.v1.MemberListRequest
-	(*MemberListAnswer)(nil),         // 163: ashlar.v1.MemberListAnswer
-	(*MemberRemoveRequest)(nil),      // 164: ashlar.v1.MemberRemoveRequest
-	(*MemberRemoveAnswer)(nil),       // 165: ashlar.v1.MemberRemoveAnswer
-	(*MemberTransferRequest)(nil),    // 166: ashlar.v1.MemberTransferRequest
-	(*MemberTransferAnswer)(nil),     // 167: ashlar.v1.MemberTransferAnswer
-	(*FindingsRequest)(nil),          // 168: ashlar.v1.FindingsRequest
-	(*FindingsAnswer)(nil),           // 169: ashlar.v1.FindingsAnswer
-	(*Finding)(nil),                  // 170: ashlar.v1.Finding
-	(*BatchRequest)(nil),             // 171: ashlar.v1.BatchRequest
-	(*BatchAnswer)(nil),              // 172: ashlar.v1.BatchAnswer
-	(*BatchOutcome)(nil),             // 173: ashlar.v1.BatchOutcome
+	(*Labels)(nil),                   // 30: ashlar.v1.Labels
+	(*ObjectVersion)(nil),            // 31: ashlar.v1.ObjectVersion
+	(*CommitAnswer)(nil),             // 32: ashlar.v1.CommitAnswer
+	(*UploadCreateRequest)(nil),      // 33: ashlar.v1.UploadCreateRequest
+	(*UploadCreateAnswer)(nil),       // 34: ashlar.v1.UploadCreateAnswer
+	(*UploadAppendRequest)(nil),      // 35: ashlar.v1.UploadAppendRequest
+	(*UploadAppendAnswer)(nil),       // 36: ashlar.v1.UploadAppendAnswer
+	(*UploadCopyRequest)(nil),        // 37: ashlar.v1.UploadCopyRequest
+	(*CopySource)(nil),               // 38: ashlar.v1.CopySource
+	(*UploadAbortRequest)(nil),       // 39: ashlar.v1.UploadAbortRequest
+	(*UploadAbortAnswer)(nil),        // 40: ashlar.v1.UploadAbortAnswer
+	(*LookupRequest)(nil),            // 41: ashlar.v1.LookupRequest
+	(*ObjectInfo)(nil),               // 42: ashlar.v1.ObjectInfo
+	(*Copy)(nil),                     // 43: ashlar.v1.Copy
+	(*LookupAnswer)(nil),             // 44: ashlar.v1.LookupAnswer
+	(*ListRequest)(nil),              // 45: ashlar.v1.ListRequest
+	(*ListAnswer)(nil),               // 46: ashlar.v1.ListAnswer
+	(*DeleteRequest)(nil),            // 47: ashlar.v1.DeleteRequest
+	(*DeleteItem)(nil),               // 48: ashlar.v1.DeleteItem
+	(*DeleteAnswer)(nil),             // 49: ashlar.v1.DeleteAnswer
+	(*ClaimsRequest)(nil),            // 50: ashlar.v1.ClaimsRequest
+	(*ClaimsAnswer)(nil),             // 51: ashlar.v1.ClaimsAnswer
+	(*ReportRequest)(nil),            // 52: ashlar.v1.ReportRequest
+	(*ReportAnswer)(nil),             // 53: ashlar.v1.ReportAnswer
+	(*BlockListRequest)(nil),         // 54: ashlar.v1.BlockListRequest
+	(*BlockListAnswer)(nil),          // 55: ashlar.v1.BlockListAnswer
+	(*DamagedRequest)(nil),           // 56: ashlar.v1.DamagedRequest
+	(*DamagedAnswer)(nil),            // 57: ashlar.v1.DamagedAnswer
+	(*BlockInfoRequest)(nil),         // 58: ashlar.v1.BlockInfoRequest
+	(*BlockInfoAnswer)(nil),          // 59: ashlar.v1.BlockInfoAnswer
+	(*BlockCopy)(nil),                // 60: ashlar.v1.BlockCopy
+	(*DiskInfo)(nil),                 // 61: ashlar.v1.DiskInfo
+	(*RegisterRequest)(nil),          // 62: ashlar.v1.RegisterRequest
+	(*RegisterAnswer)(nil),           // 63: ashlar.v1.RegisterAnswer
+	(*NodeKeysRequest)(nil),          // 64: ashlar.v1.NodeKeysRequest
+	(*NodeKeysAnswer)(nil),           // 65: ashlar.v1.NodeKeysAnswer
+	(*CertificateRevokeRequest)(nil), // 66: ashlar.v1.CertificateRevokeRequest
+	(*CertificateRevokeAnswer)(nil),  // 67: ashlar.v1.CertificateRevokeAnswer
+	(*AuthorityReplaceRequest)(nil),  // 68: ashlar.v1.AuthorityReplaceRequest
+	(*AuthorityReplaceAnswer)(nil),   // 69: ashlar.v1.AuthorityReplaceAnswer
+	(*CertificateUpdateRequest)(nil), // 70: ashlar.v1.CertificateUpdateRequest
+	(*CertificateUpdateAnswer)(nil),  // 71: ashlar.v1.CertificateUpdateAnswer
+	(*AuthorityChange)(nil),          // 72: ashlar.v1.AuthorityChange
+	(*ClusterStatusRequest)(nil),     // 73: ashlar.v1.ClusterStatusRequest
+	(*Counters)(nil),                 // 74: ashlar.v1.Counters
+	(*MetaMember)(nil),               // 75: ashlar.v1.MetaMember
+	(*ClusterStatus)(nil),            // 76: ashlar.v1.ClusterStatus
+	(*Ack)(nil),                      // 77: ashlar.v1.Ack
+	(*TouchRequest)(nil),             // 78: ashlar.v1.TouchRequest
+	(*TouchAnswer)(nil),              // 79: ashlar.v1.TouchAnswer
+	(*InventoryItem)(nil),            // 80: ashlar.v1.InventoryItem
+	(*InventoryPage)(nil),            // 81: ashlar.v1.InventoryPage
+	(*DiskStatus)(nil),               // 82: ashlar.v1.DiskStatus
+	(*ForgetDiskRequest)(nil),        // 83: ashlar.v1.ForgetDiskRequest
+	(*ForgetDiskAnswer)(nil),         // 84: ashlar.v1.ForgetDiskAnswer
+	(*BlockserverStatus)(nil),        // 85: ashlar.v1.BlockserverStatus
+	(*Order)(nil),                    // 86: ashlar.v1.Order
+	(*OrdersRequest)(nil),            // 87: ashlar.v1.OrdersRequest
+	(*OrderAnswer)(nil),              // 88: ashlar.v1.OrderAnswer
+	(*OrdersAnswer)(nil),             // 89: ashlar.v1.OrdersAnswer
+	(*ExplainRequest)(nil),           // 90: ashlar.v1.ExplainRequest
+	(*ExplainAnswer)(nil),            // 91: ashlar.v1.ExplainAnswer
+	(*Holder)(nil),                   // 92: ashlar.v1.Holder
+	(*WorkRow)(nil),                  // 93: ashlar.v1.WorkRow
+	(*WorkListRequest)(nil),          // 94: ashlar.v1.WorkListRequest
+	(*WorkListAnswer)(nil),           // 95: ashlar.v1.WorkListAnswer
+	(*WorkSettings)(nil),             // 96: ashlar.v1.WorkSettings
+	(*WorkRetryRequest)(nil),         // 97: ashlar.v1.WorkRetryRequest
+	(*WorkRetryAnswer)(nil),          // 98: ashlar.v1.WorkRetryAnswer
+	(*WorkSetRequest)(nil),           // 99: ashlar.v1.WorkSetRequest
+	(*WorkSetAnswer)(nil),            // 100: ashlar.v1.WorkSetAnswer
+	(*WorkPlanRequest)(nil),          // 101: ashlar.v1.WorkPlanRequest
+	(*WorkPlanAnswer)(nil),           // 102: ashlar.v1.WorkPlanAnswer
+	(*WorkWaiting)(nil),              // 103: ashlar.v1.WorkWaiting
+	(*TrashedObject)(nil),            // 104: ashlar.v1.TrashedObject
+	(*UndeleteRequest)(nil),          // 105: ashlar.v1.UndeleteRequest
+	(*UndeleteAnswer)(nil),           // 106: ashlar.v1.UndeleteAnswer
+	(*TrashListRequest)(nil),         // 107: ashlar.v1.TrashListRequest
+	(*TrashListAnswer)(nil),          // 108: ashlar.v1.TrashListAnswer
+	(*TrashEmptyRequest)(nil),        // 109: ashlar.v1.TrashEmptyRequest
+	(*TrashEmptyAnswer)(nil),         // 110: ashlar.v1.TrashEmptyAnswer
+	(*BucketInfo)(nil),               // 111: ashlar.v1.BucketInfo
+	(*BucketSetRequest)(nil),         // 112: ashlar.v1.BucketSetRequest
+	(*BucketSetAnswer)(nil),          // 113: ashlar.v1.BucketSetAnswer
+	(*BucketGetRequest)(nil),         // 114: ashlar.v1.BucketGetRequest
+	(*BucketGetAnswer)(nil),          // 115: ashlar.v1.BucketGetAnswer
+	(*DeletePrefixRequest)(nil),      // 116: ashlar.v1.DeletePrefixRequest
+	(*DeletePrefixAnswer)(nil),       // 117: ashlar.v1.DeletePrefixAnswer
+	(*PrefixListRequest)(nil),        // 118: ashlar.v1.PrefixListRequest
+	(*PrefixJobInfo)(nil),            // 119: ashlar.v1.PrefixJobInfo
+	(*PrefixListAnswer)(nil),         // 120: ashlar.v1.PrefixListAnswer
+	(*PrefixCancelRequest)(nil),      // 121: ashlar.v1.PrefixCancelRequest
+	(*PrefixCancelAnswer)(nil),       // 122: ashlar.v1.PrefixCancelAnswer
+	(*AuditRow)(nil),                 // 123: ashlar.v1.AuditRow
+	(*AuditSetting)(nil),             // 124: ashlar.v1.AuditSetting
+	(*AuditObject)(nil),              // 125: ashlar.v1.AuditObject
+	(*AuditRequest)(nil),             // 126: ashlar.v1.AuditRequest
+	(*AuditAnswer)(nil),              // 127: ashlar.v1.AuditAnswer
+	(*Grant)(nil),                    // 128: ashlar.v1.Grant
+	(*KeyInfo)(nil),                  // 129: ashlar.v1.KeyInfo
+	(*KeyCreateRequest)(nil),         // 130: ashlar.v1.KeyCreateRequest
+	(*KeyCreateAnswer)(nil),          // 131: ashlar.v1.KeyCreateAnswer
+	(*KeyListRequest)(nil),           // 132: ashlar.v1.KeyListRequest
+	(*KeyListAnswer)(nil),            // 133: ashlar.v1.KeyListAnswer
+	(*KeyRotateRequest)(nil),         // 134: ashlar.v1.KeyRotateRequest
+	(*KeyRotateAnswer)(nil),          // 135: ashlar.v1.KeyRotateAnswer
+	(*KeySigningRequest)(nil),        // 136: ashlar.v1.KeySigningRequest
+	(*KeySigningAnswer)(nil),         // 137: ashlar.v1.KeySigningAnswer
+	(*KeyRevokeRequest)(nil),         // 138: ashlar.v1.KeyRevokeRequest
+	(*KeyRevokeAnswer)(nil),          // 139: ashlar.v1.KeyRevokeAnswer
+	(*NodeChange)(nil),               // 140: ashlar.v1.NodeChange
+	(*NodeListRequest)(nil),          // 141: ashlar.v1.NodeListRequest
+	(*NodeInfo)(nil),                 // 142: ashlar.v1.NodeInfo
+	(*NodeListAnswer)(nil),           // 143: ashlar.v1.NodeListAnswer
+	(*NodeStopRequest)(nil),          // 144: ashlar.v1.NodeStopRequest
+	(*NodeStopAnswer)(nil),           // 145: ashlar.v1.NodeStopAnswer
+	(*NodeSetRequest)(nil),           // 146: ashlar.v1.NodeSetRequest
+	(*NodeSetAnswer)(nil),            // 147: ashlar.v1.NodeSetAnswer
+	(*NodeRemoveRequest)(nil),        // 148: ashlar.v1.NodeRemoveRequest
+	(*NodeRemoveAnswer)(nil),         // 149: ashlar.v1.NodeRemoveAnswer
+	(*LayoutPlanRequest)(nil),        // 150: ashlar.v1.LayoutPlanRequest
+	(*LayoutPlanAnswer)(nil),         // 151: ashlar.v1.LayoutPlanAnswer
+	(*LayoutShare)(nil),              // 152: ashlar.v1.LayoutShare
+	(*LayoutApplyRequest)(nil),       // 153: ashlar.v1.LayoutApplyRequest
+	(*LayoutApplyAnswer)(nil),        // 154: ashlar.v1.LayoutApplyAnswer
+	(*LayoutHistoryRequest)(nil),     // 155: ashlar.v1.LayoutHistoryRequest
+	(*LayoutHistoryAnswer)(nil),      // 156: ashlar.v1.LayoutHistoryAnswer
+	(*LayoutEvent)(nil),              // 157: ashlar.v1.LayoutEvent
+	(*JobListRequest)(nil),           // 158: ashlar.v1.JobListRequest
+	(*JobInfo)(nil),                  // 159: ashlar.v1.JobInfo
+	(*JobListAnswer)(nil),            // 160: ashlar.v1.JobListAnswer
+	(*JobCancelRequest)(nil),         // 161: ashlar.v1.JobCancelRequest
+	(*JobCancelAnswer)(nil),          // 162: ashlar.v1.JobCancelAnswer
+	(*MemberListRequest)(nil),        // 163: ashlar.v1.MemberListRequest
+	(*MemberListAnswer)(nil),         // 164: ashlar.v1.MemberListAnswer
+	(*MemberRemoveRequest)(nil),      // 165: ashlar.v1.MemberRemoveRequest
+	(*MemberRemoveAnswer)(nil),       // 166: ashlar.v1.MemberRemoveAnswer
+	(*MemberTransferRequest)(nil),    // 167: ashlar.v1.MemberTransferRequest
+	(*MemberTransferAnswer)(nil),     // 168: ashlar.v1.MemberTransferAnswer
+	(*FindingsRequest)(nil),          // 169: ashlar.v1.FindingsRequest
+	(*FindingsAnswer)(nil),           // 170: ashlar.v1.FindingsAnswer
+	(*Finding)(nil),                  // 171: ashlar.v1.Finding
+	(*BatchRequest)(nil),             // 172: ashlar.v1.BatchRequest
+	(*BatchAnswer)(nil),              // 173: ashlar.v1.BatchAnswer
+	(*BatchOutcome)(nil),             // 174: ashlar.v1.BatchOutcome
 }
 var file_wire_proto_depIdxs = []int32{
 	6,   // 0: ashlar.v1.Precondition.kind:type_name -> ashlar.v1.Precondition.Kind
@@ -14152,190 +14232,193 @@ var file_wire_proto_depIdxs = []int32{
 	13,  // 16: ashlar.v1.CommitRequest.user_metadata:type_name -> ashlar.v1.Meta
 	12,  // 17: ashlar.v1.CommitRequest.blocks:type_name -> ashlar.v1.Blocks
 	11,  // 18: ashlar.v1.CommitRequest.claims:type_name -> ashlar.v1.Claim
-	30,  // 19: ashlar.v1.CommitRequest.removes:type_name -> ashlar.v1.ObjectVersion
-	10,  // 20: ashlar.v1.ObjectVersion.version:type_name -> ashlar.v1.Version
-	10,  // 21: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 22: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
-	15,  // 23: ashlar.v1.UploadCreateRequest.call:type_name -> ashlar.v1.Call
-	10,  // 24: ashlar.v1.UploadCreateAnswer.version:type_name -> ashlar.v1.Version
-	15,  // 25: ashlar.v1.UploadAppendRequest.call:type_name -> ashlar.v1.Call
-	12,  // 26: ashlar.v1.UploadAppendRequest.blocks:type_name -> ashlar.v1.Blocks
-	11,  // 27: ashlar.v1.UploadAppendRequest.claims:type_name -> ashlar.v1.Claim
-	10,  // 28: ashlar.v1.UploadAppendAnswer.version:type_name -> ashlar.v1.Version
-	15,  // 29: ashlar.v1.UploadCopyRequest.call:type_name -> ashlar.v1.Call
-	37,  // 30: ashlar.v1.UploadCopyRequest.sources:type_name -> ashlar.v1.CopySource
-	10,  // 31: ashlar.v1.CopySource.version:type_name -> ashlar.v1.Version
-	15,  // 32: ashlar.v1.UploadAbortRequest.call:type_name -> ashlar.v1.Call
-	10,  // 33: ashlar.v1.UploadAbortAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 34: ashlar.v1.LookupRequest.level:type_name -> ashlar.v1.Level
-	10,  // 35: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
-	10,  // 36: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
-	10,  // 37: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
-	13,  // 38: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
-	41,  // 39: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
-	12,  // 40: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
-	42,  // 41: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
-	10,  // 42: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 43: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
-	10,  // 44: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
-	41,  // 45: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
-	10,  // 46: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
-	15,  // 47: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
-	47,  // 48: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
-	14,  // 49: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
-	10,  // 50: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
-	12,  // 51: ashlar.v1.ClaimsRequest.blocks:type_name -> ashlar.v1.Blocks
-	11,  // 52: ashlar.v1.ClaimsRequest.claims:type_name -> ashlar.v1.Claim
-	10,  // 53: ashlar.v1.ClaimsAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 54: ashlar.v1.BlockListRequest.level:type_name -> ashlar.v1.Level
-	58,  // 55: ashlar.v1.BlockListAnswer.blocks:type_name -> ashlar.v1.BlockInfoAnswer
-	10,  // 56: ashlar.v1.BlockListAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 57: ashlar.v1.BlockListAnswer.floor:type_name -> ashlar.v1.Version
-	91,  // 58: ashlar.v1.DamagedAnswer.objects:type_name -> ashlar.v1.Holder
-	0,   // 59: ashlar.v1.BlockInfoRequest.level:type_name -> ashlar.v1.Level
-	10,  // 60: ashlar.v1.BlockInfoAnswer.floor:type_name -> ashlar.v1.Version
-	59,  // 61: ashlar.v1.BlockInfoAnswer.copies:type_name -> ashlar.v1.BlockCopy
-	59,  // 62: ashlar.v1.BlockInfoAnswer.drops:type_name -> ashlar.v1.BlockCopy
-	10,  // 63: ashlar.v1.BlockInfoAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 64: ashlar.v1.BlockCopy.version:type_name -> ashlar.v1.Version
-	60,  // 65: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
-	10,  // 66: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
-	10,  // 67: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 68: ashlar.v1.CertificateRevokeAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 69: ashlar.v1.AuthorityReplaceAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 70: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	10,  // 71: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	10,  // 72: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	10,  // 73: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
-	73,  // 74: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
-	74,  // 75: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	17,  // 76: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	10,  // 77: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	71,  // 78: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	10,  // 79: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
-	10,  // 80: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
-	76,  // 81: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
-	10,  // 82: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
-	79,  // 83: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
-	18,  // 84: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
-	81,  // 85: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
-	10,  // 86: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
-	2,   // 87: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
-	10,  // 88: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
-	85,  // 89: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
-	3,   // 90: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
-	76,  // 91: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
-	87,  // 92: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
-	58,  // 93: ashlar.v1.ExplainAnswer.block:type_name -> ashlar.v1.BlockInfoAnswer
-	91,  // 94: ashlar.v1.ExplainAnswer.holders:type_name -> ashlar.v1.Holder
-	92,  // 95: ashlar.v1.ExplainAnswer.work:type_name -> ashlar.v1.WorkRow
-	10,  // 96: ashlar.v1.Holder.version:type_name -> ashlar.v1.Version
-	92,  // 97: ashlar.v1.WorkListAnswer.rows:type_name -> ashlar.v1.WorkRow
-	95,  // 98: ashlar.v1.WorkListAnswer.settings:type_name -> ashlar.v1.WorkSettings
-	10,  // 99: ashlar.v1.WorkListAnswer.watermark:type_name -> ashlar.v1.Version
-	10,  // 100: ashlar.v1.WorkListAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 101: ashlar.v1.WorkRetryAnswer.version:type_name -> ashlar.v1.Version
-	95,  // 102: ashlar.v1.WorkSetAnswer.settings:type_name -> ashlar.v1.WorkSettings
-	10,  // 103: ashlar.v1.WorkSetAnswer.version:type_name -> ashlar.v1.Version
-	102, // 104: ashlar.v1.WorkPlanAnswer.waiting:type_name -> ashlar.v1.WorkWaiting
-	41,  // 105: ashlar.v1.TrashedObject.object:type_name -> ashlar.v1.ObjectInfo
-	4,   // 106: ashlar.v1.TrashedObject.cause:type_name -> ashlar.v1.TrashCause
-	15,  // 107: ashlar.v1.UndeleteRequest.call:type_name -> ashlar.v1.Call
-	10,  // 108: ashlar.v1.UndeleteRequest.version:type_name -> ashlar.v1.Version
-	14,  // 109: ashlar.v1.UndeleteRequest.precondition:type_name -> ashlar.v1.Precondition
-	10,  // 110: ashlar.v1.UndeleteAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 111: ashlar.v1.UndeleteAnswer.undeleted:type_name -> ashlar.v1.Version
-	10,  // 112: ashlar.v1.UndeleteAnswer.replaced_version:type_name -> ashlar.v1.Version
-	10,  // 113: ashlar.v1.TrashListRequest.after_version:type_name -> ashlar.v1.Version
-	0,   // 114: ashlar.v1.TrashListRequest.level:type_name -> ashlar.v1.Level
-	10,  // 115: ashlar.v1.TrashListRequest.min_version:type_name -> ashlar.v1.Version
-	103, // 116: ashlar.v1.TrashListAnswer.objects:type_name -> ashlar.v1.TrashedObject
-	10,  // 117: ashlar.v1.TrashListAnswer.next_version:type_name -> ashlar.v1.Version
-	10,  // 118: ashlar.v1.TrashListAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 119: ashlar.v1.TrashEmptyRequest.after_version:type_name -> ashlar.v1.Version
-	15,  // 120: ashlar.v1.TrashEmptyRequest.call:type_name -> ashlar.v1.Call
-	10,  // 121: ashlar.v1.TrashEmptyAnswer.next_version:type_name -> ashlar.v1.Version
-	10,  // 122: ashlar.v1.TrashEmptyAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 123: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
-	10,  // 124: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
-	110, // 125: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	10,  // 126: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 127: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
-	10,  // 128: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
-	110, // 129: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	10,  // 130: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
-	15,  // 131: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
-	10,  // 132: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
-	10,  // 133: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
-	10,  // 134: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
-	10,  // 135: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
-	118, // 136: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
-	10,  // 137: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 138: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
-	10,  // 139: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 140: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
-	5,   // 141: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
-	124, // 142: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
-	10,  // 143: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
-	10,  // 144: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
-	123, // 145: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
-	139, // 146: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
-	10,  // 147: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
-	10,  // 148: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
-	10,  // 149: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
-	5,   // 150: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
-	0,   // 151: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
-	122, // 152: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
-	10,  // 153: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
-	10,  // 154: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
-	10,  // 155: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
-	127, // 156: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
-	10,  // 157: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
-	10,  // 158: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
-	127, // 159: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
-	128, // 160: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	10,  // 161: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
-	128, // 162: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	10,  // 163: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 164: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
-	128, // 165: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	10,  // 166: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
-	128, // 167: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
-	10,  // 168: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 169: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
-	8,   // 170: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
-	0,   // 171: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
-	17,  // 172: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
-	141, // 173: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
-	10,  // 174: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 175: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
-	1,   // 176: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
-	10,  // 177: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 178: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
-	139, // 179: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
-	139, // 180: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
-	151, // 181: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
-	139, // 182: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
-	10,  // 183: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
-	156, // 184: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
-	139, // 185: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
-	10,  // 186: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
-	10,  // 187: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
-	158, // 188: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
-	10,  // 189: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 190: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 191: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	74,  // 192: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	0,   // 193: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	170, // 194: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	10,  // 195: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	9,   // 196: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	173, // 197: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
-	198, // [198:198] is the sub-list for method output_type
-	198, // [198:198] is the sub-list for method input_type
-	198, // [198:198] is the sub-list for extension type_name
-	198, // [198:198] is the sub-list for extension extendee
-	0,   // [0:198] is the sub-list for field type_name
+	31,  // 19: ashlar.v1.CommitRequest.removes:type_name -> ashlar.v1.ObjectVersion
+	30,  // 20: ashlar.v1.CommitRequest.labels:type_name -> ashlar.v1.Labels
+	10,  // 21: ashlar.v1.Labels.origin:type_name -> ashlar.v1.Version
+	10,  // 22: ashlar.v1.ObjectVersion.version:type_name -> ashlar.v1.Version
+	10,  // 23: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 24: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
+	15,  // 25: ashlar.v1.UploadCreateRequest.call:type_name -> ashlar.v1.Call
+	10,  // 26: ashlar.v1.UploadCreateAnswer.version:type_name -> ashlar.v1.Version
+	15,  // 27: ashlar.v1.UploadAppendRequest.call:type_name -> ashlar.v1.Call
+	12,  // 28: ashlar.v1.UploadAppendRequest.blocks:type_name -> ashlar.v1.Blocks
+	11,  // 29: ashlar.v1.UploadAppendRequest.claims:type_name -> ashlar.v1.Claim
+	10,  // 30: ashlar.v1.UploadAppendAnswer.version:type_name -> ashlar.v1.Version
+	15,  // 31: ashlar.v1.UploadCopyRequest.call:type_name -> ashlar.v1.Call
+	38,  // 32: ashlar.v1.UploadCopyRequest.sources:type_name -> ashlar.v1.CopySource
+	10,  // 33: ashlar.v1.CopySource.version:type_name -> ashlar.v1.Version
+	15,  // 34: ashlar.v1.UploadAbortRequest.call:type_name -> ashlar.v1.Call
+	10,  // 35: ashlar.v1.UploadAbortAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 36: ashlar.v1.LookupRequest.level:type_name -> ashlar.v1.Level
+	10,  // 37: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
+	10,  // 38: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
+	10,  // 39: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
+	13,  // 40: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
+	30,  // 41: ashlar.v1.ObjectInfo.labels:type_name -> ashlar.v1.Labels
+	42,  // 42: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
+	12,  // 43: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
+	43,  // 44: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
+	10,  // 45: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 46: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
+	10,  // 47: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
+	42,  // 48: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
+	10,  // 49: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
+	15,  // 50: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
+	48,  // 51: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
+	14,  // 52: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
+	10,  // 53: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
+	12,  // 54: ashlar.v1.ClaimsRequest.blocks:type_name -> ashlar.v1.Blocks
+	11,  // 55: ashlar.v1.ClaimsRequest.claims:type_name -> ashlar.v1.Claim
+	10,  // 56: ashlar.v1.ClaimsAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 57: ashlar.v1.BlockListRequest.level:type_name -> ashlar.v1.Level
+	59,  // 58: ashlar.v1.BlockListAnswer.blocks:type_name -> ashlar.v1.BlockInfoAnswer
+	10,  // 59: ashlar.v1.BlockListAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 60: ashlar.v1.BlockListAnswer.floor:type_name -> ashlar.v1.Version
+	92,  // 61: ashlar.v1.DamagedAnswer.objects:type_name -> ashlar.v1.Holder
+	0,   // 62: ashlar.v1.BlockInfoRequest.level:type_name -> ashlar.v1.Level
+	10,  // 63: ashlar.v1.BlockInfoAnswer.floor:type_name -> ashlar.v1.Version
+	60,  // 64: ashlar.v1.BlockInfoAnswer.copies:type_name -> ashlar.v1.BlockCopy
+	60,  // 65: ashlar.v1.BlockInfoAnswer.drops:type_name -> ashlar.v1.BlockCopy
+	10,  // 66: ashlar.v1.BlockInfoAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 67: ashlar.v1.BlockCopy.version:type_name -> ashlar.v1.Version
+	61,  // 68: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
+	10,  // 69: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
+	10,  // 70: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 71: ashlar.v1.CertificateRevokeAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 72: ashlar.v1.AuthorityReplaceAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 73: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	10,  // 74: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	10,  // 75: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	10,  // 76: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	74,  // 77: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
+	75,  // 78: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
+	17,  // 79: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	10,  // 80: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	72,  // 81: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	10,  // 82: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
+	10,  // 83: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
+	77,  // 84: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
+	10,  // 85: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
+	80,  // 86: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
+	18,  // 87: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
+	82,  // 88: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
+	10,  // 89: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
+	2,   // 90: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
+	10,  // 91: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
+	86,  // 92: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
+	3,   // 93: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
+	77,  // 94: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
+	88,  // 95: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
+	59,  // 96: ashlar.v1.ExplainAnswer.block:type_name -> ashlar.v1.BlockInfoAnswer
+	92,  // 97: ashlar.v1.ExplainAnswer.holders:type_name -> ashlar.v1.Holder
+	93,  // 98: ashlar.v1.ExplainAnswer.work:type_name -> ashlar.v1.WorkRow
+	10,  // 99: ashlar.v1.Holder.version:type_name -> ashlar.v1.Version
+	93,  // 100: ashlar.v1.WorkListAnswer.rows:type_name -> ashlar.v1.WorkRow
+	96,  // 101: ashlar.v1.WorkListAnswer.settings:type_name -> ashlar.v1.WorkSettings
+	10,  // 102: ashlar.v1.WorkListAnswer.watermark:type_name -> ashlar.v1.Version
+	10,  // 103: ashlar.v1.WorkListAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 104: ashlar.v1.WorkRetryAnswer.version:type_name -> ashlar.v1.Version
+	96,  // 105: ashlar.v1.WorkSetAnswer.settings:type_name -> ashlar.v1.WorkSettings
+	10,  // 106: ashlar.v1.WorkSetAnswer.version:type_name -> ashlar.v1.Version
+	103, // 107: ashlar.v1.WorkPlanAnswer.waiting:type_name -> ashlar.v1.WorkWaiting
+	42,  // 108: ashlar.v1.TrashedObject.object:type_name -> ashlar.v1.ObjectInfo
+	4,   // 109: ashlar.v1.TrashedObject.cause:type_name -> ashlar.v1.TrashCause
+	15,  // 110: ashlar.v1.UndeleteRequest.call:type_name -> ashlar.v1.Call
+	10,  // 111: ashlar.v1.UndeleteRequest.version:type_name -> ashlar.v1.Version
+	14,  // 112: ashlar.v1.UndeleteRequest.precondition:type_name -> ashlar.v1.Precondition
+	10,  // 113: ashlar.v1.UndeleteAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 114: ashlar.v1.UndeleteAnswer.undeleted:type_name -> ashlar.v1.Version
+	10,  // 115: ashlar.v1.UndeleteAnswer.replaced_version:type_name -> ashlar.v1.Version
+	10,  // 116: ashlar.v1.TrashListRequest.after_version:type_name -> ashlar.v1.Version
+	0,   // 117: ashlar.v1.TrashListRequest.level:type_name -> ashlar.v1.Level
+	10,  // 118: ashlar.v1.TrashListRequest.min_version:type_name -> ashlar.v1.Version
+	104, // 119: ashlar.v1.TrashListAnswer.objects:type_name -> ashlar.v1.TrashedObject
+	10,  // 120: ashlar.v1.TrashListAnswer.next_version:type_name -> ashlar.v1.Version
+	10,  // 121: ashlar.v1.TrashListAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 122: ashlar.v1.TrashEmptyRequest.after_version:type_name -> ashlar.v1.Version
+	15,  // 123: ashlar.v1.TrashEmptyRequest.call:type_name -> ashlar.v1.Call
+	10,  // 124: ashlar.v1.TrashEmptyAnswer.next_version:type_name -> ashlar.v1.Version
+	10,  // 125: ashlar.v1.TrashEmptyAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 126: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
+	10,  // 127: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
+	111, // 128: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	10,  // 129: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 130: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
+	10,  // 131: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
+	111, // 132: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	10,  // 133: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
+	15,  // 134: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
+	10,  // 135: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
+	10,  // 136: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
+	10,  // 137: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
+	10,  // 138: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
+	119, // 139: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
+	10,  // 140: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 141: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
+	10,  // 142: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 143: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
+	5,   // 144: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
+	125, // 145: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
+	10,  // 146: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
+	10,  // 147: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
+	124, // 148: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
+	140, // 149: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
+	10,  // 150: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
+	10,  // 151: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
+	10,  // 152: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
+	5,   // 153: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
+	0,   // 154: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
+	123, // 155: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
+	10,  // 156: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
+	10,  // 157: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
+	10,  // 158: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
+	128, // 159: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
+	10,  // 160: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
+	10,  // 161: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
+	128, // 162: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
+	129, // 163: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	10,  // 164: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
+	129, // 165: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	10,  // 166: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 167: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
+	129, // 168: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	10,  // 169: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
+	129, // 170: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
+	10,  // 171: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 172: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
+	8,   // 173: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
+	0,   // 174: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
+	17,  // 175: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
+	142, // 176: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
+	10,  // 177: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 178: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
+	1,   // 179: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
+	10,  // 180: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 181: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
+	140, // 182: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
+	140, // 183: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
+	152, // 184: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
+	140, // 185: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
+	10,  // 186: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
+	157, // 187: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
+	140, // 188: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
+	10,  // 189: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
+	10,  // 190: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
+	159, // 191: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
+	10,  // 192: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 193: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 194: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	75,  // 195: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	0,   // 196: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	171, // 197: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	10,  // 198: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	9,   // 199: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	174, // 200: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
+	201, // [201:201] is the sub-list for method output_type
+	201, // [201:201] is the sub-list for method input_type
+	201, // [201:201] is the sub-list for extension type_name
+	201, // [201:201] is the sub-list for extension extendee
+	0,   // [0:201] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -14344,15 +14427,15 @@ func file_wire_proto_init() {
 		return
 	}
 	file_wire_proto_msgTypes[6].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[88].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[101].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[89].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[102].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   164,
+			NumMessages:   165,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -4964,7 +4964,9 @@ type Object struct {
 	Upload         []byte                 `protobuf:"bytes,9,opt,name=upload,proto3" json:"upload,omitempty"`
 	BlockCount     uint64                 `protobuf:"varint,10,opt,name=block_count,json=blockCount,proto3" json:"block_count,omitempty"`
 	// What its references ask for; 0: the cluster's redundancy.
-	Redundancy    uint32 `protobuf:"varint,11,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
+	Redundancy uint32 `protobuf:"varint,11,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
+	// From feature level 2 on.
+	Labels        *pb.Labels `protobuf:"bytes,12,opt,name=labels,proto3" json:"labels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5074,6 +5076,13 @@ func (x *Object) GetRedundancy() uint32 {
 		return x.Redundancy
 	}
 	return 0
+}
+
+func (x *Object) GetLabels() *pb.Labels {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
 }
 
 type Upload struct {
@@ -7612,7 +7621,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04Work\x12\x1a\n" +
 	"\battempts\x18\x01 \x01(\rR\battempts\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\rR\x05cause\x12\x16\n" +
-	"\x06detail\x18\x03 \x01(\tR\x06detail\"\x81\x03\n" +
+	"\x06detail\x18\x03 \x01(\tR\x06detail\"\xac\x03\n" +
 	"\x06Object\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12!\n" +
@@ -7628,7 +7637,8 @@ const file_record_proto_rawDesc = "" +
 	"blockCount\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\v \x01(\rR\n" +
-	"redundancy\"\xbd\x01\n" +
+	"redundancy\x12)\n" +
+	"\x06labels\x18\f \x01(\v2\x11.ashlar.v1.LabelsR\x06labels\"\xbd\x01\n" +
 	"\x06Upload\x12\x18\n" +
 	"\asession\x18\x01 \x01(\fR\asession\x12\x14\n" +
 	"\x05pages\x18\x02 \x01(\rR\x05pages\x12\x12\n" +
@@ -7992,7 +8002,8 @@ var file_record_proto_goTypes = []any{
 	(*pb.Counters)(nil),                 // 107: ashlar.v1.Counters
 	(*pb.Meta)(nil),                     // 108: ashlar.v1.Meta
 	(*pb.Blocks)(nil),                   // 109: ashlar.v1.Blocks
-	(pb.TrashCause)(0),                  // 110: ashlar.v1.TrashCause
+	(*pb.Labels)(nil),                   // 110: ashlar.v1.Labels
+	(pb.TrashCause)(0),                  // 111: ashlar.v1.TrashCause
 }
 var file_record_proto_depIdxs = []int32{
 	4,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
@@ -8108,43 +8119,44 @@ var file_record_proto_depIdxs = []int32{
 	84,  // 110: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
 	108, // 111: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
 	109, // 112: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
-	109, // 113: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
-	0,   // 114: ashlar.record.v1.Block.phase:type_name -> ashlar.record.v1.Block.Phase
-	84,  // 115: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
-	65,  // 116: ashlar.record.v1.Block.copies:type_name -> ashlar.record.v1.Held
-	65,  // 117: ashlar.record.v1.Block.drops:type_name -> ashlar.record.v1.Held
-	64,  // 118: ashlar.record.v1.Block.levels:type_name -> ashlar.record.v1.Level
-	84,  // 119: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
-	84,  // 120: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
-	99,  // 121: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
-	68,  // 122: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
-	84,  // 123: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
-	109, // 124: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
-	84,  // 125: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
-	84,  // 126: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
-	98,  // 127: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
-	72,  // 128: ashlar.record.v1.Layout.own:type_name -> ashlar.record.v1.OwnTable
-	1,   // 129: ashlar.record.v1.Sweep.state:type_name -> ashlar.record.v1.Sweep.State
-	84,  // 130: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
-	84,  // 131: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
-	84,  // 132: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
-	84,  // 133: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
-	84,  // 134: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
-	84,  // 135: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
-	100, // 136: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
-	84,  // 137: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
-	84,  // 138: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
-	60,  // 139: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
-	110, // 140: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
-	84,  // 141: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
-	84,  // 142: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
-	2,   // 143: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
-	84,  // 144: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
-	145, // [145:145] is the sub-list for method output_type
-	145, // [145:145] is the sub-list for method input_type
-	145, // [145:145] is the sub-list for extension type_name
-	145, // [145:145] is the sub-list for extension extendee
-	0,   // [0:145] is the sub-list for field type_name
+	110, // 113: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
+	109, // 114: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
+	0,   // 115: ashlar.record.v1.Block.phase:type_name -> ashlar.record.v1.Block.Phase
+	84,  // 116: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
+	65,  // 117: ashlar.record.v1.Block.copies:type_name -> ashlar.record.v1.Held
+	65,  // 118: ashlar.record.v1.Block.drops:type_name -> ashlar.record.v1.Held
+	64,  // 119: ashlar.record.v1.Block.levels:type_name -> ashlar.record.v1.Level
+	84,  // 120: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
+	84,  // 121: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
+	99,  // 122: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
+	68,  // 123: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
+	84,  // 124: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
+	109, // 125: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
+	84,  // 126: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
+	84,  // 127: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
+	98,  // 128: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
+	72,  // 129: ashlar.record.v1.Layout.own:type_name -> ashlar.record.v1.OwnTable
+	1,   // 130: ashlar.record.v1.Sweep.state:type_name -> ashlar.record.v1.Sweep.State
+	84,  // 131: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
+	84,  // 132: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
+	84,  // 133: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
+	84,  // 134: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
+	84,  // 135: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
+	84,  // 136: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
+	100, // 137: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
+	84,  // 138: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
+	84,  // 139: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
+	60,  // 140: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
+	111, // 141: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
+	84,  // 142: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
+	84,  // 143: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
+	2,   // 144: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
+	84,  // 145: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
+	146, // [146:146] is the sub-list for method output_type
+	146, // [146:146] is the sub-list for method input_type
+	146, // [146:146] is the sub-list for extension type_name
+	146, // [146:146] is the sub-list for extension extendee
+	0,   // [0:146] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
