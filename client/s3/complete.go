@@ -83,13 +83,7 @@ func (q *request) completeUpload() error {
 		if found != nil || id == "" || made.UserMetadata[keyUpload] != id {
 			return err
 		}
-		o, err = made, nil
-	}
-	if err == nil {
-		err = q.moveLabels(uploadName(q.bucket, q.name, id), o)
-	}
-	if err != nil {
-		return err
+		o = made
 	}
 	q.writeXML(http.StatusOK, completeResult{
 		Location: q.endpoint() + q.http.URL.EscapedPath(), Bucket: q.bucket, Key: q.name, ETag: etagOf(o), checksums: storedChecksum(o).forXML(),
@@ -132,12 +126,16 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 	if sum != nil {
 		metadata[sum.algorithm.key] = sum.value
 	}
+	labels, err := q.loadUploadLabels(upload)
+	if err != nil {
+		return o, err
+	}
 	sources := make([]client.Source, len(parts))
 	for i, p := range parts {
 		sources[i] = client.Source{Bucket: StateBucket, Name: p.Name, Version: p.Version}
 	}
 	opts := append(condition.options, withContentKeys(metadata), client.WithContentType(upload.ContentType), client.Deleting(StateBucket, upload.Name, upload.Version))
-	if o, err = q.gateway.client.Compose(q.ctx(), q.bucket, q.name, sources, opts...); err != nil {
+	if o, err = q.gateway.client.Compose(q.ctx(), q.bucket, q.name, sources, labels.addTo(opts)...); err != nil {
 		return o, q.explain(q.ctx(), condition, err)
 	}
 	if err := q.gateway.deleteParts(q.ctx(), id); err != nil {

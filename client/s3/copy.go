@@ -114,15 +114,12 @@ func (q *request) copyObject() error {
 		if err != nil {
 			return err
 		}
-		o, err := q.gateway.client.Copy(q.ctx(), from.source(), q.bucket, q.name, append(opts, condition.options...)...)
+		o, err := q.gateway.client.Copy(q.ctx(), from.source(), q.bucket, q.name, append(labels.addTo(opts), condition.options...)...)
 		if errors.Is(err, client.ErrChanged) && again < maxReopens {
 			continue
 		}
 		if err != nil {
 			return q.explain(q.ctx(), condition, err)
-		}
-		if err := q.gateway.saveLabels(q, subjectOf(o), labels); err != nil {
-			return err
 		}
 		q.writeCopy("CopyObjectResult", etagOf(o), storedChecksum(o))
 		return nil

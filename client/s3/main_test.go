@@ -193,8 +193,9 @@ func TestGateway(t *testing.T) {
 		"Copies": testCopies, "Multipart": testMultipart, "CompleteTwice": testCompleteTwice, "AbortTwice": testAbortTwice, "MultipartRefusals": testMultipartRefusals, "MultipartChecksums": testMultipartChecksums,
 		"PartCopies": testPartCopies, "UploadLists": testUploadLists, "AbandonedUploads": testAbandonedUploads,
 		"Owners": testOwners, "NewOwner": testNewOwner, "ControlCharacters": testControlCharacters, "IfNoneMatch": testIfNoneMatch, "ACLs": testACLs, "Tags": testTags, "CORS": testCORS, "Attributes": testAttributes, "Forms": testForms, "Requests of programs": testProgramRequests,
-		"MetadataRoom": testMetadataRoom,
-		"StaleETags":   testStaleETags,
+		"MetadataRoom":      testMetadataRoom,
+		"StaleETags":        testStaleETags,
+		"LabelsInOneChange": testLabelsInOneChange, "LabelsAndSDK": testLabelsAndSDK, "UnnamedSettings": testUnnamedSettings,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := *shared

@@ -118,12 +118,8 @@ func (q *request) createUpload() error {
 	if over := len(record) - protocol.MaxNameLength; over > 0 {
 		return refuse("KeyTooLongError", fmt.Sprintf("the name of an object with a multipart upload has at most %d bytes in this bucket; upload it in one piece", len(q.name)-over))
 	}
-	_, err = q.gateway.client.Put(q.ctx(), StateBucket, record, strings.NewReader(""),
-		client.WithUserMetadata(metadata), client.WithContentType(q.http.Header.Get("Content-Type")))
-	if err != nil {
-		return err
-	}
-	if err := q.gateway.saveLabels(q, subjectOf(client.Object{Bucket: StateBucket, Name: record}), labels); err != nil {
+	opts := []client.Option{client.WithUserMetadata(metadata), client.WithContentType(q.http.Header.Get("Content-Type"))}
+	if _, err := q.gateway.client.Put(q.ctx(), StateBucket, record, strings.NewReader(""), labels.addTo(opts)...); err != nil {
 		return err
 	}
 	q.showRule(q.gateway.cfg.Now())
@@ -228,9 +224,6 @@ func (q *request) abortUpload() error {
 		}
 		return err
 	}
-	if err := q.gateway.forgetObjects(q.ctx(), StateBucket, []string{upload.Name}); err != nil {
-		return err
-	}
 	if err := q.gateway.deleteParts(q.ctx(), id); err != nil {
 		return err
 	}
@@ -302,7 +295,8 @@ func ageOf(id string, elapsedMs uint64) time.Duration {
 
 // EndAbandonedUploads deletes the multipart uploads that began more than Config.KeepUploads ago, and the
 // parts of uploads that have ended. `ashlar s3` calls it every hour. Several gateways may do so at once.
-// The log of the cluster counts the time, not a clock.
+// The log of the cluster counts the time, not a clock. It also deletes the tags and access control lists of
+// objects that were replaced, or deleted without a gateway.
 func (g *Gateway) EndAbandonedUploads(ctx context.Context) (ended int, err error) {
 	status, err := g.client.Status(ctx)
 	if err != nil {
@@ -335,9 +329,6 @@ func (g *Gateway) EndAbandonedUploads(ctx context.Context) (ended int, err error
 			if err != nil && !isGone(err) {
 				return ended, err
 			}
-			if err := g.forgetObjects(ctx, StateBucket, []string{e.Name}); err != nil {
-				return ended, err
-			}
 			ended++
 		}
 		for id := range ids {
@@ -346,5 +337,5 @@ func (g *Gateway) EndAbandonedUploads(ctx context.Context) (ended int, err error
 			}
 		}
 	}
-	return ended, nil
+	return ended, g.sweepSettings(ctx)
 }

@@ -47,9 +47,9 @@ func (q *request) storeObject() (o client.Object, sum *checksum, err error) {
 		return o, nil, err
 	}
 	opts := append(condition.options, client.WithUserMetadata(metadata), client.WithContentType(h.Get("Content-Type")), client.WithFinalMetadata(src.metadata))
-	o, err = q.gateway.client.Put(q.ctx(), q.bucket, q.name, src, opts...)
+	o, err = q.gateway.client.Put(q.ctx(), q.bucket, q.name, src, labels.addTo(opts)...)
 	if err != nil {
 		return o, nil, q.explain(q.ctx(), condition, err)
 	}
-	return o, src.sum, q.gateway.saveLabels(q, subjectOf(o), labels)
+	return o, src.sum, nil
 }

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -19,11 +20,16 @@ import (
 //	setting/BUCKET/object/SHA-256 OF THE NAME/KIND
 //
 // A setting belongs to one version of its object, or of the marker of its bucket. So a new object or bucket
-// never inherits one, such as a public access control list, from the one before it.
+// never inherits one, such as a public access control list, from the one before it. A renewed object counts as
+// the version that it first had. A setting overrides the labels that came with the object, so it must stay as long
+// as the object does.
 const (
 	settingPrefix = "setting/"
 	settingACL    = "acl"
 	settingTags   = "tags"
+
+	// keyName has the name of the object that a setting belongs to.
+	keyName = own + "name"
 
 	// maxSettingTries bounds how often a change of a setting begins again. Each time another request has
 	// changed the same setting, and there are only so many at once.
@@ -34,13 +40,16 @@ const (
 type subject struct {
 	bucket, root string
 	version      client.Version
+	// name and labels are those of the object.
+	name, labels string
 }
 
+func bucketSettings(bucket string) string { return settingPrefix + bucket + "/bucket/" }
 func objectSettings(bucket string) string { return settingPrefix + bucket + "/object/" }
 
 func subjectOf(o client.Object) subject {
 	sum := sha256.Sum256([]byte(o.Name))
-	return subject{o.Bucket, objectSettings(o.Bucket) + hex.EncodeToString(sum[:]) + "/", o.Version}
+	return subject{o.Bucket, objectSettings(o.Bucket) + hex.EncodeToString(sum[:]) + "/", cmp.Or(o.Origin, o.Version), o.Name, o.Labels}
 }
 
 // subjectOfBucket returns the subject for the settings of a bucket. A bucket of the SDK has none yet: it needs
@@ -50,7 +59,7 @@ func (g *Gateway) subjectOfBucket(ctx context.Context, bucket string) (s subject
 	if errors.Is(err, client.ErrNotFound) {
 		return s, false, nil
 	}
-	return subject{bucket, settingPrefix + bucket + "/bucket/", marker.Version}, err == nil, err
+	return subject{bucket: bucket, root: bucketSettings(bucket), version: marker.Version}, err == nil, err
 }
 
 // markedSubject does the same, and makes the marker if it is missing.
@@ -87,13 +96,26 @@ func (g *Gateway) readSetting(ctx context.Context, s subject, kind string) (stor
 // loadSetting decodes a setting into v. found is false if the subject has none.
 func (g *Gateway) loadSetting(ctx context.Context, s subject, kind string, v any) (found bool, err error) {
 	stored, _, err := g.readSetting(ctx, s, kind)
-	if errors.Is(err, client.ErrNotFound) || err == nil && (stored.Version != s.version || stored.Value == nil) {
+	if errors.Is(err, client.ErrNotFound) || err == nil && stored.Version != s.version {
+		return decodeValue(s.findLabel(kind), v)
+	}
+	if err != nil {
+		return false, err
+	}
+	return decodeValue(stored.Value, v)
+}
+
+// decodeValue decodes the value of a setting. null means that the setting was deleted.
+func decodeValue(value json.RawMessage, v any) (found bool, err error) {
+	if value == nil || string(value) == "null" {
 		return false, nil
 	}
-	if err == nil {
-		err = json.Unmarshal(stored.Value, v)
-	}
+	err = json.Unmarshal(value, v)
 	return err == nil, err
+}
+
+func withName(name string) client.Option {
+	return client.WithUserMetadata(map[string]string{keyName: name})
 }
 
 // saveSetting stores a setting. It does not touch that of a newer subject.
@@ -118,24 +140,36 @@ func (g *Gateway) saveSetting(ctx context.Context, s subject, kind string, v any
 		default:
 			condition = client.IfVersion(at)
 		}
-		_, err = g.client.Put(ctx, StateBucket, s.root+kind, bytes.NewReader(text), condition)
+		_, err = g.client.Put(ctx, StateBucket, s.root+kind, bytes.NewReader(text), condition, withName(s.name))
 		if !errors.Is(err, client.ErrPreconditionFailed) && !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrChanged) {
 			g.settled.forget(s.bucket)
 			return err
 		}
 	}
+	return refuseContended()
+}
+
+func refuseContended() error {
 	return refuse("SlowDown", "too many requests change this setting at the same time; try again")
 }
 
 func (g *Gateway) dropSetting(ctx context.Context, s subject, kind string) error {
-	stored, at, err := g.readSetting(ctx, s, kind)
-	if err == nil && stored.Version == s.version {
-		err = g.client.Delete(ctx, StateBucket, s.root+kind, client.IfVersion(at))
+	if s.findLabel(kind) != nil {
+		return g.saveSetting(ctx, s, kind, nil) // Without a setting, the label would hold.
 	}
-	if isGone(err) {
-		return nil
+	for range maxSettingTries {
+		stored, at, err := g.readSetting(ctx, s, kind)
+		if err == nil && stored.Version == s.version {
+			err = g.client.Delete(ctx, StateBucket, s.root+kind, client.IfVersion(at))
+		}
+		if errors.Is(err, client.ErrNotFound) {
+			return nil
+		}
+		if !errors.Is(err, client.ErrPreconditionFailed) {
+			return err
+		}
 	}
-	return err
+	return refuseContended()
 }
 
 // haveObjectSettings reports whether any object of the bucket has settings. It may be as old as bucketMemory, so
@@ -154,45 +188,6 @@ func (g *Gateway) haveObjectSettings(ctx context.Context, bucket string) (bool, 
 	}
 	g.settled.add(bucket, some, "")
 	return some, nil
-}
-
-// forgetObjects deletes the settings of objects that were deleted. Those of an object that was stored again
-// meanwhile stay.
-func (g *Gateway) forgetObjects(ctx context.Context, bucket string, names []string) error {
-	if bucket != StateBucket { // Uploads end rarely, and nobody would find what is left of them.
-		if some, err := g.haveObjectSettings(ctx, bucket); err != nil || !some {
-			return err
-		}
-	}
-	for _, name := range names {
-		for e, err := range g.client.List(ctx, StateBucket, client.WithPrefix(subjectOf(client.Object{Bucket: bucket, Name: name}).root)) {
-			if err != nil {
-				return err
-			}
-			if _, err := g.client.Stat(ctx, bucket, name); err == nil {
-				break
-			} else if !errors.Is(err, client.ErrNotFound) {
-				return err
-			}
-			if err := g.client.Delete(ctx, StateBucket, e.Name, client.IfVersion(e.Version)); err != nil && !isGone(err) {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// forgetBucket deletes everything that was said about a bucket and its objects, just before the bucket goes.
-func (g *Gateway) forgetBucket(ctx context.Context, bucket string) error {
-	for e, err := range g.client.List(ctx, StateBucket, client.WithPrefix(settingPrefix+bucket+"/")) {
-		if err != nil {
-			return err
-		}
-		if err := g.client.Delete(ctx, StateBucket, e.Name, client.IfVersion(e.Version)); err != nil && !isGone(err) {
-			return err
-		}
-	}
-	return nil
 }
 
 // isGone reports whether a deletion failed because somebody else was faster.

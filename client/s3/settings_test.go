@@ -276,7 +276,8 @@ func testTags(t *testing.T, w *world) {
 
 	// Only what is said about objects that exist stays.
 	for _, name := range []string{"parts", "1", "2"} {
-		w.must(200, "PUT", "/tags/"+name, "", "X-Amz-Tagging", "a=b")
+		w.must(200, "PUT", "/tags/"+name, "")
+		w.must(200, "PUT", "/tags/"+name+"?tagging", xml("a", "b"))
 	}
 	w.must(200, "POST", "/tags?delete", "<Delete><Object><Key>1</Key></Object><Object><Key>2</Key></Object></Delete>")
 	left := 0
@@ -285,7 +286,7 @@ func testTags(t *testing.T, w *world) {
 			t.Fatal(err)
 		}
 	}
-	if left != 2 { // of parts, and of copy, which was replaced
+	if left != 2 { // of parts, and of name, which says that its first tags are deleted
 		t.Errorf("%d settings are left", left)
 	}
 

@@ -127,94 +127,20 @@ func (q *request) deleteTags() error {
 // countTags sets the header with the number of tags, if there are any.
 func (q *request) countTags(o client.Object) error {
 	some, err := q.gateway.haveObjectSettings(q.ctx(), o.Bucket)
-	if err != nil || !some {
+	if err != nil || !some && o.Labels == "" {
 		return err
 	}
 	var t tagging
-	if _, err := q.gateway.loadSetting(q.ctx(), subjectOf(o), settingTags, &t); err != nil {
+	if some {
+		_, err = q.gateway.loadSetting(q.ctx(), subjectOf(o), settingTags, &t)
+	} else {
+		_, err = decodeValue(subjectOf(o).findLabel(settingTags), &t)
+	}
+	if err != nil {
 		return err
 	}
 	if n := len(t.TagSet.Tag); n > 0 {
 		q.answer.Header().Set("X-Amz-Tagging-Count", strconv.Itoa(n))
 	}
 	return nil
-}
-
-// labels are the settings that come with an upload or a copy. They are stored after the object, under its
-// version: until then it is private and has no tags. If that fails, the client gets an error and repeats the upload.
-type labels struct {
-	tags tagging
-	acl  []grant
-}
-
-// readLabels reads the headers of an upload, and checks whether its access control list is allowed.
-func (q *request) readLabels() (l labels, err error) {
-	if l.tags, err = parseTags(q.http.Header.Get(taggingHeader)); err != nil {
-		return l, err
-	}
-	name := q.http.Header.Get(aclHeader)
-	if name == "" {
-		return l, nil
-	}
-	bucketOwner, err := q.gateway.bucketOwner(q.ctx(), q.bucket)
-	if err != nil {
-		return l, err
-	}
-	writer := cmp.Or(q.caller(), bucketOwner)
-	acl, err := cannedACL(name, writer, bucketOwner)
-	if err != nil {
-		return l, err
-	}
-	if len(acl) > 1 {
-		l.acl = acl
-	}
-	return l, q.checkACL(acl, writer)
-}
-
-func (g *Gateway) saveLabels(q *request, s subject, l labels) error {
-	if len(l.tags.TagSet.Tag) > 0 {
-		if err := g.saveSetting(q.ctx(), s, settingTags, l.tags); err != nil {
-			return err
-		}
-	}
-	if len(l.acl) > 0 {
-		return g.saveSetting(q.ctx(), s, settingACL, l.acl)
-	}
-	return nil
-}
-
-// copyTags takes over the tags of a copy's source, unless the request has its own. Who may read an object may
-// not always read its tags.
-func (q *request) copyTags(from client.Object, l *labels) error {
-	switch directive := cmp.Or(q.http.Header.Get(taggingDirective), "COPY"); directive {
-	case "REPLACE":
-		return nil
-	case "COPY":
-		found, err := q.gateway.loadSetting(q.ctx(), subjectOf(from), settingTags, &l.tags)
-		if err == nil && found {
-			err = q.checkGrant(from.Bucket, from.Name, needs["GetObjectTagging"])
-		}
-		return err
-	default:
-		return refuse("InvalidArgument", "the tagging directive is COPY or REPLACE")
-	}
-}
-
-// moveLabels gives an object the settings of the multipart upload that has made it. It does nothing if that was
-// done before.
-func (q *request) moveLabels(upload string, o client.Object) error {
-	from := subjectOf(client.Object{Bucket: StateBucket, Name: upload})
-	var l labels
-	for kind, v := range map[string]any{settingTags: &l.tags, settingACL: &l.acl} {
-		if _, err := q.gateway.loadSetting(q.ctx(), from, kind, v); err != nil {
-			return err
-		}
-	}
-	if err := q.gateway.saveLabels(q, subjectOf(o), l); err != nil {
-		return err
-	}
-	if len(l.tags.TagSet.Tag) == 0 && len(l.acl) == 0 {
-		return nil
-	}
-	return q.gateway.forgetObjects(q.ctx(), StateBucket, []string{upload})
 }
