@@ -143,10 +143,10 @@ func (c *checksum) forXML() (s checksums) {
 	return s
 }
 
-// agrees reports whether a client that says s means a part with this checksum.
-func (s *checksums) agrees(stored *checksum) bool {
+// agrees reports whether a client that says s means this part.
+func (s *checksums) agrees(part client.Object) bool {
 	for i, field := range s.fields() {
-		if *field != "" && (stored == nil || stored.algorithm != algorithms[i] || *field != stored.value) {
+		if *field != "" && *field != part.UserMetadata[algorithms[i].key] {
 			return false
 		}
 	}

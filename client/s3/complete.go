@@ -16,6 +16,9 @@ import (
 	"github.com/ashlar/ashlar/client"
 )
 
+// maxCompleteXML bounds the list of parts. One part with a SHA-512 and indentation takes about 250 bytes.
+const maxCompleteXML = maxParts * 400
+
 type completeRequest struct {
 	XMLName xml.Name `xml:"CompleteMultipartUpload"`
 	Part    wantedParts
@@ -66,7 +69,7 @@ func (q *request) completeUpload() error {
 		return err
 	}
 	var wanted completeRequest
-	if err := decodeXML(src, &wanted); err != nil {
+	if err := decodeXMLUpTo(src, &wanted, maxCompleteXML); err != nil {
 		return err
 	}
 	if len(wanted.Part) == 0 {
@@ -116,7 +119,7 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 	if sizes := formatParts(parts); sizes != "" {
 		metadata[keyParts] = sizes
 	}
-	sum, err := joinChecksums(upload, parts)
+	sum, err := q.joinChecksums(upload, parts)
 	if err != nil {
 		return o, err
 	}
@@ -160,7 +163,7 @@ func selectParts(stored []client.Object, wanted []wantedPart) ([]client.Object, 
 		switch {
 		case i > 0 && w.PartNumber == wanted[i-1].PartNumber:
 			return nil, refuse("InvalidPartOrder", fmt.Sprintf("part %d is there twice", w.PartNumber))
-		case !found || !matchesETag(w.ETag, etagOf(p)) || !w.agrees(storedChecksum(p)):
+		case !found || !matchesETag(w.ETag, etagOf(p)) || !w.agrees(p):
 			return nil, refuse("InvalidPart", fmt.Sprintf("part %d was not uploaded, or has another ETag or checksum", w.PartNumber))
 		case i < len(wanted)-1 && p.Size < minPartSize:
 			return nil, refuse("EntityTooSmall", fmt.Sprintf("part %d has %d bytes; all but the last have at least %d", w.PartNumber, p.Size, minPartSize))
@@ -185,10 +188,9 @@ func joinETags(parts []client.Object) string {
 	return hex.EncodeToString(all.Sum(nil)) + "-" + strconv.Itoa(len(parts))
 }
 
-// joinChecksums returns the checksum of the whole object, or nil if the client wants none, or if parts
-// lack theirs because they were copied.
-func joinChecksums(upload client.Object, parts []client.Object) (*checksum, error) {
-	a := checksumOf(checksumHeader + upload.UserMetadata[keyAlgorithm])
+// joinChecksums returns the checksum of the whole object, or nil if the client wants none.
+func (q *request) joinChecksums(upload client.Object, parts []client.Object) (*checksum, error) {
+	a := algorithmOf(upload)
 	if a == nil {
 		return nil, nil
 	}
@@ -197,8 +199,10 @@ func joinChecksums(upload client.Object, parts []client.Object) (*checksum, erro
 	for _, p := range parts {
 		value := p.UserMetadata[a.key]
 		raw, err := base64.StdEncoding.DecodeString(value)
-		if err != nil || len(raw) != all.Size() {
-			return nil, nil
+		if err != nil || len(raw) != all.Size() { // An older gateway has stored the part.
+			if raw, err = q.gateway.computeChecksum(q.ctx(), a, copiedObject{p}.source()); err != nil {
+				return nil, err
+			}
 		}
 		if whole {
 			sum = a.join(sum, toNumber(raw), p.Size)
@@ -226,7 +230,7 @@ func (q *request) checkWhole(parts []client.Object, sum *checksum) error {
 		switch {
 		case want == "":
 		case sum == nil || sum.algorithm != a:
-			return refuse("InvalidRequest", "the "+a.name+" of the object cannot be checked: begin the upload with this checksum, and send it with every part")
+			return refuse("InvalidRequest", "the "+a.name+" of the object cannot be checked: begin the upload with this checksum")
 		// Some clients, such as mc, leave out the number of parts.
 		case want != sum.value && want != strings.TrimSuffix(sum.value, "-"+strconv.Itoa(len(parts))):
 			return refuse("BadDigest", "the "+a.name+" of the object is "+sum.value+", not the one that the client has sent")

@@ -158,8 +158,10 @@ func (q *request) deleteObjects() error {
 
 // decodeXML decodes src into v. It reads to the end, because only there the body's signature and
 // checksums are known to be right.
-func decodeXML(src io.Reader, v any) error {
-	limited := &io.LimitedReader{R: src, N: maxXML}
+func decodeXML(src io.Reader, v any) error { return decodeXMLUpTo(src, v, maxXML) }
+
+func decodeXMLUpTo(src io.Reader, v any, limit int64) error {
+	limited := &io.LimitedReader{R: src, N: limit}
 	d := xml.NewDecoder(limited)
 	err := d.Decode(v)
 	for err == nil {

@@ -196,6 +196,7 @@ func TestGateway(t *testing.T) {
 		"MetadataRoom":      testMetadataRoom,
 		"StaleETags":        testStaleETags,
 		"LabelsInOneChange": testLabelsInOneChange, "LabelsAndSDK": testLabelsAndSDK, "UnnamedSettings": testUnnamedSettings,
+		"PartChecksums": testPartChecksums, "LongestCompletion": testLongestCompletion, "PartOfReplacedSource": testPartOfReplacedSource,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := *shared

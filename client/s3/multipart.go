@@ -2,7 +2,6 @@ package s3
 
 import (
 	"context"
-	"crypto/md5"
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
@@ -129,86 +128,6 @@ func (q *request) createUpload() error {
 		Key      string
 		UploadID string `xml:"UploadId"`
 	}{Bucket: q.bucket, Key: q.name, UploadID: id})
-	return nil
-}
-
-func (q *request) partNumber() (int, error) {
-	n, err := strconv.Atoi(q.query.Get("partNumber"))
-	if err != nil || n < 1 || n > maxParts {
-		return 0, refuse("InvalidArgument", fmt.Sprintf("the number of a part is from 1 to %d", maxParts))
-	}
-	return n, nil
-}
-
-// openPart returns the number of the part that the request names, and the id of its upload.
-func (q *request) openPart() (number int, id string, err error) {
-	if number, err = q.partNumber(); err == nil {
-		_, id, err = q.openUpload()
-	}
-	return number, id, err
-}
-
-// putPart stores a part. A part that comes again replaces the one before.
-func (q *request) putPart() error {
-	number, id, err := q.openPart()
-	if err != nil {
-		return err
-	}
-	body, err := q.openBody()
-	if err != nil {
-		return err
-	}
-	src, err := newContent(body, q.http.Header)
-	if err != nil {
-		return err
-	}
-	o, err := q.gateway.client.Put(q.ctx(), StateBucket, partName(id, number), src, client.WithFinalMetadata(src.metadata))
-	if err != nil {
-		return err
-	}
-	q.answer.Header().Set("Etag", etagOf(o))
-	src.sum.write(q.answer.Header())
-	q.answer.WriteHeader(http.StatusOK)
-	return nil
-}
-
-// copyPart makes a part of an existing object, or of a range of one, without moving its bytes. So a part
-// that is a range has an ETag that is no MD5.
-func (q *request) copyPart() error {
-	number, id, err := q.openPart()
-	if err != nil {
-		return err
-	}
-	from, err := q.findCopySource()
-	if err != nil {
-		return err
-	}
-	source, metadata := from.source(), map[string]string{}
-	if text := q.http.Header.Get(copySource + "-Range"); text != "" {
-		r := parseRange(text)
-		if r == nil || r.fromEnd || r.last < 0 {
-			return refuse("InvalidArgument", "the range of a copy is bytes=FIRST-LAST, not "+protocol.Quote(text))
-		}
-		if r.last >= from.Size {
-			return refuse("InvalidRange", fmt.Sprintf("the copy source has %d bytes", from.Size))
-		}
-		source.Offset, source.Length = r.first, r.last-r.first+1
-	}
-	if source.Length == 0 || source.Length == from.Size {
-		for key, value := range from.UserMetadata {
-			if protocol.IsContentKey(key) {
-				metadata[key] = value
-			}
-		}
-	} else {
-		sum := md5.Sum(fmt.Appendf(nil, "%s %d %d", etagOf(from.Object), source.Offset, source.Length))
-		metadata[keyETag] = hex.EncodeToString(sum[:]) + "-range"
-	}
-	o, err := q.gateway.client.Compose(q.ctx(), StateBucket, partName(id, number), []client.Source{source}, withContentKeys(metadata))
-	if err != nil {
-		return err
-	}
-	q.writeCopy("CopyPartResult", etagOf(o), storedChecksum(o))
 	return nil
 }
 

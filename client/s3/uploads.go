@@ -64,7 +64,7 @@ func (q *request) listOwnParts() error {
 			return err
 		}
 		for _, p := range parts {
-			sum := storedChecksum(p).forXML()
+			sum := partChecksum(p, algorithmOf(upload)).forXML()
 			sum.ChecksumType = ""
 			out.Part = append(out.Part, listedPart{numberOf(p), p.Modified.UTC().Format(timeLayout), etagOf(p), p.Size, sum})
 			out.NextPartNumberMarker = numberOf(p)

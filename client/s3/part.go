@@ -1,0 +1,152 @@
+package s3
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"net/http"
+	"strconv"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+func (q *request) partNumber() (int, error) {
+	n, err := strconv.Atoi(q.query.Get("partNumber"))
+	if err != nil || n < 1 || n > maxParts {
+		return 0, refuse("InvalidArgument", fmt.Sprintf("the number of a part is from 1 to %d", maxParts))
+	}
+	return n, nil
+}
+
+// openPart returns the name in StateBucket of the part that the request means, and the checksum that its upload
+// needs of every part, or nil.
+func (q *request) openPart() (name string, needed *algorithm, err error) {
+	number, err := q.partNumber()
+	if err != nil {
+		return "", nil, err
+	}
+	upload, id, err := q.openUpload()
+	return partName(id, number), algorithmOf(upload), err
+}
+
+// algorithmOf returns the checksum that an upload asks for, or nil.
+func algorithmOf(upload client.Object) *algorithm {
+	return checksumOf(checksumHeader + upload.UserMetadata[keyAlgorithm])
+}
+
+// partChecksum returns the checksum of a part that its upload needs, or else any that the part has.
+func partChecksum(part client.Object, needed *algorithm) *checksum {
+	if needed != nil && part.UserMetadata[needed.key] != "" {
+		return &checksum{needed, part.UserMetadata[needed.key]}
+	}
+	return storedChecksum(part)
+}
+
+// putPart stores a part. A part that comes again replaces the one before.
+func (q *request) putPart() error {
+	name, needed, err := q.openPart()
+	if err != nil {
+		return err
+	}
+	body, err := q.openBody()
+	if err != nil {
+		return err
+	}
+	src, err := newContent(body, q.http.Header)
+	if err != nil {
+		return err
+	}
+	var from io.Reader = src
+	var added hash.Hash
+	if needed != nil && (src.sum == nil || src.sum.algorithm != needed) {
+		added = needed.start()
+		from = io.TeeReader(src, added)
+	}
+	o, err := q.gateway.client.Put(q.ctx(), StateBucket, name, from, client.WithFinalMetadata(func() (map[string]string, error) {
+		metadata, err := src.metadata()
+		if err == nil && added != nil {
+			metadata[needed.key] = base64.StdEncoding.EncodeToString(added.Sum(nil))
+		}
+		return metadata, err
+	}))
+	if err != nil {
+		return err
+	}
+	q.answer.Header().Set("Etag", etagOf(o))
+	src.sum.write(q.answer.Header())
+	partChecksum(o, needed).write(q.answer.Header())
+	q.answer.WriteHeader(http.StatusOK)
+	return nil
+}
+
+// copyPart makes a part of an existing object, or of a range of one, without moving its bytes. So a part
+// that is a range has an ETag that is no MD5. It begins again if the source was replaced meanwhile.
+func (q *request) copyPart() error {
+	name, needed, err := q.openPart()
+	if err != nil {
+		return err
+	}
+	for again := 0; ; again++ {
+		if err := q.copyPartOnce(name, needed); !errors.Is(err, client.ErrChanged) || again == maxReopens {
+			return err
+		}
+	}
+}
+
+func (q *request) copyPartOnce(name string, needed *algorithm) error {
+	from, err := q.findCopySource()
+	if err != nil {
+		return err
+	}
+	source, metadata := from.source(), map[string]string{}
+	if text := q.http.Header.Get(copySource + "-Range"); text != "" {
+		r := parseRange(text)
+		if r == nil || r.fromEnd || r.last < 0 {
+			return refuse("InvalidArgument", "the range of a copy is bytes=FIRST-LAST, not "+protocol.Quote(text))
+		}
+		if r.last >= from.Size {
+			return refuse("InvalidRange", fmt.Sprintf("the copy source has %d bytes", from.Size))
+		}
+		source.Offset, source.Length = r.first, r.last-r.first+1
+	}
+	if source.Length == 0 || source.Length == from.Size {
+		metadata[keyETag] = from.UserMetadata[keyETag]
+		if sum := storedChecksum(from.Object); sum != nil && sum.kind() == fullObject {
+			metadata[sum.algorithm.key] = sum.value
+		}
+	} else {
+		sum := md5.Sum(fmt.Appendf(nil, "%s %d %d", etagOf(from.Object), source.Offset, source.Length))
+		metadata[keyETag] = hex.EncodeToString(sum[:]) + "-range"
+	}
+	if needed != nil && metadata[needed.key] == "" {
+		sum, err := q.gateway.computeChecksum(q.ctx(), needed, source)
+		if err != nil {
+			return err
+		}
+		metadata[needed.key] = base64.StdEncoding.EncodeToString(sum)
+	}
+	o, err := q.gateway.client.Compose(q.ctx(), StateBucket, name, []client.Source{source}, withContentKeys(metadata))
+	if err != nil {
+		return err
+	}
+	q.writeCopy("CopyPartResult", etagOf(o), partChecksum(o, needed))
+	return nil
+}
+
+// computeChecksum reads stored content and returns its checksum.
+func (g *Gateway) computeChecksum(ctx context.Context, a *algorithm, s client.Source) ([]byte, error) {
+	r, err := g.client.Get(ctx, s.Bucket, s.Name, client.IfVersion(s.Version), client.WithRange(s.Offset, s.Length))
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	sum := a.start()
+	_, err = r.WriteTo(sum)
+	return sum.Sum(nil), err
+}

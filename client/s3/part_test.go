@@ -1,0 +1,84 @@
+package s3_test
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/minio/crc64nvme"
+)
+
+func crc64Of(text string) string {
+	h := crc64nvme.New()
+	h.Write([]byte(text))
+	return base64.StdEncoding.EncodeToString(h.Sum(nil))
+}
+
+// testPartChecksums: the object gets the checksum that its upload asks for, however its parts came.
+func testPartChecksums(t *testing.T, w *world) {
+	w.must(200, "PUT", "/part-sums", "")
+	const path, header = "/part-sums/name", "X-Amz-Checksum-Crc64nvme"
+	first := strings.Repeat("x", partSize)
+	w.must(200, "PUT", "/part-sums/first", first, header, crc64Of(first))
+	w.must(200, "PUT", "/part-sums/long", "oh hello", header, crc64Of("oh hello"))
+	w.must(200, "PUT", "/part-sums/plain", "hello")
+	want := crc64Of(first + "hello")
+	for name, c := range map[string]struct {
+		body   string
+		header []string
+	}{
+		"the same checksum": {"hello", []string{header, crc64Of("hello")}},
+		"no checksum":       {"hello", nil},
+		"another checksum":  {"hello", []string{"X-Amz-Checksum-Crc32", "NhCmhg=="}},
+		"a copy":            {"", []string{"X-Amz-Copy-Source", "part-sums/plain"}},
+		"a range":           {"", []string{"X-Amz-Copy-Source", "part-sums/long", "X-Amz-Copy-Source-Range", "bytes=3-7"}},
+	} {
+		id := w.beginUpload(path, "X-Amz-Checksum-Algorithm", "CRC64NVME")
+		w.putPart(path, id, 1, "", "X-Amz-Copy-Source", "part-sums/first")
+		w.putPart(path, id, 2, c.body, c.header...)
+		listed := w.must(200, "GET", path+"?uploadId="+id, "").body
+		if !strings.Contains(listed, crc64Of("hello")) {
+			t.Errorf("%s: %s", name, listed)
+		}
+		w.must(200, "POST", path+"?uploadId="+id, "<CompleteMultipartUpload><Part>"+between(listed, "<Part>", "</ListPartsResult>")+"</CompleteMultipartUpload>", header, want)
+		// A copy right after the completion finds the object.
+		w.must(200, "PUT", "/part-sums/copy", "", "X-Amz-Copy-Source", path)
+		if got := w.must(200, "HEAD", "/part-sums/copy", "", "X-Amz-Checksum-Mode", "ENABLED").header; got.Get(header) != want {
+			t.Errorf("%s: %v, not %s", name, got, want)
+		}
+	}
+}
+
+// testLongestCompletion: the gateway reads a list of 10,000 parts with the longest checksum.
+func testLongestCompletion(t *testing.T, w *world) {
+	w.must(200, "PUT", "/longest", "")
+	var parts strings.Builder
+	for i := range 10_000 {
+		fmt.Fprintf(&parts, "  <Part>\n    <PartNumber>%d</PartNumber>\n    <ETag>&quot;%032d&quot;</ETag>\n    <ChecksumSHA512>%088d</ChecksumSHA512>\n  </Part>\n", i+1, 0, 0)
+	}
+	got := w.do("POST", "/longest/name?uploadId="+w.beginUpload("/longest/name"), "<CompleteMultipartUpload>"+parts.String()+"</CompleteMultipartUpload>")
+	if got.code() != "InvalidPart" {
+		t.Error(got.body)
+	}
+}
+
+// testPartOfReplacedSource: a part copy begins again if its source is replaced.
+func testPartOfReplacedSource(t *testing.T, w *world) {
+	w.must(200, "PUT", "/part-race", "")
+	w.must(200, "PUT", "/part-race/source", "x")
+	id := w.beginUpload("/part-race/name")
+	for range 20 {
+		var wg sync.WaitGroup
+		for range 4 {
+			wg.Go(func() { w.do("PUT", "/part-race/source", "x") })
+			wg.Go(func() {
+				if got := w.do("PUT", "/part-race/name?partNumber=1&uploadId="+id, "", "X-Amz-Copy-Source", "part-race/source"); got.status != 200 {
+					t.Error(got.body)
+				}
+			})
+		}
+		wg.Wait()
+	}
+}
