@@ -163,6 +163,14 @@ func (q *request) createBucket() error {
 	if err := q.saveBucketHeaders(acl); err != nil {
 		return err
 	}
+	// A gateway that still remembered an earlier bucket of this name may have begun uploads after its deletion.
+	made, found, err := q.gateway.subjectOfBucket(q.ctx(), q.bucket)
+	if found {
+		err = q.gateway.endUploads(q.ctx(), q.bucket, made.version)
+	}
+	if err != nil {
+		return err
+	}
 	q.answer.Header().Set("Location", "/"+q.bucket)
 	q.answer.WriteHeader(http.StatusOK)
 	return nil
@@ -177,7 +185,7 @@ func (q *request) headBucket() error {
 	return nil
 }
 
-// deleteBucket removes a bucket without objects. An object that is stored meanwhile stays, and
+// deleteBucket removes a bucket without objects, and its uploads. An object that is stored meanwhile stays, and
 // its bucket with it.
 func (q *request) deleteBucket() error {
 	if _, err := q.gateway.checkBucketNow(q.ctx(), q.bucket); err != nil {
@@ -189,6 +197,9 @@ func (q *request) deleteBucket() error {
 	}
 	if !empty {
 		return refuse("BucketNotEmpty", "the bucket still has objects")
+	}
+	if err := q.gateway.endUploads(q.ctx(), q.bucket, client.Version{}); err != nil {
+		return err
 	}
 	if err := q.gateway.forgetBucket(q.ctx(), q.bucket); err != nil {
 		return err

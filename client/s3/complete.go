@@ -115,6 +115,7 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 	}
 	delete(metadata, keyAlgorithm)
 	delete(metadata, keyType)
+	delete(metadata, keyNameEnd)
 	metadata[keyUpload], metadata[keyETag] = id, joinETags(parts)
 	if sizes := formatParts(parts); sizes != "" {
 		metadata[keyParts] = sizes

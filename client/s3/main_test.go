@@ -197,6 +197,7 @@ func TestGateway(t *testing.T) {
 		"StaleETags":        testStaleETags,
 		"LabelsInOneChange": testLabelsInOneChange, "LabelsAndSDK": testLabelsAndSDK, "UnnamedSettings": testUnnamedSettings,
 		"PartChecksums": testPartChecksums, "LongestCompletion": testLongestCompletion, "PartOfReplacedSource": testPartOfReplacedSource,
+		"LongUploadNames": testLongUploadNames, "UploadsOfDeletedBucket": testUploadsOfDeletedBucket, "UploadsOfPrefix": testUploadsOfPrefix,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := *shared

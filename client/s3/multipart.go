@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
@@ -21,9 +22,13 @@ import (
 const (
 	// uploadPrefix is followed by the bucket, a slash, the name of the object, idSeparator and the
 	// upload's id. No name has a smaller character than the space, so the uploads are sorted by name,
-	// unless names have several spaces in a row.
+	// unless names have several spaces in a row. A name that does not fit is cut, and keyNameEnd has the rest.
 	uploadPrefix = "upload/"
 	idSeparator  = "  "
+	keyNameEnd   = own + "name-end"
+	// maxUploadHead bounds what comes before idSeparator. The first uncutHead bytes are never cut off.
+	maxUploadHead = protocol.MaxNameLength - len(idSeparator) - idLength
+	uncutHead     = maxUploadHead - utf8.UTFMax
 	// partPrefix is followed by the upload's id, a slash and the number of the part.
 	partPrefix = "part/"
 	idLength   = 32
@@ -45,15 +50,29 @@ const (
 	checksumType      = "X-Amz-Checksum-Type"
 )
 
-func uploadName(bucket, name, id string) string {
-	return uploadPrefix + bucket + "/" + name + idSeparator + id
+// uploadName returns the name of an upload in StateBucket, and the end of the object's name that does not fit there.
+func uploadName(bucket, name, id string) (record, end string) {
+	whole := uploadPrefix + bucket + "/" + name
+	head := cutText(whole, maxUploadHead)
+	return head + idSeparator + id, whole[len(head):]
+}
+
+// cutText returns the whole characters in the first n bytes of text.
+func cutText(text string, n int) string {
+	if len(text) <= n {
+		return text
+	}
+	for n > 0 && !utf8.RuneStart(text[n]) {
+		n--
+	}
+	return text[:n]
 }
 
 // splitUploadName is the reverse of uploadName, for uploads of one bucket.
-func splitUploadName(bucket, record string) (name, id string) {
-	rest := strings.TrimPrefix(record, uploadPrefix+bucket+"/")
+func splitUploadName(bucket string, upload client.Object) (name, id string) {
+	rest := strings.TrimPrefix(upload.Name, uploadPrefix+bucket+"/")
 	at := max(len(rest)-idLength-len(idSeparator), 0)
-	return rest[:at], strings.TrimPrefix(rest[at:], idSeparator)
+	return rest[:at] + upload.UserMetadata[keyNameEnd], strings.TrimPrefix(rest[at:], idSeparator)
 }
 
 func partName(id string, number int) string { return fmt.Sprintf("%s%s/%05d", partPrefix, id, number) }
@@ -65,8 +84,9 @@ func (q *request) openUpload() (upload client.Object, id string, err error) {
 	if raw, err := hex.DecodeString(id); err != nil || len(raw) != idLength/2 {
 		return upload, id, missing
 	}
-	upload, err = q.gateway.client.Stat(q.ctx(), StateBucket, uploadName(q.bucket, q.name, id))
-	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrInvalidArgument) {
+	record, end := uploadName(q.bucket, q.name, id)
+	upload, err = q.gateway.client.Stat(q.ctx(), StateBucket, record)
+	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrInvalidArgument) || err == nil && upload.UserMetadata[keyNameEnd] != end {
 		err = missing
 	}
 	return upload, id, err
@@ -80,6 +100,9 @@ func (q *request) showRule(begun time.Time) {
 }
 
 func (q *request) createUpload() error {
+	if err := protocol.CheckName(q.name); err != nil {
+		return err
+	}
 	h := q.http.Header
 	metadata, err := readMetadata(h)
 	if err != nil {
@@ -113,9 +136,9 @@ func (q *request) createUpload() error {
 	if err != nil {
 		return err
 	}
-	record := uploadName(q.bucket, q.name, id)
-	if over := len(record) - protocol.MaxNameLength; over > 0 {
-		return refuse("KeyTooLongError", fmt.Sprintf("the name of an object with a multipart upload has at most %d bytes in this bucket; upload it in one piece", len(q.name)-over))
+	record, end := uploadName(q.bucket, q.name, id)
+	if end != "" {
+		metadata[keyNameEnd] = end
 	}
 	opts := []client.Option{client.WithUserMetadata(metadata), client.WithContentType(q.http.Header.Get("Content-Type"))}
 	if _, err := q.gateway.client.Put(q.ctx(), StateBucket, record, strings.NewReader(""), labels.addTo(opts)...); err != nil {
@@ -147,6 +170,26 @@ func (q *request) abortUpload() error {
 		return err
 	}
 	q.answer.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// endUploads deletes the uploads of a bucket that began before a version, with their parts. Zero means all uploads.
+func (g *Gateway) endUploads(ctx context.Context, bucket string, before client.Version) error {
+	for e, err := range g.client.List(ctx, StateBucket, client.WithPrefix(uploadPrefix+bucket+"/")) {
+		if err != nil {
+			return err
+		}
+		if !before.IsZero() && before.Less(e.Version) {
+			continue
+		}
+		if err := g.deleteFound(ctx, e.Object); err != nil {
+			return err
+		}
+		_, id := splitUploadName(bucket, e.Object)
+		if err := g.deleteParts(ctx, id); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -244,8 +287,7 @@ func (g *Gateway) EndAbandonedUploads(ctx context.Context) (ended int, err error
 				delete(ids, id)
 				continue
 			}
-			err = g.client.Delete(ctx, StateBucket, e.Name, client.IfVersion(e.Version))
-			if err != nil && !isGone(err) {
+			if err := g.deleteFound(ctx, e.Object); err != nil {
 				return ended, err
 			}
 			ended++

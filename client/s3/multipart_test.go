@@ -209,7 +209,7 @@ func testMultipartRefusals(t *testing.T, w *world) {
 	if got := w.do("POST", path+"?uploadId="+id, completion(small), "Content-Md5", base64.StdEncoding.EncodeToString(md5Of("y"))); got.code() != "BadDigest" {
 		t.Errorf("a list of parts with another MD5: %s", got.body)
 	}
-	if got := w.do("POST", "/refusals/"+strings.Repeat("n", 1000)+"?uploads", ""); got.code() != "KeyTooLongError" {
+	if got := w.do("POST", "/refusals/"+strings.Repeat("n", 1025)+"?uploads", ""); got.code() != "KeyTooLongError" {
 		t.Errorf("a long name: %s", got.body)
 	}
 	w.must(200, "PUT", path, "old")

@@ -70,7 +70,7 @@ func listOperations() map[route]operation {
 		{http.MethodGet, bucket, "versions"}: {"ListObjectVersions", Find, (*request).listVersions},
 		{http.MethodGet, bucket, "location"}: {"GetBucketLocation", Find, (*request).getLocation},
 		{http.MethodPost, bucket, "delete"}:  {"DeleteObjects", Find, (*request).deleteObjects},
-		{http.MethodGet, bucket, "uploads"}:  {"ListMultipartUploads", List, (*request).listUploads},
+		{http.MethodGet, bucket, "uploads"}:  {"ListMultipartUploads", Find, (*request).listUploads},
 		{http.MethodPut, object, ""}:         {"PutObject", Write, (*request).putObject},
 		{http.MethodGet, object, ""}:         {"GetObject", Read, (*request).getObject},
 		{http.MethodHead, object, ""}:        {"HeadObject", Read, (*request).headObject},

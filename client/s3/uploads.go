@@ -1,8 +1,10 @@
 package s3
 
 import (
+	"cmp"
 	"encoding/xml"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -102,6 +104,9 @@ type listedUpload struct {
 
 // listUploads lists the uploads of a bucket that were neither completed nor aborted.
 func (q *request) listUploads() error {
+	if !q.key.allows(List, q.bucket, q.query.Get("prefix")) {
+		return refuse("AccessDenied", "the key may not list this")
+	}
 	if _, err := q.gateway.checkBucket(q.ctx(), q.bucket); err != nil {
 		return err
 	}
@@ -133,37 +138,18 @@ func (q *request) listUploads() error {
 		EncodingType: q.query.Get("encoding-type"), MaxUploads: limit,
 	}
 	if limit > 0 {
-		root := uploadPrefix + q.bucket + "/"
-		after := ""
-		if marker != "" {
-			// Without an id, the page begins after all uploads of the marker's name.
-			after = uploadName(q.bucket, marker, idMarker)
-			if idMarker == "" {
-				after += "~" // after all ids
-			}
+		found, err := q.findUploads(limit + 1)
+		if err != nil {
+			return err
 		}
-		group := ""
-		for e, err := range q.gateway.client.List(q.ctx(), StateBucket, client.WithPrefix(root+prefix), client.StartAfter(after)) {
-			if err != nil {
-				return err
-			}
-			name, id := splitUploadName(q.bucket, e.Name)
-			common := ""
-			if before, _, found := strings.Cut(strings.TrimPrefix(name, prefix), delimiter); delimiter != "" && found {
-				common = prefix + before + delimiter
-			}
-			if common != "" && (common == group || strings.HasPrefix(marker, common)) {
+		out.IsTruncated = len(found) > limit
+		for _, e := range found[:min(limit, len(found))] {
+			if e.IsPrefix() {
+				out.CommonPrefixes = append(out.CommonPrefixes, listedPrefix{show(e.Prefix)})
+				out.NextKeyMarker, out.NextUploadIDMarker = show(e.Prefix), ""
 				continue
 			}
-			if len(out.Upload)+len(out.CommonPrefixes) == limit {
-				out.IsTruncated = true
-				break
-			}
-			if group = common; common != "" {
-				out.CommonPrefixes = append(out.CommonPrefixes, listedPrefix{show(common)})
-				out.NextKeyMarker, out.NextUploadIDMarker = show(common), ""
-				continue
-			}
+			name, id := splitUploadName(q.bucket, e.Object)
 			initiator, err := q.ownerOf(e.Object)
 			if err != nil {
 				return err
@@ -180,4 +166,47 @@ func (q *request) listUploads() error {
 	}
 	q.writeXML(http.StatusOK, out)
 	return nil
+}
+
+// foundUpload is an upload or a common prefix, with the text by which it is sorted.
+type foundUpload struct {
+	client.Entry
+	order string
+}
+
+// findUploads returns the first n uploads and common prefixes that the query asks for. The cluster's order is right
+// only for the first uncutHead bytes of their names, so the rest is compared here.
+func (q *request) findUploads(n int) (found []foundUpload, err error) {
+	prefix, delimiter, marker := q.query.Get("prefix"), q.query.Get("delimiter"), q.query.Get("key-marker")
+	root, after := uploadPrefix+q.bucket+"/", ""
+	if marker != "" {
+		// Without an id, the page begins after all uploads of the marker's name.
+		after = root + marker + idSeparator + cmp.Or(q.query.Get("upload-id-marker"), "~")
+	}
+	for e, err := range q.gateway.client.List(q.ctx(), StateBucket, client.WithPrefix(cutText(root+prefix, uncutHead)), client.StartAfter(cutText(after, uncutHead))) {
+		if err != nil {
+			return nil, err
+		}
+		if len(found) == n && cutText(e.Name, uncutHead) > found[n-1].order {
+			break
+		}
+		name, id := splitUploadName(q.bucket, e.Object)
+		one := foundUpload{e, root + name + idSeparator + id}
+		rest, wanted := strings.CutPrefix(name, prefix)
+		if !wanted || one.order <= after {
+			continue
+		}
+		if before, _, grouped := strings.Cut(rest, delimiter); delimiter != "" && grouped {
+			common := prefix + before + delimiter
+			if strings.HasPrefix(marker, common) {
+				continue
+			}
+			one = foundUpload{client.Entry{Prefix: common}, root + common}
+		}
+		if at, known := slices.BinarySearchFunc(found, one, func(a, b foundUpload) int { return cmp.Compare(a.order, b.order) }); !known {
+			found = slices.Insert(found, at, one)
+			found = found[:min(n, len(found))]
+		}
+	}
+	return found, nil
 }
