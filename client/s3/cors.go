@@ -82,13 +82,13 @@ func (c *corsRules) find(origin, method string, headers []string) (r *corsRule, 
 
 // allowOrigin tells a browser whether the page that has sent the request may use the answer. It reports whether
 // a rule allows that.
-func (q *request) allowOrigin() (bool, error) {
+func (q *request) allowOrigin(bucket string) (bool, error) {
 	origin := q.http.Header.Get("Origin")
-	if origin == "" || q.bucket == "" || checkOpenBucket(q.bucket) != nil {
+	if origin == "" || checkOpenBucket(bucket) != nil {
 		return false, nil
 	}
 	var c corsRules
-	if found, err := q.loadBucketSetting(q.bucket, settingCORS, &c); err != nil || !found {
+	if found, err := q.loadBucketSetting(bucket, settingCORS, &c); err != nil || !found {
 		return false, err
 	}
 	method := cmp.Or(q.http.Header.Get("Access-Control-Request-Method"), q.http.Method)
@@ -125,7 +125,7 @@ func (q *request) preflight() error {
 	if q.http.Header.Get("Origin") == "" || q.http.Header.Get("Access-Control-Request-Method") == "" {
 		return refuse("BadRequest", "a question about CORS needs the headers Origin and Access-Control-Request-Method")
 	}
-	allowed, err := q.allowOrigin()
+	allowed, err := q.allowOrigin(q.bucket)
 	if err == nil && !allowed {
 		err = refuse("AccessDenied", "no CORS rule of the bucket allows this")
 	}

@@ -27,9 +27,6 @@ func (q *request) beginDelete() error {
 
 // deleteObject deletes an object. A missing one counts as deleted, unless there is a condition.
 func (q *request) deleteObject() error {
-	if v := q.query.Get("versionId"); v != "" && v != onlyVersion {
-		return refuse("NoSuchVersion", "buckets keep no versions")
-	}
 	if err := q.beginDelete(); err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func (q *request) postForm() error {
 	if err := checkOpenBucket(q.bucket); err != nil {
 		return err
 	}
-	if _, err := q.allowOrigin(); err != nil {
+	if _, err := q.allowOrigin(q.bucket); err != nil {
 		return err
 	}
 	head := &formHead{&steadyBody{ReadCloser: q.http.Body, control: q.answer.control, patience: q.gateway.cfg.StallTimeout}, maxFormBytes}

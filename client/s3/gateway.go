@@ -211,13 +211,17 @@ func (q *request) run() error {
 	if q.isHealthCheck() {
 		return q.checkHealth()
 	}
-	if err := q.authenticate(); err != nil {
+	err := q.authenticate()
+	if err == nil {
+		err = q.route()
+	}
+	if err != nil {
+		// A page may read why it was refused. That reason matters more than an error in reading the rules.
+		bucket, _ := q.gateway.splitPath(q.http)
+		_, _ = q.allowOrigin(bucket)
 		return err
 	}
-	if err := q.route(); err != nil {
-		return err
-	}
-	if _, err := q.allowOrigin(); err != nil {
+	if _, err := q.allowOrigin(q.bucket); err != nil {
 		return err
 	}
 	if verb := q.operation.verb; verb != 0 && !q.key.allows(verb, q.bucket, q.name) {
@@ -225,6 +229,9 @@ func (q *request) run() error {
 	}
 	if err := q.checkAccess(); err != nil {
 		return err
+	}
+	if v := q.query.Get("versionId"); v != "" && v != onlyVersion {
+		return refuse("NoSuchVersion", "buckets keep no versions")
 	}
 	return q.operation.run(q)
 }

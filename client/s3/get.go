@@ -73,14 +73,7 @@ func (r *byteRange) resolve(size int64) (offset, length int64, err error) {
 
 // readTarget checks the parameters of a read.
 func (q *request) readTarget() (*byteRange, error) {
-	if v := q.query.Get("versionId"); v != "" && v != onlyVersion {
-		return nil, refuse("NoSuchVersion", "buckets keep no versions")
-	}
-	var ranged *byteRange
-	// If-Range wants the whole object if it has changed. The whole object is always right.
-	if q.http.Header.Get("If-Range") == "" {
-		ranged = parseRange(q.http.Header.Get("Range"))
-	}
+	ranged := parseRange(first(q.http.Header, "Range"))
 	if !q.query.Has("partNumber") {
 		return ranged, nil
 	}
@@ -89,6 +82,17 @@ func (q *request) readTarget() (*byteRange, error) {
 	}
 	part, err := q.partNumber()
 	return &byteRange{part: int64(part)}, err
+}
+
+// applyIfRange returns nil, which means the whole object, if If-Range is not the object's ETag. A date never
+// matches, because two versions can have the same one.
+func (q *request) applyIfRange(o client.Object, ranged *byteRange) *byteRange {
+	if ranged != nil && ranged.part == 0 {
+		if tag := first(q.http.Header, "If-Range"); tag != "" && tag != etagOf(o) {
+			return nil
+		}
+	}
+	return ranged
 }
 
 func (q *request) headObject() error {
@@ -154,13 +158,13 @@ func (q *request) sendObject(ranged *byteRange) error {
 }
 
 // openObject opens an object at the range. One request to the metaservers is enough, unless only
-// the size tells where the range begins or ends.
+// the size tells where the range begins or ends, or the range depends on If-Range.
 func (q *request) openObject(ranged *byteRange, accept client.Option) (*client.Reader, error) {
 	c := q.gateway.client
 	if ranged == nil {
 		return c.Get(q.ctx(), q.bucket, q.name, accept)
 	}
-	if !ranged.fromEnd && ranged.part == 0 {
+	if !ranged.fromEnd && ranged.part == 0 && first(q.http.Header, "If-Range") == "" {
 		length := int64(0)
 		if ranged.last >= 0 {
 			length = ranged.last - ranged.first + 1
@@ -179,7 +183,7 @@ func (q *request) openObject(ranged *byteRange, accept client.Option) (*client.R
 			return nil, err
 		}
 		opts := []client.Option{accept, client.IfVersion(o.Version)}
-		exact := ranged
+		exact := q.applyIfRange(o, ranged)
 		if ranged.part > 0 {
 			if exact, _, err = rangeOfPart(o, ranged.part); err != nil {
 				return nil, err
@@ -210,6 +214,7 @@ func (q *request) describeRead(o client.Object, ranged *byteRange) (status int, 
 	if err := checkRead(q.http.Header, o); err != nil {
 		return 0, 0, err
 	}
+	ranged = q.applyIfRange(o, ranged)
 	if ranged != nil && ranged.part > 0 {
 		var count int64
 		if ranged, count, err = rangeOfPart(o, ranged.part); err != nil {

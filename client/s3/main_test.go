@@ -198,6 +198,7 @@ func TestGateway(t *testing.T) {
 		"LabelsInOneChange": testLabelsInOneChange, "LabelsAndSDK": testLabelsAndSDK, "UnnamedSettings": testUnnamedSettings,
 		"PartChecksums": testPartChecksums, "LongestCompletion": testLongestCompletion, "PartOfReplacedSource": testPartOfReplacedSource,
 		"LongUploadNames": testLongUploadNames, "UploadsOfDeletedBucket": testUploadsOfDeletedBucket, "UploadsOfPrefix": testUploadsOfPrefix,
+		"IfRange": testIfRange, "VersionIDs": testVersionIDs, "CORSOfErrors": testCORSOfErrors,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := *shared

@@ -107,7 +107,7 @@ func testReads(t *testing.T, w *world) {
 	if got := w.do("GET", "/reads/empty", "", "Range", "bytes=0-"); got.status != 416 {
 		t.Errorf("a range of an empty object: %d", got.status)
 	}
-	if got := w.must(200, "GET", "/reads/name", "", "Range", "bytes=1-2", "If-Range", etag); got.body != "0123456789" {
+	if got := w.must(206, "GET", "/reads/name", "", "Range", "bytes=1-2", "If-Range", etag); got.body != "12" {
 		t.Errorf("with If-Range: %q", got.body)
 	}
 	got := w.must(200, "GET", "/reads/name?response-content-type=text/x&response-content-disposition=inline", "")

@@ -107,6 +107,10 @@ func listOperations() map[route]operation {
 		out[route{http.MethodGet, bucket, sub}] = operation{is.name, List, missing(is.code)}
 	}
 	addSettings(out)
+	// versionId is not free for PUT, because an upload cannot have one.
+	for _, sub := range []string{"acl", "tagging"} {
+		out[route{http.MethodPut, object, sub + "&versionId"}] = out[route{http.MethodPut, object, sub}]
+	}
 	return out
 }
 
