@@ -237,6 +237,7 @@ func TestCopyWithOlderServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.get(w.bucket, "b", content)
+	t.Run("PutAtLevel1", func(t *testing.T) { testPutAtLevel1(t, w) })
 }
 
 // TestComposeKeepsSession: the session stays in use until the last bytes are stored, which can take long.
