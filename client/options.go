@@ -69,6 +69,7 @@ type options struct {
 	labels         *pb.Labels
 	// removes is an object that the call deletes too.
 	removes      *pb.ObjectVersion
+	slowSource   bool
 	blockSize    int
 	cutByContent bool
 	offset       int64
@@ -172,6 +173,13 @@ func WithFinalMetadata(fn func() (map[string]string, error)) Option {
 // protocol.Unsupported.
 func WithLabels(labels string) Option {
 	return Option{"WithLabels", verbPut | verbCompose, func(o *options) { o.labels = &pb.Labels{Data: []byte(labels)} }}
+}
+
+// WithSlowSource is for a put whose reader may keep it waiting, such as the body of a request
+// to a server. A block then counts for Config.MemoryBudget only when all of it has arrived,
+// so slow sources cannot hold up other puts. Each such put needs memory for one more block.
+func WithSlowSource() Option {
+	return Option{"WithSlowSource", verbPut, func(o *options) { o.slowSource = true }}
 }
 
 // WithBlockSize cuts this put into blocks of n bytes, 1 KiB to

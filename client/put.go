@@ -124,7 +124,7 @@ func (p *put) putContent(ctx context.Context, r io.Reader) (Object, error) {
 	}
 	k, err := cut.New(cut.Config{
 		Source: io.MultiReader(bytes.NewReader(head), src), Size: p.options.blockSize, ByContent: p.options.cutByContent,
-		Budget: p.client.putBudget, Pool: p.client.buffers,
+		MayStall: p.options.slowSource, Budget: p.client.putBudget, Pool: p.client.buffers,
 	})
 	if err != nil {
 		return Object{}, err

@@ -199,7 +199,7 @@ func TestGateway(t *testing.T) {
 		"PartChecksums": testPartChecksums, "LongestCompletion": testLongestCompletion, "PartOfReplacedSource": testPartOfReplacedSource,
 		"LongUploadNames": testLongUploadNames, "UploadsOfDeletedBucket": testUploadsOfDeletedBucket, "UploadsOfPrefix": testUploadsOfPrefix,
 		"IfRange": testIfRange, "VersionIDs": testVersionIDs, "CORSOfErrors": testCORSOfErrors,
-		"BehindProxy": testBehindProxy, "OddNames": testOddNames, "TrailerFraming": testTrailerFraming, "CutOffAtBorders": testCutOffAtBorders,
+		"SlowUploads": testSlowUploads, "BehindProxy": testBehindProxy, "OddNames": testOddNames, "TrailerFraming": testTrailerFraming, "CutOffAtBorders": testCutOffAtBorders,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := *shared

@@ -68,7 +68,7 @@ func (q *request) putPart() error {
 		added = needed.start()
 		from = io.TeeReader(src, added)
 	}
-	o, err := q.gateway.client.Put(q.ctx(), StateBucket, name, from, client.WithFinalMetadata(func() (map[string]string, error) {
+	o, err := q.gateway.client.Put(q.ctx(), StateBucket, name, from, client.WithSlowSource(), client.WithFinalMetadata(func() (map[string]string, error) {
 		metadata, err := src.metadata()
 		if err == nil && added != nil {
 			metadata[needed.key] = base64.StdEncoding.EncodeToString(added.Sum(nil))

@@ -46,7 +46,7 @@ func (q *request) storeObject() (o client.Object, sum *checksum, err error) {
 	if err != nil {
 		return o, nil, err
 	}
-	opts := append(condition.options, client.WithUserMetadata(metadata), client.WithContentType(h.Get("Content-Type")), client.WithFinalMetadata(src.metadata))
+	opts := append(condition.options, client.WithUserMetadata(metadata), client.WithContentType(h.Get("Content-Type")), client.WithFinalMetadata(src.metadata), client.WithSlowSource())
 	o, err = q.gateway.client.Put(q.ctx(), q.bucket, q.name, src, labels.addTo(opts)...)
 	if err != nil {
 		return o, nil, q.explain(q.ctx(), condition, err)

@@ -28,14 +28,17 @@ type Pool interface {
 	Put(p []byte)
 }
 
-// Config describes a Cutter. All but ByContent are required.
+// Config describes a Cutter. ByContent and MayStall are optional.
 type Config struct {
 	Source io.Reader
 	// Size is the length of every piece but the last; with ByContent it is the maximum.
 	Size      int
 	ByContent bool
-	Budget    *Budget
-	Pool      Pool
+	// MayStall means that Source can take long to deliver a piece. Then a piece counts for
+	// Budget only when it is complete, and each Cutter needs memory for one more.
+	MayStall bool
+	Budget   *Budget
+	Pool     Pool
 }
 
 // Cutter cuts one stream. It is not safe for concurrent use.
@@ -142,9 +145,8 @@ func (k *Cutter) HasMore() (bool, error) {
 	return more, nil
 }
 
-// Next returns the next piece, or io.EOF after the last one. It waits for budget before
-// it fills a buffer; both then belong to the caller. Errors of the source are returned
-// wrapped.
+// Next returns the next piece, or io.EOF after the last one. It waits for budget, which
+// then belongs to the caller with the buffer. Errors of the source are returned wrapped.
 func (k *Cutter) Next(ctx context.Context) (*Piece, error) {
 	more, err := k.HasMore()
 	if err != nil {
@@ -153,19 +155,32 @@ func (k *Cutter) Next(ctx context.Context) (*Piece, error) {
 	if !more {
 		return nil, io.EOF
 	}
-	cost, err := k.cfg.Budget.Acquire(ctx, k.cfg.Size)
+	p := &Piece{Offset: k.offset}
+	if !k.cfg.MayStall {
+		if p.Cost, err = k.cfg.Budget.Acquire(ctx, k.cfg.Size); err != nil {
+			return nil, err
+		}
+	}
+	err = k.readPiece(p)
+	if err == nil && k.cfg.MayStall {
+		p.Cost, err = k.cfg.Budget.Acquire(ctx, len(p.Plain))
+	}
 	if err != nil {
+		k.cfg.Pool.Put(p.Plain)
+		k.cfg.Budget.Release(p.Cost)
 		return nil, err
 	}
-	plain, err := k.fill()
-	k.ended = err != nil
-	if err != nil && err != io.EOF {
-		k.cfg.Pool.Put(plain)
-		k.cfg.Budget.Release(cost)
-		return nil, fmt.Errorf("reading the source at byte %d: %w", k.offset+int64(len(plain)), err)
-	}
-	p := &Piece{Offset: k.offset, Plain: plain, Cost: cost}
-	k.cfg.Budget.Shrink(p, len(plain))
-	k.offset += int64(len(plain))
+	k.cfg.Budget.Shrink(p, len(p.Plain))
 	return p, nil
+}
+
+// readPiece reads the bytes of p. It sets p.Plain even if it fails.
+func (k *Cutter) readPiece(p *Piece) (err error) {
+	p.Plain, err = k.fill()
+	k.ended = err != nil
+	k.offset += int64(len(p.Plain))
+	if err != nil && err != io.EOF {
+		return fmt.Errorf("reading the source at byte %d: %w", k.offset, err)
+	}
+	return nil
 }
