@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/ashlar/ashlar/client/internal/cut"
@@ -272,12 +273,17 @@ func (m *composition) inherit(s Source, object *pb.ObjectInfo, whole bool) {
 	}
 }
 
-// inheritMetadata takes the keys that describe the source's content if the copy has all of it, and the other
-// keys unless the caller replaces them.
+// inheritMetadata takes the source's metadata, unless the caller replaces it. Keys that describe the content
+// go only with all of the content, and those of the S3 gateway always do.
 func (m *composition) inheritMetadata(object *pb.ObjectInfo, whole bool) {
+	marked := slices.ContainsFunc(object.GetUserMetadata(), func(one *pb.Meta) bool { return one.GetKey() == protocol.GatewayMark })
 	kept := map[string]string{}
 	for _, one := range object.GetUserMetadata() {
-		if content := protocol.IsContentKey(one.GetKey()); content && whole || !content && m.options.metadata == nil {
+		keep := m.options.metadata == nil
+		if protocol.IsContentKey(one.GetKey()) {
+			keep = whole && (keep || marked)
+		}
+		if keep {
 			kept[one.GetKey()] = one.GetValue()
 		}
 	}

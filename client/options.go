@@ -140,13 +140,15 @@ func WithContentType(s string) Option {
 // protocol.MaxUserMetadata bytes in all. Ashlar's own keys have room of their own
 // (protocol.MaxOwnMetadata).
 //
-// It leaves out the ETag and the checksums of S3 (protocol.IsContentKey), because m may come
-// from an object with other content. WithFinalMetadata can set them.
+// If m comes from an object of the S3 gateway, it has the key protocol.GatewayMark. Then the
+// ETag and the checksums of that object are left out, because the content may differ.
 func WithUserMetadata(m map[string]string) Option {
 	return Option{"WithUserMetadata", verbPut | verbCompose, func(o *options) {
 		o.metadata = make([]*pb.Meta, 0, len(m))
 		o.addMetadata(m)
-		o.metadata = slices.DeleteFunc(o.metadata, func(m *pb.Meta) bool { return protocol.IsContentKey(m.GetKey()) })
+		if _, marked := m[protocol.GatewayMark]; marked {
+			o.metadata = slices.DeleteFunc(o.metadata, func(m *pb.Meta) bool { return protocol.IsContentKey(m.GetKey()) })
+		}
 	}}
 }
 

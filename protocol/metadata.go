@@ -37,11 +37,15 @@ func (s MetadataSize) Check() error {
 // MaxUserMetadata.
 func (s MetadataSize) FitsLevel1() bool { return s.User+s.Own <= MaxUserMetadata }
 
+// GatewayMark is a metadata key that the S3 gateway stores beside its content keys, with an
+// empty value. Without it, keys of these names may be a program's own.
+const GatewayMark = S3KeyPrefix + "ashlar-gateway"
+
 // IsContentKey reports whether a metadata key is true only for the exact bytes of its
 // object: the ETag, a checksum or the parts that the S3 gateway has noted.
 func IsContentKey(key string) bool {
 	switch key {
-	case "s3:etag", "s3:parts", "s3:upload", "s3:crc32", "s3:crc32c", "s3:crc64nvme", "s3:md5",
+	case GatewayMark, "s3:etag", "s3:parts", "s3:upload", "s3:crc32", "s3:crc32c", "s3:crc64nvme", "s3:md5",
 		"s3:sha1", "s3:sha256", "s3:sha512", "s3:xxhash64", "s3:xxhash3", "s3:xxhash128":
 		return true
 	}

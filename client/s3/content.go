@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client/s3/internal/sigv4"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // content reads an upload. It returns io.EOF only if the content agrees with every checksum of
@@ -97,7 +98,7 @@ func (c *content) check() error {
 
 // metadata returns what is known after the last byte.
 func (c *content) metadata() (map[string]string, error) {
-	out := map[string]string{keyETag: hex.EncodeToString(c.md5.Sum(nil))}
+	out := map[string]string{keyETag: hex.EncodeToString(c.md5.Sum(nil)), protocol.GatewayMark: ""}
 	if c.sum != nil {
 		out[c.sum.algorithm.key] = c.sum.value
 	}

@@ -18,8 +18,10 @@ const (
 	metadataDirective = "X-Amz-Metadata-Directive"
 )
 
-// withContentKeys stores metadata that has an ETag or checksums, which client.WithUserMetadata would leave out.
+// withContentKeys stores metadata that has an ETag or checksums. It adds the mark that makes
+// client.WithUserMetadata leave them out.
 func withContentKeys(metadata map[string]string) client.Option {
+	metadata[protocol.GatewayMark] = ""
 	return client.WithFinalMetadata(func() (map[string]string, error) { return metadata, nil })
 }
 
@@ -152,6 +154,12 @@ func (q *request) copyOptions(from copiedObject) ([]client.Option, error) {
 		metadata, err := readMetadata(h)
 		if err != nil {
 			return nil, err
+		}
+		// Objects of older gateways have no mark, so the SDK would not keep their ETag.
+		for key, value := range from.UserMetadata {
+			if protocol.IsContentKey(key) {
+				metadata[key] = value
+			}
 		}
 		if err := q.writerMetadata(metadata); err != nil {
 			return nil, err

@@ -1,6 +1,7 @@
 package s3_test
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -25,4 +26,25 @@ func testStaleETags(t *testing.T, w *world) {
 		}
 	}
 	w.must(412, "PUT", "/stale/old", "late", "If-Match", etag)
+
+	id := w.beginUpload("/stale/parts")
+	w.must(200, "POST", "/stale/parts?uploadId="+id, completion(w.putPart("/stale/parts", id, 1, "x")))
+	old = client.WithUserMetadata(w.check(w.c.Stat(ctx, "stale", "parts")).UserMetadata)
+	if got := w.check(w.c.Put(ctx, "stale", "parts", strings.NewReader("y"), old)).UserMetadata; len(got) > 0 {
+		t.Errorf("new content has %v of a multipart upload", got)
+	}
+}
+
+// testUnmarkedKeys: a program may use the names of the gateway's keys for its own notes.
+func testUnmarkedKeys(t *testing.T, w *world) {
+	ctx := t.Context()
+	first, second := map[string]string{"s3:etag": "one", "s3:md5": "two"}, map[string]string{"s3:etag": "three"}
+	w.check(w.c.Put(ctx, "notes", "put", strings.NewReader("x"), client.WithUserMetadata(first)))
+	w.check(w.c.Copy(ctx, client.Source{Bucket: "notes", Name: "put"}, "notes", "edited", client.WithUserMetadata(second)))
+	w.must(200, "PUT", "/notes/s3-copy", "", "X-Amz-Copy-Source", "notes/put", "X-Amz-Metadata-Directive", "REPLACE")
+	for name, want := range map[string]map[string]string{"put": first, "edited": second, "s3-copy": first} {
+		if got := w.check(w.c.Stat(ctx, "notes", name)).UserMetadata; !maps.Equal(got, want) {
+			t.Errorf("%s has %v, not %v", name, got, want)
+		}
+	}
 }
