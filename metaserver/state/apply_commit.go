@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -175,7 +176,7 @@ func (a *applier) commitObject(q *pb.CommitRequest) *record.Result {
 		Size: q.Size, ContentType: q.ContentType, UserMetadata: knownMetadataFields(q.UserMetadata), Digest: q.Digest,
 		ModifiedUnixMs: a.nowUnixMs, Inline: q.Inline,
 	}
-	if err := a.attachLabels(object, q.Labels); err != nil {
+	if err := a.attachLabels(object, old, q.Labels); err != nil {
 		return a.refuseWith(err)
 	}
 	if refusal := a.attachContent(object, q); refusal != nil {
@@ -228,14 +229,19 @@ func (a *applier) findRemoved(r *pb.ObjectVersion) (*record.Object, *record.Resu
 
 // attachLabels gives the object its labels. A build of feature level 1 ignores the field
 // whatever it holds, so at that level no replica may store or refuse it. The SDK checks the
-// level before it sends labels.
-func (a *applier) attachLabels(object *record.Object, l *pb.Labels) error {
+// level before it sends labels. old is the object that is replaced, or nil.
+func (a *applier) attachLabels(object, old *record.Object, l *pb.Labels) error {
 	if l == nil || a.level() < 2 {
 		return nil
 	}
 	object.Labels = &pb.Labels{Data: l.Data}
 	if l.Origin != nil {
-		object.Labels.Origin = VersionToPB(VersionFromPB(l.Origin))
+		// The gateway orders access control lists by this version, so a false one could block their change.
+		origin := cmp.Or(old.GetLabels().GetOrigin(), old.GetVersion())
+		if old == nil || VersionFromPB(origin) != VersionFromPB(l.Origin) {
+			return protocol.Errorf(protocol.PreconditionFailed, "the commit replaces no object that was first stored at version %s", VersionFromPB(l.Origin))
+		}
+		object.Labels.Origin = origin
 	}
 	return protocol.CheckLabels(l.Data)
 }

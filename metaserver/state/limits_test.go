@@ -338,3 +338,24 @@ func TestLabelsOfLevel1(t *testing.T) {
 		}
 	}
 }
+
+// TestOriginOfLabels: an origin must be that of the replaced object.
+func TestOriginOfLabels(t *testing.T) {
+	m := newMachine(t)
+	m.bootstrapAt(2, 3)
+	commit := func(name string, origin *pb.Version, want protocol.Kind) *pb.Version {
+		t.Helper()
+		q := inlineRequest(name, 1)
+		q.Labels = &pb.Labels{Origin: origin}
+		r := m.applyOne(commitCommand(q))
+		if protocol.Kind(r.Kind) != want {
+			t.Errorf("%s with origin %v: %v", name, origin, r)
+		}
+		return r.Version
+	}
+	first := commit("i", nil, 0)
+	second := commit("i", first, 0)
+	commit("i", second, protocol.PreconditionFailed)
+	commit("new", first, protocol.PreconditionFailed)
+	commit("i", first, 0)
+}
