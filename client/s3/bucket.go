@@ -188,6 +188,12 @@ func (q *request) headBucket() error {
 // deleteBucket removes a bucket without objects, and its uploads. An object that is stored meanwhile stays, and
 // its bucket with it.
 func (q *request) deleteBucket() error {
+	// Others may delete the bucket and make it again meanwhile. Nothing of the new one may be deleted.
+	status, err := q.gateway.client.Status(q.ctx())
+	if err != nil {
+		return err
+	}
+	begun := client.Version{Generation: status.GetVersion().GetGeneration(), Counter: status.GetVersion().GetCounter()}
 	if _, err := q.gateway.checkBucketNow(q.ctx(), q.bucket); err != nil {
 		return err
 	}
@@ -198,13 +204,19 @@ func (q *request) deleteBucket() error {
 	if !empty {
 		return refuse("BucketNotEmpty", "the bucket still has objects")
 	}
-	if err := q.gateway.endUploads(q.ctx(), q.bucket, client.Version{}); err != nil {
+	if err := q.gateway.endUploads(q.ctx(), q.bucket, begun); err != nil {
 		return err
 	}
-	if err := q.gateway.forgetBucket(q.ctx(), q.bucket); err != nil {
+	if err := q.gateway.forgetBucket(q.ctx(), q.bucket, begun); err != nil {
 		return err
 	}
-	err = q.gateway.client.Delete(q.ctx(), StateBucket, bucketPrefix+q.bucket)
+	marker, err := q.gateway.client.Stat(q.ctx(), StateBucket, bucketPrefix+q.bucket)
+	if err == nil && begun.Less(marker.Version) {
+		return refuse("OperationAborted", "the bucket was made while this request ran, and is not deleted")
+	}
+	if err == nil {
+		err = q.gateway.deleteFound(q.ctx(), marker)
+	}
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return err
 	}

@@ -57,6 +57,7 @@ var statuses = map[string]int{
 	"NoSuchVersion":                       http.StatusNotFound,
 	"NotImplemented":                      http.StatusNotImplemented,
 	"NotModified":                         http.StatusNotModified,
+	"OperationAborted":                    http.StatusConflict,
 	"PreconditionFailed":                  http.StatusPreconditionFailed,
 	"RequestTimeout":                      http.StatusBadRequest,
 	"RequestTimeTooSkewed":                http.StatusForbidden,

@@ -197,7 +197,7 @@ func TestGateway(t *testing.T) {
 		"StaleETags":   testStaleETags, "UnmarkedKeys": testUnmarkedKeys,
 		"LabelsInOneChange": testLabelsInOneChange, "LabelsAndSDK": testLabelsAndSDK, "UnnamedSettings": testUnnamedSettings,
 		"PartChecksums": testPartChecksums, "LongestCompletion": testLongestCompletion, "PartOfReplacedSource": testPartOfReplacedSource,
-		"LongUploadNames": testLongUploadNames, "UploadsOfDeletedBucket": testUploadsOfDeletedBucket, "UploadsOfPrefix": testUploadsOfPrefix,
+		"LongUploadNames": testLongUploadNames, "UploadsOfDeletedBucket": testUploadsOfDeletedBucket, "UploadsOfPrefix": testUploadsOfPrefix, "SlowBucketDelete": testSlowBucketDelete,
 		"IfRange": testIfRange, "VersionIDs": testVersionIDs, "CORSOfErrors": testCORSOfErrors,
 		"SlowUploads": testSlowUploads, "BehindProxy": testBehindProxy, "OddNames": testOddNames, "TrailerFraming": testTrailerFraming, "CutOffAtBorders": testCutOffAtBorders,
 	} {

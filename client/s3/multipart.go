@@ -173,13 +173,13 @@ func (q *request) abortUpload() error {
 	return nil
 }
 
-// endUploads deletes the uploads of a bucket that began before a version, with their parts. Zero means all uploads.
-func (g *Gateway) endUploads(ctx context.Context, bucket string, before client.Version) error {
+// endUploads deletes the uploads of a bucket that began up to a version, with their parts.
+func (g *Gateway) endUploads(ctx context.Context, bucket string, upTo client.Version) error {
 	for e, err := range g.client.List(ctx, StateBucket, client.WithPrefix(uploadPrefix+bucket+"/")) {
 		if err != nil {
 			return err
 		}
-		if !before.IsZero() && before.Less(e.Version) {
+		if upTo.Less(e.Version) {
 			continue
 		}
 		if err := g.deleteFound(ctx, e.Object); err != nil {

@@ -32,10 +32,10 @@ func (g *Gateway) forgetObjects(ctx context.Context, bucket string, names []stri
 	return nil
 }
 
-// forgetBucket deletes everything that was said about a bucket and its objects, just before the bucket goes.
-func (g *Gateway) forgetBucket(ctx context.Context, bucket string) error {
+// forgetBucket deletes the settings that a bucket got up to a version, and those of its deleted objects.
+func (g *Gateway) forgetBucket(ctx context.Context, bucket string, upTo client.Version) error {
 	for e, err := range g.client.List(ctx, StateBucket, client.WithPrefix(bucketSettings(bucket))) {
-		if err == nil {
+		if err == nil && !upTo.Less(e.Version) {
 			err = g.deleteFound(ctx, e.Object)
 		}
 		if err != nil {

@@ -1,10 +1,13 @@
 package s3_test
 
 import (
+	"net/http/httptest"
 	"net/url"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/client/s3"
 )
@@ -63,4 +66,30 @@ func testUploadsOfPrefix(t *testing.T, w *world) {
 		t.Error(got)
 	}
 	w.must(403, "GET", "/prefixed?uploads", "")
+}
+
+// testSlowBucketDelete: a deletion that others overtake leaves their new bucket alone.
+func testSlowBucketDelete(t *testing.T, w *world) {
+	w.must(200, "PUT", "/again", "")
+	var id string
+	// The gateway reads its clock when it has found the bucket.
+	g, err := s3.New(s3.Config{Client: w.c, Keys: w.key, Now: func() time.Time {
+		if id == "" && strings.Contains(string(debug.Stack()), "deleteBucket") {
+			w.must(204, "DELETE", "/again", "")
+			w.must(200, "PUT", "/again", "")
+			w.do("PUT", "/again?tagging", laterTags)
+			id = w.beginUpload("/again/name")
+		}
+		return time.Now()
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, answer := httptest.NewRequest("DELETE", "/again", nil), httptest.NewRecorder()
+	sign(r, w.key, time.Now(), "")
+	if g.ServeHTTP(answer, r); answer.Code != 409 {
+		t.Errorf("status %d: %s", answer.Code, answer.Body)
+	}
+	w.must(200, "GET", "/again?tagging", "")
+	w.must(204, "DELETE", "/again/name?uploadId="+id, "")
 }
