@@ -117,8 +117,10 @@ const (
 	MaxMetaservers = 7
 	// MaxMetaRequest bounds the body of a request to a metaserver.
 	MaxMetaRequest = 1 << 20
-	// MaxMetaAnswer bounds the body of a metaserver's answer.
-	MaxMetaAnswer = 16 << 20
+	// MaxMetaAnswer bounds the body of a metaserver's answer at feature level 1.
+	MaxMetaAnswer = 8 << 20
+	// MaxMetaAnswerLevel2 is that bound from feature level 2 on.
+	MaxMetaAnswerLevel2 = 16 << 20
 	// MaxBatchRequests bounds the requests of one batch.
 	MaxBatchRequests = 256
 	// Partitions is the number of hash prefixes for which a layout lists nodes.

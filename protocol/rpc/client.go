@@ -62,7 +62,7 @@ type pinned struct {
 func NewClient(cfg ClientConfig) *Client {
 	setDefaultTime(&cfg.Timeout, DefaultTimeout)
 	setDefaultInt(&cfg.MaxConnsPerHost, DefaultMaxConnsPerHost)
-	setDefaultInt(&cfg.MaxAnswer, protocol.MaxMetaAnswer)
+	setDefaultInt(&cfg.MaxAnswer, protocol.MaxMetaAnswerLevel2)
 	c := &Client{cfg: cfg, ids: newRequestIDs(), hosts: map[string]*host{}}
 	if !cfg.Cluster.IsZero() {
 		c.pinCluster(cfg.Cluster)
