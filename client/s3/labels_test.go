@@ -132,3 +132,21 @@ func testUnnamedSettings(t *testing.T, w *world) {
 	w.mustHaveSettings("unnamed", 1)
 	w.mustHaveSettings(s3.StateBucket, 0)
 }
+
+// testLongSweep: the sweep goes on after a bucket that fails, and takes more settings than it checks at once.
+func testLongSweep(t *testing.T, w *world) {
+	ctx := t.Context()
+	store := func(bucket, name string) client.Object {
+		return w.check(w.c.Put(ctx, s3.StateBucket, "setting/"+bucket+"/object/"+hashHex(name)+"/tags", strings.NewReader("{}"), client.WithUserMetadata(map[string]string{"s3:name": name})))
+	}
+	bad := store("NO BUCKET", "name")
+	w.check(w.c.Put(ctx, "swept", "7", strings.NewReader("x")))
+	for i := range 40 {
+		store("swept", fmt.Sprint(i))
+	}
+	if _, err := w.server.Config.Handler.(*s3.Gateway).EndAbandonedUploads(ctx); err == nil {
+		t.Error("the bad setting was not reported")
+	}
+	w.check(bad, w.c.Delete(ctx, bad.Bucket, bad.Name))
+	w.mustHaveSettings("swept", 1)
+}

@@ -195,7 +195,7 @@ func TestGateway(t *testing.T) {
 		"Owners": testOwners, "NewOwner": testNewOwner, "ControlCharacters": testControlCharacters, "IfNoneMatch": testIfNoneMatch, "ACLs": testACLs, "Tags": testTags, "CORS": testCORS, "Attributes": testAttributes, "Forms": testForms, "Requests of programs": testProgramRequests,
 		"MetadataRoom": testMetadataRoom,
 		"StaleETags":   testStaleETags, "UnmarkedKeys": testUnmarkedKeys,
-		"LabelsInOneChange": testLabelsInOneChange, "LabelsAndSDK": testLabelsAndSDK, "UnnamedSettings": testUnnamedSettings,
+		"LabelsInOneChange": testLabelsInOneChange, "LabelsAndSDK": testLabelsAndSDK, "UnnamedSettings": testUnnamedSettings, "LongSweep": testLongSweep,
 		"PartChecksums": testPartChecksums, "LongestCompletion": testLongestCompletion, "PartOfReplacedSource": testPartOfReplacedSource,
 		"LongUploadNames": testLongUploadNames, "UploadsOfDeletedBucket": testUploadsOfDeletedBucket, "UploadsOfPrefix": testUploadsOfPrefix, "SlowBucketDelete": testSlowBucketDelete,
 		"IfRange": testIfRange, "VersionIDs": testVersionIDs, "CORSOfErrors": testCORSOfErrors,

@@ -1,9 +1,11 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path"
+	"sync"
 
 	"github.com/ashlar/ashlar/client"
 )
@@ -13,6 +15,9 @@ import (
 
 // maxUnnamed bounds the objects whose names one listing of a bucket looks for.
 const maxUnnamed = 100_000
+
+// maxSweeping bounds the settings that are checked at once. The SDK sends their lookups in batches.
+const maxSweeping = 32
 
 // forgetObjects deletes the settings of objects that were deleted.
 func (g *Gateway) forgetObjects(ctx context.Context, bucket string, names []string) error {
@@ -45,36 +50,58 @@ func (g *Gateway) forgetBucket(ctx context.Context, bucket string, upTo client.V
 	return g.sweepBucket(ctx, bucket)
 }
 
-// sweepSettings sweeps all buckets that the gateway's own key may read.
-func (g *Gateway) sweepSettings(ctx context.Context) error {
+// sweepSettings sweeps all buckets that the gateway's own key may read. An error in one does not stop the others.
+func (g *Gateway) sweepSettings(ctx context.Context) (failed error) {
 	for e, err := range g.client.List(ctx, StateBucket, client.WithPrefix(settingPrefix), client.WithDelimiter("/")) {
 		if err == nil {
 			err = g.sweepBucket(ctx, path.Base(e.Key()))
 		}
-		if err != nil && !errors.Is(err, client.ErrUnauthorized) {
-			return err
+		if !errors.Is(err, client.ErrUnauthorized) {
+			failed = cmp.Or(failed, err)
+		}
+		if ctx.Err() != nil || errors.Is(err, client.ErrUnavailable) {
+			return cmp.Or(failed, ctx.Err())
 		}
 	}
-	return nil
+	return failed
 }
 
 // sweepBucket deletes the settings of objects that the bucket no longer has.
 func (g *Gateway) sweepBucket(ctx context.Context, bucket string) error {
+	var named []client.Object
 	unnamed := map[string][]client.Object{}
 	for e, err := range g.client.List(ctx, StateBucket, client.WithPrefix(objectSettings(bucket))) {
 		if err != nil {
 			return err
 		}
-		if name := e.UserMetadata[keyName]; name != "" {
-			if _, err := g.sweepSetting(ctx, e.Object, bucket, name); err != nil {
-				return err
-			}
+		if e.UserMetadata[keyName] != "" {
+			named = append(named, e.Object)
 		} else if len(unnamed) < maxUnnamed { // The next sweep takes the others.
 			root, _ := path.Split(e.Name)
 			unnamed[root] = append(unnamed[root], e.Object)
 		}
+		if len(named) == maxSweeping {
+			if err := g.sweepNamed(ctx, bucket, named); err != nil {
+				return err
+			}
+			named = named[:0]
+		}
+	}
+	if err := g.sweepNamed(ctx, bucket, named); err != nil {
+		return err
 	}
 	return g.sweepUnnamed(ctx, bucket, unnamed)
+}
+
+// sweepNamed sweeps settings that have the name of their object, all at once.
+func (g *Gateway) sweepNamed(ctx context.Context, bucket string, settings []client.Object) error {
+	errs := make([]error, len(settings))
+	var all sync.WaitGroup
+	for i, setting := range settings {
+		all.Go(func() { _, errs[i] = g.sweepSetting(ctx, setting, bucket, setting.UserMetadata[keyName]) })
+	}
+	all.Wait()
+	return cmp.Or(errs...)
 }
 
 // sweepUnnamed sweeps settings of older gateways, which have only the hash of their object's name. Those that stay
