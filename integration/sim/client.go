@@ -198,7 +198,9 @@ func (c *client) callInSession(oldest protocol.Version, cmd func(*pb.Call) *reco
 	})
 }
 
-func (c *client) drawName() string { return fmt.Sprintf("object%d", c.w.intN(c.w.shape.names)) }
+func (c *client) drawName() string { return objectName(c.w.intN(c.w.shape.names)) }
+
+func objectName(i int) string { return fmt.Sprintf("object%d", i) }
 
 // drawBucket returns a random bucket.
 func (w *world) drawBucket() string { return w.shape.buckets[w.intN(len(w.shape.buckets))] }
@@ -303,7 +305,7 @@ func (c *client) commit(j *job, tries int) {
 // upload stores an object in pages: it creates an upload, appends pages, and commits or
 // aborts the upload, or leaves it unfinished.
 func (c *client) upload() {
-	c.createUpload(func(bucket string, upload []byte) { c.appendPage(bucket, upload, 0, uint32(1+c.w.intN(2)), 0) })
+	c.createUpload(func(bucket string, upload []byte) { c.appendPage(bucket, upload, 0, uint32(1+c.w.intN(2)), 0, nil) })
 }
 
 // createUpload creates an upload for a random bucket and then calls then.
@@ -322,9 +324,9 @@ func (c *client) createUpload(then func(bucket string, upload []byte)) {
 	})
 }
 
-func (c *client) appendPage(bucket string, upload []byte, page, pages uint32, size uint64) {
+func (c *client) appendPage(bucket string, upload []byte, page, pages uint32, size uint64, removes *pb.ObjectVersion) {
 	if page == pages || c.session == nil {
-		c.finishUpload(bucket, upload, size)
+		c.finishUpload(bucket, upload, size, removes)
 		return
 	}
 	j := c.beginJob(bucket)
@@ -342,16 +344,16 @@ func (c *client) appendPage(bucket string, upload []byte, page, pages uint32, si
 				return &record.Command{Body: &record.Command_AppendUpload{AppendUpload: q}}
 			}, func(r *record.Result) {
 				if r == nil || r.Kind != 0 {
-					c.finishUpload(bucket, upload, size)
+					c.finishUpload(bucket, upload, size, removes)
 					return
 				}
-				c.appendPage(bucket, upload, page+1, pages, size+added)
+				c.appendPage(bucket, upload, page+1, pages, size+added, removes)
 			})
 		})
 	})
 }
 
-func (c *client) finishUpload(bucket string, upload []byte, size uint64) {
+func (c *client) finishUpload(bucket string, upload []byte, size uint64, removes *pb.ObjectVersion) {
 	w := c.w
 	switch {
 	case c.session == nil || w.chance(0.2):
@@ -366,13 +368,14 @@ func (c *client) finishUpload(bucket string, upload []byte, size uint64) {
 			to = w.drawBucket()
 		}
 		q := &pb.CommitRequest{Bucket: to, Name: c.drawName(), Upload: upload, Size: size}
+		setRemoves(q, removes)
 		c.callInSession(protocol.Version{}, func(call *pb.Call) *record.Command {
 			q.Call = call
 			return &record.Command{Body: &record.Command_Commit{Commit: q}}
 		}, func(r *record.Result) {
 			if protocol.Kind(r.GetKind()) == protocol.InvalidArgument && to != bucket {
 				// The upload was made for another bucket, and can still be committed there.
-				c.finishUpload(bucket, upload, size)
+				c.finishUpload(bucket, upload, size, removes)
 				return
 			}
 			c.endAction()

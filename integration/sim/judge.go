@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/integration/sim/cover"
+	"github.com/ashlar/ashlar/integration/sim/told"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -38,12 +39,14 @@ func (f *facts) checkEntry(batch []proposal, results []*record.Result) {
 	f.checkCount(batch, results)
 	for i, p := range batch {
 		w.cover.CountCommand(p.cmd, results[i])
-		f.noteTold(p.cmd, results[i], f.checkOnce(p.cmd, results[i]))
+		there := func(n told.Name) protocol.Version { return f.versionBeforeMoves(n, batch[i:], results[i:]) }
+		f.noteTold(p.cmd, results[i], f.checkOnce(p.cmd, results[i]), there)
 		f.noteAcceptedLoss(p.cmd, results[i])
 	}
 	for i, p := range batch {
 		if q := p.cmd.GetCommit(); q != nil && p.cmd.Request != impostor {
 			f.checkContent(q, results[i])
+			f.checkRemoved(q.Removes)
 		}
 	}
 	w.cover.CountNodes(members, f.members)
@@ -67,14 +70,14 @@ func (f *facts) checkEntry(batch []proposal, results []*record.Result) {
 }
 
 // noteTold records the first result of a request, as its client knows it then.
-func (f *facts) noteTold(cmd *record.Command, r *record.Result, first bool) {
+func (f *facts) noteTold(cmd *record.Command, r *record.Result, first bool, there func(told.Name) protocol.Version) {
 	if protocol.Kind(r.Kind) == protocol.InvalidArgument && f.told.IsForOtherBucket(cmd.GetCommit()) {
 		f.w.cover.Points[cover.UploadElsewhere]++
 	}
 	if r.Kind != 0 || !first {
 		return
 	}
-	if err := f.told.NoteResult(cmd, r, f.objectVersion); err != nil {
+	if err := f.told.NoteResult(cmd, r, there); err != nil {
 		f.w.fail("objects", "%v", err)
 	}
 }

@@ -228,7 +228,11 @@ func describeResult(c *record.Command, r *record.Result) string {
 func describeCommand(c *record.Command) string {
 	switch b := c.Body.(type) {
 	case *record.Command_Commit:
-		return fmt.Sprintf("commit %s %s, claims%s, call %s", b.Commit.Name, describeHashes(b.Commit.Blocks.GetHashes()), describeClaims(b.Commit.Claims), describeCall(b.Commit.Call))
+		name := b.Commit.Name
+		if r := b.Commit.Removes; r != nil {
+			name += fmt.Sprintf(" (deletes %s at %s)", r.Name, state.VersionFromPB(r.Version))
+		}
+		return fmt.Sprintf("commit %s %s, claims%s, call %s", name, describeHashes(b.Commit.Blocks.GetHashes()), describeClaims(b.Commit.Claims), describeCall(b.Commit.Call))
 	case *record.Command_AppendUpload:
 		return fmt.Sprintf("append %s, claims%s, call %s", describeHashes(b.AppendUpload.Blocks.GetHashes()), describeClaims(b.AppendUpload.Claims), describeCall(b.AppendUpload.Call))
 	case *record.Command_Copied:

@@ -57,7 +57,9 @@
 //   - redundancy: a block's R is at least the number that any object with the block asks
 //     for.
 //   - objects: if a client was told that an object is stored, the object exists until a
-//     later request ends it. A finished delete of a prefix has left nothing behind.
+//     later request ends it. A finished delete of a prefix has left nothing behind. A copy
+//     reads, and a move deletes, only the version that it names. A moved object is gone.
+//   - content: a new object has the blocks that its client has sent or copied, in order.
 //   - state: the invariants of package state hold, and a recount matches its counters.
 //   - quiet: within a bounded number of events after the faults stop, no row, file or work
 //     is left that nobody needs, and every live block has R copies. Drains have ended, no

@@ -221,7 +221,7 @@ func (a *applier) findRemoved(r *pb.ObjectVersion) (*record.Object, *record.Resu
 		return nil, nil
 	}
 	object := a.findObject(keyObject(r.Bucket, r.Name))
-	if object == nil || VersionFromPB(object.Version) != VersionFromPB(r.Version) {
+	if object == nil || VersionFromPB(object.Version) != VersionFromPB(r.Version) && a.m.enforces(MoveNamesVersion) {
 		return nil, a.refuse(protocol.Changed, "%s in bucket %s is not at version %s any more", protocol.Quote(r.Name), r.Bucket, VersionFromPB(r.Version))
 	}
 	return object, nil

@@ -126,6 +126,9 @@ const (
 	// CopyNamesVersion: blocks are copied from an object only while it has the version that
 	// the copy began with.
 	CopyNamesVersion
+	// MoveNamesVersion: a commit deletes another object only while that has the version that
+	// the commit names.
+	MoveNamesVersion
 
 	ruleEnd
 )

@@ -5,6 +5,7 @@ package cover
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -106,6 +107,11 @@ const (
 	LevelsShared
 	PageCopied
 	CopyChanged
+	SeveralCopied
+	RangeCopied
+	MovedShort
+	MovedUpload
+	MoveChanged
 	end
 )
 
@@ -122,7 +128,8 @@ var names = [end]string{
 	"Node: down", "Node: away", "Node: away no more", "Node: up", "Node: maintenance", "Node: maintenance refused", "Node: maintenance ends", "Node: state stale",
 	"Sweep: a step", "Sweep: stale step", "Sweep: superseded", "Sweep: canceled", "Sweep: done", "Sweep: a block marked", "Move: copied", "Move: dropped", "Move: settled",
 	"PutBucket: a redundancy", "Commit: R rises", "Unreference: R falls", "Commit: fewer copies than Q", "Commit: several redundancies",
-	"CopyPage", "CopyPage: the source has changed",
+	"CopyPage", "CopyPage: the source has changed", "CopyPage: several objects", "CopyPage: a range",
+	"Commit: a move of one page", "Commit: a move with an upload", "Commit: the moved one has changed",
 }
 
 // String returns the name of the point.
@@ -249,6 +256,9 @@ func (c *Cover) CountCommand(cmd *record.Command, r *record.Result) {
 	case *record.Command_Commit:
 		c.count(ClaimsRefused, protocol.Kind(r.Kind) == protocol.ClaimsRefused)
 		c.count(Uploaded, ok && len(b.Commit.Upload) > 0)
+		c.count(MovedShort, ok && b.Commit.Removes != nil && len(b.Commit.Upload) == 0)
+		c.count(MovedUpload, ok && b.Commit.Removes != nil && len(b.Commit.Upload) > 0)
+		c.count(MoveChanged, protocol.Kind(r.Kind) == protocol.Changed)
 	case *record.Command_PutBucket:
 		c.count(BucketAsks, ok && b.PutBucket.Redundancy > 0)
 	case *record.Command_Delete:
@@ -260,7 +270,11 @@ func (c *Cover) CountCommand(cmd *record.Command, r *record.Result) {
 		c.count(TrashEmptied, r.GetEmptyTrash().GetApplied() > 0)
 		c.count(TrashStale, r.GetEmptyTrash().GetIgnored() > 0)
 	case *record.Command_CopyPage:
+		first := b.CopyPage.Sources[0]
+		isOther := func(s *pb.CopySource) bool { return s.Bucket != first.Bucket || s.Name != first.Name }
 		c.count(PageCopied, ok)
+		c.count(SeveralCopied, ok && slices.ContainsFunc(b.CopyPage.Sources, isOther))
+		c.count(RangeCopied, ok && b.CopyPage.Page == 0 && first.Offset > 0)
 		c.count(CopyChanged, protocol.Kind(r.Kind) == protocol.Changed)
 	case *record.Command_AbortUpload:
 		c.count(UploadAborted, ok)

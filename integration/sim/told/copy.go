@@ -33,6 +33,20 @@ func (o *Objects) noteCopy(q *pb.UploadCopyRequest) error {
 	return nil
 }
 
+// noteRemoved records that a commit has deleted another object, unless r is nil. The object must
+// have the version that the request names: otherwise a move deletes content that it has not copied.
+func (o *Objects) noteRemoved(r *pb.ObjectVersion) error {
+	if r == nil {
+		return nil
+	}
+	name := Name{r.Bucket, r.Name}
+	if named := state.VersionFromPB(r.Version); o.Version(name) != named {
+		return fmt.Errorf("a move of version %s has deleted %s, which was at %s", named, name, o.Version(name))
+	}
+	delete(o.objects, name)
+	return nil
+}
+
 // run returns count blocks, of which the first begins at offset, or nil.
 func (c *content) run(offset uint64, count uint32) *pb.Blocks {
 	at := uint64(0)

@@ -92,6 +92,7 @@ func (o *Objects) NoteResult(cmd *record.Command, r *record.Result, there func(N
 			return fmt.Errorf("an upload of another bucket was committed to %s/%s", b.Commit.Bucket, b.Commit.Name)
 		}
 		o.objects[Name{b.Commit.Bucket, b.Commit.Name}] = object{version, c}
+		return o.noteRemoved(b.Commit.Removes)
 	case *record.Command_Undelete:
 		o.objects[Name{b.Undelete.Bucket, b.Undelete.Name}] = object{version, nil}
 	case *record.Command_Delete:
