@@ -47,7 +47,8 @@ func cpCommand(a *app.App) *cobra.Command {
 			"in the cluster. If neither FROM nor TO begins like this, cp checks which files and objects exist.\n" +
 			"If it still cannot decide, it copies nothing and asks you to be exact.\n\n" +
 			"If both begin with \"ashlar://\", cp copies within the cluster, without moving any bytes. With -r it copies\n" +
-			"every object whose name begins with FROM/, and skips those that TO has already.",
+			"every object whose name begins with FROM/, and skips those that TO has already. So if you stop cp, the\n" +
+			fmt.Sprintf("same command copies the rest. Within the cluster, the default of --parallel is %d.", transfer.DefaultParallelWithin),
 		Example: "  ashlar cp -r \"$(go env GOROOT)\" src/go\n  ashlar cp -r src/go ./back\n  ashlar cp -r ashlar://src/go ashlar://archive/go",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -64,6 +65,9 @@ func cpCommand(a *app.App) *cobra.Command {
 					return protocol.Errorf(protocol.InvalidArgument, "--checksum is for copies from or to this machine")
 				}
 				within := withinFlags{recursive: f.recursive, parallel: f.parallel}
+				if !cmd.Flags().Changed("parallel") {
+					within.parallel = transfer.DefaultParallelWithin
+				}
 				return within.run(cmd.Context(), a, args[0], args[1])
 			}
 			return f.copyOut(cmd.Context(), a, args[0], args[1])

@@ -30,7 +30,7 @@ func mvCommand(a *app.App) *cobra.Command {
 			"name begins with FROM/. No bytes are copied, so this is fast for large objects too.\n\n" +
 			"Readers see each object under its old or its new name at any time. With -r, not all objects move at\n" +
 			"the same moment: if you stop mv, run it again to move the others. An object that has the new name\n" +
-			"already is replaced.",
+			"already is replaced. TO may be above FROM, but no new name may begin with FROM/.",
 		Example: "  ashlar mv docs/notes.txt docs/old/notes.txt\n  ashlar mv -r src/go archive/go",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -43,7 +43,7 @@ func mvCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVarP(&f.recursive, "recursive", "r", false, "move all names below the prefix")
-	cmd.Flags().IntVar(&f.parallel, "parallel", transfer.DefaultParallel, "move this many objects at once")
+	cmd.Flags().IntVar(&f.parallel, "parallel", transfer.DefaultParallelWithin, "move this many objects at once")
 	return cmd
 }
 
@@ -102,6 +102,7 @@ func (f *withinFlags) runTree(ctx context.Context, a *app.App, from, to string) 
 	}, transfer.Below{Bucket: source.Bucket, Prefix: source.Key}, transfer.Below{Bucket: target.Bucket, Prefix: target.Key}, f.moves)
 	p.Done()
 	if err != nil && app.ExitCode(err) != app.ExitPartial {
+		f.noteEarlyEnd(a, s)
 		return err
 	}
 	if a.Screen.JSON {
@@ -112,4 +113,17 @@ func (f *withinFlags) runTree(ctx context.Context, a *app.App, from, to string) 
 	}
 	a.Screen.Printf("%s, %s in %.1f s to %s%s\n", report.CountText(uint64(s.Files), "object"), terminal.FormatBytes(uint64(s.Bytes)), s.Seconds, terminal.SafeName(place.Scheme+target.String()), skippedText(s))
 	return err
+}
+
+// noteEarlyEnd says how far an interrupted run got. Requests that had no answer yet may have succeeded too.
+func (f *withinFlags) noteEarlyEnd(a *app.App, s transfer.Summary) {
+	if s.Files+s.Skipped == 0 {
+		return
+	}
+	did, does := "copied", "copies"
+	if f.moves {
+		did, does = "moved", "moves"
+	}
+	a.Screen.Notef("ashlar: %s at least %s (%s) before the end%s; the same command again %s the rest",
+		did, report.CountText(uint64(s.Files), "object"), terminal.FormatBytes(uint64(s.Bytes)), skippedText(s), does)
 }

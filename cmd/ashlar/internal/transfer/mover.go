@@ -61,7 +61,7 @@ type Summary struct {
 	Seconds float64 `json:"seconds"`
 	// Skipped counts the files, links and folders that existed already.
 	Skipped int64 `json:"skipped"`
-	// Direction is "upload" or "download".
+	// Direction is "upload" or "download", or within the cluster "copy" or "move".
 	Direction string `json:"direction"`
 }
 
