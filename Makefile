@@ -31,7 +31,7 @@ PROTOC   := protoc --plugin=$(BIN)/protoc-gen-go --plugin=$(BIN)/protoc-gen-go-v
 	--go_out=. --go_opt=module=$(MODULE) \
 	--go-vtproto_out=. --go-vtproto_opt=module=$(MODULE),features=marshal+unmarshal+size
 
-.PHONY: s3-tests help build install demo test long race lint fmt api rules sim mutants torture campaign races powercut spec fuzz bench peers integration outside faults vuln generate ci clean
+.PHONY: s3-tests help build install demo test long race lint fmt api rules sim mutants torture campaign races scale powercut spec fuzz bench peers integration outside faults vuln generate ci clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -93,6 +93,10 @@ campaign: ## RUNS (200) torture runs, ATONCE (2) at a time, through all failures
 
 races: ## copies, replacements, deletes and their clean-up race for SECONDS (60) on real processes
 	ASHLAR_RACE_SECONDS=$(SECONDS) $(GO) test -count=1 -v -timeout 0 -run TestRaceOfPutsAndDeletes ./integration
+
+scale: ## full sizes, with their times: cp and mv of 10 GiB and of 100,000 objects, 10,000 parts, rclone with the Go tree
+	ASHLAR_FULL_SIZE=1 $(GO) test -count=1 -v -timeout 30m -run TestKillLeaderWithin ./integration
+	ASHLAR_FULL_SIZE=1 $(GO) test -count=1 -v -timeout 30m -run 'TestManyParts|TestPrograms/^rclone$$' ./client/s3
 
 powercut: ## cut the power of a whole cluster CUTS (4) times under small puts, replacements and deletes (root, ext4, XFS)
 	$(GO) test -count=1 -v -timeout 30m -run TestPowerCut ./integration -powercut.cuts $(CUTS)

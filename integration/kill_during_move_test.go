@@ -1,61 +1,236 @@
 package integration_test
 
 import (
+	"bytes"
 	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
-// TestKillLeaderWithin kills the leader while a folder is copied within the cluster, and the next leader while the copy
-// gets another name. Every object arrives, and no bytes are stored again.
+// TestKillLeaderWithin copies and renames a large object and a prefix within the cluster: first undisturbed, then
+// with the leader killed in the middle. Everything arrives, and no block is stored again. With `make scale`, the
+// object has 10 GiB and the prefix 100,000 objects.
 func TestKillLeaderWithin(t *testing.T) {
 	cluster.SkipLong(t)
 	t.Parallel()
-	c, ctx := startCluster(t, cluster.Config{})
-	source := goTree(t, "src/net")
-	if text, err := c.Command(ctx, "cp", "-r", source, "src/net").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, text)
+	blockSize, pieces, objects := client.MinBlockSize, 2, 300
+	if cluster.WantsFullSize() {
+		blockSize, pieces, objects = 1<<20, 40, 100_000
 	}
+	c, ctx := startCluster(t, cluster.Config{})
 	sdk, err := c.Client(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = sdk.Close() }()
-	before, err := sdk.Status(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	objects, stored := before.GetCounters().GetObjects(), before.GetCounters().GetLiveStoredBytes()
+	t.Run("object", func(t *testing.T) { copier{t, ctx, c, sdk}.testObject(blockSize, pieces) })
+	t.Run("prefix", func(t *testing.T) { copier{t, ctx, c, sdk}.testPrefix(objects) })
+}
 
-	copied := startCommand(t, c.Command(ctx, "cp", "-r", "ashlar://src/net", "ashlar://copy/net"))
-	waitForObjects(t, ctx, c, objects+50)
-	restartLeader(t, ctx, c)
-	if err := <-copied; err != nil {
-		t.Fatalf("the copy failed: %v", err)
-	}
+// copier copies and renames objects within a cluster.
+type copier struct {
+	t       *testing.T
+	ctx     context.Context
+	cluster *cluster.Cluster
+	sdk     *client.Client
+}
 
-	moved := startCommand(t, c.Command(ctx, "mv", "-r", "copy/net", "moved/net"))
-	await(t, ctx, "the first moved object", func() bool {
-		for _, err := range sdk.List(ctx, "moved") {
-			return err == nil
-		}
-		return false
+// testObject stores one piece, and composes the large object by repeating it. The piece is longer than a page of
+// blocks, so all blocks of a page differ, as in an object that does not repeat itself.
+func (c copier) testObject(blockSize, pieces int) {
+	piece := fixedBytes(256 * blockSize)
+	_, err := c.sdk.Put(c.ctx, "large", "piece", bytes.NewReader(piece), client.WithBlockSize(blockSize))
+	c.must(err)
+	large, err := c.sdk.Compose(c.ctx, "large", "a", slices.Repeat([]client.Source{{Bucket: "large", Name: "piece"}}, pieces))
+	c.must(err)
+	c.t.Logf("an object of %d bytes, composed of %d times the same piece", large.Size, pieces)
+
+	c.measure("cp", 1, func() error { return <-c.start("cp", "ashlar://large/a", "ashlar://large/b") })
+	c.measure("mv", 0, func() error { return <-c.start("mv", "large/b", "large/c") })
+	// The commands end too soon to be hit from outside. So the test makes their calls of the SDK itself.
+	kills := 0
+	killHalfway := func() client.Option {
+		before := kills
+		return client.WithProgress(func(done int64) {
+			if done >= large.Size/2 && done < large.Size && kills == before {
+				kills++
+				restartLeader(c.t, c.ctx, c.cluster)
+			}
+		})
+	}
+	c.measure("Copy, leader killed", 1, func() error {
+		_, err := c.sdk.Copy(c.ctx, client.Source{Bucket: "large", Name: "c"}, "large", "d", killHalfway())
+		return err
 	})
-	restartLeader(t, ctx, c)
-	if err := <-moved; err != nil {
-		t.Fatalf("the move failed: %v", err)
+	c.measure("Move, leader killed", 0, func() error {
+		_, err := c.sdk.Move(c.ctx, client.Source{Bucket: "large", Name: "d"}, "large", "e", killHalfway())
+		return err
+	})
+	if kills != 2 {
+		c.t.Errorf("%d leaders were killed, not 2", kills)
 	}
-	checkSameTree(t, ctx, c, "moved/net", source)
-	checkSameTree(t, ctx, c, "src/net", source)
+	c.checkContent("large", "e", piece, pieces)
+}
 
-	after, err := sdk.Status(ctx)
+// testPrefix stores objects that share a few contents. One of ten is so small that it is kept in the metadata.
+func (c copier) testPrefix(objects int) {
+	const contents, writers = 50, 256
+	all := fixedBytes(8 << 10)
+	nameOf := func(i int) string { return fmt.Sprintf("tree/%06d", i) }
+	contentOf := func(i int) []byte {
+		if i%10 == 0 {
+			return []byte(nameOf(i))
+		}
+		return all[i%contents:]
+	}
+	digests := make([]client.Hash, objects)
+	var group sync.WaitGroup
+	for first := range writers {
+		group.Go(func() {
+			for i := first; i < objects; i += writers {
+				o, err := c.sdk.Put(c.ctx, "first", nameOf(i), bytes.NewReader(contentOf(i)))
+				if err != nil {
+					c.t.Error(err)
+					return
+				}
+				digests[i] = o.Digest
+			}
+		})
+	}
+	group.Wait()
+	c.t.Logf("a prefix of %d objects", objects)
+
+	run := func(verb, from, to string, kills bool) func() error {
+		return func() error {
+			args := []string{verb, "-r", "ashlar://" + from + "/tree", "ashlar://" + to + "/tree"}
+			if !kills {
+				return <-c.start(args...)
+			}
+			if !cluster.WantsFullSize() {
+				args = append(args, "--parallel=2") // or all would be done at once
+			}
+			done := c.start(args...)
+			wait.Until(c.t, "half of the objects", func() bool {
+				_, err := c.sdk.Stat(c.ctx, to, nameOf(objects/2))
+				return err == nil || len(done) > 0
+			})
+			restartLeader(c.t, c.ctx, c.cluster)
+			if len(done) > 0 && cluster.WantsFullSize() {
+				c.t.Error("the command ended before the leader was killed")
+			}
+			return <-done
+		}
+	}
+	c.measure("cp -r, stopped once", objects, func() error {
+		c.interruptCopy("first", "second", nameOf(1))
+		return run("cp", "first", "second", false)()
+	})
+	c.measure("cp -r again", 0, run("cp", "first", "second", false))
+	c.measure("mv -r", 0, run("mv", "second", "third", false))
+	c.measure("cp -r, leader killed", objects, run("cp", "third", "fourth", true))
+	c.measure("mv -r, leader killed", 0, run("mv", "fourth", "fifth", true))
+
+	for _, bucket := range []string{"first", "third", "fifth"} {
+		i := 0
+		for e, err := range c.sdk.List(c.ctx, bucket) {
+			c.must(err)
+			if i == objects || e.Name != nameOf(i) || e.Digest != digests[i] {
+				c.t.Fatalf("object %d of bucket %s is %+v", i, bucket, e.Object)
+			}
+			i++
+		}
+		if i != objects {
+			c.t.Errorf("bucket %s has %d objects, not %d", bucket, i, objects)
+		}
+	}
+	for i := 0; i < objects; i += 1 + objects/1000 {
+		c.checkContent("fifth", nameOf(i), contentOf(i), 1)
+	}
+}
+
+// interruptCopy copies a bucket, and sends SIGINT when the object with this name has arrived. The command must say
+// how far it got, unless it was faster than the signal.
+func (c copier) interruptCopy(from, to, name string) {
+	var said strings.Builder
+	cmd := c.cluster.Command(c.ctx, "cp", "-r", "--parallel=1", "ashlar://"+from, "ashlar://"+to)
+	cmd.Stdout, cmd.Stderr = &said, &said
+	c.must(cmd.Start())
+	wait.Until(c.t, "the first copies", func() bool {
+		_, err := c.sdk.Stat(c.ctx, to, name)
+		return err == nil
+	})
+	c.must(cmd.Process.Signal(os.Interrupt))
+	err := cmd.Wait()
+	c.t.Log(strings.TrimSpace(said.String()))
+	if text := said.String(); !strings.Contains(text, "copied at least") && !strings.Contains(text, " s to ashlar://") {
+		c.t.Errorf("the command did not say how far it got: %v", err)
+	}
+}
+
+// measure prints how long do takes. It must add this many objects to the cluster, and no bytes of blocks.
+func (c copier) measure(what string, added int, do func() error) {
+	c.t.Helper()
+	count := func() (objects, stored uint64) {
+		status, err := c.sdk.Status(c.ctx)
+		c.must(err)
+		n := status.GetCounters()
+		return n.GetObjects(), n.GetLiveStoredBytes()
+	}
+	objects, stored := count()
+	begun := time.Now()
+	if err := do(); err != nil {
+		c.t.Fatalf("%s: %v", what, err)
+	}
+	c.t.Logf("%-22s %6.2f s", what, time.Since(begun).Seconds())
+	if o, s := count(); o != objects+uint64(added) || s != stored {
+		c.t.Errorf("%s: %d objects in %d bytes of blocks became %d in %d, not %d more in the same blocks", what, objects, stored, o, s, added)
+	}
+}
+
+// checkContent reads an object, which must consist of piece, this many times.
+func (c copier) checkContent(bucket, name string, piece []byte, times int) {
+	c.t.Helper()
+	r, err := c.sdk.Get(c.ctx, bucket, name)
+	c.must(err)
+	defer func() { _ = r.Close() }()
+	got := make([]byte, len(piece))
+	for i := range times {
+		if _, err := io.ReadFull(r, got); err != nil || !bytes.Equal(got, piece) {
+			c.t.Fatalf("piece %d of %s/%s differs; error %v", i, bucket, name, err)
+		}
+	}
+	if r.Remaining() != 0 {
+		c.t.Errorf("%s/%s has %d bytes too many", bucket, name, r.Remaining())
+	}
+}
+
+func (c copier) start(args ...string) <-chan error {
+	return startCommand(c.t, c.cluster.Command(c.ctx, args...))
+}
+
+func (c copier) must(err error) {
+	c.t.Helper()
 	if err != nil {
-		t.Fatal(err)
+		c.t.Fatal(err)
 	}
-	if got := after.GetCounters(); got.GetObjects() != 2*objects || got.GetLiveStoredBytes() != stored {
-		t.Errorf("%d objects in %d bytes of blocks became %d in %d, not twice the objects in the same blocks", objects, stored, got.GetObjects(), got.GetLiveStoredBytes())
-	}
+}
+
+// fixedBytes returns n bytes that do not compress, the same in every run.
+func fixedBytes(n int) []byte {
+	b := make([]byte, n)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
+	return b
 }
 
 func restartLeader(t *testing.T, ctx context.Context, c *cluster.Cluster) {

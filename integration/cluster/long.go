@@ -32,3 +32,7 @@ func SkipRaced(t *testing.T) {
 		t.Skip("the race detector does not see processes of their own")
 	}
 }
+
+// WantsFullSize reports whether tests of scale take their full sizes, which need minutes. `make scale` asks for
+// that with ASHLAR_FULL_SIZE=1.
+func WantsFullSize() bool { return os.Getenv("ASHLAR_FULL_SIZE") != "" }
