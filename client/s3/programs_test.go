@@ -2,8 +2,6 @@ package s3_test
 
 import (
 	"encoding/pem"
-	"errors"
-	"io/fs"
 	"maps"
 	"net/http/httptest"
 	"os"
@@ -19,6 +17,9 @@ import (
 // TestPrograms runs S3 clients that people use, as far as this machine has them, with the command lines of
 // their documentation, and those of our pages about them. It finds them on PATH, and in the folder that
 // ASHLAR_S3_CLIENTS names. The file is so large that they upload it in parts, and copy it in parts if they can.
+// With `make scale`, rclone syncs the whole Go tree.
+//
+// Each command of a script needs a line of its own: bash -e ignores a failure before && and after !.
 func TestPrograms(t *testing.T) {
 	if raced {
 		t.Skip("the other tests of this package send the same kinds of requests, and much less data")
@@ -28,9 +29,11 @@ func TestPrograms(t *testing.T) {
 	dir := t.TempDir()
 	for name, content := range map[string]string{
 		"tree/large": text(11<<20 + 11), "tree/sub/small": "small", "tree/empty": "", "documents/a.txt": "a", "documents/b/c": "c",
-		"rclone.conf": "[a]\ntype = s3\nprovider = Other\nendpoint = " + w.server.URL + "\naccess_key_id = " + w.key.ID + "\nsecret_access_key = " + w.key.Secret + "\n",
-		"s3cfg":       "host_base = " + w.server.Listener.Addr().String() + "\nhost_bucket = " + w.server.Listener.Addr().String() + "\nuse_https = False\naccess_key = " + w.key.ID + "\nsecret_key = " + w.key.Secret + "\n",
-		"boto.py":     botoScript,
+		"rclone.conf":  "[a]\ntype = s3\nprovider = Other\nendpoint = " + w.server.URL + "\naccess_key_id = " + w.key.ID + "\nsecret_access_key = " + w.key.Secret + "\n",
+		"s3cfg":        "host_base = " + w.server.Listener.Addr().String() + "\nhost_bucket = " + w.server.Listener.Addr().String() + "\nuse_https = False\naccess_key = " + w.key.ID + "\nsecret_key = " + w.key.Secret + "\n",
+		"boto.py":      botoScript,
+		"page.py":      readExample(t, "aws", "python"),
+		"tofu/main.tf": readExample(t, "opentofu", "hcl") + tofuResource,
 	} {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -61,12 +64,15 @@ func TestPrograms(t *testing.T) {
 			aws s3 cp s3://$BUCKET/tree/sub/small s3://$BUCKET/small
 			aws s3 mv s3://$BUCKET/small s3://$BUCKET/small-moved
 			[ "$(aws s3 cp s3://$BUCKET/small-moved -)" = small ]
-			aws s3 cp s3://$BUCKET/moved back-$BUCKET && cmp back-$BUCKET tree/large
-			aws s3 sync s3://$BUCKET/tree back-$BUCKET-tree && diff -r back-$BUCKET-tree tree
+			aws s3 cp s3://$BUCKET/moved back-$BUCKET
+			cmp back-$BUCKET tree/large
+			aws s3 sync s3://$BUCKET/tree back-$BUCKET-tree
+			diff -r back-$BUCKET-tree tree
 			if [[ $(aws --version) != aws-cli/1* ]]; then
 				aws s3 cp --copy-props all s3://$BUCKET/tree/large s3://$BUCKET/properties
 			fi
-			! aws s3 ls s3://$BUCKET/copy`,
+			aws s3 ls s3://$BUCKET/ > list-$BUCKET
+			[[ $(< list-$BUCKET) != *copy* ]]`,
 		"mc": `
 			mc alias set a $AWS_ENDPOINT_URL $AWS_ACCESS_KEY_ID $AWS_SECRET_ACCESS_KEY
 			mc mb a/minio
@@ -76,7 +82,8 @@ func TestPrograms(t *testing.T) {
 			mc cp a/minio/parts a/minio/copy
 			mc mv a/minio/copy a/minio/moved
 			mc cat a/minio/moved | cmp - tree/large
-			mc cp --recursive a/minio/tree/ back-mc && diff -r back-mc tree
+			mc cp --recursive a/minio/tree/ back-mc
+			diff -r back-mc tree
 			mc ls --versions a/minio
 			(mc sql --query "select * from S3Object" a/minio/parts 2>&1 || true) | grep "does not support"
 			mc rb --force a/minio`,
@@ -90,7 +97,7 @@ func TestPrograms(t *testing.T) {
 			rclone check --download tree a:rclone/moved
 			touch tree/sub/small
 			rclone sync tree a:rclone/moved
-			go=$(go env GOROOT)/src/cmd
+			go=$(go env GOROOT)/$GO_FOLDER
 			rclone sync --transfers 16 $go a:rclone/go
 			rclone check $go a:rclone/go`,
 		"s3cmd": `
@@ -98,36 +105,50 @@ func TestPrograms(t *testing.T) {
 			s3cmd -c s3cfg put --multipart-chunk-size-mb=5 tree/large s3://s3cmd/large
 			s3cmd -c s3cfg cp s3://s3cmd/large s3://s3cmd/copy
 			s3cmd -c s3cfg mv s3://s3cmd/copy s3://s3cmd/moved
-			s3cmd -c s3cfg get s3://s3cmd/moved back-s3cmd && cmp back-s3cmd tree/large
+			s3cmd -c s3cfg get s3://s3cmd/moved back-s3cmd
+			cmp back-s3cmd tree/large
 			s3cmd -c s3cfg multipart s3://s3cmd`,
 		"restic": `
 			export RESTIC_PASSWORD=secret RESTIC_CACHE_DIR=cache RESTIC_REPOSITORY=s3:$AWS_ENDPOINT_URL/restic
 			restic init
-			restic backup tree
-			restic forget --keep-last 1 --prune
+			mkdir changing
+			cp -r tree changing
+			seq 100000 > changing/gone
+			restic backup changing
+			rm changing/gone
+			restic backup changing
+			restic forget --keep-last 1 --prune --max-unused 0 | tee pruned
+			grep 'remove 1 snapshots' pruned
+			grep -E 'removing [1-9][0-9]* old packs' pruned
 			restic check --read-data
-			restic restore latest --target back-restic && diff -r back-restic/tree tree`,
-		"python3": `
-			python3 -c 'import boto3' || exit 99
-			python3 boto.py`,
+			restic restore latest --target back-restic
+			diff -r back-restic/changing changing`,
+		"python3": `python3 boto.py`,
+	}
+	goFolder := "src/cmd"
+	if cluster.WantsFullSize() {
+		goFolder = "."
 	}
 	run := func(t *testing.T, program, script, endpoint, bucket string, env ...string) {
 		t.Helper()
-		if _, err := exec.LookPath(program); err != nil || program == "mc" && !isMinIOClient(t) {
-			t.Skip("this machine has no", program)
+		bash := func(script string) ([]byte, error) {
+			cmd := exec.CommandContext(t.Context(), "bash", "-o", "pipefail", "-euxc", script)
+			cmd.Dir = dir
+			// Settings of this user's own clients must not count.
+			cmd.Env = slices.DeleteFunc(os.Environ(), func(one string) bool { return strings.HasPrefix(one, "AWS_") || strings.HasPrefix(one, "TF_") })
+			cmd.Env = append(cmd.Env, "HOME="+dir, "BUCKET="+bucket, "AWS_ENDPOINT_URL="+endpoint, "AWS_REGION=us-east-1", "AWS_DEFAULT_REGION=us-east-1",
+				"AWS_ACCESS_KEY_ID="+w.key.ID, "AWS_SECRET_ACCESS_KEY="+w.key.Secret, "AWS_EC2_METADATA_DISABLED=true", "CHECKPOINT_DISABLE=1",
+				"RCLONE_CONFIG="+filepath.Join(dir, "rclone.conf"), "GO_FOLDER="+goFolder)
+			cmd.Env = append(cmd.Env, env...)
+			return cmd.CombinedOutput()
 		}
-		cmd := exec.CommandContext(t.Context(), "bash", "-euxc", script)
-		cmd.Dir = dir
-		// Settings of this user's own clients must not count.
-		cmd.Env = slices.DeleteFunc(os.Environ(), func(one string) bool { return strings.HasPrefix(one, "AWS_") })
-		cmd.Env = append(cmd.Env, "HOME="+dir, "BUCKET="+bucket, "AWS_ENDPOINT_URL="+endpoint, "AWS_REGION=us-east-1", "AWS_DEFAULT_REGION=us-east-1",
-			"AWS_ACCESS_KEY_ID="+w.key.ID, "AWS_SECRET_ACCESS_KEY="+w.key.Secret, "AWS_EC2_METADATA_DISABLED=true", "RCLONE_CONFIG="+filepath.Join(dir, "rclone.conf"))
-		cmd.Env = append(cmd.Env, env...)
-		out, err := cmd.CombinedOutput()
-		if cmd.ProcessState != nil && cmd.ProcessState.ExitCode() == 99 {
-			t.Skip("this machine has no boto3")
+		if out, err := bash(probeFor(program)); err != nil {
+			if isRequired(program) {
+				t.Fatalf("this run needs a client that is missing: %v\n%s", err, out)
+			}
+			t.Skipf("this machine lacks the client:\n%s", out)
 		}
-		if err != nil {
+		if out, err := bash(script); err != nil {
 			t.Errorf("%v\n%s", err, out)
 		}
 	}
@@ -136,17 +157,27 @@ func TestPrograms(t *testing.T) {
 		t.Run(program, func(t *testing.T) { run(t, program, scripts[program], w.server.URL, program) })
 	}
 	for _, program := range slices.Backward(programs) { // several pages make the same bucket
-		page, err := os.ReadFile("../../docs/how-to/use-" + program + ".md")
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
+		if program != "python3" {
+			t.Run("page about "+program, func(t *testing.T) { run(t, program, readExample(t, program, "bash"), w.server.URL, program) })
 		}
-		_, script, found := strings.Cut(string(page), "```bash\n")
-		script, _, ended := strings.Cut(script, "```")
-		if err != nil || !found || !ended {
-			t.Fatalf("the page about %s has no commands: %v", program, err)
-		}
-		t.Run("page about "+program, func(t *testing.T) { run(t, program, script, w.server.URL, program) })
 	}
+	t.Run("page about boto3", func(t *testing.T) {
+		w := *w
+		w.t = t
+		w.do("PUT", "/reports", "") // it exists already if aws has run
+		run(t, "python3", "python3 page.py", w.server.URL, "reports")
+		if got := w.must(200, "GET", "/reports/a.txt", ""); got.body != "a" {
+			t.Errorf("the object has %q", got.body)
+		}
+	})
+	t.Run("tofu", func(t *testing.T) {
+		w := *w
+		w.t = t
+		w.must(200, "PUT", "/states", "")
+		run(t, "tofu", tofuScript, w.server.URL, "states")
+		w.must(200, "HEAD", "/states/main.tfstate", "")
+		w.must(404, "HEAD", "/states/main.tfstate.tflock", "")
+	})
 	// These send other requests over HTTPS: uploads in chunks, with the checksum behind them.
 	for _, program := range []string{"aws", "python3"} {
 		t.Run(program+" with TLS", func(t *testing.T) {
@@ -160,11 +191,71 @@ func TestPrograms(t *testing.T) {
 	}
 }
 
-// isMinIOClient tells the client from Midnight Commander, which has the same name.
-func isMinIOClient(t *testing.T) bool {
-	out, err := exec.CommandContext(t.Context(), "mc", "--version").Output()
-	return err == nil && strings.Contains(string(out), "MinIO")
+// readExample returns the first block of code in this language from the page about a client.
+func readExample(t *testing.T, program, language string) string {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/how-to/use-" + program + ".md")
+	_, code, found := strings.Cut(string(page), "```"+language+"\n")
+	code, _, ended := strings.Cut(code, "```")
+	if err != nil || !found || !ended {
+		t.Fatalf("the page about %s has no %s: %v", program, language, err)
+	}
+	return code
 }
+
+// probeFor returns a command that fails if this machine lacks a client.
+func probeFor(program string) string {
+	switch program {
+	case "mc": // Midnight Commander has the same name
+		return "mc --version | grep MinIO"
+	case "python3":
+		return `python3 -c 'import importlib.util, sys; sys.exit(not importlib.util.find_spec("boto3"))'`
+	}
+	return "command -v " + program
+}
+
+// isRequired reports whether the test fails without a client. These are the clients that .ci/run installs.
+func isRequired(program string) bool {
+	switch program {
+	case "rclone", "restic", "s3cmd":
+		return os.Getenv("ASHLAR_CI") != ""
+	case "aws", "python3", "mc":
+		return os.Getenv("ASHLAR_S3_CLIENTS") != ""
+	}
+	return false
+}
+
+// tofuScript lets ten runs take the state lock at once. Exactly one gets it, and the state has its change.
+const tofuScript = `
+cd tofu
+tofu init -input=false
+touch entered ended
+for run in {1..10}; do
+	(
+		if tofu apply -auto-approve -input=false -no-color -var run=$run > log-$run 2>&1; then echo $run >> won; fi
+		echo $run >> ended
+	) &
+done
+wait
+cat log-*
+[ $(wc -l < entered) = 1 ]
+cmp entered won
+[ $(grep -l 'Error acquiring the state lock' log-* | wc -l) = 9 ]
+[ $(grep -l PreconditionFailed log-* | wc -l) = 9 ]
+[ "$(tofu output -raw run)" = $(< won) ]
+`
+
+// tofuResource needs no provider. It holds the lock until each other run has ended or has got the lock too.
+const tofuResource = `
+variable "run" { default = "" }
+output "run" { value = terraform_data.holder.output }
+resource "terraform_data" "holder" {
+  input = var.run
+  provisioner "local-exec" {
+    command = "echo ${var.run} >> entered; while [ -e ended ] && [ $(cat entered ended | wc -l) -lt 10 ]; do sleep 0.1; done"
+  }
+}
+`
 
 const botoScript = `
 import boto3, os
