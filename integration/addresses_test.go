@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // TestTheAddressesHaveChanged starts the cluster of docs/how-to/run-six-processes.md, stops all
@@ -42,7 +43,7 @@ func TestTheAddressesHaveChanged(t *testing.T) {
 	slices.Sort(moved)
 	sdk = open("127.0.0.1:7403")
 	defer func() { _ = sdk.Close() }()
-	await(t, ctx, "all servers at their new addresses", func() bool {
+	wait.Within(t, ctx, "all servers at their new addresses", func() bool {
 		s, err := sdk.Status(ctx)
 		if err != nil {
 			return false

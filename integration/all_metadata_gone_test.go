@@ -14,6 +14,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -49,12 +50,12 @@ func TestAllMetadataIsGone(t *testing.T) {
 		}
 		return s
 	}
-	await(t, ctx, "three blockservers", func() bool {
+	wait.Within(t, ctx, "three blockservers", func() bool {
 		return len(slices.DeleteFunc(status().GetNodes(), func(n *pb.BlockNode) bool { return !n.GetReachable() })) == 3
 	})
 	before := putMany(t, ctx, sdk, "before", seed, *lostObjects)
 	put := sdk.Seen()
-	await(t, ctx, "a backup of that", func() bool {
+	wait.Within(t, ctx, "a backup of that", func() bool {
 		v := status().GetLastBackupVersion()
 		return !protocol.Version{Generation: v.GetGeneration(), Counter: v.GetCounter()}.Less(put)
 	})
@@ -72,7 +73,7 @@ func TestAllMetadataIsGone(t *testing.T) {
 	p.run(p.commandsBelow("Begin a new group"))
 	sdk = p.openClient()
 	defer func() { _ = sdk.Close() }()
-	await(t, ctx, "a new group that has seen every disk", func() bool {
+	wait.Within(t, ctx, "a new group that has seen every disk", func() bool {
 		s := status()
 		suspect := slices.ContainsFunc(s.GetNodes(), func(n *pb.BlockNode) bool { return n.GetSuspect() || !n.GetReachable() })
 		return s.GetVersion().GetGeneration() == 2 && len(s.GetMembers()) == 3 && !suspect
@@ -95,7 +96,7 @@ func TestAllMetadataIsGone(t *testing.T) {
 		t.Errorf("%d of %d newer blocks are left before anybody let them go", n, len(after))
 	}
 	p.run(p.commandsBelow("Look, then let go"))
-	await(t, ctx, "the newer blocks to be deleted", func() bool { return files() == 0 })
+	wait.Within(t, ctx, "the newer blocks to be deleted", func() bool { return files() == 0 })
 	checkReadsBack(t, ctx, sdk, "before", before)
 }
 
@@ -104,7 +105,7 @@ func TestAllMetadataIsGone(t *testing.T) {
 func (p *page) openClient() *client.Client {
 	p.t.Helper()
 	var c *client.Client
-	await(p.t, p.ctx, "a metaserver", func() (ok bool) {
+	wait.Within(p.t, p.ctx, "a metaserver", func() (ok bool) {
 		var err error
 		c, err = client.Open(p.ctx, client.Config{Endpoints: []string{p.replacePorts("127.0.0.1:7400")}})
 		return err == nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 const (
@@ -129,7 +130,7 @@ func (f *foreground) get(ctx context.Context, number int) error {
 // awaitMore waits until n more puts and gets have ended.
 func (f *foreground) awaitMore(n int) {
 	f.t.Helper()
-	await(f.t, f.ctx, "the foreground to go on", func() bool {
+	wait.Within(f.t, f.ctx, "the foreground to go on", func() bool {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		return len(f.took.puts) >= n && len(f.took.gets) >= n

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -58,14 +59,14 @@ func (o *operator) nodeID(m *cluster.Member) uint32 {
 // awaitState waits until the member is in the state.
 func (o *operator) awaitState(m *cluster.Member, state pb.NodeState) {
 	o.t.Helper()
-	await(o.t, o.ctx, fmt.Sprintf("%s to be %v", m.Name, state), func() bool { return o.nodeInfo(m).GetNode().GetState() == state })
+	wait.Within(o.t, o.ctx, fmt.Sprintf("%s to be %v", m.Name, state), func() bool { return o.nodeInfo(m).GetNode().GetState() == state })
 }
 
 // changeLayout plans a change of the layout and applies it. If something else has changed
 // the layout in between, it tries again.
 func (o *operator) changeLayout(reason string, changes ...*pb.NodeChange) {
 	o.t.Helper()
-	await(o.t, o.ctx, reason, func() bool {
+	wait.Within(o.t, o.ctx, reason, func() bool {
 		plan, err := o.Plan(o.ctx, changes)
 		if err == nil {
 			_, err = o.Apply(o.ctx, plan, reason)
@@ -86,7 +87,7 @@ func (o *operator) changeLayout(reason string, changes ...*pb.NodeChange) {
 func (o *operator) restartLeader() {
 	o.t.Helper()
 	var leader *cluster.Member
-	await(o.t, o.ctx, "a leader", func() bool {
+	wait.Within(o.t, o.ctx, "a leader", func() bool {
 		var err error
 		leader, err = o.c.Leader(o.ctx)
 		return err == nil
@@ -118,7 +119,7 @@ func (o *operator) awaitAllPlaced() {
 	defer func() { _ = sdk.Close() }()
 	var last string
 	defer func() { o.t.Logf("at last: %s", last) }()
-	await(o.t, o.ctx, "everything to stand where it belongs", func() bool {
+	wait.Within(o.t, o.ctx, "everything to stand where it belongs", func() bool {
 		status, err := sdk.Status(o.ctx)
 		if err != nil {
 			return false
@@ -231,7 +232,7 @@ func (o *operator) removeNode(m *cluster.Member) {
 	o.t.Helper()
 	id := o.nodeID(m)
 	var last error
-	await(o.t, o.ctx, "removal of "+m.Name, func() bool {
+	wait.Within(o.t, o.ctx, "removal of "+m.Name, func() bool {
 		last = o.Remove(o.ctx, id, false)
 		return last == nil
 	})
@@ -260,10 +261,10 @@ func TestDrainNamesWhatItWaitsFor(t *testing.T) {
 	going, away := c.Block[0], c.Block[1]
 	before := o.nodeInfo(going)
 	away.Kill()
-	await(t, ctx, "the leader to miss it", func() bool { n := o.nodeInfo(away); return n != nil && !n.GetNode().GetReachable() })
+	wait.Within(t, ctx, "the leader to miss it", func() bool { n := o.nodeInfo(away); return n != nil && !n.GetNode().GetReachable() })
 	o.changeLayout("drain", &pb.NodeChange{Node: o.nodeID(going), Kind: pb.NodeChange_DRAIN})
 	want := fmt.Sprintf("do not answer: %d", o.nodeID(away))
-	await(t, ctx, "the drain to name what it waits for", func() bool { return contains(o.nodeInfo(going).GetWaitsFor(), want) })
+	wait.Within(t, ctx, "the drain to name what it waits for", func() bool { return contains(o.nodeInfo(going).GetWaitsFor(), want) })
 	load.checkAll()
 	if text := o.runCommand("node", "show", fmt.Sprint(o.nodeID(going))); !contains(text, want) {
 		t.Errorf("node show says nothing of it:\n%s", text)

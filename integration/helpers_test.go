@@ -8,9 +8,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // goTree returns a folder of the Go installation, which has thousands of real files.
@@ -23,20 +23,6 @@ func goTree(t *testing.T, below string) string {
 	return filepath.Join(strings.TrimSpace(string(out)), below)
 }
 
-// await polls until reached returns true. The deadline of the scenario limits the wait.
-func await(t *testing.T, ctx context.Context, what string, reached func() bool) {
-	t.Helper()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for !reached() {
-		select {
-		case <-ctx.Done():
-			t.Fatalf("gave up waiting for %s: %v", what, ctx.Err())
-		case <-tick.C:
-		}
-	}
-}
-
 // waitForObjects waits until the cluster has at least n objects.
 func waitForObjects(t *testing.T, ctx context.Context, c *cluster.Cluster, n uint64) {
 	t.Helper()
@@ -45,7 +31,7 @@ func waitForObjects(t *testing.T, ctx context.Context, c *cluster.Cluster, n uin
 		t.Fatal(err)
 	}
 	defer func() { _ = sdk.Close() }()
-	await(t, ctx, "objects", func() bool {
+	wait.Within(t, ctx, "objects", func() bool {
 		status, err := sdk.Status(ctx)
 		return err == nil && status.GetCounters().GetObjects() >= n
 	})

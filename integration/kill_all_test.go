@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // TestKillAll kills all six servers while clients write, and starts them again. Everything
@@ -49,7 +50,7 @@ func TestKillAll(t *testing.T) {
 			}
 		})
 	}
-	await(t, ctx, "enough acknowledged writes", func() bool { return count.Load() >= before })
+	wait.Within(t, ctx, "enough acknowledged writes", func() bool { return count.Load() >= before })
 	for _, m := range c.Members() {
 		m.Kill()
 	}

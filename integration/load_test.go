@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 const (
@@ -111,7 +112,7 @@ func (l *load) checkRead(ctx context.Context, sdk *client.Client, name string, a
 func (l *load) awaitMore(n int64) {
 	l.t.Helper()
 	until := l.done.Load() + n
-	await(l.t, l.ctx, "the load to go on", func() bool { return l.done.Load() >= until || l.failed.Load() })
+	wait.Within(l.t, l.ctx, "the load to go on", func() bool { return l.done.Load() >= until || l.failed.Load() })
 	if l.failed.Load() {
 		l.t.FailNow()
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // putUntilDone puts small and large objects, one after the other, until ctx ends. It
@@ -49,7 +50,7 @@ func TestTheMajorityIsGone(t *testing.T) {
 	for i := range 3 {
 		p.run(fmt.Sprintf("ashlar blockserver --data block%d --metaservers 127.0.0.1:7400,127.0.0.1:7401,127.0.0.1:7402 --listen 127.0.0.1:742%d &", i, i))
 	}
-	await(t, ctx, "three metaservers", func() bool { answer, _ := p.countMembers(); return answer == 3 })
+	wait.Within(t, ctx, "three metaservers", func() bool { answer, _ := p.countMembers(); return answer == 3 })
 
 	endpoints := strings.Split(p.replacePorts("127.0.0.1:7400,127.0.0.1:7401,127.0.0.1:7402"), ",")
 	sdk, err := client.Open(ctx, client.Config{Endpoints: endpoints})
@@ -70,7 +71,7 @@ func TestTheMajorityIsGone(t *testing.T) {
 		loading.Go(func() { putUntilDone(running, sdk, rand.New(rand.NewPCG(seed, uint64(i))), fmt.Sprint(i, "-"), &acked) })
 	}
 	defer loading.Wait()
-	await(t, ctx, "objects", func() bool { return countEntries(&acked) > 200 })
+	wait.Within(t, ctx, "objects", func() bool { return countEntries(&acked) > 200 })
 	for _, end := range lost {
 		end()
 	}
@@ -91,9 +92,9 @@ func TestTheMajorityIsGone(t *testing.T) {
 	look := p.commandsBelow("See what would be lost")
 	p.run(strings.Replace(look, "--recover-from-survivor", "--recover-from-survivor || test $? = 2", 1))
 	p.run(p.commandsBelow("Recover"))
-	await(t, ctx, "the clients to go on", func() bool { return countEntries(&acked) > before+50 })
+	wait.Within(t, ctx, "the clients to go on", func() bool { return countEntries(&acked) > before+50 })
 	p.run(p.commandsBelow("Let others join"))
-	await(t, ctx, "three metaservers again", func() bool { answer, _ := p.countMembers(); return answer == 3 })
+	wait.Within(t, ctx, "three metaservers again", func() bool { answer, _ := p.countMembers(); return answer == 3 })
 	p.run(p.commandsBelow("Look, then resume"))
 	stop()
 	loading.Wait()

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // TestOneDiskOfTwoIsMissing: if the second disk of a blockserver is missing, the server
@@ -31,7 +32,7 @@ func TestOneDiskOfTwoIsMissing(t *testing.T) {
 	}
 	m.WithArgs("--data", second)
 	restart()
-	await(t, ctx, "the second disk", func() bool {
+	wait.Within(t, ctx, "the second disk", func() bool {
 		_, err := os.Stat(filepath.Join(second, "data", "ashlar-disk.json"))
 		return err == nil && o.nodeInfo(m).GetNode().GetReachable()
 	})
@@ -53,7 +54,7 @@ func TestOneDiskOfTwoIsMissing(t *testing.T) {
 		n := o.nodeInfo(m)
 		return err == nil && s.GetAtRiskBlocks() == 0 && !s.GetAtRiskAtMost() && !n.GetNode().GetSuspect() && n.GetNode().GetReachable() && n.GetCopies() >= objects
 	}
-	await(t, ctx, "all copies", whole)
+	wait.Within(t, ctx, "all copies", whole)
 
 	m.Kill()
 	held := len(listBlockFiles(t, second))
@@ -69,8 +70,8 @@ func TestOneDiskOfTwoIsMissing(t *testing.T) {
 	if err := m.Start(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, ctx, "the node to run with one disk", func() bool { return o.nodeInfo(m).GetNode().GetBadDisks() == 1 })
-	await(t, ctx, "all copies again, without the second disk", whole)
+	wait.Within(t, ctx, "the node to run with one disk", func() bool { return o.nodeInfo(m).GetNode().GetBadDisks() == 1 })
+	wait.Within(t, ctx, "all copies again, without the second disk", whole)
 	if entries, err := os.ReadDir(second); err != nil || len(entries) > 0 {
 		t.Fatalf("the folder in its place was written to: %v, %v", entries, err)
 	}
@@ -80,7 +81,7 @@ func TestOneDiskOfTwoIsMissing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	await(t, ctx, "the first disk to be rid of what was deleted", func() bool { return len(listBlockFiles(t, m.Data)) == objects-objects/2 })
+	wait.Within(t, ctx, "the first disk to be rid of what was deleted", func() bool { return len(listBlockFiles(t, m.Data)) == objects-objects/2 })
 	if owed := o.nodeInfo(m).GetOwedDeletes(); owed != objects/2 || len(listBlockFiles(t, away)) != held {
 		t.Fatalf("the node owes %d deletes, and its second disk holds %d of %d blocks", owed, len(listBlockFiles(t, away)), held)
 	}
@@ -95,9 +96,9 @@ func TestOneDiskOfTwoIsMissing(t *testing.T) {
 	if err := m.Start(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, ctx, "the node to run with both disks", func() bool { n := o.nodeInfo(m).GetNode(); return n.GetReachable() && n.GetBadDisks() == 0 })
+	wait.Within(t, ctx, "the node to run with both disks", func() bool { n := o.nodeInfo(m).GetNode(); return n.GetReachable() && n.GetBadDisks() == 0 })
 	o.runCommand("gc", "run")
-	await(t, ctx, "the deletes to be done on both disks", func() bool {
+	wait.Within(t, ctx, "the deletes to be done on both disks", func() bool {
 		n := o.nodeInfo(m)
 		return n != nil && n.GetOwedDeletes() == 0 && len(listBlockFiles(t, second)) <= objects-objects/2
 	})

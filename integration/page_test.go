@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -93,7 +94,7 @@ func (p *page) startSixProcesses() (end func()) {
 	end = p.run(commands)
 	sdk := p.openClient()
 	defer func() { _ = sdk.Close() }()
-	await(p.t, p.ctx, "six servers", func() bool {
+	wait.Within(p.t, p.ctx, "six servers", func() bool {
 		s, err := sdk.Status(p.ctx)
 		if err != nil || len(s.GetMembers()) != 3 || len(s.GetNodes()) != 3 {
 			return false

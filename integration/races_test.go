@@ -19,6 +19,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -125,7 +126,7 @@ func TestRaceOfPutsAndDeletes(t *testing.T) {
 	defer func() { _ = sdk.Close() }()
 	checkNoDrift(t, ctx, c)
 	runCommand(t, ctx, c, "rm", "-r", "race/")
-	await(t, ctx, "everything dead to be gone", func() bool { return isEmpty(t, ctx, c, sdk) })
+	wait.Within(t, ctx, "everything dead to be gone", func() bool { return isEmpty(t, ctx, c, sdk) })
 	checkNoDrift(t, ctx, c)
 }
 
@@ -169,7 +170,7 @@ func (r *race) killInTurn(over, ctx context.Context, random *rand.Rand) (kills i
 			t.Fatal(err)
 		}
 		next := r.changes.Load() + changesBetweenKills
-		await(t, ctx, "changes", func() bool { return over.Err() != nil || t.Failed() || r.changes.Load() >= next })
+		wait.Within(t, ctx, "changes", func() bool { return over.Err() != nil || t.Failed() || r.changes.Load() >= next })
 	}
 	return kills
 }

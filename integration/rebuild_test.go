@@ -17,6 +17,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -120,7 +121,7 @@ func (b *bed) reportRebuild(r *report, pace string) {
 	b.o.removeNode(lost)
 	b.t.Logf("removed after %v", time.Since(begun))
 	var written, took time.Duration
-	await(b.t, b.ctx, "the lost copies to be made again", func() bool {
+	wait.Within(b.t, b.ctx, "the lost copies to be made again", func() bool {
 		if written == 0 && b.countAllFiles() >= 3*len(b.places) {
 			written = time.Since(begun)
 		}

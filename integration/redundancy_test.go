@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -88,7 +89,7 @@ func (s *shelf) awaitExactCopies(what string) {
 			s.t.Logf("at last: %s", last)
 		}
 	}()
-	await(s.t, s.ctx, what, func() bool {
+	wait.Within(s.t, s.ctx, what, func() bool {
 		last = s.findInexactCopies(wanted)
 		return last == ""
 	})
@@ -236,7 +237,7 @@ func (s *shelf) loseNode() {
 // does not answer.
 func (s *shelf) awaitLost(bucket, name string) {
 	s.t.Helper()
-	await(s.t, s.ctx, "word that "+name+" is lost", func() bool {
+	wait.Within(s.t, s.ctx, "word that "+name+" is lost", func() bool {
 		r, err := s.sdk.Get(s.ctx, bucket, name)
 		if err == nil {
 			_, err = readAll(r)

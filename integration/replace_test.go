@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // TestReplaceAMetaserver does what the page says, to the letter.
@@ -25,7 +26,7 @@ func TestReplaceAMetaserver(t *testing.T) {
 	end := p.run(metaserver("2", "--join 127.0.0.1:7430"))
 	state := func(what string, answer, silent int) {
 		t.Helper()
-		await(t, ctx, what, func() bool { a, s := p.countMembers(); return a == answer && s == silent })
+		wait.Within(t, ctx, what, func() bool { a, s := p.countMembers(); return a == answer && s == silent })
 	}
 	state("three metaservers", 3, 0)
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -38,7 +39,7 @@ func TestRestoreMetadata(t *testing.T) {
 	_ = sdk.Close()
 	runCommand(t, ctx, c, "rm", "-r", "gone/")
 	sdk = openClient(t, ctx, c)
-	await(t, ctx, "the deletes to be done", func() bool { return countDead(ctx, sdk) == 0 && countMemberFiles(t, c.Block[0]) == 70 })
+	wait.Within(t, ctx, "the deletes to be done", func() bool { return countDead(ctx, sdk) == 0 && countMemberFiles(t, c.Block[0]) == 70 })
 	_ = sdk.Close()
 
 	for _, m := range c.Members() {
@@ -60,7 +61,7 @@ func TestRestoreMetadata(t *testing.T) {
 		}
 		return status.GetCounters(), true
 	}
-	await(t, ctx, "every inventory to be taken", func() bool { _, ok := unsuspected(); return ok })
+	wait.Within(t, ctx, "every inventory to be taken", func() bool { _, ok := unsuspected(); return ok })
 	// The inventories have found the strays. They must stay until an operator resumes
 	// deletions.
 	for _, m := range c.Block {
@@ -69,7 +70,7 @@ func TestRestoreMetadata(t *testing.T) {
 		}
 	}
 	runCommand(t, ctx, c, "gc", "resume")
-	await(t, ctx, "losses counted and strays gone", func() bool {
+	wait.Within(t, ctx, "losses counted and strays gone", func() bool {
 		counters, ok := unsuspected()
 		for _, m := range c.Block {
 			ok = ok && countMemberFiles(t, m) == 40
@@ -87,7 +88,7 @@ func TestRestoreMetadata(t *testing.T) {
 	for _, bucket := range []string{"stay/", "gone/", "fresh/"} {
 		runCommand(t, ctx, c, "rm", "-r", bucket)
 	}
-	await(t, ctx, "everything dead to be gone", func() bool { return isEmpty(t, ctx, c, sdk) })
+	wait.Within(t, ctx, "everything dead to be gone", func() bool { return isEmpty(t, ctx, c, sdk) })
 	_ = sdk.Close()
 	checkNoDrift(t, ctx, c)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // TestFollowTheRestorePage runs the commands of docs/how-to/restore-metadata.md, with the objects
@@ -50,7 +51,7 @@ func TestFollowTheRestorePage(t *testing.T) {
 	}
 	sdk = p.openClient()
 	defer func() { _ = sdk.Close() }()
-	await(t, ctx, "three metaservers and three blockservers of the new generation", func() bool {
+	wait.Within(t, ctx, "three metaservers and three blockservers of the new generation", func() bool {
 		s, err := sdk.Status(ctx)
 		if err != nil || s.GetVersion().GetGeneration() != 2 {
 			return false

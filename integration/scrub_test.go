@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -48,7 +49,7 @@ func TestScrubRepairsANode(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	await(t, ctx, "all copies", func() bool {
+	wait.Within(t, ctx, "all copies", func() bool {
 		s, err := sdk.Status(ctx)
 		return err == nil && s.GetAtRiskBlocks() == 0 && !s.GetAtRiskAtMost() && o.nodeInfo(c.Block[0]).GetCopies() >= scrubObjects
 	})
@@ -80,10 +81,10 @@ func TestScrubRepairsANode(t *testing.T) {
 	victims = victims[:scrubDamaged]
 	damageFiles(t, random, victims)
 	o.runCommand("scrub", "start")
-	await(t, ctx, "every damaged file to be good again", func() bool {
+	wait.Within(t, ctx, "every damaged file to be good again", func() bool {
 		return !slices.ContainsFunc(victims, func(path string) bool { return checkBlockFile(path) != nil })
 	})
-	await(t, ctx, "the ledger to say so", func() bool {
+	wait.Within(t, ctx, "the ledger to say so", func() bool {
 		s := o.nodeInfo(c.Block[0]).GetNode().GetScrub()
 		return s.GetBad() > 0 && s.GetWaiting() == 0 && s.GetPermille() == 1000
 	})
@@ -105,7 +106,7 @@ func TestScrubRepairsANode(t *testing.T) {
 		files = append(files, path)
 	}
 	o.runCommand("scrub", "start")
-	await(t, ctx, "the object to be listed", func() bool {
+	wait.Within(t, ctx, "the object to be listed", func() bool {
 		out, err := c.Command(ctx, "scrub", "damaged").Output()
 		return err == nil && strings.Contains(string(out), fmt.Sprintf("scrub/object-%d ", lost))
 	})
@@ -117,13 +118,13 @@ func TestScrubRepairsANode(t *testing.T) {
 	if _, err := sdk.Put(ctx, "scrub", "the same again", bytes.NewReader(numberedContent(base, lost))); err != nil {
 		t.Fatal(err)
 	}
-	await(t, ctx, "all copies of it", func() bool {
+	wait.Within(t, ctx, "all copies of it", func() bool {
 		return !slices.ContainsFunc(files, func(path string) bool { return checkBlockFile(path) != nil })
 	})
 	if err := getNumbered(ctx, sdk, base, lost); err != nil {
 		t.Error(err)
 	}
-	await(t, ctx, "nothing to be listed", func() bool {
+	wait.Within(t, ctx, "nothing to be listed", func() bool {
 		out, err := c.Command(ctx, "scrub", "damaged").Output()
 		return err == nil && strings.HasPrefix(string(out), "No object is damaged")
 	})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -48,7 +49,7 @@ func TestTombstonesWaitForTheAbsent(t *testing.T) {
 	}
 	kept := putMany(t, ctx, sdk, "kept", seed, 20)
 	putMany(t, ctx, sdk, "gone", seed+1, blocks)
-	await(t, ctx, "every file to be a counted copy where it will stay", func() bool {
+	wait.Within(t, ctx, "every file to be a counted copy where it will stay", func() bool {
 		files := 0
 		for _, m := range c.Block {
 			files += countMemberFiles(t, m)
@@ -64,7 +65,7 @@ func TestTombstonesWaitForTheAbsent(t *testing.T) {
 	if text, err := c.Command(ctx, "rm", "-r", "gone/").CombinedOutput(); err != nil {
 		t.Fatalf("rm -r: %v: %s", err, text)
 	}
-	await(t, ctx, "the three that are up to hold what is kept alone, and a tombstone for each file of the fourth", func() bool {
+	wait.Within(t, ctx, "the three that are up to hold what is kept alone, and a tombstone for each file of the fourth", func() bool {
 		checkReadsBack(t, ctx, sdk, "kept", kept)
 		for _, m := range c.Block[:3] {
 			if countMemberFiles(t, m) > len(kept) {
@@ -82,7 +83,7 @@ func TestTombstonesWaitForTheAbsent(t *testing.T) {
 	if err := oldLeader.Restart(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, ctx, "the tombstones to go", func() bool {
+	wait.Within(t, ctx, "the tombstones to go", func() bool {
 		checkReadsBack(t, ctx, sdk, "kept", kept)
 		status, err := sdk.Status(ctx)
 		return err == nil && status.GetCounters().GetCondemnedBlocks() == 0 && countMemberFiles(t, absent) <= len(kept)
@@ -91,7 +92,7 @@ func TestTombstonesWaitForTheAbsent(t *testing.T) {
 	if text, err := c.Command(ctx, "rm", "-r", "kept/").CombinedOutput(); err != nil {
 		t.Fatalf("rm -r: %v: %s", err, text)
 	}
-	await(t, ctx, "everything dead to be gone", func() bool {
+	wait.Within(t, ctx, "everything dead to be gone", func() bool {
 		status, err := sdk.Status(ctx)
 		n := status.GetCounters()
 		if err != nil || n.GetLiveBlocks()+n.GetUnreferencedBlocks()+n.GetCondemnedBlocks()+n.GetCopiesStoredBytes()+n.GetReferences() > 0 {
@@ -114,7 +115,7 @@ func shiftClocks(t *testing.T, ctx context.Context, c *cluster.Cluster) *cluster
 		if err := c.Meta[i].WithArgs("--clock-offset", offset).Restart(); err != nil {
 			t.Fatal(err)
 		}
-		await(t, ctx, "the metaservers to have a leader", func() bool {
+		wait.Within(t, ctx, "the metaservers to have a leader", func() bool {
 			leader, err := c.Leader(ctx)
 			return err == nil && leader.Running()
 		})

@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/faults"
 	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -75,7 +76,7 @@ func (b *bed) runFault(t *testing.T, f faults.Fault, during func(t *testing.T)) 
 		do()
 		took[name] = time.Since(began).Round(time.Millisecond)
 	}
-	stage("before", func() { b.load.awaitMore(t, b.ctx, progress) })
+	stage("before", func() { b.load.awaitMore(t, progress) })
 	stage("under it", func() {
 		if err := f.Inject(b.ctx); err != nil {
 			t.Errorf("inject: %v", err)
@@ -88,18 +89,18 @@ func (b *bed) runFault(t *testing.T, f faults.Fault, during func(t *testing.T)) 
 			t.Fatalf("heal: %v", err)
 		}
 	})
-	stage("after", func() { b.load.awaitMore(t, b.ctx, progress) })
+	stage("after", func() { b.load.awaitMore(t, progress) })
 	stage("agree", func() { b.checkAgreement(t) })
 	t.Logf("%s: %v", f.Name(), took)
 }
 
 // awaitWrites waits until some writes succeed during the fault.
-func (b *bed) awaitWrites(t *testing.T) { b.load.awaitMore(t, b.ctx, progress) }
+func (b *bed) awaitWrites(t *testing.T) { b.load.awaitMore(t, progress) }
 
 // letTimePass keeps the fault in force for the time d. Writes need not succeed meanwhile.
 func (b *bed) letTimePass(t *testing.T, d time.Duration) {
 	began := time.Now()
-	await(t, b.ctx, "time to pass", func() bool { return time.Since(began) > d })
+	wait.Until(t, "time to pass", func() bool { return time.Since(began) > d })
 }
 
 // status asks this metaserver for its own status, even if it is not the leader.
@@ -112,7 +113,7 @@ func (b *bed) status(m *cluster.Member) (*pb.ClusterStatus, error) {
 func (b *bed) term(t *testing.T) uint64 {
 	t.Helper()
 	var term uint64
-	await(t, b.ctx, "a metaserver to tell its term", func() bool {
+	wait.Until(t, "a metaserver to tell its term", func() bool {
 		for _, m := range b.Meta {
 			if s, err := b.status(m); err == nil {
 				term = max(term, s.GetTerm())
@@ -127,7 +128,7 @@ func (b *bed) term(t *testing.T) uint64 {
 func (b *bed) leader(t *testing.T) *cluster.Member {
 	t.Helper()
 	var lead *cluster.Member
-	await(t, b.ctx, "a leader", func() bool {
+	wait.Until(t, "a leader", func() bool {
 		var err error
 		lead, err = b.Leader(b.ctx)
 		return err == nil
@@ -148,7 +149,7 @@ func (b *bed) checkAgreement(t *testing.T) {
 			t.Logf("the last answer of each metaserver: %v", last)
 		}
 	}()
-	await(t, b.ctx, "all metaservers at the same index", func() bool {
+	wait.Until(t, "all metaservers at the same index", func() bool {
 		for _, m := range b.Meta {
 			s, err := b.status(m)
 			if err != nil {

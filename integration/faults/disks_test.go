@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -24,7 +25,7 @@ func TestDisks(t *testing.T) {
 	b.withFault(t, "fail-syncs-of-blockserver", func(t *testing.T) { b.checkFailingBlockserver(t, b.tracedMember(t)) })
 	b.withFault(t, "stall-syncs-of-leader", func(t *testing.T) {
 		stalled := b.tracedMember(t)
-		await(t, b.ctx, "another leader", func() bool {
+		wait.Until(t, "another leader", func() bool {
 			lead, err := b.Leader(b.ctx)
 			return err == nil && lead != stalled
 		})
@@ -48,7 +49,7 @@ func (b *bed) checkFullMetaserver(t *testing.T, m *cluster.Member) {
 // awaitEnd waits until a metaserver with a failed disk has ended by itself and the others
 // accept writes.
 func (b *bed) awaitEnd(t *testing.T, m *cluster.Member) {
-	await(t, b.ctx, m.Name+" to end", func() bool { return !m.Running() })
+	wait.Until(t, m.Name+" to end", func() bool { return !m.Running() })
 	b.awaitWrites(t)
 }
 
@@ -69,7 +70,7 @@ func (b *bed) tracedMember(t *testing.T) *cluster.Member {
 func (b *bed) checkFullBlockserver(t *testing.T) {
 	m := b.Block[1]
 	// The load still writes and fills the last bytes.
-	await(t, b.ctx, "the node to be full", func() bool { return storeBlock(t, b, m, randomBytes(10_000)) == http.StatusInsufficientStorage })
+	wait.Until(t, "the node to be full", func() bool { return storeBlock(t, b, m, randomBytes(10_000)) == http.StatusInsufficientStorage })
 	b.awaitWrites(t)
 	name, content := "kept", randomBytes(10_000)
 	object, err := b.load.sdk.Put(b.ctx, "one", name, bytes.NewReader(content))
@@ -82,7 +83,7 @@ func (b *bed) checkFullBlockserver(t *testing.T) {
 	if err := b.load.sdk.Delete(b.ctx, "one", name, client.IfVersion(object.Version)); err != nil {
 		t.Error(err)
 	}
-	await(t, b.ctx, "no temporary file to be left", func() bool { return len(temporaryFiles(t, m)) == 0 })
+	wait.Until(t, "no temporary file to be left", func() bool { return len(temporaryFiles(t, m)) == 0 })
 }
 
 // checkFailingBlockserver: a blockserver whose syncs fail acknowledges nothing, and the
@@ -92,7 +93,7 @@ func (b *bed) checkFailingBlockserver(t *testing.T, m *cluster.Member) {
 		t.Errorf("%s answers a store that it cannot sync with %d", m.Name, status)
 	}
 	b.awaitWrites(t)
-	await(t, b.ctx, "no temporary file to be left", func() bool { return len(temporaryFiles(t, m)) == 0 })
+	wait.Until(t, "no temporary file to be left", func() bool { return len(temporaryFiles(t, m)) == 0 })
 }
 
 // storeBlock sends a block directly to one blockserver and returns the HTTP status.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -40,7 +41,7 @@ func TestKilledAtFirstStart(t *testing.T) {
 		after := time.Duration(random.Int64N(int64(latest)))
 		end := f.start()
 		began := time.Now()
-		await(t, ctx, "the moment", func() bool { return time.Since(began) >= after })
+		wait.Until(t, "the moment", func() bool { return time.Since(began) >= after })
 		end()
 		was, hadOne := os.ReadFile(f.identityPath())
 
@@ -116,7 +117,7 @@ func (f *first) awaitCluster() (id protocol.ID) {
 	f.t.Helper()
 	a := admin.NewClient(protocol.ID{})
 	defer a.Close()
-	await(f.t, f.ctx, "the metaserver to lead", func() bool {
+	wait.Until(f.t, "the metaserver to lead", func() bool {
 		h, err := a.Hello(f.ctx, f.ports[2])
 		id = h.Cluster
 		return err == nil && h.Leader != ""

@@ -7,6 +7,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/proxy"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // TestLinks tests links that are slow, lose answers or repeat requests.
@@ -19,12 +20,12 @@ func TestLinks(t *testing.T) {
 	b.withFault(t, "reset-connections", b.awaitWrites)
 	b.withFault(t, "lose-answers", func(t *testing.T) {
 		before := b.sumOverProxies((*proxy.Proxy).LostAnswers)
-		await(t, b.ctx, "answers to be lost", func() bool { return b.sumOverProxies((*proxy.Proxy).LostAnswers) > before+10 })
+		wait.Until(t, "answers to be lost", func() bool { return b.sumOverProxies((*proxy.Proxy).LostAnswers) > before+10 })
 		b.checkOnce(t)
 	})
 	b.withFault(t, "send-requests-twice", func(t *testing.T) {
 		before := b.sumOverProxies((*proxy.Proxy).DoubledRequests)
-		await(t, b.ctx, "requests to be doubled", func() bool { return b.sumOverProxies((*proxy.Proxy).DoubledRequests) > before+10 })
+		wait.Until(t, "requests to be doubled", func() bool { return b.sumOverProxies((*proxy.Proxy).DoubledRequests) > before+10 })
 		b.checkOnce(t)
 	})
 	t.Run("late requests", b.checkLateRequests)
@@ -73,7 +74,7 @@ func (b *bed) checkLateRequests(t *testing.T) {
 	put("other", "opens the session")
 	front.KeepRequests(1000)
 	put("object", "old")
-	await(t, b.ctx, "a request to be remembered", func() bool { return front.CountKept() > 0 })
+	wait.Until(t, "a request to be remembered", func() bool { return front.CountKept() > 0 })
 	if err := sdk.Delete(b.ctx, "late", "object"); err != nil {
 		t.Fatal(err)
 	}

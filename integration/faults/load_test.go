@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -116,10 +117,10 @@ func (l *load) stop() {
 
 // awaitMore waits until n more writes were acknowledged, which shows that the cluster
 // works in its present state.
-func (l *load) awaitMore(t *testing.T, ctx context.Context, n int64) {
+func (l *load) awaitMore(t *testing.T, n int64) {
 	t.Helper()
 	want := l.count.Load() + n
-	await(t, ctx, fmt.Sprintf("%d more acknowledged writes", n), func() bool { return l.count.Load() >= want })
+	wait.Until(t, fmt.Sprintf("%d more acknowledged writes", n), func() bool { return l.count.Load() >= want })
 }
 
 // stopAndCheck ends the load and reads every acknowledged object again.
@@ -148,24 +149,4 @@ func readObject(ctx context.Context, sdk *client.Client, bucket, name string) ([
 	}
 	defer func() { _ = r.Close() }()
 	return io.ReadAll(r)
-}
-
-// awaitTimeout is much longer than the cluster needs to reach any state that a test waits
-// for.
-const awaitTimeout = 3 * time.Minute
-
-// await polls until reached returns true.
-func await(t *testing.T, ctx context.Context, what string, reached func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
-	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !reached() {
-		select {
-		case <-ctx.Done():
-			t.Fatalf("gave up waiting for %s: %v", what, ctx.Err())
-		case <-tick.C:
-		}
-	}
 }

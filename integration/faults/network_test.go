@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -41,8 +42,8 @@ func TestNetwork(t *testing.T) {
 		before, goroutines := b.countDescriptors(t), b.countGoroutines(t)
 		b.withFault(t, "flap-leader", func(t *testing.T) { b.letTimePass(t, electionTimeouts) })
 		b.withFault(t, "lose-packets", b.awaitWrites)
-		await(t, b.ctx, "the members to close what they opened", func() bool { return b.countDescriptors(t) < 2*before+100 })
-		await(t, b.ctx, "the metaservers to end what they began", func() bool { return b.countGoroutines(t) < 2*goroutines+300 })
+		wait.Within(t, b.ctx, "the members to close what they opened", func() bool { return b.countDescriptors(t) < 2*before+100 })
+		wait.Within(t, b.ctx, "the metaservers to end what they began", func() bool { return b.countGoroutines(t) < 2*goroutines+300 })
 	})
 }
 
@@ -55,7 +56,7 @@ func (b *bed) checkDeposedLeader(t *testing.T, cut func(m *machines.Machine, but
 		t.Fatal(err)
 	}
 	var next *cluster.Member
-	await(t, b.ctx, "another leader", func() bool {
+	wait.Until(t, "another leader", func() bool {
 		var err error
 		next, err = b.Leader(b.ctx)
 		return err == nil && next != old
@@ -103,7 +104,7 @@ func (b *bed) checkMinority(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	await(t, b.ctx, "the leader to step down", func() bool {
+	wait.Until(t, "the leader to step down", func() bool {
 		_, err := b.lookup(lead, "one", "object")
 		return err != nil
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
@@ -21,7 +22,7 @@ func TestReplaceAuthority(t *testing.T) {
 	o.start("block1", o.lines["blockserver"])
 	o.must(o.lines["login"])
 	const all = "3 metaservers and 1 blockserver"
-	await(t, o.ctx, "a cluster that is well", func() bool { return o.isWell(all) })
+	wait.Within(t, o.ctx, "a cluster that is well", func() bool { return o.isWell(all) })
 	o.must("cp config/ashlar/login.pem away.pem && ashlar key create --name reader --allow read:docs --save reader.key && ashlar put away.pem docs/file")
 	old := o.load("meta1/ashlar-tls.pem").Authority
 	login := filepath.Join(o.dir, "config/ashlar/login.pem")
@@ -36,7 +37,7 @@ func TestReplaceAuthority(t *testing.T) {
 		}
 		first <- out
 	}()
-	await(t, o.ctx, "status to name the metaserver that is away", func() bool {
+	wait.Within(t, o.ctx, "status to name the metaserver that is away", func() bool {
 		o.last, _ = o.try("ashlar status")
 		_, waits, found := strings.Cut(o.last, "do not use it yet: ")
 		return found && strings.Contains(waits, o.hosts["meta3"].Address+":7400")
@@ -53,15 +54,15 @@ func TestReplaceAuthority(t *testing.T) {
 		t.Errorf("the second command: %s", out)
 	}
 	for _, file := range []string{"meta1/ashlar-tls.pem", "meta2/ashlar-tls.pem", "meta3/ashlar-tls.pem", "block1/ashlar-tls.pem", "config/ashlar/login.pem"} {
-		await(t, o.ctx, "only the new authority in "+file, func() bool {
+		wait.Within(t, o.ctx, "only the new authority in "+file, func() bool {
 			o.must("ashlar status")
 			return o.load(file).Chain == o.load("meta1/ashlar-tls.pem").Chain && o.load(file).Authority != old
 		})
 	}
 	end()
-	await(t, o.ctx, "a cluster that is well again", func() bool { return o.isWell(all) })
+	wait.Within(t, o.ctx, "a cluster that is well again", func() bool { return o.isWell(all) })
 	o.must("ashlar --use-key reader.key get docs/file back && cmp back away.pem") // its secret is still known
-	await(t, o.ctx, "every server to refuse a certificate from before", func() bool {
+	wait.Within(t, o.ctx, "every server to refuse a certificate from before", func() bool {
 		o.must("cp away.pem config/ashlar/login.pem") // a server that has not read its files again renews it
 		out, err := o.try("ashlar ls docs")
 		return err != nil && strings.Contains(out, "ashlar login")

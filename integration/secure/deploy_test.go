@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 const units = "../../deploy/systemd/"
@@ -87,7 +88,7 @@ func TestDeploy(t *testing.T) {
 		}
 	}
 	o.must(o.lines["login"])
-	await(t, ctx, "a cluster that is well", func() bool { return o.isWell("3 metaservers and 3 blockservers") })
+	wait.Within(t, ctx, "a cluster that is well", func() bool { return o.isWell("3 metaservers and 3 blockservers") })
 	if listed := o.must("mkdir photos && echo sea >photos/sea.jpg\n" + o.script("Use the cluster")); !strings.Contains(listed, "photos/sea.jpg") {
 		t.Errorf("the folder was not copied: %s", listed)
 	}

@@ -63,17 +63,3 @@ func issueToServers(a *trusttest.Authority, c *cluster.Cluster) map[*cluster.Mem
 	}
 	return files
 }
-
-// await polls until the state is reached.
-func await(t *testing.T, ctx context.Context, what string, reached func() bool) {
-	t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for !reached() {
-		select {
-		case <-ctx.Done():
-			t.Fatalf("gave up waiting for %s", what)
-		case <-tick.C:
-		}
-	}
-}

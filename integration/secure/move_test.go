@@ -17,6 +17,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 	"github.com/ashlar/ashlar/protocol/trust/trusttest"
@@ -47,7 +48,7 @@ func TestMoveOpenCluster(t *testing.T) {
 			if err := m.WithArgs(append([]string{"--tls-cert", f.Cert, "--tls-key", f.Key, "--tls-ca", f.CA}, flags...)...).Start(); err != nil {
 				t.Fatal(err)
 			}
-			await(t, ctx, m.Name+" to be back", func() bool { return isWhole(ctx, c, seenWith) })
+			wait.Within(t, ctx, m.Name+" to be back", func() bool { return isWhole(ctx, c, seenWith) })
 		}
 	}
 	restartAll(trust.Files{})
@@ -92,7 +93,7 @@ func turnOnTLS(t *testing.T, ctx context.Context, c *cluster.Cluster) trust.File
 		if err := m.WithArgs(flags...).Start(); err != nil {
 			t.Fatal(err)
 		}
-		await(t, ctx, m.Name+" to be back", func() bool { return isWhole(ctx, c, seenWith) })
+		wait.Within(t, ctx, m.Name+" to be back", func() bool { return isWhole(ctx, c, seenWith) })
 	}
 	inTheClear := "ashlar --endpoints " + strings.Join(c.Endpoints(), ",") + " "
 
@@ -118,7 +119,7 @@ func turnOnTLS(t *testing.T, ctx context.Context, c *cluster.Cluster) trust.File
 	for i, m := range c.Members() {
 		if m != leader {
 			restart(m, trust.Files{}, "--join", leader.Admin, "--token", token[i < len(c.Meta)])
-			await(t, ctx, m.Name+" to have a certificate", func() bool {
+			wait.Within(t, ctx, m.Name+" to have a certificate", func() bool {
 				_, err := os.Stat(filepath.Join(m.Data, join.FileName))
 				return err == nil && isWhole(ctx, c, trust.Files{})
 			})

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // TestNames: servers that advertise DNS names join with tokens, and have certificates for these names. Only this test can
@@ -28,7 +29,7 @@ func TestNames(t *testing.T) {
 	o.start("meta3", o.lines["metaserver"])
 	o.start("block1", o.lines["blockserver"])
 	o.must(o.lines["login"])
-	await(t, o.ctx, "a cluster that is well", func() bool { return o.isWell("3 metaservers and 1 blockserver") })
+	wait.Within(t, o.ctx, "a cluster that is well", func() bool { return o.isWell("3 metaservers and 1 blockserver") })
 	o.must("ashlar put meta1.log docs/log && ashlar get docs/log back")
 	for _, addr := range o.load("config/ashlar/login.pem").Servers.Client {
 		if !strings.HasSuffix(addr, domain+":7400") {

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
@@ -66,7 +67,7 @@ func (o *own) bootstrap(flags string) {
 // awaitLines waits until the first metaserver has printed what to type next.
 func (o *own) awaitLines(name string) {
 	o.t.Helper()
-	await(o.t, o.ctx, "the next lines to type", func() bool {
+	wait.Within(o.t, o.ctx, "the next lines to type", func() bool {
 		o.lines = map[string]string{}
 		text, _ := os.ReadFile(filepath.Join(o.dir, name+".log"))
 		for _, found := range regexp.MustCompile(`(?m)^  (ashlar (\w+) .*)\n`).FindAllStringSubmatch(string(text), -1) {
@@ -125,7 +126,7 @@ func TestOwnAuthority(t *testing.T) {
 	o.start("meta3", o.lines["metaserver"])
 	o.start("block1", o.lines["blockserver"])
 	o.must(o.lines["login"])
-	await(t, o.ctx, "a cluster that is well", func() bool { return o.isWell("3 metaservers and 1 blockserver") })
+	wait.Within(t, o.ctx, "a cluster that is well", func() bool { return o.isWell("3 metaservers and 1 blockserver") })
 	o.must("ashlar put meta1.log docs/log && ashlar get docs/log back && ashlar cluster backup metadata")
 	if strings.Contains(o.must("cat back metadata"), "PRIVATE KEY") {
 		t.Error("the authority's key is in a backup")
@@ -137,7 +138,7 @@ func TestOwnAuthority(t *testing.T) {
 		}
 	}
 	// The login came before the last metaservers. Later commands find them too.
-	await(t, o.ctx, "all metaservers beside the login", func() bool {
+	wait.Within(t, o.ctx, "all metaservers beside the login", func() bool {
 		o.must("ashlar status")
 		return len(o.load("config/ashlar/login.pem").Servers.Client) == 3
 	})
@@ -166,7 +167,7 @@ func TestOwnAuthority(t *testing.T) {
 	}
 	line, _, _ = strings.Cut(line, " --token")
 	o.start("block2", line)
-	await(t, o.ctx, "the new blockserver", func() bool { return o.isWell("3 metaservers and 2 blockservers") })
+	wait.Within(t, o.ctx, "the new blockserver", func() bool { return o.isWell("3 metaservers and 2 blockservers") })
 }
 
 // TestRenewal: servers and clients renew their certificates and use them, and an operator logs in again, while a
@@ -178,7 +179,7 @@ func TestRenewal(t *testing.T) {
 	o := startOwn(t, "--certificate-lifetime "+lifetime.String(), "meta1", "block1")
 	o.start("block1", o.lines["blockserver"])
 	o.must(o.lines["login"])
-	await(t, o.ctx, "a blockserver that stores an object", func() bool {
+	wait.Within(t, o.ctx, "a blockserver that stores an object", func() bool {
 		var err error
 		o.last, err = o.try("ashlar put $(which ashlar) docs/program")
 		return err == nil
@@ -187,12 +188,12 @@ func TestRenewal(t *testing.T) {
 	first := map[string]join.Saved{meta: o.load(meta), block: o.load(block), login: o.load(login)}
 	end := load(t, o.ctx, client.Config{Endpoints: []string{o.hosts["meta1"].Address + ":7400"}, TLS: join.Names(filepath.Join(o.dir, login))})
 	for file, port := range map[string]string{meta: o.hosts["meta1"].Address + ":7400", block: o.hosts["block1"].Address + ":7420"} {
-		await(t, o.ctx, "a new certificate in "+file, func() bool {
+		wait.Within(t, o.ctx, "a new certificate in "+file, func() bool {
 			renewed := o.load(file)
 			return renewed.Until.After(first[file].Until) && renewed.Until.Equal(shownUntil(t, port))
 		})
 	}
-	await(t, o.ctx, "a new certificate in "+login, func() bool { return o.load(login).Until.After(first[login].Until) })
+	wait.Within(t, o.ctx, "a new certificate in "+login, func() bool { return o.load(login).Until.After(first[login].Until) })
 	o.must("ashlar login " + o.hosts["meta1"].Address + ":7430 --dir meta1 && ashlar put meta1.log docs/log && ashlar get docs/program - | cmp $(which ashlar)")
 	end()
 }

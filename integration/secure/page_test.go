@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/machines"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // page is docs/how-to/use-tls.md, with the addresses of this test's machines.
@@ -140,7 +141,7 @@ func TestPage(t *testing.T) {
 			t.Log(last)
 		}
 	})
-	await(t, ctx, "a cluster that is well", func() bool {
+	wait.Within(t, ctx, "a cluster that is well", func() bool {
 		out, err := p.run(settings + "ashlar status")
 		last = out
 		select {

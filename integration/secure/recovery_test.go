@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // recoveryKey finds the recovery key in the output of a command.
@@ -49,7 +50,7 @@ func TestRecoveryKey(t *testing.T) {
 	o.start("meta2", o.lines["metaserver"]+" --backup-every 2s")
 	o.start("block1", o.lines["blockserver"])
 	o.must(o.lines["login"])
-	await(t, o.ctx, "a blockserver that stores an object", func() bool {
+	wait.Within(t, o.ctx, "a blockserver that stores an object", func() bool {
 		var err error
 		o.last, err = o.try("ashlar put $(which ashlar) docs/program")
 		return err == nil
@@ -69,7 +70,7 @@ func TestRecoveryKey(t *testing.T) {
 	}
 	works := func(when string) {
 		t.Helper()
-		await(t, o.ctx, "everything to work "+when, func() bool {
+		wait.Within(t, o.ctx, "everything to work "+when, func() bool {
 			var err error
 			o.last, err = o.try("ashlar put before docs/more && ashlar --use-key reader.key get docs/program back && cmp back $(which ashlar)")
 			return err == nil
@@ -103,7 +104,7 @@ func TestRecoveryKey(t *testing.T) {
 	}
 	o.must("ashlar cp -r " + filepath.Join(o.dir, "config") + " docs/config")
 	found := "rm -rf found* && ashlar rebuild found --blockservers " + o.hosts["block1"].Address + ":7420"
-	await(t, o.ctx, "a backup for the new key", func() bool {
+	wait.Within(t, o.ctx, "a backup for the new key", func() bool {
 		o.last, _ = o.try(found)
 		return strings.Contains(o.last, "the recovery key that ends in "+second[30:])
 	})

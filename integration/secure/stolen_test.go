@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 	"github.com/ashlar/ashlar/protocol/trust/trusttest"
@@ -18,7 +19,7 @@ func TestStolenCertificate(t *testing.T) {
 	o := startOwn(t, "", "meta1", "block1")
 	kill := o.start("block1", o.lines["blockserver"])
 	o.must(o.lines["login"])
-	await(t, o.ctx, "a blockserver that stores an object", func() bool {
+	wait.Within(t, o.ctx, "a blockserver that stores an object", func() bool {
 		var err error
 		o.last, err = o.try("ashlar put $(which ashlar) docs/program")
 		return err == nil
@@ -31,7 +32,7 @@ func TestStolenCertificate(t *testing.T) {
 		o.last, err = o.try("ashlar get docs/program - | cmp $(which ashlar)")
 		return err == nil
 	}
-	await(t, o.ctx, "the blockserver without a token", reads)
+	wait.Within(t, o.ctx, "the blockserver without a token", reads)
 
 	o.must("cp block1/ashlar-tls.pem stolen.pem")
 	renew := func(file string) (*join.File, error) {
@@ -48,18 +49,18 @@ func TestStolenCertificate(t *testing.T) {
 	if out := o.must("ashlar certificate revoke stolen.pem 2>&1"); !strings.Contains(out, "--join and a new --token, from `ashlar token create --role block`") {
 		t.Errorf("the command does not say what to do next: %s", out)
 	}
-	await(t, o.ctx, "the metaserver to refuse the renewed certificate", func() bool {
+	wait.Within(t, o.ctx, "the metaserver to refuse the renewed certificate", func() bool {
 		_, err := renew("renewed.pem")
 		return protocol.KindOf(err) == protocol.Unauthorized
 	})
-	await(t, o.ctx, "the metaserver to refuse the blockserver too", func() bool {
+	wait.Within(t, o.ctx, "the metaserver to refuse the blockserver too", func() bool {
 		o.last, _ = o.try("ashlar status")
 		return strings.Contains(o.last, "that answers: objects that need them cannot be read") && strings.Contains(o.last, o.load("stolen.pem").ID.String()+" was revoked")
 	})
 	kill()
 	line := withoutToken + " --token " + strings.TrimSpace(o.must("ashlar token create --role block"))
 	o.start("block1", line)
-	await(t, o.ctx, "the blockserver with a new certificate", reads)
+	wait.Within(t, o.ctx, "the blockserver with a new certificate", reads)
 	if o.load("block1/ashlar-tls.pem").ID == o.load("stolen.pem").ID {
 		t.Error("the blockserver still has the stolen key")
 	}
@@ -68,11 +69,11 @@ func TestStolenCertificate(t *testing.T) {
 	if out := o.must("ashlar certificate replace-authority --log-in-again 2>&1"); !strings.Contains(out, "no longer trusted") {
 		t.Errorf("after all logins have ended, the command says: %s", out)
 	}
-	await(t, o.ctx, "the end of the old login", func() bool {
+	wait.Within(t, o.ctx, "the end of the old login", func() bool {
 		var err error
 		o.last, err = o.try("ashlar status")
 		return err != nil && strings.Contains(o.last, "ashlar login")
 	})
 	o.must("ashlar login " + o.hosts["meta1"].Address + ":7430 --dir meta1")
-	await(t, o.ctx, "a new login", reads)
+	wait.Within(t, o.ctx, "a new login", reads)
 }

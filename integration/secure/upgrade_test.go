@@ -18,6 +18,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -56,14 +57,14 @@ func TestUpgrade(t *testing.T) {
 
 	end := load(t, ctx, client.Config{Endpoints: c.Endpoints()})
 	for _, m := range inOrder(t, ctx, c) {
-		await(t, ctx, m.Name+" to be allowed to stop", func() bool { return mayStop(ctx, c, m) })
+		wait.Within(t, ctx, m.Name+" to be allowed to stop", func() bool { return mayStop(ctx, c, m) })
 		if err := m.Stop(); err != nil {
 			t.Fatalf("%s: %v: %s", m.Name, err, m.LogTail())
 		}
 		if err := m.Upgrade(binary); err != nil {
 			t.Fatal(err)
 		}
-		await(t, ctx, m.Name+" to be back", func() bool { return isWhole(ctx, c, trust.Files{}) })
+		wait.Within(t, ctx, m.Name+" to be back", func() bool { return isWhole(ctx, c, trust.Files{}) })
 	}
 	end()
 	read(t, ctx, client.Config{Endpoints: c.Endpoints()}, before)
@@ -76,7 +77,7 @@ func TestUpgrade(t *testing.T) {
 		if err := m.Start(); err != nil {
 			t.Fatal(err)
 		}
-		await(t, ctx, m.Name+" to be back", func() bool { return isWhole(ctx, c, trust.Files{}) })
+		wait.Within(t, ctx, m.Name+" to be back", func() bool { return isWhole(ctx, c, trust.Files{}) })
 	}
 
 	read(t, ctx, client.Config{Endpoints: c.Endpoints(), TLS: turnOnTLS(t, ctx, c)}, before)

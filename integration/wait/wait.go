@@ -4,6 +4,7 @@
 package wait
 
 import (
+	"context"
 	"testing"
 	"time"
 )
@@ -15,6 +16,8 @@ const (
 	// longer than the one before.
 	shortestPause = time.Millisecond
 	longestPause  = 20 * time.Millisecond
+	// scenarioPause is the time from one check of Within to the next.
+	scenarioPause = 100 * time.Millisecond
 )
 
 // Until waits until reached returns true. After Limit it fails the test, and names what did not happen.
@@ -22,6 +25,21 @@ func Until(t testing.TB, what string, reached func() bool) {
 	t.Helper()
 	if !For(reached) {
 		t.Fatalf("did not happen within %v: %s", Limit, what)
+	}
+}
+
+// Within is Until for scenarios with real processes. ctx limits the wait instead of Limit. It checks less often,
+// because a check may start a command or read a whole folder.
+func Within(t testing.TB, ctx context.Context, what string, reached func() bool) {
+	t.Helper()
+	tick := time.NewTicker(scenarioPause)
+	defer tick.Stop()
+	for !reached() {
+		select {
+		case <-ctx.Done():
+			t.Fatalf("gave up waiting for %s: %v", what, ctx.Err())
+		case <-tick.C:
+		}
 	}
 }
 
