@@ -196,6 +196,8 @@ func (f realFile) Allocate(size int64) error { return allocate(f.File, size) }
 
 func (f realFile) BeginWriting() { beginWriting(f.File) }
 
+func (f realFile) ForgetCache() { forgetCache(f.File) }
+
 // checkName refuses names that FS does not allow, before they reach the system.
 func checkName(verb, name string) error {
 	if name == "." || !fs.ValidPath(name) || strings.ContainsAny(name, "\\\x00") {

@@ -340,12 +340,17 @@ func (d *disk) createTmpFile(name string, sync bool, parts ...[]byte) (*tmpFile,
 // finish syncs the file, if that was asked for, and closes it. A failed sync is never repeated:
 // the disk has failed.
 func (t *tmpFile) finish() error {
-	if !t.sync {
+	if t.sync {
+		if err := t.file.Sync(); err != nil {
+			return errors.Join(t.disk.wrapWriteError("sync", err), t.file.Close())
+		}
+		// Most copies of a new block are not read soon. They would push folders and often read
+		// blocks out of the cache, and every write would need new memory.
+		t.file.ForgetCache()
+	} else {
 		// Otherwise all these bytes would wait for the sync of the file system, and that would
 		// keep other syncs waiting.
 		t.file.BeginWriting()
-	} else if err := t.file.Sync(); err != nil {
-		return errors.Join(t.disk.wrapWriteError("sync", err), t.file.Close())
 	}
 	if err := t.file.Close(); err != nil {
 		return t.disk.wrapWriteError("close", err)

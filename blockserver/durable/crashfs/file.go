@@ -86,6 +86,9 @@ func (f *file) Allocate(int64) error { return nil }
 // BeginWriting has nothing to do: at a crash, chance decides which written bytes are lost.
 func (f *file) BeginWriting() {}
 
+// ForgetCache has nothing to do, because synced bytes are the same in the cache and on the disk.
+func (f *file) ForgetCache() {}
+
 func (f *file) Sync() (err error) {
 	defer f.fs.beginOp(VerbSync, f.name, &err)()
 	switch {
