@@ -18,16 +18,17 @@ import (
 // the client.
 type content struct {
 	body *sigv4.Body
-	md5  hash.Hash
+	md5  besideHash
 	// wantMD5 comes from Content-MD5; nil means that there was none.
 	wantMD5 []byte
 	// sum is the checksum of the client; its value is empty until the trailer has come.
-	sum  *checksum
+	sum *checksum
+	// hash computes sum, unless that is an MD5.
 	hash hash.Hash
 }
 
 func newContent(body *sigv4.Body, h http.Header) (*content, error) {
-	c := &content{body: body, md5: md5.New()}
+	c := &content{body: body, md5: besideHash{hash: md5.New()}}
 	if _, sent := h["Content-Md5"]; sent {
 		text, err := h.Get("Content-Md5"), error(nil)
 		if c.wantMD5, err = base64.StdEncoding.DecodeString(text); err != nil || len(c.wantMD5) != md5.Size {
@@ -58,9 +59,7 @@ func newContent(body *sigv4.Body, h http.Header) (*content, error) {
 			c.sum = &checksum{algorithm: a}
 		}
 	}
-	if c.sum != nil && c.sum.algorithm.name == "MD5" {
-		c.hash = c.md5
-	} else if c.sum != nil {
+	if c.sum != nil && c.sum.algorithm.name != "MD5" {
 		c.hash = c.sum.algorithm.start()
 	}
 	return c, nil
@@ -68,11 +67,12 @@ func newContent(body *sigv4.Body, h http.Header) (*content, error) {
 
 func (c *content) Read(p []byte) (int, error) {
 	n, err := c.body.Read(p)
-	c.md5.Write(p[:n])
-	if c.hash != nil && c.hash != c.md5 {
+	c.md5.write(p[:n])
+	if c.hash != nil {
 		c.hash.Write(p[:n])
 	}
 	if err == io.EOF {
+		c.md5.flush()
 		if wrong := c.check(); wrong != nil {
 			return n, wrong
 		}
@@ -81,7 +81,7 @@ func (c *content) Read(p []byte) (int, error) {
 }
 
 func (c *content) check() error {
-	if c.wantMD5 != nil && !bytes.Equal(c.md5.Sum(nil), c.wantMD5) {
+	if c.wantMD5 != nil && !bytes.Equal(c.md5.sum(), c.wantMD5) {
 		return refuse("BadDigest", "the content does not have the MD5 that Content-MD5 says")
 	}
 	if c.sum == nil {
@@ -90,15 +90,22 @@ func (c *content) check() error {
 	if c.sum.value == "" {
 		c.sum.value, _ = c.body.Trailer(strings.ToLower(c.sum.algorithm.header))
 	}
-	if got := base64.StdEncoding.EncodeToString(c.hash.Sum(nil)); got != c.sum.value {
+	if got := base64.StdEncoding.EncodeToString(c.computeSum()); got != c.sum.value {
 		return refuse("BadDigest", "the "+c.sum.algorithm.name+" of the content is "+got+", not the one that the client has sent")
 	}
 	return nil
 }
 
+func (c *content) computeSum() []byte {
+	if c.hash == nil {
+		return c.md5.sum()
+	}
+	return c.hash.Sum(nil)
+}
+
 // metadata returns what is known after the last byte.
 func (c *content) metadata() (map[string]string, error) {
-	out := map[string]string{keyETag: hex.EncodeToString(c.md5.Sum(nil)), protocol.GatewayMark: ""}
+	out := map[string]string{keyETag: hex.EncodeToString(c.md5.sum()), protocol.GatewayMark: ""}
 	if c.sum != nil {
 		out[c.sum.algorithm.key] = c.sum.value
 	}

@@ -1,0 +1,65 @@
+package s3
+
+import (
+	"hash"
+	"sync"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// besideFrom is the length up to which content is hashed at once, because a goroutine would cost more.
+	besideFrom = 32 << 10
+	// besidePiece is how much is hashed at a time. An upload fills one piece while another one is hashed.
+	besidePiece = protocol.DefaultBlockSize / 2
+)
+
+var besidePieces = sync.Pool{New: func() any { return new([besidePiece]byte) }}
+
+// besideHash computes a slow hash in another goroutine, while its caller receives and stores the content. It is not safe
+// for concurrent use. It needs no closing: each goroutine ends with its piece.
+type besideHash struct {
+	hash    hash.Hash
+	written int64
+	// piece has the filled bytes that no goroutine has got yet. It is nil if there are none.
+	piece   *[besidePiece]byte
+	filled  int
+	running sync.WaitGroup
+}
+
+func (h *besideHash) write(p []byte) {
+	if h.written += int64(len(p)); h.written <= besideFrom {
+		h.hash.Write(p)
+		return
+	}
+	for len(p) > 0 {
+		if h.piece == nil {
+			h.piece = besidePieces.Get().(*[besidePiece]byte)
+		}
+		n := copy(h.piece[h.filled:], p)
+		if p, h.filled = p[n:], h.filled+n; h.filled == besidePiece {
+			h.flush()
+		}
+	}
+}
+
+// flush begins to hash what was written, and does not wait for the result.
+func (h *besideHash) flush() {
+	piece, filled := h.piece, h.filled
+	if piece == nil {
+		return
+	}
+	h.piece, h.filled = nil, 0
+	h.running.Wait()
+	h.running.Go(func() {
+		h.hash.Write(piece[:filled])
+		besidePieces.Put(piece)
+	})
+}
+
+// sum waits for the hash of all that was written.
+func (h *besideHash) sum() []byte {
+	h.flush()
+	h.running.Wait()
+	return h.hash.Sum(nil)
+}
