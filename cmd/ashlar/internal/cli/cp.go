@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
@@ -65,7 +66,7 @@ func cpCommand(a *app.App) *cobra.Command {
 					return protocol.Errorf(protocol.InvalidArgument, "--checksum is for copies from or to this machine")
 				}
 				within := withinFlags{recursive: f.recursive, parallel: f.parallel}
-				if !cmd.Flags().Changed("parallel") {
+				if !settings.IsGiven(cmd, "parallel") {
 					within.parallel = transfer.DefaultParallelWithin
 				}
 				return within.run(cmd.Context(), a, args[0], args[1])
