@@ -219,7 +219,7 @@ func isRequired(program string) bool {
 	switch program {
 	case "rclone", "restic", "s3cmd":
 		return os.Getenv("ASHLAR_CI") != ""
-	case "aws", "python3", "mc":
+	case "aws", "python3", "mc", "tofu":
 		return os.Getenv("ASHLAR_S3_CLIENTS") != ""
 	}
 	return false

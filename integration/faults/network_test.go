@@ -42,8 +42,8 @@ func TestNetwork(t *testing.T) {
 		before, goroutines := b.countDescriptors(t), b.countGoroutines(t)
 		b.withFault(t, "flap-leader", func(t *testing.T) { b.letTimePass(t, electionTimeouts) })
 		b.withFault(t, "lose-packets", b.awaitWrites)
-		wait.Within(t, b.ctx, "the members to close what they opened", func() bool { return b.countDescriptors(t) < 2*before+100 })
-		wait.Within(t, b.ctx, "the metaservers to end what they began", func() bool { return b.countGoroutines(t) < 2*goroutines+300 })
+		wait.Until(t, "the members to close what they opened", func() bool { return b.countDescriptors(t) < 2*before+100 })
+		wait.Until(t, "the metaservers to end what they began", func() bool { return b.countGoroutines(t) < 2*goroutines+300 })
 	})
 }
 
