@@ -22,8 +22,8 @@ const unableFor = time.Minute
 const (
 	// maxExchanges is how many batches of lookups may be on their way to a server before
 	// further lookups wait for the end of one. So the next batch is larger, and each lookup
-	// costs less. With two, client and server both have something to do.
-	maxExchanges = 2
+	// costs less. Two at a time make batches so small that fewer lookups are done.
+	maxExchanges = 1
 	// longestWait bounds that wait. Most exchanges take less than that, but some networks or
 	// servers are slow.
 	longestWait = 2 * time.Millisecond
