@@ -1,6 +1,7 @@
 package client
 
 import (
+	"container/list"
 	"context"
 	"log/slog"
 	"slices"
@@ -120,6 +121,8 @@ type Client struct {
 	closed  bool
 	members []string // see Metaservers
 	calls   sync.WaitGroup
+	// open has the context.CancelCauseFunc of each call and each Reader, for Close.
+	open list.List
 }
 
 // Open finds a server among cfg.Endpoints, pins its cluster and learns the other
@@ -232,10 +235,10 @@ func (c *Client) CacheUsed() int64 { return c.cache.Used() }
 // beginCall registers a call, so that Close waits for it, and returns a context that also
 // ends when the client is closed.
 func (c *Client) beginCall(ctx context.Context) (context.Context, func(), error) {
-	if err := c.addCall(); err != nil {
+	call, cancel, err := c.openCall(ctx)
+	if err != nil {
 		return nil, nil, err
 	}
-	call, cancel := c.untilClosed(ctx)
 	return call, func() {
 		cancel(nil)
 		c.calls.Done()
@@ -243,10 +246,14 @@ func (c *Client) beginCall(ctx context.Context) (context.Context, func(), error)
 }
 
 // addCall registers a call, so that Close waits until the caller has called calls.Done. It is for calls whose
-// context is from untilClosed already.
+// context is from openCall already.
 func (c *Client) addCall() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.addCallLocked()
+}
+
+func (c *Client) addCallLocked() error {
 	if c.closed {
 		return protocol.Errorf(protocol.Canceled, "the client is closed")
 	}
@@ -254,16 +261,22 @@ func (c *Client) addCall() error {
 	return nil
 }
 
-// untilClosed returns a context that also ends when the client is closed.
-func (c *Client) untilClosed(ctx context.Context) (context.Context, context.CancelCauseFunc) {
+// openCall is addCall with a new context, which also ends when the client is closed. It may outlive the call.
+func (c *Client) openCall(ctx context.Context) (context.Context, context.CancelCauseFunc, error) {
 	linked, cancel := context.WithCancelCause(ctx)
-	unlink := context.AfterFunc(c.life, func() {
-		cancel(protocol.Errorf(protocol.Canceled, "the client was closed"))
-	})
-	return linked, func(cause error) {
-		unlink()
-		cancel(cause)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := c.addCallLocked(); err != nil {
+		cancel(err)
+		return nil, nil, err
 	}
+	place := c.open.PushBack(cancel)
+	return linked, func(cause error) {
+		c.mu.Lock()
+		c.open.Remove(place)
+		c.mu.Unlock()
+		cancel(cause)
+	}, nil
 }
 
 // Close cancels running calls, waits up to Config.CloseTimeout for blocks and claims on
@@ -276,6 +289,9 @@ func (c *Client) Close() error {
 		return nil
 	}
 	c.closed = true
+	for e := c.open.Front(); e != nil; e = e.Next() {
+		e.Value.(context.CancelCauseFunc)(protocol.Errorf(protocol.Canceled, "the client was closed"))
+	}
 	c.mu.Unlock()
 	c.end()
 	c.calls.Wait()

@@ -61,11 +61,10 @@ func (c *Client) Get(ctx context.Context, bucket, name string, opts ...Option) (
 		return nil, err
 	}
 	r := &Reader{client: c, bucket: bucket, name: name, options: o, counters: counters{parent: &c.stats}}
-	if err := c.addCall(); err != nil {
+	if r.ctx, r.cancel, err = c.openCall(ctx); err != nil {
 		return nil, err
 	}
 	defer c.calls.Done()
-	r.ctx, r.cancel = c.untilClosed(ctx)
 	err = r.openObject()
 	if err == nil && o.accept != nil {
 		err = o.accept(r.object)
