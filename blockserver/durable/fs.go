@@ -74,8 +74,8 @@ type File interface {
 	Sync() error
 	// Datasync is Sync without metadata that no reader needs, such as times.
 	Datasync() error
-	// ForgetCache lets the system take the synced bytes out of its cache in memory.
-	ForgetCache()
+	// ForgetCache lets the system take the synced bytes from this offset on out of its cache in memory.
+	ForgetCache(from int64)
 	// Close closes the file. It makes nothing durable.
 	Close() error
 }

@@ -80,7 +80,7 @@ func (r *real) ReadPastCache(name string, limit int64, buf []byte) ([]byte, erro
 		return nil, &fs.PathError{Op: "read", Path: name, Err: syscall.EFBIG}
 	}
 	if !direct {
-		defer forgetCache(f)
+		defer forgetCache(f, 0)
 	}
 	return readAligned(f, int(info.Size()), buf)
 }
@@ -196,7 +196,7 @@ func (f realFile) Allocate(size int64) error { return allocate(f.File, size) }
 
 func (f realFile) BeginWriting() { beginWriting(f.File) }
 
-func (f realFile) ForgetCache() { forgetCache(f.File) }
+func (f realFile) ForgetCache(from int64) { forgetCache(f.File, from) }
 
 // checkName refuses names that FS does not allow, before they reach the system.
 func checkName(verb, name string) error {

@@ -21,7 +21,7 @@ func (r *real) openPastCache(name string) (f *os.File, direct bool, err error) {
 	return f, false, err
 }
 
-func forgetCache(*os.File) {}
+func forgetCache(*os.File, int64) {}
 
 func readAligned(f *os.File, size int, buf []byte) ([]byte, error) {
 	buf = slices.Grow(buf[:0], size)[:size]

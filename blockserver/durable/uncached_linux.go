@@ -22,15 +22,15 @@ func (r *real) openPastCache(name string) (f *os.File, direct bool, err error) {
 		return f, true, err
 	}
 	if f, err = r.openBeneath(name, os.O_RDONLY); err == nil {
-		forgetCache(f)
+		forgetCache(f, 0)
 	}
 	return f, false, err
 }
 
-// forgetCache asks the system to drop the file from the page cache. A file system may
-// ignore that.
-func forgetCache(f *os.File) {
-	_ = runSyscall(f, "fadvise", func(fd int) error { return unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) })
+// forgetCache asks the system to drop the file from the page cache, except the pages that
+// begin before from. A file system may ignore that.
+func forgetCache(f *os.File, from int64) {
+	_ = runSyscall(f, "fadvise", func(fd int) error { return unix.Fadvise(fd, from, 0, unix.FADV_DONTNEED) })
 }
 
 // readAligned reads up to size bytes from the beginning of a file in a way that O_DIRECT

@@ -345,8 +345,9 @@ func (t *tmpFile) finish() error {
 			return errors.Join(t.disk.wrapWriteError("sync", err), t.file.Close())
 		}
 		// Most copies of a new block are not read soon. They would push folders and often read
-		// blocks out of the cache, and every write would need new memory.
-		t.file.ForgetCache()
+		// blocks out of the cache, and every write would need new memory. The header stays for
+		// touches and the inventory.
+		t.file.ForgetCache(blockfile.HeaderSize)
 	} else {
 		// Otherwise all these bytes would wait for the sync of the file system, and that would
 		// keep other syncs waiting.

@@ -87,7 +87,7 @@ func (f *file) Allocate(int64) error { return nil }
 func (f *file) BeginWriting() {}
 
 // ForgetCache has nothing to do, because synced bytes are the same in the cache and on the disk.
-func (f *file) ForgetCache() {}
+func (f *file) ForgetCache(int64) {}
 
 func (f *file) Sync() (err error) {
 	defer f.fs.beginOp(VerbSync, f.name, &err)()
