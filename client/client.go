@@ -329,8 +329,8 @@ func (c *Client) readStatus(ctx context.Context, l Level) (*pb.ClusterStatus, er
 	return &ans, c.meta.Read(ctx, protocol.PathClusterStatus, &pb.ClusterStatusRequest{Level: l.toWire()}, &ans)
 }
 
-// Ask sends one operator request (protocol.PathExplain, PathWork and so on) to the leader
-// and decodes the answer into ans, which must be empty. The request may be sent several
+// Ask sends one lookup or operator request (protocol.PathExplain, PathWork and so on) to the
+// leader and decodes the answer into ans, which must be empty. The request may be sent several
 // times; all of these requests are safe to repeat.
 func (c *Client) Ask(ctx context.Context, path string, req, ans rpc.Message) error {
 	ctx, end, err := c.beginCall(ctx)
