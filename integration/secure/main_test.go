@@ -2,6 +2,7 @@ package secure_test
 
 import (
 	"context"
+	"flag"
 	"os"
 	"testing"
 	"time"
@@ -16,6 +17,9 @@ import (
 var binary string
 
 func TestMain(m *testing.M) {
+	if flag.Parse(); cluster.WantsLong() && !cluster.Raced {
+		downloadReleasedModules()
+	}
 	os.Exit(cluster.Main(func(built string) int {
 		binary = built
 		return m.Run()

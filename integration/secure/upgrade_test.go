@@ -26,6 +26,17 @@ import (
 // released is the commit that users run.
 const released = "0c14d28"
 
+// downloadReleasedModules gets the libraries of the released commit. It must run before the tests enter their own
+// network, which reaches no other. If it fails, buildReleased says what is missing.
+func downloadReleasedModules() {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	defer cancel()
+	const script = `dir=$(mktemp -d); trap 'rm -r "$dir"' EXIT
+git -C ../.. archive ` + released + ` | tar -x -C "$dir"
+go -C "$dir" list -deps ./cmd/ashlar`
+	_ = exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", script).Run()
+}
+
 // buildReleased builds the command of the released commit, from the history of this repository.
 func buildReleased(t *testing.T, ctx context.Context) string {
 	t.Helper()
