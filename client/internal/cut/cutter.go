@@ -162,6 +162,10 @@ func (k *Cutter) Next(ctx context.Context) (*Piece, error) {
 		}
 	}
 	err = k.readPiece(p)
+	if err == nil && k.cfg.MayStall && p.Offset == 0 {
+		// Callers keep the first piece until they know whether it is the only one.
+		_, err = k.HasMore()
+	}
 	if err == nil && k.cfg.MayStall {
 		p.Cost, err = k.cfg.Budget.Acquire(ctx, len(p.Plain))
 	}
