@@ -79,14 +79,7 @@ func checkMetadata(o *options) error {
 			return err
 		}
 	}
-	return measureMetadata(o.metadata).Check()
-}
-
-func measureMetadata(metadata []*pb.Meta) (size protocol.MetadataSize) {
-	for _, m := range metadata {
-		size.Add(m.GetKey(), m.GetValue())
-	}
-	return size
+	return protocol.MeasureMetadata(o.metadata).Check()
 }
 
 // put is one running Put.
@@ -211,7 +204,7 @@ func (p *put) checkFeatureLevel(ctx context.Context) error {
 	switch {
 	case len(p.request.GetLabels().GetData()) > 0:
 		what = "labels, such as the tags or the access control list of an upload,"
-	case !measureMetadata(p.request.GetUserMetadata()).FitsLevel1():
+	case !protocol.MeasureMetadata(p.request.GetUserMetadata()).FitsLevel1():
 		what = fmt.Sprintf("more than %d bytes of metadata, with Ashlar's own keys,", protocol.MaxUserMetadata)
 	default:
 		return nil

@@ -13,6 +13,17 @@ const (
 // MetadataSize counts the bytes of an object's metadata: the user's, and Ashlar's own.
 type MetadataSize struct{ User, Own int }
 
+// MeasureMetadata returns the size of metadata in its wire form.
+func MeasureMetadata[Pair interface {
+	GetKey() string
+	GetValue() string
+}](metadata []Pair) (size MetadataSize) {
+	for _, m := range metadata {
+		size.Add(m.GetKey(), m.GetValue())
+	}
+	return size
+}
+
 // Add counts one key and its value.
 func (s *MetadataSize) Add(key, value string) {
 	if strings.HasPrefix(key, S3KeyPrefix) || strings.HasPrefix(key, FileKeyPrefix) {

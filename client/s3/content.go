@@ -27,6 +27,15 @@ type content struct {
 	hash hash.Hash
 }
 
+// openContent returns the body of the request, with the checksums that its headers name.
+func (q *request) openContent() (*content, error) {
+	body, err := q.openBody()
+	if err != nil {
+		return nil, err
+	}
+	return newContent(body, q.http.Header)
+}
+
 func newContent(body *sigv4.Body, h http.Header) (*content, error) {
 	c := &content{body: body, md5: besideHash{hash: md5.New()}}
 	if _, sent := h["Content-Md5"]; sent {

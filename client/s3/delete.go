@@ -97,11 +97,7 @@ func (r *deleteResult) addError(q *request, name string, err error) {
 // deleteObjects deletes up to maxDeletes objects, each on its own: one that fails does not keep
 // the others.
 func (q *request) deleteObjects() error {
-	body, err := q.openBody()
-	if err != nil {
-		return err
-	}
-	src, err := newContent(body, q.http.Header)
+	src, err := q.openContent()
 	if err != nil {
 		return err
 	}

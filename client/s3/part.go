@@ -54,11 +54,7 @@ func (q *request) putPart() error {
 	if err != nil {
 		return err
 	}
-	body, err := q.openBody()
-	if err != nil {
-		return err
-	}
-	src, err := newContent(body, q.http.Header)
+	src, err := q.openContent()
 	if err != nil {
 		return err
 	}

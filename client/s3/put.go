@@ -38,11 +38,7 @@ func (q *request) storeObject() (o client.Object, sum *checksum, err error) {
 	if err != nil {
 		return o, nil, err
 	}
-	body, err := q.openBody()
-	if err != nil {
-		return o, nil, err
-	}
-	src, err := newContent(body, h)
+	src, err := q.openContent()
 	if err != nil {
 		return o, nil, err
 	}

@@ -86,20 +86,13 @@ func validatePrecondition(p *pb.Precondition) error {
 	return protocol.Errorf(protocol.Unsupported, "this build does not know precondition %d", p.GetKind())
 }
 
-func measureMetadata(metadata []*pb.Meta) (size protocol.MetadataSize) {
-	for _, m := range metadata {
-		size.Add(m.Key, m.Value)
-	}
-	return size
-}
-
 func validateMetadata(metadata []*pb.Meta) error {
 	for _, m := range metadata {
 		if err := protocol.CheckUserMetadata(m.Key, m.Value); err != nil {
 			return err
 		}
 	}
-	if err := measureMetadata(metadata).Check(); err != nil {
+	if err := protocol.MeasureMetadata(metadata).Check(); err != nil {
 		return err
 	}
 	keys := make([]string, len(metadata))
@@ -142,7 +135,7 @@ func validateContent(q *pb.CommitRequest) error {
 // levelOfCommit returns the feature level that a commit needs for its inline content, for its
 // metadata, or to delete another object.
 func levelOfCommit(q *pb.CommitRequest) uint32 {
-	if _, removes := splitPrecondition(q); len(q.Inline) > protocol.MaxInlineSize || removes != nil || !measureMetadata(q.UserMetadata).FitsLevel1() {
+	if _, removes := splitPrecondition(q); len(q.Inline) > protocol.MaxInlineSize || removes != nil || !protocol.MeasureMetadata(q.UserMetadata).FitsLevel1() {
 		return 2
 	}
 	return 0
