@@ -66,12 +66,19 @@ const (
 	MaxPagesPerUpload = 45000
 	// MaxUnreferenceStep bounds the references that one Unreference entry removes.
 	MaxUnreferenceStep = 1000
-	// MaxPrefixJobs bounds the prefix jobs (client.DeletePrefix) that run at once.
+	// MaxPrefixJobs bounds the prefix jobs (client.DeletePrefix, CopyPrefix and MovePrefix)
+	// that run at once.
 	MaxPrefixJobs = 64
 	// MaxEndedPrefixJobs bounds the prefix jobs that stay listed after their end.
 	MaxEndedPrefixJobs = 100
 	// MaxPrefixStep bounds the names that one step of a prefix job examines.
 	MaxPrefixStep = 1000
+	// MaxPendingCopies bounds the objects that one prefix job has begun to copy and not
+	// finished.
+	MaxPendingCopies = 100
+	// MaxCopyFailures bounds the objects that a prefix job names because it could not copy
+	// them. It counts all of them.
+	MaxCopyFailures = 10
 	// MaxAuditRows bounds the rows that the audit log can be set to keep;
 	// DefaultAuditRows is the default.
 	MaxAuditRows     = 1_000_000

@@ -88,6 +88,7 @@ const (
 	PathWorkSet       = "/v1/work/set"
 	PathWorkPlan      = "/v1/work/plan"
 	PathPrefixDelete  = "/v1/prefix/delete"
+	PathPrefixCopy    = "/v1/prefix/copy"
 	PathPrefixList    = "/v1/prefix/list"
 	PathPrefixCancel  = "/v1/prefix/cancel"
 	PathAudit         = "/v1/audit"

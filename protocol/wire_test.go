@@ -39,6 +39,7 @@ func TestWireNamesGolden(t *testing.T) {
 		{PathNodeRegister, "/v1/node/register"},
 		{PathClusterStatus, "/v1/status"},
 		{PathPrefixDelete, "/v1/prefix/delete"},
+		{PathPrefixCopy, "/v1/prefix/copy"},
 		{PathPrefixList, "/v1/prefix/list"},
 		{PathPrefixCancel, "/v1/prefix/cancel"},
 		{PathAudit, "/v1/audit"},

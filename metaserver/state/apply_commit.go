@@ -175,16 +175,10 @@ func (a *applier) commitObject(q *pb.CommitRequest) *record.Result {
 	if refusal := a.attachContent(object, q); refusal != nil {
 		return refusal
 	}
-	version := a.takeVersion()
-	object.Version = VersionToPB(version)
+	a.placeObject(key, q.Bucket, q.Name, object, old)
 	answer := &pb.CommitAnswer{Version: object.Version}
 	if replaced {
 		answer.Replaced, answer.ReplacedVersion = true, old.Version
-		a.endObject(q.Bucket, q.Name, old, version, pb.TrashCause_TRASH_CAUSE_OVERWRITTEN)
-	}
-	countObject(a.cluster.Counters, object, 1)
-	a.store(key, object)
-	if replaced {
 		a.auditOverwrite(q.Bucket, q.Name, old.Version, object.Version)
 	}
 	if removed != nil {
@@ -192,6 +186,18 @@ func (a *applier) commitObject(q *pb.CommitRequest) *record.Result {
 		a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_DELETE, Bucket: removes.Bucket, Objects: []*pb.AuditObject{ended}})
 	}
 	return &record.Result{Version: object.Version, Body: &record.Result_Commit{Commit: answer}}
+}
+
+// placeObject stores an object under its name, at a version of its own. key is that of the
+// name, and old the object that is replaced, or nil.
+func (a *applier) placeObject(key []byte, bucket, name string, object, old *record.Object) {
+	version := a.takeVersion()
+	object.Version = VersionToPB(version)
+	if old != nil {
+		a.endObject(bucket, name, old, version, pb.TrashCause_TRASH_CAUSE_OVERWRITTEN)
+	}
+	countObject(a.cluster.Counters, object, 1)
+	a.store(key, object)
 }
 
 // findObject returns the object at key, or nil if there is none.

@@ -73,22 +73,33 @@ func (a *applier) findRun(s *pb.CopySource) (*pb.Blocks, error) {
 	if object.BlockCount == 0 || s.Offset >= object.Size {
 		return nil, refusal
 	}
-	page := &record.UploadPage{Blocks: object.Blocks}
-	if len(object.Upload) > 0 {
-		var err error
-		if page, _, err = pageAtOffset(a, object.Upload, s.Offset); err == nil && page == nil {
-			err = protocol.Errorf(protocol.Corrupt, "the page of byte %d of %s is missing", s.Offset, protocol.Quote(s.Name))
-		}
-		if err != nil {
-			// A damaged table must not lead to an answer that other replicas do not give.
-			a.noteError(err)
-			return nil, err
-		}
+	run, first, err := a.readBlocksFrom(object, s.Offset)
+	if err != nil {
+		return nil, err
 	}
-	run, first, _ := blocksInRange(page, s.Offset, object.Size)
 	count := int(s.Blocks)
 	if first != s.Offset || count > len(run.PlainSizes) {
 		return nil, refusal
 	}
 	return &pb.Blocks{Hashes: run.Hashes[:count*protocol.HashSize], PlainSizes: run.PlainSizes[:count], StoredSizes: run.StoredSizes[:count]}, nil
+}
+
+// readBlocksFrom returns the blocks of an object from the one with the byte at offset to the
+// end of their page, and the offset at which they begin. The object must have such a block.
+// An error also fails the entry, because a damaged table must not lead to an answer that
+// other replicas do not give.
+func (a *applier) readBlocksFrom(object *record.Object, offset uint64) (run *pb.Blocks, first uint64, err error) {
+	page := &record.UploadPage{Blocks: object.Blocks}
+	if len(object.Upload) > 0 {
+		page, _, err = pageAtOffset(a, object.Upload, offset)
+	}
+	if err == nil && page.GetBlocks() == nil {
+		err = protocol.Errorf(protocol.Corrupt, "the blocks from byte %d on of the object of version %s are missing", offset, VersionFromPB(object.Version))
+	}
+	if err != nil {
+		a.noteError(err)
+		return nil, 0, err
+	}
+	run, first, _ = blocksInRange(page, offset, object.Size)
+	return run, first, nil
 }

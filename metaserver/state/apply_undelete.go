@@ -27,29 +27,24 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 		return a.refuse(protocol.NotFound, "the trash of bucket %s has no %s", q.Bucket, protocol.Quote(q.Name))
 	}
 	key := keyObject(q.Bucket, q.Name)
-	live := &record.Object{}
-	replaced := a.load(key, live)
+	live := a.findObject(key)
+	replaced := live != nil
 	precondition := q.Precondition
 	if precondition == nil {
 		precondition = &pb.Precondition{Kind: pb.Precondition_IF_ABSENT}
 	}
-	if err := checkPrecondition(precondition, replaced, VersionFromPB(live.Version)); err != nil {
+	if err := checkPrecondition(precondition, replaced, VersionFromPB(live.GetVersion())); err != nil {
 		return a.refuseWith(err)
 	}
-	version := a.takeVersion()
 	object := trashedObject(trashed)
-	answer := &pb.UndeleteAnswer{Version: VersionToPB(version), Undeleted: object.Version}
+	answer := &pb.UndeleteAnswer{Undeleted: object.Version}
 	a.takeFromTrash(trashKey, trashed)
-	if replaced {
-		answer.Replaced, answer.ReplacedVersion = true, live.Version
-		a.endObject(q.Bucket, q.Name, live, version, pb.TrashCause_TRASH_CAUSE_OVERWRITTEN)
-	}
-	object.Version = answer.Version
 	// The labels may make the object public, and what has revoked that is gone.
 	object.Labels = nil
-	countObject(a.cluster.Counters, object, 1)
-	a.store(key, object)
+	a.placeObject(key, q.Bucket, q.Name, object, live)
+	answer.Version = object.Version
 	if replaced {
+		answer.Replaced, answer.ReplacedVersion = true, live.Version
 		a.auditOverwrite(q.Bucket, q.Name, live.Version, object.Version)
 	}
 	return &record.Result{Version: answer.Version, Body: &record.Result_Undelete{Undelete: answer}}

@@ -105,6 +105,13 @@ func (a *applier) appendPage(id []byte, upload *record.Upload, blocks *pb.Blocks
 	if refusal := a.referenceBlocks(groups, upload.Redundancy, claims); refusal != nil {
 		return refusal
 	}
+	a.storePage(id, upload, blocks)
+	a.takeVersion()
+	return a.success()
+}
+
+// storePage stores blocks, which have their references, as the upload's next page.
+func (a *applier) storePage(id []byte, upload *record.Upload, blocks *pb.Blocks) {
 	page := &record.UploadPage{Blocks: knownBlockFields(blocks), Offset: upload.Size, FirstBlock: upload.BlockCount, Redundancy: upload.Redundancy}
 	for _, plain := range blocks.PlainSizes {
 		upload.Size += uint64(plain)
@@ -113,8 +120,6 @@ func (a *applier) appendPage(id []byte, upload *record.Upload, blocks *pb.Blocks
 	upload.Pages++
 	a.store(keyPage(id, upload.Size), page)
 	a.store(keyUpload(id), upload)
-	a.takeVersion()
-	return a.success()
 }
 
 // abortUpload ends an open upload. A job then takes its references back.

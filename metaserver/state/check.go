@@ -20,8 +20,8 @@ func Check(r Reader) error {
 	}
 	invariants := []func(*world) error{
 		checkPhases, checkFloors, checkDrops, checkNodes, checkReferences, checkSchedule, checkCritical, checkLayout, checkKeptLayouts, checkSweeps,
-		checkMarks, checkObjects, checkUploads, checkPages, checkJobs, checkSessions, checkTrash, checkBuckets, checkPrefixJobs, checkAuditRows, checkJoinTokens,
-		checkKeys,
+		checkMarks, checkObjects, checkUploads, checkPages, checkJobs, checkSessions, checkTrash, checkBuckets, checkPrefixJobs, checkPendingCopies,
+		checkAuditRows, checkJoinTokens, checkKeys,
 	}
 	for _, invariant := range invariants {
 		if err := invariant(w); err != nil {

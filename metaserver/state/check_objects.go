@@ -36,7 +36,8 @@ func measureBlocks(b *pb.Blocks) (count, size uint64) {
 }
 
 // checkUploads checks that an open upload belongs to an open session, which lists and
-// counts it. A closed upload belongs to exactly one object (live or in the trash) or job.
+// counts it. A closed upload belongs to exactly one object (live or in the trash), job
+// or pending copy.
 func checkUploads(w *world) error {
 	owned := 0
 	eachObject(w, func(o *record.Object) {
@@ -46,6 +47,11 @@ func checkUploads(w *world) error {
 	})
 	for _, j := range w.jobs {
 		if len(j.row.Upload) > 0 {
+			owned++
+		}
+	}
+	for _, p := range w.pendingCopies {
+		if len(p.row.Upload) > 0 {
 			owned++
 		}
 	}

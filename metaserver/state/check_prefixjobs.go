@@ -7,9 +7,9 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// checkPrefixJobs checks that the row of a delete of a prefix is named by the version that
+// checkPrefixJobs checks that the row of a job on a prefix is named by the version that
 // began it. Up to its cursor, or everywhere once it is done, no object is left that it
-// should have deleted.
+// should have deleted or moved.
 func checkPrefixJobs(w *world) error {
 	ended := 0
 	for _, j := range w.prefixJobs {
@@ -35,14 +35,42 @@ func checkPrefixJobs(w *world) error {
 }
 
 // objectLeftBehind returns the name of an object that the job has passed and should have
-// deleted, or "".
+// deleted or moved, or "".
 func objectLeftBehind(w *world, j *record.PrefixJob) string {
+	if c := j.Copy; c != nil && (!c.Moves || j.Kept+c.Failed > 0 || j.State == record.PrefixJob_CANCELED) {
+		return "" // the row does not say which objects may be left
+	}
 	for _, o := range rowsWithPrefix(w.objects, keyObject(j.Bucket, j.Prefix)[1:]) {
 		_, name := splitObjectKey(append([]byte{tableObjects}, o.key...))
 		passed := name <= j.Cursor || j.State == record.PrefixJob_DONE
-		if passed && !VersionFromPB(j.Upto).Less(VersionFromPB(o.row.Version)) {
+		_, pending := findRow(w.pendingCopies, keyPendingCopy(VersionFromPB(j.Upto), name)[1:])
+		if passed && !pending && !VersionFromPB(j.Upto).Less(VersionFromPB(o.row.Version)) {
 			return name
 		}
 	}
 	return ""
+}
+
+// checkPendingCopies checks that each pending copy belongs to a running job, which counts it
+// and whose cursor has passed it. Its upload is closed, so no client can use it.
+func checkPendingCopies(w *world) error {
+	counted := 0
+	for _, j := range w.prefixJobs {
+		pending := rowsWithPrefix(w.pendingCopies, j.key)
+		counted += len(pending)
+		if len(pending) != int(j.row.Copy.GetPending()) || len(pending) > protocol.MaxPendingCopies || len(pending) > 0 && j.row.State != record.PrefixJob_RUNNING {
+			return brokenInvariant("prefixes", "job %s in state %d counts %d pending copies and has %d", VersionFromPB(j.row.Upto), j.row.State, j.row.Copy.GetPending(), len(pending))
+		}
+		for _, p := range pending {
+			name := string(p.key[protocol.VersionSize:])
+			upload, _ := findRow(w.uploads, p.row.Upload)
+			if !strings.HasPrefix(name, j.row.Prefix) || name > j.row.Cursor || upload.GetClosed() != (len(p.row.Upload) > 0) || p.row.Ready > upload.GetSize() {
+				return brokenInvariant("prefixes", "job %s is at %s, and copies %s to upload %x up to byte %d", VersionFromPB(j.row.Upto), protocol.Quote(j.row.Cursor), protocol.Quote(name), p.row.Upload, p.row.Ready)
+			}
+		}
+	}
+	if counted != len(w.pendingCopies) {
+		return brokenInvariant("prefixes", "%d pending copies of no job", len(w.pendingCopies)-counted)
+	}
+	return nil
 }

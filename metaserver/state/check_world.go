@@ -32,6 +32,7 @@ type world struct {
 	trashDues      []keyed[[]byte]
 	works          []DueWork
 	prefixJobs     []keyed[*record.PrefixJob]
+	pendingCopies  []keyed[*record.PendingCopy]
 	audit          []keyed[*pb.AuditRow]
 	joinTokens     []keyed[*record.JoinToken]
 	clientKeys     []keyed[*record.Key]
@@ -73,6 +74,8 @@ func (w *world) decodeRow(key, value []byte) error {
 		return addRow(&w.audit, key, value, protocol.VersionSize+4)
 	case tablePrefixJobs:
 		return addRow(&w.prefixJobs, key, value, protocol.VersionSize)
+	case tablePendingCopies:
+		return addRow(&w.pendingCopies, key, value, max(len(id), protocol.VersionSize+1))
 	case tableCluster:
 		return decodeExactly(key, value, w.cluster)
 	case tableIdentities:

@@ -54,6 +54,14 @@ var commands = []command{
 			return fewRows + rowsOfEnd*int(min(q.Count, protocol.MaxPrefixStep))
 		},
 	},
+	&kind[pb.CopyPrefixRequest]{
+		name: "copy-prefix", level: 2, body: (*record.Command).GetCopyPrefix, validate: validateCopyPrefix, apply: (*applier).copyPrefix,
+		call: (*pb.CopyPrefixRequest).GetCall, request: (*request).addCopyPrefix,
+	},
+	&kind[record.CopyPrefixStep]{
+		name: "copy-prefix-step", level: 2, body: (*record.Command).GetCopyPrefixStep, validate: validateCopyPrefixStep, apply: (*applier).copyPrefixStep,
+		rows: rowsOfCopyPrefixStep,
+	},
 	&kind[record.CancelPrefixJob]{name: "cancel-prefix-job", body: (*record.Command).GetCancelPrefixJob, apply: (*applier).cancelPrefixJob},
 
 	// Sessions and uploads.

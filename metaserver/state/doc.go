@@ -55,7 +55,7 @@
 // Tests check the invariants after every step. [Rule] names the checks that safety depends
 // on. `make mutants` switches off one rule at a time and expects the tests to fail.
 //
-//   - references: the references of objects (live or in the trash), open uploads and jobs,
+//   - references: the references of objects (live or in the trash), uploads and jobs,
 //     counted per hash, equal the reference counts of the block records.
 //   - phases: a block is live if and only if it is referenced. A condemned block has
 //     neither copies nor drops. Only condemned blocks have pending nodes.
@@ -74,12 +74,12 @@
 //     draining node.
 //   - sessions: no session was opened above the present version. Every result row belongs
 //     to an open session and lies in its window of sequences.
-//   - uploads: pages are contiguous and belong to an upload, object or job.
+//   - uploads: pages are contiguous and belong to an upload, object, job or pending copy.
 //   - trash: a trashed object is whole and has exactly one row in the index by due time.
 //   - buckets: a bucket's row differs from the default settings.
 //   - objects, jobs: their content is whole, and a job has something left to do.
-//   - prefixes: where a delete of a prefix has already been, no object is left that it
-//     should have deleted.
+//   - prefixes: where a delete or move of a prefix has already been, no object is left that
+//     it should have removed. Each pending copy belongs to a running job.
 //   - audit: rows have known kinds and no version above the present one, and the cluster's
 //     row names the oldest of them.
 //   - join tokens: none was used more often than it may be.

@@ -61,6 +61,14 @@ func (f *request) addDeletePrefix(q *pb.DeletePrefixRequest) {
 	f.addNumber(4).addText(q.Bucket).addText(q.Prefix)
 }
 
+func (f *request) addCopyPrefix(q *pb.CopyPrefixRequest) {
+	kind := uint64(40)
+	if q.Moves {
+		kind = 41
+	}
+	f.addNumber(kind).addText(q.Bucket).addText(q.Prefix).addText(q.ToBucket).addText(q.ToPrefix)
+}
+
 func (f *request) addCreateUpload(q *record.CreateUpload) { f.addNumber(5).addText(q.Bucket) }
 
 func (f *request) addAppendUpload(q *pb.UploadAppendRequest) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -35,6 +36,8 @@ func sampleLevel2() []*record.Command {
 		{Body: &record.Command_DropOldAuthority{DropOldAuthority: &record.DropOldAuthority{IfVersion: sampleVersion(), Members: []string{"member"}, Nodes: []uint32{1}}}},
 		{Body: &record.Command_RemoveNode{RemoveNode: &record.RemoveNode{Node: 1, Answers: true, IfIncarnation: 1}}},
 		{ByAuthority: []byte("id"), Body: &record.Command_PutRecoveryKey{PutRecoveryKey: &record.RecoveryKey{PublicKey: []byte(strings.Repeat("p", 32)), Name: "ABCDE"}}},
+		copyPrefixCommand(&pb.CopyPrefixRequest{Bucket: "bucket", Prefix: "n", ToBucket: "other", ToPrefix: "m", Moves: true}),
+		copyStepCommand(protocol.Version{Generation: 2, Counter: 99}, 10),
 	})
 }
 
@@ -48,6 +51,10 @@ func sampleRowsLevel2() []sample {
 		{"row recovery key", &record.RecoveryKey{PublicKey: []byte("public"), Name: "ABCDE"}},
 		{"sealed secrets", &record.Secrets{Authority: []byte("authority"), SecretsKey: []byte("key")}},
 		{"row object", &record.Object{Labels: &pb.Labels{Data: []byte("labels"), Origin: sampleVersion()}}},
+		{"row prefix job", &record.PrefixJob{Copy: &pb.PrefixCopy{
+			ToBucket: "bucket", ToPrefix: "b/", Moves: true, Skipped: 4, Failed: 5, Failures: []*pb.CopyFailure{{Name: "a/1", Kind: 2}}, Pending: 7, Waits: true,
+		}}},
+		{"row pending copy", &record.PendingCopy{Version: sampleVersion(), Same: 2, Upload: idOf("upload"), Ready: 4}},
 		{"row trashed", &record.Trashed{DueElapsedMs: 6}},
 		{"row result", &record.Result{Asked: 4}},
 		{"row result of emptytrash", &record.Result{Body: &record.Result_EmptyTrash{EmptyTrash: &record.EmptyTrashResult{Next: "name", NextVersion: sampleVersion()}}}},

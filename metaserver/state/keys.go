@@ -19,6 +19,7 @@ import (
 //	'b' hash                         record.Block
 //	'c'                              record.Cluster
 //	'd' version(12)                  record.PrefixJob
+//	'e' version(12) name             record.PendingCopy of the prefix job of this version
 //	'i' identity                     node uint32
 //	'j' version(12)                  record.Job
 //	'k' bucket                       record.Bucket
@@ -51,6 +52,7 @@ const (
 	tableBlocks         = 'b'
 	tableCluster        = 'c'
 	tablePrefixJobs     = 'd'
+	tablePendingCopies  = 'e'
 	tableIdentities     = 'i'
 	tableJobs           = 'j'
 	tableBuckets        = 'k'
@@ -112,6 +114,11 @@ func keyJob(v protocol.Version) []byte {
 func keyBucket(bucket string) []byte { return keyInTable(tableBuckets, []byte(bucket)) }
 func keyPrefixJob(v protocol.Version) []byte {
 	return v.AppendBinary(append(make([]byte, 0, 1+protocol.VersionSize), tablePrefixJobs))
+}
+
+func keyPendingCopy(job protocol.Version, name string) []byte {
+	key := append(make([]byte, 0, 1+protocol.VersionSize+len(name)), tablePendingCopies)
+	return append(job.AppendBinary(key), name...)
 }
 
 func keyNode(id uint32) []byte {

@@ -22,7 +22,7 @@ import (
 //	   uploads copy blocks from objects (apply_copypage.go); a commit can delete another object
 //	   (apply_commit.go); revoked certificates (apply_revokecertificate.go);
 //	   a new authority (apply_replaceauthority.go); protocol.MaxOwnMetadata, and labels
-//	   of objects (apply_commit.go)
+//	   of objects (apply_commit.go); jobs that copy or move a prefix (apply_copyprefix.go)
 const FeatureLevel = 2
 
 // Level returns the present feature level; 0 before Bootstrap.

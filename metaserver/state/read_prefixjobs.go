@@ -7,7 +7,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// PrefixJobs lists the running deletes of prefixes, in the order in which they began. ended
+// PrefixJobs lists the running jobs on prefixes, in the order in which they began. ended
 // also includes finished ones. There are only a few (protocol.MaxPrefixJobs,
 // protocol.MaxEndedPrefixJobs).
 func PrefixJobs(r Reader, ended bool) ([]*record.PrefixJob, error) {
@@ -29,11 +29,12 @@ func PrefixJobInfo(j *record.PrefixJob) *pb.PrefixJobInfo {
 	return &pb.PrefixJobInfo{
 		Job: j.Upto, Bucket: j.Bucket, Prefix: j.Prefix, State: PrefixJobStateName(j.State), Cursor: j.Cursor,
 		Objects: j.Objects, Bytes: j.Bytes, References: j.References, Kept: j.Kept,
-		Request: j.Request, StartedUnixMs: j.StartedUnixMs, Ended: j.Ended, EndedUnixMs: j.EndedUnixMs,
+		Request: j.Request, StartedUnixMs: j.StartedUnixMs, Ended: j.Ended, EndedUnixMs: j.EndedUnixMs, Copy: j.Copy,
 	}
 }
 
-// ListPrefixJobs answers with the deletes of prefixes, oldest first.
+// ListPrefixJobs answers with one job, with the copies and moves, or with the deletes of
+// prefixes, oldest first.
 func ListPrefixJobs(r Reader, q *pb.PrefixListRequest) (*pb.PrefixListAnswer, error) {
 	cluster, err := ClusterRow(r)
 	if err != nil {
@@ -42,7 +43,7 @@ func ListPrefixJobs(r Reader, q *pb.PrefixListRequest) (*pb.PrefixListAnswer, er
 	jobs, err := PrefixJobs(r, q.Ended || q.Job != nil)
 	ans := &pb.PrefixListAnswer{Version: VersionToPB(PresentVersion(cluster))}
 	for _, j := range jobs {
-		if q.Job == nil || VersionFromPB(q.Job) == VersionFromPB(j.Upto) {
+		if q.Job == nil && q.Copies == (j.Copy != nil) || q.Job != nil && VersionFromPB(q.Job) == VersionFromPB(j.Upto) {
 			ans.Jobs = append(ans.Jobs, PrefixJobInfo(j))
 		}
 	}

@@ -151,13 +151,35 @@ func (a *applier) referenceBlocks(groups []mention, redundancy uint32, claims []
 	if refused != nil {
 		return a.refuseClaims(refused)
 	}
+	if refusal = a.storeMentions(groups); refusal == nil && a.err == nil {
+		a.raiseAckCounts(claims)
+	}
+	return refusal
+}
+
+// holdBlocks adds references to blocks that an object references, however few copies they
+// have (reclamation.md, CopyPrefix). If the entry has no room, it changes nothing and
+// returns a refusal.
+func (a *applier) holdBlocks(groups []mention, redundancy uint32) (refusal *record.Result) {
+	a.readMentions(groups)
+	for i := range groups {
+		m := &groups[i]
+		if m.row.Phase != record.Block_LIVE {
+			a.noteError(protocol.Errorf(protocol.Corrupt, "block %x is held by an object and is not live", m.hash))
+		}
+		gainReferences(m.row, redundancy, m.count)
+	}
+	return a.storeMentions(groups)
+}
+
+// storeMentions stores the changed records, or none of them if the entry has no room.
+func (a *applier) storeMentions(groups []mention) (refusal *record.Result) {
 	if refusal = a.guardRoom(groups); refusal != nil || a.err != nil {
 		return refusal
 	}
 	for i := range groups {
 		a.storeDraft(&groups[i].draft, groups[i].becomes)
 	}
-	a.raiseAckCounts(claims)
 	return nil
 }
 

@@ -109,8 +109,8 @@ const (
 	// ObjectKeepsRedundancy: an object's references ask for the redundancy that its bucket
 	// had when they were made.
 	ObjectKeepsRedundancy
-	// PrefixUpto: a delete of a prefix does not delete objects that were written after it
-	// began.
+	// PrefixUpto: a job on a prefix does not delete or replace objects that were written
+	// after it began.
 	PrefixUpto
 	// TrashKeepsReferences: an object in the trash keeps its references to blocks.
 	TrashKeepsReferences
@@ -129,6 +129,9 @@ const (
 	// MoveNamesVersion: a commit deletes another object only while that has the version that
 	// the commit names.
 	MoveNamesVersion
+	// CopyAwaitsQuorum: an object that a job copies appears only when each of its blocks has
+	// had a quorum (Q) of trusted copies.
+	CopyAwaitsQuorum
 
 	ruleEnd
 )

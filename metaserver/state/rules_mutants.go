@@ -36,7 +36,7 @@ var ruleNames = [ruleEnd]string{
 	QuorumOfHighest: "QuorumOfHighest", DropByHighest: "DropByHighest", ObjectKeepsRedundancy: "ObjectKeepsRedundancy",
 	PrefixUpto: "PrefixUpto", TrashKeepsReferences: "TrashKeepsReferences",
 	OneLeadersTime: "OneLeadersTime", TrashInTime: "TrashInTime", SameRequest: "SameRequest",
-	CopyNamesVersion: "CopyNamesVersion", MoveNamesVersion: "MoveNamesVersion",
+	CopyNamesVersion: "CopyNamesVersion", MoveNamesVersion: "MoveNamesVersion", CopyAwaitsQuorum: "CopyAwaitsQuorum",
 }
 
 // String returns the rule's name.

@@ -1,6 +1,7 @@
 package state_test
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -10,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// prefixVerbs returns functions that make the commands of prefix deletions.
+// prefixVerbs returns functions that make the commands of jobs on prefixes.
 func (s *scenario) prefixVerbs() map[string]func(*arguments) *record.Command {
 	return map[string]func(*arguments) *record.Command{
 		"deleteprefix": func(a *arguments) *record.Command {
@@ -19,6 +20,11 @@ func (s *scenario) prefixVerbs() map[string]func(*arguments) *record.Command {
 		},
 		"prefixstep": func(a *arguments) *record.Command {
 			return prefixStepCommand(s.parseVersion(a.text("job")), a.text("cursor"), uint32(a.number("count", protocol.MaxPrefixStep)))
+		},
+		"copyprefix": func(a *arguments) *record.Command { return s.buildCopyPrefix(a, false) },
+		"moveprefix": func(a *arguments) *record.Command { return s.buildCopyPrefix(a, true) },
+		"copystep": func(a *arguments) *record.Command {
+			return copyStepCommand(s.parseVersion(a.text("job")), uint32(a.number("count", protocol.MaxPrefixStep)))
 		},
 		"cancelprefix": func(a *arguments) *record.Command {
 			return &record.Command{Body: &record.Command_CancelPrefixJob{CancelPrefixJob: &record.CancelPrefixJob{Job: s.versionArgument(a, "job")}}}
@@ -32,6 +38,22 @@ func prefixStepCommand(job protocol.Version, cursor string, count uint32) *recor
 	}}}
 }
 
+// buildCopyPrefix reads the prefix and its bucket=, the new prefix to=, and its bucket into=.
+func (s *scenario) buildCopyPrefix(a *arguments, moves bool) *record.Command {
+	bucket := parseBucket(a)
+	return copyPrefixCommand(&pb.CopyPrefixRequest{
+		Call: s.parseCall(a), Bucket: bucket, Prefix: strings.Join(a.words, ""), ToBucket: cmp.Or(a.text("into"), bucket), ToPrefix: a.text("to"), Moves: moves,
+	})
+}
+
+func copyPrefixCommand(q *pb.CopyPrefixRequest) *record.Command {
+	return &record.Command{Body: &record.Command_CopyPrefix{CopyPrefix: q}}
+}
+
+func copyStepCommand(job protocol.Version, count uint32) *record.Command {
+	return &record.Command{Body: &record.Command_CopyPrefixStep{CopyPrefixStep: &record.CopyPrefixStep{Job: versionPB(job), Count: count}}}
+}
+
 func printPrefixStep(r *record.PrefixStepResult) string {
 	out := fmt.Sprintf(" ended %d kept %d", r.Ended, r.Kept)
 	if r.Stale {
@@ -43,7 +65,7 @@ func printPrefixStep(r *record.PrefixStepResult) string {
 	return out
 }
 
-// printPrefixJobs prints the prefix deletions.
+// printPrefixJobs prints the jobs on prefixes.
 func (s *scenario) printPrefixJobs(*arguments) string {
 	jobs, err := state.PrefixJobs(s.m.table, true)
 	s.requireNoError(err)
@@ -60,6 +82,12 @@ func (s *scenario) printPrefixJobs(*arguments) string {
 func printPrefixJob(j *record.PrefixJob) string {
 	out := fmt.Sprintf("prefix job %s %s of [%s] at [%s] ended %d with %d references, kept %d",
 		versionText(j.Upto), state.PrefixJobStateName(j.State), j.Prefix, j.Cursor, j.Objects, j.References, j.Kept)
+	if c := j.Copy; c != nil {
+		out += fmt.Sprintf(", to [%s/%s] moves %v skipped %d pending %d waits %v failed %d", c.ToBucket, c.ToPrefix, c.Moves, c.Skipped, c.Pending, c.Waits, c.Failed)
+		for _, f := range c.Failures {
+			out += fmt.Sprintf(" %s:%s", f.Name, protocol.Kind(f.Kind))
+		}
+	}
 	if j.Ended != nil {
 		out += " until " + versionText(j.Ended)
 	}
@@ -107,6 +135,9 @@ func printAudit(row *pb.AuditRow, name func([]byte) string) string {
 	out := fmt.Sprintf(" %s", strings.ToLower(strings.TrimPrefix(row.Kind.String(), "AUDIT_KIND_")))
 	if row.Kind == pb.AuditKind_AUDIT_KIND_PREFIX_BEGIN || row.Kind == pb.AuditKind_AUDIT_KIND_PREFIX_STEP || row.Kind == pb.AuditKind_AUDIT_KIND_PREFIX_CANCEL {
 		out += fmt.Sprintf(" [%s]", row.Prefix)
+	}
+	if row.ToBucket != "" {
+		out += fmt.Sprintf(" [%s/%s] to [%s/%s]", row.Bucket, row.Prefix, row.ToBucket, row.ToPrefix)
 	}
 	for _, o := range row.Objects {
 		out += printEnded(o.Name, o.Version.Counter, o.Ended.Counter)

@@ -370,6 +370,9 @@ const (
 	AuditKind_AUDIT_KIND_NODE_ADDED         AuditKind = 28
 	AuditKind_AUDIT_KIND_METASERVER_ADDED   AuditKind = 29
 	AuditKind_AUDIT_KIND_METASERVER_REMOVED AuditKind = 30
+	// A job started to copy or to move a prefix.
+	AuditKind_AUDIT_KIND_PREFIX_COPY AuditKind = 31
+	AuditKind_AUDIT_KIND_PREFIX_MOVE AuditKind = 32
 )
 
 // Enum value maps for AuditKind.
@@ -406,6 +409,8 @@ var (
 		28: "AUDIT_KIND_NODE_ADDED",
 		29: "AUDIT_KIND_METASERVER_ADDED",
 		30: "AUDIT_KIND_METASERVER_REMOVED",
+		31: "AUDIT_KIND_PREFIX_COPY",
+		32: "AUDIT_KIND_PREFIX_MOVE",
 	}
 	AuditKind_value = map[string]int32{
 		"AUDIT_KIND_UNKNOWN":             0,
@@ -439,6 +444,8 @@ var (
 		"AUDIT_KIND_NODE_ADDED":          28,
 		"AUDIT_KIND_METASERVER_ADDED":    29,
 		"AUDIT_KIND_METASERVER_REMOVED":  30,
+		"AUDIT_KIND_PREFIX_COPY":         31,
+		"AUDIT_KIND_PREFIX_MOVE":         32,
 	}
 )
 
@@ -640,7 +647,7 @@ func (x NodeChange_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeChange_Kind.Descriptor instead.
 func (NodeChange_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{130, 0}
+	return file_wire_proto_rawDescGZIP(), []int{134, 0}
 }
 
 type Finding_Severity int32
@@ -694,7 +701,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{161, 0}
+	return file_wire_proto_rawDescGZIP(), []int{165, 0}
 }
 
 // Version is protocol.Version.
@@ -8895,19 +8902,312 @@ func (x *DeletePrefixAnswer) GetJob() *Version {
 	return nil
 }
 
+// CopyPrefixRequest starts to copy or move every object of a bucket whose name begins
+// with prefix. In the new names, to_prefix stands in its place. It needs feature level 2.
+type CopyPrefixRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Call          *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
+	Bucket        string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	ToBucket      string                 `protobuf:"bytes,4,opt,name=to_bucket,json=toBucket,proto3" json:"to_bucket,omitempty"`
+	ToPrefix      string                 `protobuf:"bytes,5,opt,name=to_prefix,json=toPrefix,proto3" json:"to_prefix,omitempty"`
+	Moves         bool                   `protobuf:"varint,6,opt,name=moves,proto3" json:"moves,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyPrefixRequest) Reset() {
+	*x = CopyPrefixRequest{}
+	mi := &file_wire_proto_msgTypes[108]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyPrefixRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyPrefixRequest) ProtoMessage() {}
+
+func (x *CopyPrefixRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[108]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyPrefixRequest.ProtoReflect.Descriptor instead.
+func (*CopyPrefixRequest) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{108}
+}
+
+func (x *CopyPrefixRequest) GetCall() *Call {
+	if x != nil {
+		return x.Call
+	}
+	return nil
+}
+
+func (x *CopyPrefixRequest) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *CopyPrefixRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *CopyPrefixRequest) GetToBucket() string {
+	if x != nil {
+		return x.ToBucket
+	}
+	return ""
+}
+
+func (x *CopyPrefixRequest) GetToPrefix() string {
+	if x != nil {
+		return x.ToPrefix
+	}
+	return ""
+}
+
+func (x *CopyPrefixRequest) GetMoves() bool {
+	if x != nil {
+		return x.Moves
+	}
+	return false
+}
+
+type CopyPrefixAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the job: the version that started it.
+	Job           *Version `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyPrefixAnswer) Reset() {
+	*x = CopyPrefixAnswer{}
+	mi := &file_wire_proto_msgTypes[109]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyPrefixAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyPrefixAnswer) ProtoMessage() {}
+
+func (x *CopyPrefixAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[109]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyPrefixAnswer.ProtoReflect.Descriptor instead.
+func (*CopyPrefixAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{109}
+}
+
+func (x *CopyPrefixAnswer) GetJob() *Version {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+// PrefixCopy is what only jobs have that copy or move a prefix.
+type PrefixCopy struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	ToBucket string                 `protobuf:"bytes,1,opt,name=to_bucket,json=toBucket,proto3" json:"to_bucket,omitempty"`
+	ToPrefix string                 `protobuf:"bytes,2,opt,name=to_prefix,json=toPrefix,proto3" json:"to_prefix,omitempty"`
+	Moves    bool                   `protobuf:"varint,3,opt,name=moves,proto3" json:"moves,omitempty"`
+	// Objects of which the new name had a copy already.
+	Skipped uint64 `protobuf:"varint,4,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	// Objects that could not be copied, and the first MaxCopyFailures of them.
+	Failed   uint64         `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`
+	Failures []*CopyFailure `protobuf:"bytes,6,rep,name=failures,proto3" json:"failures,omitempty"`
+	// Objects that the cursor has passed and whose copies are not complete.
+	Pending uint32 `protobuf:"varint,7,opt,name=pending,proto3" json:"pending,omitempty"`
+	// The job can go on only when blocks of these objects have more copies.
+	Waits         bool `protobuf:"varint,8,opt,name=waits,proto3" json:"waits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrefixCopy) Reset() {
+	*x = PrefixCopy{}
+	mi := &file_wire_proto_msgTypes[110]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrefixCopy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrefixCopy) ProtoMessage() {}
+
+func (x *PrefixCopy) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[110]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrefixCopy.ProtoReflect.Descriptor instead.
+func (*PrefixCopy) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{110}
+}
+
+func (x *PrefixCopy) GetToBucket() string {
+	if x != nil {
+		return x.ToBucket
+	}
+	return ""
+}
+
+func (x *PrefixCopy) GetToPrefix() string {
+	if x != nil {
+		return x.ToPrefix
+	}
+	return ""
+}
+
+func (x *PrefixCopy) GetMoves() bool {
+	if x != nil {
+		return x.Moves
+	}
+	return false
+}
+
+func (x *PrefixCopy) GetSkipped() uint64 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
+func (x *PrefixCopy) GetFailed() uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *PrefixCopy) GetFailures() []*CopyFailure {
+	if x != nil {
+		return x.Failures
+	}
+	return nil
+}
+
+func (x *PrefixCopy) GetPending() uint32 {
+	if x != nil {
+		return x.Pending
+	}
+	return 0
+}
+
+func (x *PrefixCopy) GetWaits() bool {
+	if x != nil {
+		return x.Waits
+	}
+	return false
+}
+
+// CopyFailure is an object that a job could not copy or move.
+type CopyFailure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The number of a kind of error. invalid-argument: the new name is not possible.
+	// changed: the object was replaced during its copy. data-lost: a block has no copy.
+	Kind          uint32 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyFailure) Reset() {
+	*x = CopyFailure{}
+	mi := &file_wire_proto_msgTypes[111]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyFailure) ProtoMessage() {}
+
+func (x *CopyFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[111]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyFailure.ProtoReflect.Descriptor instead.
+func (*CopyFailure) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{111}
+}
+
+func (x *CopyFailure) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CopyFailure) GetKind() uint32 {
+	if x != nil {
+		return x.Kind
+	}
+	return 0
+}
+
 type PrefixListRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Also list ended jobs.
 	Ended bool `protobuf:"varint,1,opt,name=ended,proto3" json:"ended,omitempty"`
 	// Return only this job, running or ended.
-	Job           *Version `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
+	Job *Version `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
+	// List the jobs that copy or move, instead of those that delete.
+	Copies        bool `protobuf:"varint,3,opt,name=copies,proto3" json:"copies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PrefixListRequest) Reset() {
 	*x = PrefixListRequest{}
-	mi := &file_wire_proto_msgTypes[108]
+	mi := &file_wire_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8919,7 +9219,7 @@ func (x *PrefixListRequest) String() string {
 func (*PrefixListRequest) ProtoMessage() {}
 
 func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[108]
+	mi := &file_wire_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8932,7 +9232,7 @@ func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListRequest.ProtoReflect.Descriptor instead.
 func (*PrefixListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{108}
+	return file_wire_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *PrefixListRequest) GetEnded() bool {
@@ -8949,7 +9249,15 @@ func (x *PrefixListRequest) GetJob() *Version {
 	return nil
 }
 
-// PrefixJobInfo describes one prefix job, which deletes the objects of a prefix.
+func (x *PrefixListRequest) GetCopies() bool {
+	if x != nil {
+		return x.Copies
+	}
+	return false
+}
+
+// PrefixJobInfo describes one prefix job, which deletes, copies or moves the objects of a
+// prefix.
 type PrefixJobInfo struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Job    *Version               `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -8959,7 +9267,7 @@ type PrefixJobInfo struct {
 	State string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
 	// The last name that was examined.
 	Cursor string `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// Deleted objects, their plain bytes, and their references to blocks.
+	// Objects that are done, their plain bytes, and their references to blocks.
 	Objects    uint64 `protobuf:"varint,6,opt,name=objects,proto3" json:"objects,omitempty"`
 	Bytes      uint64 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	References uint64 `protobuf:"varint,8,opt,name=references,proto3" json:"references,omitempty"`
@@ -8970,13 +9278,15 @@ type PrefixJobInfo struct {
 	StartedUnixMs int64    `protobuf:"varint,11,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"`
 	Ended         *Version `protobuf:"bytes,12,opt,name=ended,proto3" json:"ended,omitempty"`
 	EndedUnixMs   int64    `protobuf:"varint,13,opt,name=ended_unix_ms,json=endedUnixMs,proto3" json:"ended_unix_ms,omitempty"`
+	// Absent if the job deletes.
+	Copy          *PrefixCopy `protobuf:"bytes,14,opt,name=copy,proto3" json:"copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PrefixJobInfo) Reset() {
 	*x = PrefixJobInfo{}
-	mi := &file_wire_proto_msgTypes[109]
+	mi := &file_wire_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8988,7 +9298,7 @@ func (x *PrefixJobInfo) String() string {
 func (*PrefixJobInfo) ProtoMessage() {}
 
 func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[109]
+	mi := &file_wire_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9001,7 +9311,7 @@ func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJobInfo.ProtoReflect.Descriptor instead.
 func (*PrefixJobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{109}
+	return file_wire_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *PrefixJobInfo) GetJob() *Version {
@@ -9095,6 +9405,13 @@ func (x *PrefixJobInfo) GetEndedUnixMs() int64 {
 	return 0
 }
 
+func (x *PrefixJobInfo) GetCopy() *PrefixCopy {
+	if x != nil {
+		return x.Copy
+	}
+	return nil
+}
+
 type PrefixListAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Oldest first.
@@ -9106,7 +9423,7 @@ type PrefixListAnswer struct {
 
 func (x *PrefixListAnswer) Reset() {
 	*x = PrefixListAnswer{}
-	mi := &file_wire_proto_msgTypes[110]
+	mi := &file_wire_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9118,7 +9435,7 @@ func (x *PrefixListAnswer) String() string {
 func (*PrefixListAnswer) ProtoMessage() {}
 
 func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[110]
+	mi := &file_wire_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9131,7 +9448,7 @@ func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{110}
+	return file_wire_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *PrefixListAnswer) GetJobs() []*PrefixJobInfo {
@@ -9157,7 +9474,7 @@ type PrefixCancelRequest struct {
 
 func (x *PrefixCancelRequest) Reset() {
 	*x = PrefixCancelRequest{}
-	mi := &file_wire_proto_msgTypes[111]
+	mi := &file_wire_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9169,7 +9486,7 @@ func (x *PrefixCancelRequest) String() string {
 func (*PrefixCancelRequest) ProtoMessage() {}
 
 func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[111]
+	mi := &file_wire_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9182,7 +9499,7 @@ func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelRequest.ProtoReflect.Descriptor instead.
 func (*PrefixCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{111}
+	return file_wire_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *PrefixCancelRequest) GetJob() *Version {
@@ -9201,7 +9518,7 @@ type PrefixCancelAnswer struct {
 
 func (x *PrefixCancelAnswer) Reset() {
 	*x = PrefixCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[112]
+	mi := &file_wire_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9213,7 +9530,7 @@ func (x *PrefixCancelAnswer) String() string {
 func (*PrefixCancelAnswer) ProtoMessage() {}
 
 func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[112]
+	mi := &file_wire_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9226,7 +9543,7 @@ func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{112}
+	return file_wire_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PrefixCancelAnswer) GetVersion() *Version {
@@ -9256,7 +9573,8 @@ type AuditRow struct {
 	// drop, lost: the node of each hash. remove-node, node-added: the node.
 	Nodes []uint32 `protobuf:"varint,11,rep,packed,name=nodes,proto3" json:"nodes,omitempty"`
 	// unreference: the versions that ended the objects or uploads. prefix-step and
-	// prefix-cancel: the version that started the job.
+	// prefix-cancel, and what a copy or move of a prefix has removed: the version that started
+	// the job.
 	Causes []*Version `protobuf:"bytes,12,rep,name=causes,proto3" json:"causes,omitempty"`
 	Upload []byte     `protobuf:"bytes,13,opt,name=upload,proto3" json:"upload,omitempty"`
 	// remove-node: whether the loss of blocks was accepted, and how many blocks kept
@@ -9287,14 +9605,17 @@ type AuditRow struct {
 	Address string `protobuf:"bytes,25,opt,name=address,proto3" json:"address,omitempty"`
 	// The id of the key for whose holder the sender acted: that of the client of an S3
 	// gateway. Empty if the sender acted for itself.
-	ForKey        string `protobuf:"bytes,26,opt,name=for_key,json=forKey,proto3" json:"for_key,omitempty"`
+	ForKey string `protobuf:"bytes,26,opt,name=for_key,json=forKey,proto3" json:"for_key,omitempty"`
+	// prefix-copy, prefix-move and their prefix-cancel: where the objects go.
+	ToBucket      string `protobuf:"bytes,27,opt,name=to_bucket,json=toBucket,proto3" json:"to_bucket,omitempty"`
+	ToPrefix      string `protobuf:"bytes,28,opt,name=to_prefix,json=toPrefix,proto3" json:"to_prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AuditRow) Reset() {
 	*x = AuditRow{}
-	mi := &file_wire_proto_msgTypes[113]
+	mi := &file_wire_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9306,7 +9627,7 @@ func (x *AuditRow) String() string {
 func (*AuditRow) ProtoMessage() {}
 
 func (x *AuditRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[113]
+	mi := &file_wire_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9319,7 +9640,7 @@ func (x *AuditRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRow.ProtoReflect.Descriptor instead.
 func (*AuditRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{113}
+	return file_wire_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *AuditRow) GetVersion() *Version {
@@ -9504,6 +9825,20 @@ func (x *AuditRow) GetForKey() string {
 	return ""
 }
 
+func (x *AuditRow) GetToBucket() string {
+	if x != nil {
+		return x.ToBucket
+	}
+	return ""
+}
+
+func (x *AuditRow) GetToPrefix() string {
+	if x != nil {
+		return x.ToPrefix
+	}
+	return ""
+}
+
 // AuditSetting is a setting that was changed. Its name is that of the field in the request.
 type AuditSetting struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9516,7 +9851,7 @@ type AuditSetting struct {
 
 func (x *AuditSetting) Reset() {
 	*x = AuditSetting{}
-	mi := &file_wire_proto_msgTypes[114]
+	mi := &file_wire_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9528,7 +9863,7 @@ func (x *AuditSetting) String() string {
 func (*AuditSetting) ProtoMessage() {}
 
 func (x *AuditSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[114]
+	mi := &file_wire_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9541,7 +9876,7 @@ func (x *AuditSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditSetting.ProtoReflect.Descriptor instead.
 func (*AuditSetting) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{114}
+	return file_wire_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *AuditSetting) GetName() string {
@@ -9579,7 +9914,7 @@ type AuditObject struct {
 
 func (x *AuditObject) Reset() {
 	*x = AuditObject{}
-	mi := &file_wire_proto_msgTypes[115]
+	mi := &file_wire_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9591,7 +9926,7 @@ func (x *AuditObject) String() string {
 func (*AuditObject) ProtoMessage() {}
 
 func (x *AuditObject) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[115]
+	mi := &file_wire_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9604,7 +9939,7 @@ func (x *AuditObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditObject.ProtoReflect.Descriptor instead.
 func (*AuditObject) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{115}
+	return file_wire_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *AuditObject) GetName() string {
@@ -9646,7 +9981,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_wire_proto_msgTypes[116]
+	mi := &file_wire_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9658,7 +9993,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[116]
+	mi := &file_wire_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9671,7 +10006,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{116}
+	return file_wire_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *AuditRequest) GetAfter() *Version {
@@ -9746,7 +10081,7 @@ type AuditAnswer struct {
 
 func (x *AuditAnswer) Reset() {
 	*x = AuditAnswer{}
-	mi := &file_wire_proto_msgTypes[117]
+	mi := &file_wire_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9758,7 +10093,7 @@ func (x *AuditAnswer) String() string {
 func (*AuditAnswer) ProtoMessage() {}
 
 func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[117]
+	mi := &file_wire_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9771,7 +10106,7 @@ func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditAnswer.ProtoReflect.Descriptor instead.
 func (*AuditAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{117}
+	return file_wire_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *AuditAnswer) GetRows() []*AuditRow {
@@ -9830,7 +10165,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_wire_proto_msgTypes[118]
+	mi := &file_wire_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9842,7 +10177,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[118]
+	mi := &file_wire_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9855,7 +10190,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{118}
+	return file_wire_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Grant) GetVerbs() uint32 {
@@ -9902,7 +10237,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_wire_proto_msgTypes[119]
+	mi := &file_wire_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9914,7 +10249,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[119]
+	mi := &file_wire_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9927,7 +10262,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{119}
+	return file_wire_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *KeyInfo) GetId() string {
@@ -10017,7 +10352,7 @@ type KeyCreateRequest struct {
 
 func (x *KeyCreateRequest) Reset() {
 	*x = KeyCreateRequest{}
-	mi := &file_wire_proto_msgTypes[120]
+	mi := &file_wire_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10029,7 +10364,7 @@ func (x *KeyCreateRequest) String() string {
 func (*KeyCreateRequest) ProtoMessage() {}
 
 func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[120]
+	mi := &file_wire_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10042,7 +10377,7 @@ func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateRequest.ProtoReflect.Descriptor instead.
 func (*KeyCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{120}
+	return file_wire_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *KeyCreateRequest) GetName() string {
@@ -10092,7 +10427,7 @@ type KeyCreateAnswer struct {
 
 func (x *KeyCreateAnswer) Reset() {
 	*x = KeyCreateAnswer{}
-	mi := &file_wire_proto_msgTypes[121]
+	mi := &file_wire_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10104,7 +10439,7 @@ func (x *KeyCreateAnswer) String() string {
 func (*KeyCreateAnswer) ProtoMessage() {}
 
 func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[121]
+	mi := &file_wire_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10117,7 +10452,7 @@ func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCreateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{121}
+	return file_wire_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *KeyCreateAnswer) GetKey() *KeyInfo {
@@ -10155,7 +10490,7 @@ type KeyListRequest struct {
 
 func (x *KeyListRequest) Reset() {
 	*x = KeyListRequest{}
-	mi := &file_wire_proto_msgTypes[122]
+	mi := &file_wire_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10167,7 +10502,7 @@ func (x *KeyListRequest) String() string {
 func (*KeyListRequest) ProtoMessage() {}
 
 func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[122]
+	mi := &file_wire_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10180,7 +10515,7 @@ func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{122}
+	return file_wire_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *KeyListRequest) GetId() string {
@@ -10215,7 +10550,7 @@ type KeyListAnswer struct {
 
 func (x *KeyListAnswer) Reset() {
 	*x = KeyListAnswer{}
-	mi := &file_wire_proto_msgTypes[123]
+	mi := &file_wire_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10227,7 +10562,7 @@ func (x *KeyListAnswer) String() string {
 func (*KeyListAnswer) ProtoMessage() {}
 
 func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[123]
+	mi := &file_wire_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10240,7 +10575,7 @@ func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListAnswer.ProtoReflect.Descriptor instead.
 func (*KeyListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{123}
+	return file_wire_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *KeyListAnswer) GetKeys() []*KeyInfo {
@@ -10281,7 +10616,7 @@ type KeyRotateRequest struct {
 
 func (x *KeyRotateRequest) Reset() {
 	*x = KeyRotateRequest{}
-	mi := &file_wire_proto_msgTypes[124]
+	mi := &file_wire_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10293,7 +10628,7 @@ func (x *KeyRotateRequest) String() string {
 func (*KeyRotateRequest) ProtoMessage() {}
 
 func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[124]
+	mi := &file_wire_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10306,7 +10641,7 @@ func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateRequest.ProtoReflect.Descriptor instead.
 func (*KeyRotateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{124}
+	return file_wire_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *KeyRotateRequest) GetId() string {
@@ -10348,7 +10683,7 @@ type KeyRotateAnswer struct {
 
 func (x *KeyRotateAnswer) Reset() {
 	*x = KeyRotateAnswer{}
-	mi := &file_wire_proto_msgTypes[125]
+	mi := &file_wire_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10360,7 +10695,7 @@ func (x *KeyRotateAnswer) String() string {
 func (*KeyRotateAnswer) ProtoMessage() {}
 
 func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[125]
+	mi := &file_wire_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10373,7 +10708,7 @@ func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRotateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{125}
+	return file_wire_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *KeyRotateAnswer) GetKey() *KeyInfo {
@@ -10412,7 +10747,7 @@ type KeySigningRequest struct {
 
 func (x *KeySigningRequest) Reset() {
 	*x = KeySigningRequest{}
-	mi := &file_wire_proto_msgTypes[126]
+	mi := &file_wire_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10424,7 +10759,7 @@ func (x *KeySigningRequest) String() string {
 func (*KeySigningRequest) ProtoMessage() {}
 
 func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[126]
+	mi := &file_wire_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10437,7 +10772,7 @@ func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningRequest.ProtoReflect.Descriptor instead.
 func (*KeySigningRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{126}
+	return file_wire_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *KeySigningRequest) GetId() string {
@@ -10480,7 +10815,7 @@ type KeySigningAnswer struct {
 
 func (x *KeySigningAnswer) Reset() {
 	*x = KeySigningAnswer{}
-	mi := &file_wire_proto_msgTypes[127]
+	mi := &file_wire_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10492,7 +10827,7 @@ func (x *KeySigningAnswer) String() string {
 func (*KeySigningAnswer) ProtoMessage() {}
 
 func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[127]
+	mi := &file_wire_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10505,7 +10840,7 @@ func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningAnswer.ProtoReflect.Descriptor instead.
 func (*KeySigningAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{127}
+	return file_wire_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *KeySigningAnswer) GetKey() *KeyInfo {
@@ -10538,7 +10873,7 @@ type KeyRevokeRequest struct {
 
 func (x *KeyRevokeRequest) Reset() {
 	*x = KeyRevokeRequest{}
-	mi := &file_wire_proto_msgTypes[128]
+	mi := &file_wire_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10550,7 +10885,7 @@ func (x *KeyRevokeRequest) String() string {
 func (*KeyRevokeRequest) ProtoMessage() {}
 
 func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[128]
+	mi := &file_wire_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10563,7 +10898,7 @@ func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeRequest.ProtoReflect.Descriptor instead.
 func (*KeyRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{128}
+	return file_wire_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *KeyRevokeRequest) GetId() string {
@@ -10582,7 +10917,7 @@ type KeyRevokeAnswer struct {
 
 func (x *KeyRevokeAnswer) Reset() {
 	*x = KeyRevokeAnswer{}
-	mi := &file_wire_proto_msgTypes[129]
+	mi := &file_wire_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10594,7 +10929,7 @@ func (x *KeyRevokeAnswer) String() string {
 func (*KeyRevokeAnswer) ProtoMessage() {}
 
 func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[129]
+	mi := &file_wire_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10607,7 +10942,7 @@ func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRevokeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{129}
+	return file_wire_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *KeyRevokeAnswer) GetVersion() *Version {
@@ -10630,7 +10965,7 @@ type NodeChange struct {
 
 func (x *NodeChange) Reset() {
 	*x = NodeChange{}
-	mi := &file_wire_proto_msgTypes[130]
+	mi := &file_wire_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10642,7 +10977,7 @@ func (x *NodeChange) String() string {
 func (*NodeChange) ProtoMessage() {}
 
 func (x *NodeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[130]
+	mi := &file_wire_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10655,7 +10990,7 @@ func (x *NodeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChange.ProtoReflect.Descriptor instead.
 func (*NodeChange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{130}
+	return file_wire_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *NodeChange) GetNode() uint32 {
@@ -10697,7 +11032,7 @@ type NodeListRequest struct {
 
 func (x *NodeListRequest) Reset() {
 	*x = NodeListRequest{}
-	mi := &file_wire_proto_msgTypes[131]
+	mi := &file_wire_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10709,7 +11044,7 @@ func (x *NodeListRequest) String() string {
 func (*NodeListRequest) ProtoMessage() {}
 
 func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[131]
+	mi := &file_wire_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10722,7 +11057,7 @@ func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListRequest.ProtoReflect.Descriptor instead.
 func (*NodeListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{131}
+	return file_wire_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *NodeListRequest) GetLevel() Level {
@@ -10771,7 +11106,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_wire_proto_msgTypes[132]
+	mi := &file_wire_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10783,7 +11118,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[132]
+	mi := &file_wire_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10796,7 +11131,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{132}
+	return file_wire_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *NodeInfo) GetNode() *BlockNode {
@@ -10921,7 +11256,7 @@ type NodeListAnswer struct {
 
 func (x *NodeListAnswer) Reset() {
 	*x = NodeListAnswer{}
-	mi := &file_wire_proto_msgTypes[133]
+	mi := &file_wire_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10933,7 +11268,7 @@ func (x *NodeListAnswer) String() string {
 func (*NodeListAnswer) ProtoMessage() {}
 
 func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[133]
+	mi := &file_wire_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10946,7 +11281,7 @@ func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListAnswer.ProtoReflect.Descriptor instead.
 func (*NodeListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{133}
+	return file_wire_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *NodeListAnswer) GetNodes() []*NodeInfo {
@@ -10975,7 +11310,7 @@ type NodeStopRequest struct {
 
 func (x *NodeStopRequest) Reset() {
 	*x = NodeStopRequest{}
-	mi := &file_wire_proto_msgTypes[134]
+	mi := &file_wire_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10987,7 +11322,7 @@ func (x *NodeStopRequest) String() string {
 func (*NodeStopRequest) ProtoMessage() {}
 
 func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[134]
+	mi := &file_wire_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11000,7 +11335,7 @@ func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopRequest.ProtoReflect.Descriptor instead.
 func (*NodeStopRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{134}
+	return file_wire_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *NodeStopRequest) GetNode() uint32 {
@@ -11033,7 +11368,7 @@ type NodeStopAnswer struct {
 
 func (x *NodeStopAnswer) Reset() {
 	*x = NodeStopAnswer{}
-	mi := &file_wire_proto_msgTypes[135]
+	mi := &file_wire_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11045,7 +11380,7 @@ func (x *NodeStopAnswer) String() string {
 func (*NodeStopAnswer) ProtoMessage() {}
 
 func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[135]
+	mi := &file_wire_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11058,7 +11393,7 @@ func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopAnswer.ProtoReflect.Descriptor instead.
 func (*NodeStopAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{135}
+	return file_wire_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *NodeStopAnswer) GetMayStop() bool {
@@ -11109,7 +11444,7 @@ type NodeSetRequest struct {
 
 func (x *NodeSetRequest) Reset() {
 	*x = NodeSetRequest{}
-	mi := &file_wire_proto_msgTypes[136]
+	mi := &file_wire_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11121,7 +11456,7 @@ func (x *NodeSetRequest) String() string {
 func (*NodeSetRequest) ProtoMessage() {}
 
 func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[136]
+	mi := &file_wire_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11134,7 +11469,7 @@ func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetRequest.ProtoReflect.Descriptor instead.
 func (*NodeSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{136}
+	return file_wire_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *NodeSetRequest) GetNode() uint32 {
@@ -11167,7 +11502,7 @@ type NodeSetAnswer struct {
 
 func (x *NodeSetAnswer) Reset() {
 	*x = NodeSetAnswer{}
-	mi := &file_wire_proto_msgTypes[137]
+	mi := &file_wire_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11179,7 +11514,7 @@ func (x *NodeSetAnswer) String() string {
 func (*NodeSetAnswer) ProtoMessage() {}
 
 func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[137]
+	mi := &file_wire_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11192,7 +11527,7 @@ func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetAnswer.ProtoReflect.Descriptor instead.
 func (*NodeSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{137}
+	return file_wire_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *NodeSetAnswer) GetVersion() *Version {
@@ -11212,7 +11547,7 @@ type NodeRemoveRequest struct {
 
 func (x *NodeRemoveRequest) Reset() {
 	*x = NodeRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[138]
+	mi := &file_wire_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11224,7 +11559,7 @@ func (x *NodeRemoveRequest) String() string {
 func (*NodeRemoveRequest) ProtoMessage() {}
 
 func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[138]
+	mi := &file_wire_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11237,7 +11572,7 @@ func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveRequest.ProtoReflect.Descriptor instead.
 func (*NodeRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{138}
+	return file_wire_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *NodeRemoveRequest) GetNode() uint32 {
@@ -11263,7 +11598,7 @@ type NodeRemoveAnswer struct {
 
 func (x *NodeRemoveAnswer) Reset() {
 	*x = NodeRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[139]
+	mi := &file_wire_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11275,7 +11610,7 @@ func (x *NodeRemoveAnswer) String() string {
 func (*NodeRemoveAnswer) ProtoMessage() {}
 
 func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[139]
+	mi := &file_wire_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11288,7 +11623,7 @@ func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*NodeRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{139}
+	return file_wire_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *NodeRemoveAnswer) GetVersion() *Version {
@@ -11308,7 +11643,7 @@ type LayoutPlanRequest struct {
 
 func (x *LayoutPlanRequest) Reset() {
 	*x = LayoutPlanRequest{}
-	mi := &file_wire_proto_msgTypes[140]
+	mi := &file_wire_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11320,7 +11655,7 @@ func (x *LayoutPlanRequest) String() string {
 func (*LayoutPlanRequest) ProtoMessage() {}
 
 func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[140]
+	mi := &file_wire_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11333,7 +11668,7 @@ func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanRequest.ProtoReflect.Descriptor instead.
 func (*LayoutPlanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{140}
+	return file_wire_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *LayoutPlanRequest) GetChanges() []*NodeChange {
@@ -11367,7 +11702,7 @@ type LayoutPlanAnswer struct {
 
 func (x *LayoutPlanAnswer) Reset() {
 	*x = LayoutPlanAnswer{}
-	mi := &file_wire_proto_msgTypes[141]
+	mi := &file_wire_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11379,7 +11714,7 @@ func (x *LayoutPlanAnswer) String() string {
 func (*LayoutPlanAnswer) ProtoMessage() {}
 
 func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[141]
+	mi := &file_wire_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11392,7 +11727,7 @@ func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutPlanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{141}
+	return file_wire_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *LayoutPlanAnswer) GetLayoutVersion() uint64 {
@@ -11495,7 +11830,7 @@ type LayoutShare struct {
 
 func (x *LayoutShare) Reset() {
 	*x = LayoutShare{}
-	mi := &file_wire_proto_msgTypes[142]
+	mi := &file_wire_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11507,7 +11842,7 @@ func (x *LayoutShare) String() string {
 func (*LayoutShare) ProtoMessage() {}
 
 func (x *LayoutShare) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[142]
+	mi := &file_wire_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11520,7 +11855,7 @@ func (x *LayoutShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutShare.ProtoReflect.Descriptor instead.
 func (*LayoutShare) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{142}
+	return file_wire_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *LayoutShare) GetNode() uint32 {
@@ -11585,7 +11920,7 @@ type LayoutApplyRequest struct {
 
 func (x *LayoutApplyRequest) Reset() {
 	*x = LayoutApplyRequest{}
-	mi := &file_wire_proto_msgTypes[143]
+	mi := &file_wire_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11597,7 +11932,7 @@ func (x *LayoutApplyRequest) String() string {
 func (*LayoutApplyRequest) ProtoMessage() {}
 
 func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[143]
+	mi := &file_wire_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11610,7 +11945,7 @@ func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyRequest.ProtoReflect.Descriptor instead.
 func (*LayoutApplyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{143}
+	return file_wire_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *LayoutApplyRequest) GetIfLayoutVersion() uint64 {
@@ -11659,7 +11994,7 @@ type LayoutApplyAnswer struct {
 
 func (x *LayoutApplyAnswer) Reset() {
 	*x = LayoutApplyAnswer{}
-	mi := &file_wire_proto_msgTypes[144]
+	mi := &file_wire_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11671,7 +12006,7 @@ func (x *LayoutApplyAnswer) String() string {
 func (*LayoutApplyAnswer) ProtoMessage() {}
 
 func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[144]
+	mi := &file_wire_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11684,7 +12019,7 @@ func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutApplyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{144}
+	return file_wire_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *LayoutApplyAnswer) GetLayoutVersion() uint64 {
@@ -11716,7 +12051,7 @@ type LayoutHistoryRequest struct {
 
 func (x *LayoutHistoryRequest) Reset() {
 	*x = LayoutHistoryRequest{}
-	mi := &file_wire_proto_msgTypes[145]
+	mi := &file_wire_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11728,7 +12063,7 @@ func (x *LayoutHistoryRequest) String() string {
 func (*LayoutHistoryRequest) ProtoMessage() {}
 
 func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[145]
+	mi := &file_wire_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11741,7 +12076,7 @@ func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryRequest.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{145}
+	return file_wire_proto_rawDescGZIP(), []int{149}
 }
 
 type LayoutHistoryAnswer struct {
@@ -11753,7 +12088,7 @@ type LayoutHistoryAnswer struct {
 
 func (x *LayoutHistoryAnswer) Reset() {
 	*x = LayoutHistoryAnswer{}
-	mi := &file_wire_proto_msgTypes[146]
+	mi := &file_wire_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11765,7 +12100,7 @@ func (x *LayoutHistoryAnswer) String() string {
 func (*LayoutHistoryAnswer) ProtoMessage() {}
 
 func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[146]
+	mi := &file_wire_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11778,7 +12113,7 @@ func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{146}
+	return file_wire_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *LayoutHistoryAnswer) GetLayouts() []*LayoutEvent {
@@ -11805,7 +12140,7 @@ type LayoutEvent struct {
 
 func (x *LayoutEvent) Reset() {
 	*x = LayoutEvent{}
-	mi := &file_wire_proto_msgTypes[147]
+	mi := &file_wire_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11817,7 +12152,7 @@ func (x *LayoutEvent) String() string {
 func (*LayoutEvent) ProtoMessage() {}
 
 func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[147]
+	mi := &file_wire_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11830,7 +12165,7 @@ func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutEvent.ProtoReflect.Descriptor instead.
 func (*LayoutEvent) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{147}
+	return file_wire_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *LayoutEvent) GetLayoutVersion() uint64 {
@@ -11892,7 +12227,7 @@ type JobListRequest struct {
 
 func (x *JobListRequest) Reset() {
 	*x = JobListRequest{}
-	mi := &file_wire_proto_msgTypes[148]
+	mi := &file_wire_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11904,7 +12239,7 @@ func (x *JobListRequest) String() string {
 func (*JobListRequest) ProtoMessage() {}
 
 func (x *JobListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[148]
+	mi := &file_wire_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11917,7 +12252,7 @@ func (x *JobListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListRequest.ProtoReflect.Descriptor instead.
 func (*JobListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{148}
+	return file_wire_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *JobListRequest) GetEnded() bool {
@@ -11932,7 +12267,7 @@ type JobInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For example "sweep-12" or "delete-1.77".
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// "layout", "rebuild", "return", "rebalance", "drain", "delete".
+	// "layout", "rebuild", "return", "rebalance", "drain", "delete", "copy", "move".
 	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	// running, done, canceled or superseded.
 	State         string `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
@@ -11954,7 +12289,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_wire_proto_msgTypes[149]
+	mi := &file_wire_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11966,7 +12301,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[149]
+	mi := &file_wire_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11979,7 +12314,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{149}
+	return file_wire_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *JobInfo) GetId() string {
@@ -12090,7 +12425,7 @@ type JobListAnswer struct {
 
 func (x *JobListAnswer) Reset() {
 	*x = JobListAnswer{}
-	mi := &file_wire_proto_msgTypes[150]
+	mi := &file_wire_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12102,7 +12437,7 @@ func (x *JobListAnswer) String() string {
 func (*JobListAnswer) ProtoMessage() {}
 
 func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[150]
+	mi := &file_wire_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12115,7 +12450,7 @@ func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListAnswer.ProtoReflect.Descriptor instead.
 func (*JobListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{150}
+	return file_wire_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *JobListAnswer) GetJobs() []*JobInfo {
@@ -12141,7 +12476,7 @@ type JobCancelRequest struct {
 
 func (x *JobCancelRequest) Reset() {
 	*x = JobCancelRequest{}
-	mi := &file_wire_proto_msgTypes[151]
+	mi := &file_wire_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12153,7 +12488,7 @@ func (x *JobCancelRequest) String() string {
 func (*JobCancelRequest) ProtoMessage() {}
 
 func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[151]
+	mi := &file_wire_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12166,7 +12501,7 @@ func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelRequest.ProtoReflect.Descriptor instead.
 func (*JobCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{151}
+	return file_wire_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *JobCancelRequest) GetId() string {
@@ -12185,7 +12520,7 @@ type JobCancelAnswer struct {
 
 func (x *JobCancelAnswer) Reset() {
 	*x = JobCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[152]
+	mi := &file_wire_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12197,7 +12532,7 @@ func (x *JobCancelAnswer) String() string {
 func (*JobCancelAnswer) ProtoMessage() {}
 
 func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[152]
+	mi := &file_wire_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12210,7 +12545,7 @@ func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelAnswer.ProtoReflect.Descriptor instead.
 func (*JobCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{152}
+	return file_wire_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *JobCancelAnswer) GetVersion() *Version {
@@ -12229,7 +12564,7 @@ type MemberListRequest struct {
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_wire_proto_msgTypes[153]
+	mi := &file_wire_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12241,7 +12576,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[153]
+	mi := &file_wire_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12254,7 +12589,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{153}
+	return file_wire_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *MemberListRequest) GetLevel() Level {
@@ -12277,7 +12612,7 @@ type MemberListAnswer struct {
 
 func (x *MemberListAnswer) Reset() {
 	*x = MemberListAnswer{}
-	mi := &file_wire_proto_msgTypes[154]
+	mi := &file_wire_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12289,7 +12624,7 @@ func (x *MemberListAnswer) String() string {
 func (*MemberListAnswer) ProtoMessage() {}
 
 func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[154]
+	mi := &file_wire_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12302,7 +12637,7 @@ func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListAnswer.ProtoReflect.Descriptor instead.
 func (*MemberListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{154}
+	return file_wire_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *MemberListAnswer) GetMembers() []*MetaMember {
@@ -12332,7 +12667,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[155]
+	mi := &file_wire_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12344,7 +12679,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[155]
+	mi := &file_wire_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12357,7 +12692,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{155}
+	return file_wire_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *MemberRemoveRequest) GetId() string {
@@ -12387,7 +12722,7 @@ type MemberRemoveAnswer struct {
 
 func (x *MemberRemoveAnswer) Reset() {
 	*x = MemberRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[156]
+	mi := &file_wire_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12399,7 +12734,7 @@ func (x *MemberRemoveAnswer) String() string {
 func (*MemberRemoveAnswer) ProtoMessage() {}
 
 func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[156]
+	mi := &file_wire_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12412,7 +12747,7 @@ func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*MemberRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{156}
+	return file_wire_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *MemberRemoveAnswer) GetVoters() uint32 {
@@ -12447,7 +12782,7 @@ type MemberTransferRequest struct {
 
 func (x *MemberTransferRequest) Reset() {
 	*x = MemberTransferRequest{}
-	mi := &file_wire_proto_msgTypes[157]
+	mi := &file_wire_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12459,7 +12794,7 @@ func (x *MemberTransferRequest) String() string {
 func (*MemberTransferRequest) ProtoMessage() {}
 
 func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[157]
+	mi := &file_wire_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12472,7 +12807,7 @@ func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferRequest.ProtoReflect.Descriptor instead.
 func (*MemberTransferRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{157}
+	return file_wire_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *MemberTransferRequest) GetTo() string {
@@ -12493,7 +12828,7 @@ type MemberTransferAnswer struct {
 
 func (x *MemberTransferAnswer) Reset() {
 	*x = MemberTransferAnswer{}
-	mi := &file_wire_proto_msgTypes[158]
+	mi := &file_wire_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12505,7 +12840,7 @@ func (x *MemberTransferAnswer) String() string {
 func (*MemberTransferAnswer) ProtoMessage() {}
 
 func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[158]
+	mi := &file_wire_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12518,7 +12853,7 @@ func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferAnswer.ProtoReflect.Descriptor instead.
 func (*MemberTransferAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{158}
+	return file_wire_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *MemberTransferAnswer) GetFrom() string {
@@ -12545,7 +12880,7 @@ type FindingsRequest struct {
 
 func (x *FindingsRequest) Reset() {
 	*x = FindingsRequest{}
-	mi := &file_wire_proto_msgTypes[159]
+	mi := &file_wire_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12557,7 +12892,7 @@ func (x *FindingsRequest) String() string {
 func (*FindingsRequest) ProtoMessage() {}
 
 func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[159]
+	mi := &file_wire_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12570,7 +12905,7 @@ func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsRequest.ProtoReflect.Descriptor instead.
 func (*FindingsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{159}
+	return file_wire_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *FindingsRequest) GetLevel() Level {
@@ -12593,7 +12928,7 @@ type FindingsAnswer struct {
 
 func (x *FindingsAnswer) Reset() {
 	*x = FindingsAnswer{}
-	mi := &file_wire_proto_msgTypes[160]
+	mi := &file_wire_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12605,7 +12940,7 @@ func (x *FindingsAnswer) String() string {
 func (*FindingsAnswer) ProtoMessage() {}
 
 func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[160]
+	mi := &file_wire_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12618,7 +12953,7 @@ func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsAnswer.ProtoReflect.Descriptor instead.
 func (*FindingsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{160}
+	return file_wire_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *FindingsAnswer) GetFindings() []*Finding {
@@ -12657,7 +12992,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_proto_msgTypes[161]
+	mi := &file_wire_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12669,7 +13004,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[161]
+	mi := &file_wire_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12682,7 +13017,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{161}
+	return file_wire_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -12726,7 +13061,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_wire_proto_msgTypes[162]
+	mi := &file_wire_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12738,7 +13073,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[162]
+	mi := &file_wire_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12751,7 +13086,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{162}
+	return file_wire_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *BatchRequest) GetPath() string {
@@ -12778,7 +13113,7 @@ type BatchAnswer struct {
 
 func (x *BatchAnswer) Reset() {
 	*x = BatchAnswer{}
-	mi := &file_wire_proto_msgTypes[163]
+	mi := &file_wire_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12790,7 +13125,7 @@ func (x *BatchAnswer) String() string {
 func (*BatchAnswer) ProtoMessage() {}
 
 func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[163]
+	mi := &file_wire_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12803,7 +13138,7 @@ func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchAnswer.ProtoReflect.Descriptor instead.
 func (*BatchAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{163}
+	return file_wire_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *BatchAnswer) GetOutcomes() []*BatchOutcome {
@@ -12830,7 +13165,7 @@ type BatchOutcome struct {
 
 func (x *BatchOutcome) Reset() {
 	*x = BatchOutcome{}
-	mi := &file_wire_proto_msgTypes[164]
+	mi := &file_wire_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12842,7 +13177,7 @@ func (x *BatchOutcome) String() string {
 func (*BatchOutcome) ProtoMessage() {}
 
 func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[164]
+	mi := &file_wire_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12855,7 +13190,7 @@ func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOutcome.ProtoReflect.Descriptor instead.
 func (*BatchOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{164}
+	return file_wire_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *BatchOutcome) GetAnswer() []byte {
@@ -13625,10 +13960,33 @@ const file_wire_proto_rawDesc = "" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x03 \x01(\tR\x06prefix\":\n" +
 	"\x12DeletePrefixAnswer\x12$\n" +
-	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"O\n" +
+	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\xb8\x01\n" +
+	"\x11CopyPrefixRequest\x12#\n" +
+	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
+	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x16\n" +
+	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x1b\n" +
+	"\tto_bucket\x18\x04 \x01(\tR\btoBucket\x12\x1b\n" +
+	"\tto_prefix\x18\x05 \x01(\tR\btoPrefix\x12\x14\n" +
+	"\x05moves\x18\x06 \x01(\bR\x05moves\"8\n" +
+	"\x10CopyPrefixAnswer\x12$\n" +
+	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\xf2\x01\n" +
+	"\n" +
+	"PrefixCopy\x12\x1b\n" +
+	"\tto_bucket\x18\x01 \x01(\tR\btoBucket\x12\x1b\n" +
+	"\tto_prefix\x18\x02 \x01(\tR\btoPrefix\x12\x14\n" +
+	"\x05moves\x18\x03 \x01(\bR\x05moves\x12\x18\n" +
+	"\askipped\x18\x04 \x01(\x04R\askipped\x12\x16\n" +
+	"\x06failed\x18\x05 \x01(\x04R\x06failed\x122\n" +
+	"\bfailures\x18\x06 \x03(\v2\x16.ashlar.v1.CopyFailureR\bfailures\x12\x18\n" +
+	"\apending\x18\a \x01(\rR\apending\x12\x14\n" +
+	"\x05waits\x18\b \x01(\bR\x05waits\"5\n" +
+	"\vCopyFailure\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\rR\x04kind\"g\n" +
 	"\x11PrefixListRequest\x12\x14\n" +
 	"\x05ended\x18\x01 \x01(\bR\x05ended\x12$\n" +
-	"\x03job\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\x87\x03\n" +
+	"\x03job\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x03job\x12\x16\n" +
+	"\x06copies\x18\x03 \x01(\bR\x06copies\"\xb2\x03\n" +
 	"\rPrefixJobInfo\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x16\n" +
@@ -13645,14 +14003,15 @@ const file_wire_proto_rawDesc = "" +
 	" \x01(\tR\arequest\x12&\n" +
 	"\x0fstarted_unix_ms\x18\v \x01(\x03R\rstartedUnixMs\x12(\n" +
 	"\x05ended\x18\f \x01(\v2\x12.ashlar.v1.VersionR\x05ended\x12\"\n" +
-	"\rended_unix_ms\x18\r \x01(\x03R\vendedUnixMs\"n\n" +
+	"\rended_unix_ms\x18\r \x01(\x03R\vendedUnixMs\x12)\n" +
+	"\x04copy\x18\x0e \x01(\v2\x15.ashlar.v1.PrefixCopyR\x04copy\"n\n" +
 	"\x10PrefixListAnswer\x12,\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x18.ashlar.v1.PrefixJobInfoR\x04jobs\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\";\n" +
 	"\x13PrefixCancelRequest\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"B\n" +
 	"\x12PrefixCancelAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xbd\x06\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xf7\x06\n" +
 	"\bAuditRow\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\rR\bsequence\x12(\n" +
@@ -13682,7 +14041,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x04role\x18\x17 \x01(\tR\x04role\x12\x14\n" +
 	"\x05token\x18\x18 \x01(\tR\x05token\x12\x18\n" +
 	"\aaddress\x18\x19 \x01(\tR\aaddress\x12\x17\n" +
-	"\afor_key\x18\x1a \x01(\tR\x06forKey\"P\n" +
+	"\afor_key\x18\x1a \x01(\tR\x06forKey\x12\x1b\n" +
+	"\tto_bucket\x18\x1b \x01(\tR\btoBucket\x12\x1b\n" +
+	"\tto_prefix\x18\x1c \x01(\tR\btoPrefix\"P\n" +
 	"\fAuditSetting\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\x04R\x06before\x12\x14\n" +
@@ -13986,7 +14347,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x13TRASH_CAUSE_UNKNOWN\x10\x00\x12\x17\n" +
 	"\x13TRASH_CAUSE_DELETED\x10\x01\x12\x1b\n" +
 	"\x17TRASH_CAUSE_OVERWRITTEN\x10\x02\x12\x16\n" +
-	"\x12TRASH_CAUSE_PREFIX\x10\x03*\xed\x06\n" +
+	"\x12TRASH_CAUSE_PREFIX\x10\x03*\xa5\a\n" +
 	"\tAuditKind\x12\x16\n" +
 	"\x12AUDIT_KIND_UNKNOWN\x10\x00\x12\x18\n" +
 	"\x14AUDIT_KIND_OVERWRITE\x10\x01\x12\x15\n" +
@@ -14019,7 +14380,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x1dAUDIT_KIND_CERTIFICATE_ISSUED\x10\x1b\x12\x19\n" +
 	"\x15AUDIT_KIND_NODE_ADDED\x10\x1c\x12\x1f\n" +
 	"\x1bAUDIT_KIND_METASERVER_ADDED\x10\x1d\x12!\n" +
-	"\x1dAUDIT_KIND_METASERVER_REMOVED\x10\x1eB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\x1dAUDIT_KIND_METASERVER_REMOVED\x10\x1e\x12\x1a\n" +
+	"\x16AUDIT_KIND_PREFIX_COPY\x10\x1f\x12\x1a\n" +
+	"\x16AUDIT_KIND_PREFIX_MOVE\x10 B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_proto_rawDescOnce sync.Once
@@ -14034,7 +14397,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 165)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 169)
 var file_wire_proto_goTypes = []any{
 	(Level)(0),                       // 0: ashlar.v1.Level
 	(NodeState)(0),                   // 1: ashlar.v1.NodeState
@@ -14154,63 +14517,67 @@ var file_wire_proto_goTypes = []any{
 	(*BucketGetAnswer)(nil),          // 115: ashlar.v1.BucketGetAnswer
 	(*DeletePrefixRequest)(nil),      // 116: ashlar.v1.DeletePrefixRequest
 	(*DeletePrefixAnswer)(nil),       // 117: ashlar.v1.DeletePrefixAnswer
-	(*PrefixListRequest)(nil),        // 118: ashlar.v1.PrefixListRequest
-	(*PrefixJobInfo)(nil),            // 119: ashlar.v1.PrefixJobInfo
-	(*PrefixListAnswer)(nil),         // 120: ashlar.v1.PrefixListAnswer
-	(*PrefixCancelRequest)(nil),      // 121: ashlar.v1.PrefixCancelRequest
-	(*PrefixCancelAnswer)(nil),       // 122: ashlar.v1.PrefixCancelAnswer
-	(*AuditRow)(nil),                 // 123: ashlar.v1.AuditRow
-	(*AuditSetting)(nil),             // 124: ashlar.v1.AuditSetting
-	(*AuditObject)(nil),              // 125: ashlar.v1.AuditObject
-	(*AuditRequest)(nil),             // 126: ashlar.v1.AuditRequest
-	(*AuditAnswer)(nil),              // 127: ashlar.v1.AuditAnswer
-	(*Grant)(nil),                    // 128: ashlar.v1.Grant
-	(*KeyInfo)(nil),                  // 129: ashlar.v1.KeyInfo
-	(*KeyCreateRequest)(nil),         // 130: ashlar.v1.KeyCreateRequest
-	(*KeyCreateAnswer)(nil),          // 131: ashlar.v1.KeyCreateAnswer
-	(*KeyListRequest)(nil),           // 132: ashlar.v1.KeyListRequest
-	(*KeyListAnswer)(nil),            // 133: ashlar.v1.KeyListAnswer
-	(*KeyRotateRequest)(nil),         // 134: ashlar.v1.KeyRotateRequest
-	(*KeyRotateAnswer)(nil),          // 135: ashlar.v1.KeyRotateAnswer
-	(*KeySigningRequest)(nil),        // 136: ashlar.v1.KeySigningRequest
-	(*KeySigningAnswer)(nil),         // 137: ashlar.v1.KeySigningAnswer
-	(*KeyRevokeRequest)(nil),         // 138: ashlar.v1.KeyRevokeRequest
-	(*KeyRevokeAnswer)(nil),          // 139: ashlar.v1.KeyRevokeAnswer
-	(*NodeChange)(nil),               // 140: ashlar.v1.NodeChange
-	(*NodeListRequest)(nil),          // 141: ashlar.v1.NodeListRequest
-	(*NodeInfo)(nil),                 // 142: ashlar.v1.NodeInfo
-	(*NodeListAnswer)(nil),           // 143: ashlar.v1.NodeListAnswer
-	(*NodeStopRequest)(nil),          // 144: ashlar.v1.NodeStopRequest
-	(*NodeStopAnswer)(nil),           // 145: ashlar.v1.NodeStopAnswer
-	(*NodeSetRequest)(nil),           // 146: ashlar.v1.NodeSetRequest
-	(*NodeSetAnswer)(nil),            // 147: ashlar.v1.NodeSetAnswer
-	(*NodeRemoveRequest)(nil),        // 148: ashlar.v1.NodeRemoveRequest
-	(*NodeRemoveAnswer)(nil),         // 149: ashlar.v1.NodeRemoveAnswer
-	(*LayoutPlanRequest)(nil),        // 150: ashlar.v1.LayoutPlanRequest
-	(*LayoutPlanAnswer)(nil),         // 151: ashlar.v1.LayoutPlanAnswer
-	(*LayoutShare)(nil),              // 152: ashlar.v1.LayoutShare
-	(*LayoutApplyRequest)(nil),       // 153: ashlar.v1.LayoutApplyRequest
-	(*LayoutApplyAnswer)(nil),        // 154: ashlar.v1.LayoutApplyAnswer
-	(*LayoutHistoryRequest)(nil),     // 155: ashlar.v1.LayoutHistoryRequest
-	(*LayoutHistoryAnswer)(nil),      // 156: ashlar.v1.LayoutHistoryAnswer
-	(*LayoutEvent)(nil),              // 157: ashlar.v1.LayoutEvent
-	(*JobListRequest)(nil),           // 158: ashlar.v1.JobListRequest
-	(*JobInfo)(nil),                  // 159: ashlar.v1.JobInfo
-	(*JobListAnswer)(nil),            // 160: ashlar.v1.JobListAnswer
-	(*JobCancelRequest)(nil),         // 161: ashlar.v1.JobCancelRequest
-	(*JobCancelAnswer)(nil),          // 162: ashlar.v1.JobCancelAnswer
-	(*MemberListRequest)(nil),        // 163: ashlar.v1.MemberListRequest
-	(*MemberListAnswer)(nil),         // 164: ashlar.v1.MemberListAnswer
-	(*MemberRemoveRequest)(nil),      // 165: ashlar.v1.MemberRemoveRequest
-	(*MemberRemoveAnswer)(nil),       // 166: ashlar.v1.MemberRemoveAnswer
-	(*MemberTransferRequest)(nil),    // 167: ashlar.v1.MemberTransferRequest
-	(*MemberTransferAnswer)(nil),     // 168: ashlar.v1.MemberTransferAnswer
-	(*FindingsRequest)(nil),          // 169: ashlar.v1.FindingsRequest
-	(*FindingsAnswer)(nil),           // 170: ashlar.v1.FindingsAnswer
-	(*Finding)(nil),                  // 171: ashlar.v1.Finding
-	(*BatchRequest)(nil),             // 172: ashlar.v1.BatchRequest
-	(*BatchAnswer)(nil),              // 173: ashlar.v1.BatchAnswer
-	(*BatchOutcome)(nil),             // 174: ashlar.v1.BatchOutcome
+	(*CopyPrefixRequest)(nil),        // 118: ashlar.v1.CopyPrefixRequest
+	(*CopyPrefixAnswer)(nil),         // 119: ashlar.v1.CopyPrefixAnswer
+	(*PrefixCopy)(nil),               // 120: ashlar.v1.PrefixCopy
+	(*CopyFailure)(nil),              // 121: ashlar.v1.CopyFailure
+	(*PrefixListRequest)(nil),        // 122: ashlar.v1.PrefixListRequest
+	(*PrefixJobInfo)(nil),            // 123: ashlar.v1.PrefixJobInfo
+	(*PrefixListAnswer)(nil),         // 124: ashlar.v1.PrefixListAnswer
+	(*PrefixCancelRequest)(nil),      // 125: ashlar.v1.PrefixCancelRequest
+	(*PrefixCancelAnswer)(nil),       // 126: ashlar.v1.PrefixCancelAnswer
+	(*AuditRow)(nil),                 // 127: ashlar.v1.AuditRow
+	(*AuditSetting)(nil),             // 128: ashlar.v1.AuditSetting
+	(*AuditObject)(nil),              // 129: ashlar.v1.AuditObject
+	(*AuditRequest)(nil),             // 130: ashlar.v1.AuditRequest
+	(*AuditAnswer)(nil),              // 131: ashlar.v1.AuditAnswer
+	(*Grant)(nil),                    // 132: ashlar.v1.Grant
+	(*KeyInfo)(nil),                  // 133: ashlar.v1.KeyInfo
+	(*KeyCreateRequest)(nil),         // 134: ashlar.v1.KeyCreateRequest
+	(*KeyCreateAnswer)(nil),          // 135: ashlar.v1.KeyCreateAnswer
+	(*KeyListRequest)(nil),           // 136: ashlar.v1.KeyListRequest
+	(*KeyListAnswer)(nil),            // 137: ashlar.v1.KeyListAnswer
+	(*KeyRotateRequest)(nil),         // 138: ashlar.v1.KeyRotateRequest
+	(*KeyRotateAnswer)(nil),          // 139: ashlar.v1.KeyRotateAnswer
+	(*KeySigningRequest)(nil),        // 140: ashlar.v1.KeySigningRequest
+	(*KeySigningAnswer)(nil),         // 141: ashlar.v1.KeySigningAnswer
+	(*KeyRevokeRequest)(nil),         // 142: ashlar.v1.KeyRevokeRequest
+	(*KeyRevokeAnswer)(nil),          // 143: ashlar.v1.KeyRevokeAnswer
+	(*NodeChange)(nil),               // 144: ashlar.v1.NodeChange
+	(*NodeListRequest)(nil),          // 145: ashlar.v1.NodeListRequest
+	(*NodeInfo)(nil),                 // 146: ashlar.v1.NodeInfo
+	(*NodeListAnswer)(nil),           // 147: ashlar.v1.NodeListAnswer
+	(*NodeStopRequest)(nil),          // 148: ashlar.v1.NodeStopRequest
+	(*NodeStopAnswer)(nil),           // 149: ashlar.v1.NodeStopAnswer
+	(*NodeSetRequest)(nil),           // 150: ashlar.v1.NodeSetRequest
+	(*NodeSetAnswer)(nil),            // 151: ashlar.v1.NodeSetAnswer
+	(*NodeRemoveRequest)(nil),        // 152: ashlar.v1.NodeRemoveRequest
+	(*NodeRemoveAnswer)(nil),         // 153: ashlar.v1.NodeRemoveAnswer
+	(*LayoutPlanRequest)(nil),        // 154: ashlar.v1.LayoutPlanRequest
+	(*LayoutPlanAnswer)(nil),         // 155: ashlar.v1.LayoutPlanAnswer
+	(*LayoutShare)(nil),              // 156: ashlar.v1.LayoutShare
+	(*LayoutApplyRequest)(nil),       // 157: ashlar.v1.LayoutApplyRequest
+	(*LayoutApplyAnswer)(nil),        // 158: ashlar.v1.LayoutApplyAnswer
+	(*LayoutHistoryRequest)(nil),     // 159: ashlar.v1.LayoutHistoryRequest
+	(*LayoutHistoryAnswer)(nil),      // 160: ashlar.v1.LayoutHistoryAnswer
+	(*LayoutEvent)(nil),              // 161: ashlar.v1.LayoutEvent
+	(*JobListRequest)(nil),           // 162: ashlar.v1.JobListRequest
+	(*JobInfo)(nil),                  // 163: ashlar.v1.JobInfo
+	(*JobListAnswer)(nil),            // 164: ashlar.v1.JobListAnswer
+	(*JobCancelRequest)(nil),         // 165: ashlar.v1.JobCancelRequest
+	(*JobCancelAnswer)(nil),          // 166: ashlar.v1.JobCancelAnswer
+	(*MemberListRequest)(nil),        // 167: ashlar.v1.MemberListRequest
+	(*MemberListAnswer)(nil),         // 168: ashlar.v1.MemberListAnswer
+	(*MemberRemoveRequest)(nil),      // 169: ashlar.v1.MemberRemoveRequest
+	(*MemberRemoveAnswer)(nil),       // 170: ashlar.v1.MemberRemoveAnswer
+	(*MemberTransferRequest)(nil),    // 171: ashlar.v1.MemberTransferRequest
+	(*MemberTransferAnswer)(nil),     // 172: ashlar.v1.MemberTransferAnswer
+	(*FindingsRequest)(nil),          // 173: ashlar.v1.FindingsRequest
+	(*FindingsAnswer)(nil),           // 174: ashlar.v1.FindingsAnswer
+	(*Finding)(nil),                  // 175: ashlar.v1.Finding
+	(*BatchRequest)(nil),             // 176: ashlar.v1.BatchRequest
+	(*BatchAnswer)(nil),              // 177: ashlar.v1.BatchAnswer
+	(*BatchOutcome)(nil),             // 178: ashlar.v1.BatchOutcome
 }
 var file_wire_proto_depIdxs = []int32{
 	6,   // 0: ashlar.v1.Precondition.kind:type_name -> ashlar.v1.Precondition.Kind
@@ -14349,76 +14716,80 @@ var file_wire_proto_depIdxs = []int32{
 	10,  // 133: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
 	15,  // 134: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
 	10,  // 135: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
-	10,  // 136: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
-	10,  // 137: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
-	10,  // 138: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
-	119, // 139: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
-	10,  // 140: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 141: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
-	10,  // 142: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 143: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
-	5,   // 144: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
-	125, // 145: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
-	10,  // 146: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
-	10,  // 147: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
-	124, // 148: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
-	140, // 149: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
-	10,  // 150: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
-	10,  // 151: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
-	10,  // 152: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
-	5,   // 153: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
-	0,   // 154: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
-	123, // 155: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
-	10,  // 156: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
-	10,  // 157: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
-	10,  // 158: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
-	128, // 159: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
-	10,  // 160: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
-	10,  // 161: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
-	128, // 162: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
-	129, // 163: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	10,  // 164: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
-	129, // 165: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	10,  // 166: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 167: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
-	129, // 168: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	10,  // 169: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
-	129, // 170: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
-	10,  // 171: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 172: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
-	8,   // 173: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
-	0,   // 174: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
-	17,  // 175: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
-	142, // 176: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
-	10,  // 177: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 178: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
-	1,   // 179: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
-	10,  // 180: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 181: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
-	140, // 182: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
-	140, // 183: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
-	152, // 184: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
-	140, // 185: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
-	10,  // 186: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
-	157, // 187: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
-	140, // 188: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
-	10,  // 189: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
-	10,  // 190: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
-	159, // 191: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
-	10,  // 192: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
-	10,  // 193: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 194: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	75,  // 195: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	0,   // 196: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	171, // 197: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	10,  // 198: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	9,   // 199: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	174, // 200: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
-	201, // [201:201] is the sub-list for method output_type
-	201, // [201:201] is the sub-list for method input_type
-	201, // [201:201] is the sub-list for extension type_name
-	201, // [201:201] is the sub-list for extension extendee
-	0,   // [0:201] is the sub-list for field type_name
+	15,  // 136: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
+	10,  // 137: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
+	121, // 138: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
+	10,  // 139: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
+	10,  // 140: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
+	10,  // 141: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
+	120, // 142: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
+	123, // 143: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
+	10,  // 144: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 145: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
+	10,  // 146: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 147: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
+	5,   // 148: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
+	129, // 149: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
+	10,  // 150: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
+	10,  // 151: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
+	128, // 152: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
+	144, // 153: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
+	10,  // 154: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
+	10,  // 155: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
+	10,  // 156: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
+	5,   // 157: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
+	0,   // 158: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
+	127, // 159: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
+	10,  // 160: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
+	10,  // 161: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
+	10,  // 162: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
+	132, // 163: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
+	10,  // 164: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
+	10,  // 165: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
+	132, // 166: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
+	133, // 167: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	10,  // 168: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
+	133, // 169: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	10,  // 170: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 171: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
+	133, // 172: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	10,  // 173: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
+	133, // 174: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
+	10,  // 175: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 176: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
+	8,   // 177: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
+	0,   // 178: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
+	17,  // 179: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
+	146, // 180: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
+	10,  // 181: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 182: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
+	1,   // 183: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
+	10,  // 184: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 185: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
+	144, // 186: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
+	144, // 187: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
+	156, // 188: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
+	144, // 189: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
+	10,  // 190: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
+	161, // 191: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
+	144, // 192: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
+	10,  // 193: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
+	10,  // 194: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
+	163, // 195: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
+	10,  // 196: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
+	10,  // 197: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 198: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	75,  // 199: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	0,   // 200: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	175, // 201: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	10,  // 202: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	9,   // 203: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	178, // 204: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
+	205, // [205:205] is the sub-list for method output_type
+	205, // [205:205] is the sub-list for method input_type
+	205, // [205:205] is the sub-list for extension type_name
+	205, // [205:205] is the sub-list for extension extendee
+	0,   // [0:205] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -14435,7 +14806,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   165,
+			NumMessages:   169,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -74,7 +74,7 @@ func (x Block_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Block_Phase.Descriptor instead.
 func (Block_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{60, 0}
+	return file_record_proto_rawDescGZIP(), []int{61, 0}
 }
 
 type Sweep_State int32
@@ -126,7 +126,7 @@ func (x Sweep_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Sweep_State.Descriptor instead.
 func (Sweep_State) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{70, 0}
+	return file_record_proto_rawDescGZIP(), []int{71, 0}
 }
 
 type PrefixJob_State int32
@@ -175,7 +175,7 @@ func (x PrefixJob_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PrefixJob_State.Descriptor instead.
 func (PrefixJob_State) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{80, 0}
+	return file_record_proto_rawDescGZIP(), []int{81, 0}
 }
 
 // Entry is one log entry: commands applied in order in one atomic batch.
@@ -296,6 +296,8 @@ type Command struct {
 	//	*Command_ReplaceAuthority
 	//	*Command_DropOldAuthority
 	//	*Command_PutRecoveryKey
+	//	*Command_CopyPrefix
+	//	*Command_CopyPrefixStep
 	Body isCommand_Body `protobuf_oneof:"body"`
 	// The id of the authority that has issued the sender's certificate, if the command makes
 	// something with which the sender could get another certificate or key.
@@ -872,6 +874,24 @@ func (x *Command) GetPutRecoveryKey() *RecoveryKey {
 	return nil
 }
 
+func (x *Command) GetCopyPrefix() *pb.CopyPrefixRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Command_CopyPrefix); ok {
+			return x.CopyPrefix
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetCopyPrefixStep() *CopyPrefixStep {
+	if x != nil {
+		if x, ok := x.Body.(*Command_CopyPrefixStep); ok {
+			return x.CopyPrefixStep
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetByAuthority() []byte {
 	if x != nil {
 		return x.ByAuthority
@@ -1093,6 +1113,14 @@ type Command_PutRecoveryKey struct {
 	PutRecoveryKey *RecoveryKey `protobuf:"bytes,75,opt,name=put_recovery_key,json=putRecoveryKey,proto3,oneof"`
 }
 
+type Command_CopyPrefix struct {
+	CopyPrefix *pb.CopyPrefixRequest `protobuf:"bytes,77,opt,name=copy_prefix,json=copyPrefix,proto3,oneof"`
+}
+
+type Command_CopyPrefixStep struct {
+	CopyPrefixStep *CopyPrefixStep `protobuf:"bytes,78,opt,name=copy_prefix_step,json=copyPrefixStep,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Body() {}
 
 func (*Command_OpenSession) isCommand_Body() {}
@@ -1196,6 +1224,10 @@ func (*Command_ReplaceAuthority) isCommand_Body() {}
 func (*Command_DropOldAuthority) isCommand_Body() {}
 
 func (*Command_PutRecoveryKey) isCommand_Body() {}
+
+func (*Command_CopyPrefix) isCommand_Body() {}
+
+func (*Command_CopyPrefixStep) isCommand_Body() {}
 
 // Bootstrap is the first entry of a cluster's log.
 type Bootstrap struct {
@@ -3050,7 +3082,63 @@ func (x *DeletePrefixStep) GetCount() uint32 {
 	return 0
 }
 
-// CancelPrefixJob stops a delete of a prefix; what has ended stays ended.
+// CopyPrefixStep does the next work of a copy or move of a prefix. It names no cursor: a
+// step that is repeated does the work after that.
+type CopyPrefixStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The job's key: the version that began it.
+	Job *pb.Version `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	// The step ends when it has looked at this many names and blocks.
+	Count         uint32 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyPrefixStep) Reset() {
+	*x = CopyPrefixStep{}
+	mi := &file_record_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyPrefixStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyPrefixStep) ProtoMessage() {}
+
+func (x *CopyPrefixStep) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyPrefixStep.ProtoReflect.Descriptor instead.
+func (*CopyPrefixStep) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *CopyPrefixStep) GetJob() *pb.Version {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+func (x *CopyPrefixStep) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+// CancelPrefixJob stops a job on a prefix; what it has done stays done.
 type CancelPrefixJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           *pb.Version            `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -3060,7 +3148,7 @@ type CancelPrefixJob struct {
 
 func (x *CancelPrefixJob) Reset() {
 	*x = CancelPrefixJob{}
-	mi := &file_record_proto_msgTypes[33]
+	mi := &file_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3072,7 +3160,7 @@ func (x *CancelPrefixJob) String() string {
 func (*CancelPrefixJob) ProtoMessage() {}
 
 func (x *CancelPrefixJob) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[33]
+	mi := &file_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3085,7 +3173,7 @@ func (x *CancelPrefixJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelPrefixJob.ProtoReflect.Descriptor instead.
 func (*CancelPrefixJob) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{33}
+	return file_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CancelPrefixJob) GetJob() *pb.Version {
@@ -3115,7 +3203,7 @@ type ChangeLayout struct {
 
 func (x *ChangeLayout) Reset() {
 	*x = ChangeLayout{}
-	mi := &file_record_proto_msgTypes[34]
+	mi := &file_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3127,7 +3215,7 @@ func (x *ChangeLayout) String() string {
 func (*ChangeLayout) ProtoMessage() {}
 
 func (x *ChangeLayout) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[34]
+	mi := &file_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3140,7 +3228,7 @@ func (x *ChangeLayout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeLayout.ProtoReflect.Descriptor instead.
 func (*ChangeLayout) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{34}
+	return file_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ChangeLayout) GetIfLayoutVersion() uint64 {
@@ -3197,7 +3285,7 @@ type SetNodeState struct {
 
 func (x *SetNodeState) Reset() {
 	*x = SetNodeState{}
-	mi := &file_record_proto_msgTypes[35]
+	mi := &file_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3209,7 +3297,7 @@ func (x *SetNodeState) String() string {
 func (*SetNodeState) ProtoMessage() {}
 
 func (x *SetNodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[35]
+	mi := &file_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3222,7 +3310,7 @@ func (x *SetNodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeState.ProtoReflect.Descriptor instead.
 func (*SetNodeState) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{35}
+	return file_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SetNodeState) GetNode() uint32 {
@@ -3282,7 +3370,7 @@ type SweepStep struct {
 
 func (x *SweepStep) Reset() {
 	*x = SweepStep{}
-	mi := &file_record_proto_msgTypes[36]
+	mi := &file_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3294,7 +3382,7 @@ func (x *SweepStep) String() string {
 func (*SweepStep) ProtoMessage() {}
 
 func (x *SweepStep) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[36]
+	mi := &file_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3307,7 +3395,7 @@ func (x *SweepStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepStep.ProtoReflect.Descriptor instead.
 func (*SweepStep) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{36}
+	return file_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SweepStep) GetSweep() uint64 {
@@ -3341,7 +3429,7 @@ type MoveSettled struct {
 
 func (x *MoveSettled) Reset() {
 	*x = MoveSettled{}
-	mi := &file_record_proto_msgTypes[37]
+	mi := &file_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3353,7 +3441,7 @@ func (x *MoveSettled) String() string {
 func (*MoveSettled) ProtoMessage() {}
 
 func (x *MoveSettled) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[37]
+	mi := &file_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3366,7 +3454,7 @@ func (x *MoveSettled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveSettled.ProtoReflect.Descriptor instead.
 func (*MoveSettled) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{37}
+	return file_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *MoveSettled) GetHashes() []byte {
@@ -3385,7 +3473,7 @@ type CancelSweep struct {
 
 func (x *CancelSweep) Reset() {
 	*x = CancelSweep{}
-	mi := &file_record_proto_msgTypes[38]
+	mi := &file_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3397,7 +3485,7 @@ func (x *CancelSweep) String() string {
 func (*CancelSweep) ProtoMessage() {}
 
 func (x *CancelSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[38]
+	mi := &file_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3410,7 +3498,7 @@ func (x *CancelSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelSweep.ProtoReflect.Descriptor instead.
 func (*CancelSweep) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{38}
+	return file_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CancelSweep) GetSweep() uint64 {
@@ -3429,7 +3517,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_record_proto_msgTypes[39]
+	mi := &file_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3441,7 +3529,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[39]
+	mi := &file_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3454,7 +3542,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{39}
+	return file_record_proto_rawDescGZIP(), []int{40}
 }
 
 // PutJoinToken adds a token with which servers and operators get certificates.
@@ -3474,7 +3562,7 @@ type PutJoinToken struct {
 
 func (x *PutJoinToken) Reset() {
 	*x = PutJoinToken{}
-	mi := &file_record_proto_msgTypes[40]
+	mi := &file_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3486,7 +3574,7 @@ func (x *PutJoinToken) String() string {
 func (*PutJoinToken) ProtoMessage() {}
 
 func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[40]
+	mi := &file_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3499,7 +3587,7 @@ func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutJoinToken.ProtoReflect.Descriptor instead.
 func (*PutJoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{40}
+	return file_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PutJoinToken) GetId() []byte {
@@ -3550,7 +3638,7 @@ type UseJoinToken struct {
 
 func (x *UseJoinToken) Reset() {
 	*x = UseJoinToken{}
-	mi := &file_record_proto_msgTypes[41]
+	mi := &file_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3562,7 +3650,7 @@ func (x *UseJoinToken) String() string {
 func (*UseJoinToken) ProtoMessage() {}
 
 func (x *UseJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[41]
+	mi := &file_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3575,7 +3663,7 @@ func (x *UseJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseJoinToken.ProtoReflect.Descriptor instead.
 func (*UseJoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{41}
+	return file_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *UseJoinToken) GetId() []byte {
@@ -3608,7 +3696,7 @@ type RemoveJoinToken struct {
 
 func (x *RemoveJoinToken) Reset() {
 	*x = RemoveJoinToken{}
-	mi := &file_record_proto_msgTypes[42]
+	mi := &file_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3620,7 +3708,7 @@ func (x *RemoveJoinToken) String() string {
 func (*RemoveJoinToken) ProtoMessage() {}
 
 func (x *RemoveJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[42]
+	mi := &file_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3633,7 +3721,7 @@ func (x *RemoveJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveJoinToken.ProtoReflect.Descriptor instead.
 func (*RemoveJoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{42}
+	return file_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RemoveJoinToken) GetId() []byte {
@@ -3659,7 +3747,7 @@ type PutKey struct {
 
 func (x *PutKey) Reset() {
 	*x = PutKey{}
-	mi := &file_record_proto_msgTypes[43]
+	mi := &file_record_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3671,7 +3759,7 @@ func (x *PutKey) String() string {
 func (*PutKey) ProtoMessage() {}
 
 func (x *PutKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[43]
+	mi := &file_record_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3684,7 +3772,7 @@ func (x *PutKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutKey.ProtoReflect.Descriptor instead.
 func (*PutKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{43}
+	return file_record_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PutKey) GetId() string {
@@ -3736,7 +3824,7 @@ type RotateKey struct {
 
 func (x *RotateKey) Reset() {
 	*x = RotateKey{}
-	mi := &file_record_proto_msgTypes[44]
+	mi := &file_record_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3748,7 +3836,7 @@ func (x *RotateKey) String() string {
 func (*RotateKey) ProtoMessage() {}
 
 func (x *RotateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[44]
+	mi := &file_record_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3761,7 +3849,7 @@ func (x *RotateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKey.ProtoReflect.Descriptor instead.
 func (*RotateKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{44}
+	return file_record_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RotateKey) GetId() string {
@@ -3801,7 +3889,7 @@ type RemoveKey struct {
 
 func (x *RemoveKey) Reset() {
 	*x = RemoveKey{}
-	mi := &file_record_proto_msgTypes[45]
+	mi := &file_record_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3813,7 +3901,7 @@ func (x *RemoveKey) String() string {
 func (*RemoveKey) ProtoMessage() {}
 
 func (x *RemoveKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[45]
+	mi := &file_record_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3826,7 +3914,7 @@ func (x *RemoveKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveKey.ProtoReflect.Descriptor instead.
 func (*RemoveKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{45}
+	return file_record_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RemoveKey) GetId() string {
@@ -3846,7 +3934,7 @@ type NoteKeyUses struct {
 
 func (x *NoteKeyUses) Reset() {
 	*x = NoteKeyUses{}
-	mi := &file_record_proto_msgTypes[46]
+	mi := &file_record_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3858,7 +3946,7 @@ func (x *NoteKeyUses) String() string {
 func (*NoteKeyUses) ProtoMessage() {}
 
 func (x *NoteKeyUses) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[46]
+	mi := &file_record_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3871,7 +3959,7 @@ func (x *NoteKeyUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteKeyUses.ProtoReflect.Descriptor instead.
 func (*NoteKeyUses) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{46}
+	return file_record_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NoteKeyUses) GetUses() []*KeyUse {
@@ -3891,7 +3979,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_record_proto_msgTypes[47]
+	mi := &file_record_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3903,7 +3991,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[47]
+	mi := &file_record_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3916,7 +4004,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{47}
+	return file_record_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *KeyUse) GetId() string {
@@ -3962,7 +4050,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_record_proto_msgTypes[48]
+	mi := &file_record_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3974,7 +4062,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[48]
+	mi := &file_record_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3987,7 +4075,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{48}
+	return file_record_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Result) GetKind() uint32 {
@@ -4207,7 +4295,7 @@ type EffectResult struct {
 
 func (x *EffectResult) Reset() {
 	*x = EffectResult{}
-	mi := &file_record_proto_msgTypes[49]
+	mi := &file_record_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4219,7 +4307,7 @@ func (x *EffectResult) String() string {
 func (*EffectResult) ProtoMessage() {}
 
 func (x *EffectResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[49]
+	mi := &file_record_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4232,7 +4320,7 @@ func (x *EffectResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EffectResult.ProtoReflect.Descriptor instead.
 func (*EffectResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{49}
+	return file_record_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *EffectResult) GetApplied() uint32 {
@@ -4265,7 +4353,7 @@ type EmptyTrashResult struct {
 
 func (x *EmptyTrashResult) Reset() {
 	*x = EmptyTrashResult{}
-	mi := &file_record_proto_msgTypes[50]
+	mi := &file_record_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4277,7 +4365,7 @@ func (x *EmptyTrashResult) String() string {
 func (*EmptyTrashResult) ProtoMessage() {}
 
 func (x *EmptyTrashResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[50]
+	mi := &file_record_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4290,7 +4378,7 @@ func (x *EmptyTrashResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EmptyTrashResult.ProtoReflect.Descriptor instead.
 func (*EmptyTrashResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{50}
+	return file_record_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *EmptyTrashResult) GetApplied() uint32 {
@@ -4328,7 +4416,8 @@ func (x *EmptyTrashResult) GetNextVersion() *pb.Version {
 	return nil
 }
 
-// PrefixStepResult: a step that was stale has done nothing.
+// PrefixStepResult: a step that was stale has done nothing. A step of a copy or move sets
+// only stale, done and ended, which counts the objects that it has copied or moved.
 type PrefixStepResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Stale bool                   `protobuf:"varint,1,opt,name=stale,proto3" json:"stale,omitempty"`
@@ -4343,7 +4432,7 @@ type PrefixStepResult struct {
 
 func (x *PrefixStepResult) Reset() {
 	*x = PrefixStepResult{}
-	mi := &file_record_proto_msgTypes[51]
+	mi := &file_record_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4355,7 +4444,7 @@ func (x *PrefixStepResult) String() string {
 func (*PrefixStepResult) ProtoMessage() {}
 
 func (x *PrefixStepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[51]
+	mi := &file_record_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4368,7 +4457,7 @@ func (x *PrefixStepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixStepResult.ProtoReflect.Descriptor instead.
 func (*PrefixStepResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{51}
+	return file_record_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *PrefixStepResult) GetStale() bool {
@@ -4409,7 +4498,7 @@ type UnreferenceResult struct {
 
 func (x *UnreferenceResult) Reset() {
 	*x = UnreferenceResult{}
-	mi := &file_record_proto_msgTypes[52]
+	mi := &file_record_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4421,7 +4510,7 @@ func (x *UnreferenceResult) String() string {
 func (*UnreferenceResult) ProtoMessage() {}
 
 func (x *UnreferenceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[52]
+	mi := &file_record_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4434,7 +4523,7 @@ func (x *UnreferenceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreferenceResult.ProtoReflect.Descriptor instead.
 func (*UnreferenceResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{52}
+	return file_record_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *UnreferenceResult) GetApplied() uint32 {
@@ -4465,7 +4554,7 @@ type DigestResult struct {
 
 func (x *DigestResult) Reset() {
 	*x = DigestResult{}
-	mi := &file_record_proto_msgTypes[53]
+	mi := &file_record_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4477,7 +4566,7 @@ func (x *DigestResult) String() string {
 func (*DigestResult) ProtoMessage() {}
 
 func (x *DigestResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[53]
+	mi := &file_record_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4490,7 +4579,7 @@ func (x *DigestResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResult.ProtoReflect.Descriptor instead.
 func (*DigestResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{53}
+	return file_record_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DigestResult) GetMark() *pb.Version {
@@ -4585,7 +4674,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_record_proto_msgTypes[54]
+	mi := &file_record_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4597,7 +4686,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[54]
+	mi := &file_record_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4610,7 +4699,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{54}
+	return file_record_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Cluster) GetCluster() []byte {
@@ -4847,7 +4936,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_record_proto_msgTypes[55]
+	mi := &file_record_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4859,7 +4948,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[55]
+	mi := &file_record_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4872,7 +4961,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{55}
+	return file_record_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Suspect) GetNode() uint32 {
@@ -4902,7 +4991,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_record_proto_msgTypes[56]
+	mi := &file_record_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4914,7 +5003,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[56]
+	mi := &file_record_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4927,7 +5016,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{56}
+	return file_record_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Work) GetAttempts() uint32 {
@@ -4973,7 +5062,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_record_proto_msgTypes[57]
+	mi := &file_record_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4985,7 +5074,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[57]
+	mi := &file_record_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4998,7 +5087,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{57}
+	return file_record_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Object) GetVersion() *pb.Version {
@@ -5103,7 +5192,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_record_proto_msgTypes[58]
+	mi := &file_record_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5115,7 +5204,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[58]
+	mi := &file_record_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5128,7 +5217,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{58}
+	return file_record_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Upload) GetSession() []byte {
@@ -5195,7 +5284,7 @@ type UploadPage struct {
 
 func (x *UploadPage) Reset() {
 	*x = UploadPage{}
-	mi := &file_record_proto_msgTypes[59]
+	mi := &file_record_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5207,7 +5296,7 @@ func (x *UploadPage) String() string {
 func (*UploadPage) ProtoMessage() {}
 
 func (x *UploadPage) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[59]
+	mi := &file_record_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5220,7 +5309,7 @@ func (x *UploadPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPage.ProtoReflect.Descriptor instead.
 func (*UploadPage) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{59}
+	return file_record_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *UploadPage) GetBlocks() *pb.Blocks {
@@ -5276,7 +5365,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_record_proto_msgTypes[60]
+	mi := &file_record_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5288,7 +5377,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[60]
+	mi := &file_record_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5301,7 +5390,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{60}
+	return file_record_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Block) GetRefs() uint64 {
@@ -5385,7 +5474,7 @@ type Level struct {
 
 func (x *Level) Reset() {
 	*x = Level{}
-	mi := &file_record_proto_msgTypes[61]
+	mi := &file_record_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5397,7 +5486,7 @@ func (x *Level) String() string {
 func (*Level) ProtoMessage() {}
 
 func (x *Level) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[61]
+	mi := &file_record_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5410,7 +5499,7 @@ func (x *Level) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Level.ProtoReflect.Descriptor instead.
 func (*Level) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{61}
+	return file_record_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Level) GetRedundancy() uint32 {
@@ -5438,7 +5527,7 @@ type Held struct {
 
 func (x *Held) Reset() {
 	*x = Held{}
-	mi := &file_record_proto_msgTypes[62]
+	mi := &file_record_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5450,7 +5539,7 @@ func (x *Held) String() string {
 func (*Held) ProtoMessage() {}
 
 func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[62]
+	mi := &file_record_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5463,7 +5552,7 @@ func (x *Held) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Held.ProtoReflect.Descriptor instead.
 func (*Held) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{62}
+	return file_record_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Held) GetNode() uint32 {
@@ -5512,7 +5601,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_record_proto_msgTypes[63]
+	mi := &file_record_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5524,7 +5613,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[63]
+	mi := &file_record_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5537,7 +5626,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{63}
+	return file_record_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Session) GetHighest() uint64 {
@@ -5650,7 +5739,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_record_proto_msgTypes[64]
+	mi := &file_record_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5662,7 +5751,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[64]
+	mi := &file_record_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5675,7 +5764,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{64}
+	return file_record_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Node) GetIdentity() []byte {
@@ -5824,7 +5913,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_record_proto_msgTypes[65]
+	mi := &file_record_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5836,7 +5925,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[65]
+	mi := &file_record_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5849,7 +5938,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{65}
+	return file_record_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Disk) GetDisk() []byte {
@@ -5893,7 +5982,7 @@ type MetaMember struct {
 
 func (x *MetaMember) Reset() {
 	*x = MetaMember{}
-	mi := &file_record_proto_msgTypes[66]
+	mi := &file_record_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5905,7 +5994,7 @@ func (x *MetaMember) String() string {
 func (*MetaMember) ProtoMessage() {}
 
 func (x *MetaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[66]
+	mi := &file_record_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5918,7 +6007,7 @@ func (x *MetaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetaMember.ProtoReflect.Descriptor instead.
 func (*MetaMember) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{66}
+	return file_record_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *MetaMember) GetId() string {
@@ -5976,7 +6065,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_record_proto_msgTypes[67]
+	mi := &file_record_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5988,7 +6077,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[67]
+	mi := &file_record_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6001,7 +6090,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{67}
+	return file_record_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Job) GetBlocks() *pb.Blocks {
@@ -6071,7 +6160,7 @@ type Layout struct {
 
 func (x *Layout) Reset() {
 	*x = Layout{}
-	mi := &file_record_proto_msgTypes[68]
+	mi := &file_record_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6083,7 +6172,7 @@ func (x *Layout) String() string {
 func (*Layout) ProtoMessage() {}
 
 func (x *Layout) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[68]
+	mi := &file_record_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6096,7 +6185,7 @@ func (x *Layout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layout.ProtoReflect.Descriptor instead.
 func (*Layout) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{68}
+	return file_record_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Layout) GetLayoutVersion() uint64 {
@@ -6188,7 +6277,7 @@ type OwnTable struct {
 
 func (x *OwnTable) Reset() {
 	*x = OwnTable{}
-	mi := &file_record_proto_msgTypes[69]
+	mi := &file_record_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6200,7 +6289,7 @@ func (x *OwnTable) String() string {
 func (*OwnTable) ProtoMessage() {}
 
 func (x *OwnTable) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[69]
+	mi := &file_record_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6213,7 +6302,7 @@ func (x *OwnTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnTable.ProtoReflect.Descriptor instead.
 func (*OwnTable) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{69}
+	return file_record_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *OwnTable) GetRedundancy() uint32 {
@@ -6264,7 +6353,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_record_proto_msgTypes[70]
+	mi := &file_record_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6276,7 +6365,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[70]
+	mi := &file_record_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6289,7 +6378,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{70}
+	return file_record_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Sweep) GetCause() uint32 {
@@ -6403,7 +6492,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_record_proto_msgTypes[71]
+	mi := &file_record_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6415,7 +6504,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[71]
+	mi := &file_record_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6428,7 +6517,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{71}
+	return file_record_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Bucket) GetTrashKeepMs() uint64 {
@@ -6473,7 +6562,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_record_proto_msgTypes[72]
+	mi := &file_record_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6485,7 +6574,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[72]
+	mi := &file_record_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6498,7 +6587,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{72}
+	return file_record_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *JoinToken) GetRole() string {
@@ -6573,7 +6662,7 @@ type ReplaceAuthority struct {
 
 func (x *ReplaceAuthority) Reset() {
 	*x = ReplaceAuthority{}
-	mi := &file_record_proto_msgTypes[73]
+	mi := &file_record_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6585,7 +6674,7 @@ func (x *ReplaceAuthority) String() string {
 func (*ReplaceAuthority) ProtoMessage() {}
 
 func (x *ReplaceAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[73]
+	mi := &file_record_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6598,7 +6687,7 @@ func (x *ReplaceAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthority.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthority) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{73}
+	return file_record_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ReplaceAuthority) GetCertificates() [][]byte {
@@ -6649,7 +6738,7 @@ type DropOldAuthority struct {
 
 func (x *DropOldAuthority) Reset() {
 	*x = DropOldAuthority{}
-	mi := &file_record_proto_msgTypes[74]
+	mi := &file_record_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6661,7 +6750,7 @@ func (x *DropOldAuthority) String() string {
 func (*DropOldAuthority) ProtoMessage() {}
 
 func (x *DropOldAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[74]
+	mi := &file_record_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6674,7 +6763,7 @@ func (x *DropOldAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropOldAuthority.ProtoReflect.Descriptor instead.
 func (*DropOldAuthority) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{74}
+	return file_record_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DropOldAuthority) GetIfVersion() *pb.Version {
@@ -6718,7 +6807,7 @@ type Authorities struct {
 
 func (x *Authorities) Reset() {
 	*x = Authorities{}
-	mi := &file_record_proto_msgTypes[75]
+	mi := &file_record_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6730,7 +6819,7 @@ func (x *Authorities) String() string {
 func (*Authorities) ProtoMessage() {}
 
 func (x *Authorities) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[75]
+	mi := &file_record_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6743,7 +6832,7 @@ func (x *Authorities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorities.ProtoReflect.Descriptor instead.
 func (*Authorities) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{75}
+	return file_record_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Authorities) GetCertificates() [][]byte {
@@ -6794,7 +6883,7 @@ type RecoveryKey struct {
 
 func (x *RecoveryKey) Reset() {
 	*x = RecoveryKey{}
-	mi := &file_record_proto_msgTypes[76]
+	mi := &file_record_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6806,7 +6895,7 @@ func (x *RecoveryKey) String() string {
 func (*RecoveryKey) ProtoMessage() {}
 
 func (x *RecoveryKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[76]
+	mi := &file_record_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6819,7 +6908,7 @@ func (x *RecoveryKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryKey.ProtoReflect.Descriptor instead.
 func (*RecoveryKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{76}
+	return file_record_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RecoveryKey) GetPublicKey() []byte {
@@ -6849,7 +6938,7 @@ type Secrets struct {
 
 func (x *Secrets) Reset() {
 	*x = Secrets{}
-	mi := &file_record_proto_msgTypes[77]
+	mi := &file_record_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6861,7 +6950,7 @@ func (x *Secrets) String() string {
 func (*Secrets) ProtoMessage() {}
 
 func (x *Secrets) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[77]
+	mi := &file_record_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6874,7 +6963,7 @@ func (x *Secrets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secrets.ProtoReflect.Descriptor instead.
 func (*Secrets) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{77}
+	return file_record_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Secrets) GetAuthority() []byte {
@@ -6914,7 +7003,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_record_proto_msgTypes[78]
+	mi := &file_record_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6926,7 +7015,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[78]
+	mi := &file_record_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6939,7 +7028,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{78}
+	return file_record_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Key) GetName() string {
@@ -7044,7 +7133,7 @@ type Trashed struct {
 
 func (x *Trashed) Reset() {
 	*x = Trashed{}
-	mi := &file_record_proto_msgTypes[79]
+	mi := &file_record_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7056,7 +7145,7 @@ func (x *Trashed) String() string {
 func (*Trashed) ProtoMessage() {}
 
 func (x *Trashed) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[79]
+	mi := &file_record_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7069,7 +7158,7 @@ func (x *Trashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trashed.ProtoReflect.Descriptor instead.
 func (*Trashed) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{79}
+	return file_record_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Trashed) GetObject() *Object {
@@ -7115,7 +7204,7 @@ func (x *Trashed) GetDueElapsedMs() int64 {
 }
 
 // PrefixJob ends all objects of a prefix that were written up to a version, in
-// the order of their names. The audit's rows are ashlar.v1.AuditRow.
+// the order of their names, or it copies or moves them. The audit's rows are ashlar.v1.AuditRow.
 type PrefixJob struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
@@ -7136,13 +7225,16 @@ type PrefixJob struct {
 	StartedUnixMs int64       `protobuf:"varint,11,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"`
 	EndedUnixMs   int64       `protobuf:"varint,12,opt,name=ended_unix_ms,json=endedUnixMs,proto3" json:"ended_unix_ms,omitempty"`
 	Ended         *pb.Version `protobuf:"bytes,13,opt,name=ended,proto3" json:"ended,omitempty"`
+	// From feature level 2 on: set if the job copies or moves. Objects, bytes and references
+	// then count what it has copied or moved.
+	Copy          *pb.PrefixCopy `protobuf:"bytes,14,opt,name=copy,proto3" json:"copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PrefixJob) Reset() {
 	*x = PrefixJob{}
-	mi := &file_record_proto_msgTypes[80]
+	mi := &file_record_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7154,7 +7246,7 @@ func (x *PrefixJob) String() string {
 func (*PrefixJob) ProtoMessage() {}
 
 func (x *PrefixJob) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[80]
+	mi := &file_record_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7167,7 +7259,7 @@ func (x *PrefixJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJob.ProtoReflect.Descriptor instead.
 func (*PrefixJob) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{80}
+	return file_record_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *PrefixJob) GetBucket() string {
@@ -7261,6 +7353,87 @@ func (x *PrefixJob) GetEnded() *pb.Version {
 	return nil
 }
 
+func (x *PrefixJob) GetCopy() *pb.PrefixCopy {
+	if x != nil {
+		return x.Copy
+	}
+	return nil
+}
+
+// PendingCopy is an object that a job has begun to copy, and that needs more steps.
+type PendingCopy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The version of the source.
+	Version *pb.Version `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	// Up to this byte, the object that has the new name already has the same blocks.
+	Same uint64 `protobuf:"varint,2,opt,name=same,proto3" json:"same,omitempty"`
+	// The closed upload whose pages hold the references of the copy so far; empty if it has
+	// none yet.
+	Upload []byte `protobuf:"bytes,3,opt,name=upload,proto3" json:"upload,omitempty"`
+	// Up to this byte, the blocks of the upload were found with a quorum of trusted copies.
+	Ready         uint64 `protobuf:"varint,4,opt,name=ready,proto3" json:"ready,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PendingCopy) Reset() {
+	*x = PendingCopy{}
+	mi := &file_record_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PendingCopy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PendingCopy) ProtoMessage() {}
+
+func (x *PendingCopy) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PendingCopy.ProtoReflect.Descriptor instead.
+func (*PendingCopy) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *PendingCopy) GetVersion() *pb.Version {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+func (x *PendingCopy) GetSame() uint64 {
+	if x != nil {
+		return x.Same
+	}
+	return 0
+}
+
+func (x *PendingCopy) GetUpload() []byte {
+	if x != nil {
+		return x.Upload
+	}
+	return nil
+}
+
+func (x *PendingCopy) GetReady() uint64 {
+	if x != nil {
+		return x.Ready
+	}
+	return 0
+}
+
 var File_record_proto protoreflect.FileDescriptor
 
 const file_record_proto_rawDesc = "" +
@@ -7268,7 +7441,7 @@ const file_record_proto_rawDesc = "" +
 	"\frecord.proto\x12\x10ashlar.record.v1\x1a\n" +
 	"wire.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xa5\x1d\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xb4\x1e\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -7340,7 +7513,10 @@ const file_record_proto_rawDesc = "" +
 	"\x12revoke_certificate\x18H \x01(\v2#.ashlar.v1.CertificateRevokeRequestH\x00R\x11revokeCertificate\x12Q\n" +
 	"\x11replace_authority\x18I \x01(\v2\".ashlar.record.v1.ReplaceAuthorityH\x00R\x10replaceAuthority\x12R\n" +
 	"\x12drop_old_authority\x18J \x01(\v2\".ashlar.record.v1.DropOldAuthorityH\x00R\x10dropOldAuthority\x12I\n" +
-	"\x10put_recovery_key\x18K \x01(\v2\x1d.ashlar.record.v1.RecoveryKeyH\x00R\x0eputRecoveryKey\x12!\n" +
+	"\x10put_recovery_key\x18K \x01(\v2\x1d.ashlar.record.v1.RecoveryKeyH\x00R\x0eputRecoveryKey\x12?\n" +
+	"\vcopy_prefix\x18M \x01(\v2\x1c.ashlar.v1.CopyPrefixRequestH\x00R\n" +
+	"copyPrefix\x12L\n" +
+	"\x10copy_prefix_step\x18N \x01(\v2 .ashlar.record.v1.CopyPrefixStepH\x00R\x0ecopyPrefixStep\x12!\n" +
 	"\fby_authority\x18L \x01(\fR\vbyAuthorityB\x06\n" +
 	"\x04body\"]\n" +
 	"\tBootstrap\x12\x18\n" +
@@ -7472,7 +7648,10 @@ const file_record_proto_rawDesc = "" +
 	"\x10DeletePrefixStep\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\rR\x05count\"7\n" +
+	"\x05count\x18\x03 \x01(\rR\x05count\"L\n" +
+	"\x0eCopyPrefixStep\x12$\n" +
+	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\"7\n" +
 	"\x0fCancelPrefixJob\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\xc4\x01\n" +
 	"\fChangeLayout\x12*\n" +
@@ -7854,7 +8033,7 @@ const file_record_proto_rawDesc = "" +
 	"\x05ended\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\x05ended\x12&\n" +
 	"\x0fdeleted_unix_ms\x18\x04 \x01(\x03R\rdeletedUnixMs\x12\x1e\n" +
 	"\vdue_unix_ms\x18\x05 \x01(\x03R\tdueUnixMs\x12$\n" +
-	"\x0edue_elapsed_ms\x18\x06 \x01(\x03R\fdueElapsedMs\"\xd6\x03\n" +
+	"\x0edue_elapsed_ms\x18\x06 \x01(\x03R\fdueElapsedMs\"\x81\x04\n" +
 	"\tPrefixJob\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12&\n" +
@@ -7871,11 +8050,17 @@ const file_record_proto_rawDesc = "" +
 	" \x01(\tR\arequest\x12&\n" +
 	"\x0fstarted_unix_ms\x18\v \x01(\x03R\rstartedUnixMs\x12\"\n" +
 	"\rended_unix_ms\x18\f \x01(\x03R\vendedUnixMs\x12(\n" +
-	"\x05ended\x18\r \x01(\v2\x12.ashlar.v1.VersionR\x05ended\",\n" +
+	"\x05ended\x18\r \x01(\v2\x12.ashlar.v1.VersionR\x05ended\x12)\n" +
+	"\x04copy\x18\x0e \x01(\v2\x15.ashlar.v1.PrefixCopyR\x04copy\",\n" +
 	"\x05State\x12\v\n" +
 	"\aRUNNING\x10\x00\x12\b\n" +
 	"\x04DONE\x10\x01\x12\f\n" +
-	"\bCANCELED\x10\x02B9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\bCANCELED\x10\x02\"}\n" +
+	"\vPendingCopy\x12,\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x12\n" +
+	"\x04same\x18\x02 \x01(\x04R\x04same\x12\x16\n" +
+	"\x06upload\x18\x03 \x01(\fR\x06upload\x12\x14\n" +
+	"\x05ready\x18\x04 \x01(\x04R\x05readyB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_proto_rawDescOnce sync.Once
@@ -7890,7 +8075,7 @@ func file_record_proto_rawDescGZIP() []byte {
 }
 
 var file_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
+var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
 var file_record_proto_goTypes = []any{
 	(Block_Phase)(0),                    // 0: ashlar.record.v1.Block.Phase
 	(Sweep_State)(0),                    // 1: ashlar.record.v1.Sweep.State
@@ -7928,97 +8113,101 @@ var file_record_proto_goTypes = []any{
 	(*EmptyTrash)(nil),                  // 33: ashlar.record.v1.EmptyTrash
 	(*TrashItem)(nil),                   // 34: ashlar.record.v1.TrashItem
 	(*DeletePrefixStep)(nil),            // 35: ashlar.record.v1.DeletePrefixStep
-	(*CancelPrefixJob)(nil),             // 36: ashlar.record.v1.CancelPrefixJob
-	(*ChangeLayout)(nil),                // 37: ashlar.record.v1.ChangeLayout
-	(*SetNodeState)(nil),                // 38: ashlar.record.v1.SetNodeState
-	(*SweepStep)(nil),                   // 39: ashlar.record.v1.SweepStep
-	(*MoveSettled)(nil),                 // 40: ashlar.record.v1.MoveSettled
-	(*CancelSweep)(nil),                 // 41: ashlar.record.v1.CancelSweep
-	(*Tick)(nil),                        // 42: ashlar.record.v1.Tick
-	(*PutJoinToken)(nil),                // 43: ashlar.record.v1.PutJoinToken
-	(*UseJoinToken)(nil),                // 44: ashlar.record.v1.UseJoinToken
-	(*RemoveJoinToken)(nil),             // 45: ashlar.record.v1.RemoveJoinToken
-	(*PutKey)(nil),                      // 46: ashlar.record.v1.PutKey
-	(*RotateKey)(nil),                   // 47: ashlar.record.v1.RotateKey
-	(*RemoveKey)(nil),                   // 48: ashlar.record.v1.RemoveKey
-	(*NoteKeyUses)(nil),                 // 49: ashlar.record.v1.NoteKeyUses
-	(*KeyUse)(nil),                      // 50: ashlar.record.v1.KeyUse
-	(*Result)(nil),                      // 51: ashlar.record.v1.Result
-	(*EffectResult)(nil),                // 52: ashlar.record.v1.EffectResult
-	(*EmptyTrashResult)(nil),            // 53: ashlar.record.v1.EmptyTrashResult
-	(*PrefixStepResult)(nil),            // 54: ashlar.record.v1.PrefixStepResult
-	(*UnreferenceResult)(nil),           // 55: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 56: ashlar.record.v1.DigestResult
-	(*Cluster)(nil),                     // 57: ashlar.record.v1.Cluster
-	(*Suspect)(nil),                     // 58: ashlar.record.v1.Suspect
-	(*Work)(nil),                        // 59: ashlar.record.v1.Work
-	(*Object)(nil),                      // 60: ashlar.record.v1.Object
-	(*Upload)(nil),                      // 61: ashlar.record.v1.Upload
-	(*UploadPage)(nil),                  // 62: ashlar.record.v1.UploadPage
-	(*Block)(nil),                       // 63: ashlar.record.v1.Block
-	(*Level)(nil),                       // 64: ashlar.record.v1.Level
-	(*Held)(nil),                        // 65: ashlar.record.v1.Held
-	(*Session)(nil),                     // 66: ashlar.record.v1.Session
-	(*Node)(nil),                        // 67: ashlar.record.v1.Node
-	(*Disk)(nil),                        // 68: ashlar.record.v1.Disk
-	(*MetaMember)(nil),                  // 69: ashlar.record.v1.MetaMember
-	(*Job)(nil),                         // 70: ashlar.record.v1.Job
-	(*Layout)(nil),                      // 71: ashlar.record.v1.Layout
-	(*OwnTable)(nil),                    // 72: ashlar.record.v1.OwnTable
-	(*Sweep)(nil),                       // 73: ashlar.record.v1.Sweep
-	(*Bucket)(nil),                      // 74: ashlar.record.v1.Bucket
-	(*JoinToken)(nil),                   // 75: ashlar.record.v1.JoinToken
-	(*ReplaceAuthority)(nil),            // 76: ashlar.record.v1.ReplaceAuthority
-	(*DropOldAuthority)(nil),            // 77: ashlar.record.v1.DropOldAuthority
-	(*Authorities)(nil),                 // 78: ashlar.record.v1.Authorities
-	(*RecoveryKey)(nil),                 // 79: ashlar.record.v1.RecoveryKey
-	(*Secrets)(nil),                     // 80: ashlar.record.v1.Secrets
-	(*Key)(nil),                         // 81: ashlar.record.v1.Key
-	(*Trashed)(nil),                     // 82: ashlar.record.v1.Trashed
-	(*PrefixJob)(nil),                   // 83: ashlar.record.v1.PrefixJob
-	(*pb.Version)(nil),                  // 84: ashlar.v1.Version
-	(*pb.CommitRequest)(nil),            // 85: ashlar.v1.CommitRequest
-	(*pb.DeleteRequest)(nil),            // 86: ashlar.v1.DeleteRequest
-	(*pb.UploadAppendRequest)(nil),      // 87: ashlar.v1.UploadAppendRequest
-	(*pb.UploadAbortRequest)(nil),       // 88: ashlar.v1.UploadAbortRequest
-	(*pb.ClaimsRequest)(nil),            // 89: ashlar.v1.ClaimsRequest
-	(*pb.RegisterRequest)(nil),          // 90: ashlar.v1.RegisterRequest
-	(*pb.UndeleteRequest)(nil),          // 91: ashlar.v1.UndeleteRequest
-	(*pb.DeletePrefixRequest)(nil),      // 92: ashlar.v1.DeletePrefixRequest
-	(*pb.UploadCopyRequest)(nil),        // 93: ashlar.v1.UploadCopyRequest
-	(*pb.CertificateRevokeRequest)(nil), // 94: ashlar.v1.CertificateRevokeRequest
-	(*pb.Call)(nil),                     // 95: ashlar.v1.Call
-	(*pb.Ack)(nil),                      // 96: ashlar.v1.Ack
-	(*pb.TrashEmptyRequest)(nil),        // 97: ashlar.v1.TrashEmptyRequest
-	(*pb.NodeChange)(nil),               // 98: ashlar.v1.NodeChange
-	(pb.NodeState)(0),                   // 99: ashlar.v1.NodeState
-	(*pb.Grant)(nil),                    // 100: ashlar.v1.Grant
-	(*pb.CommitAnswer)(nil),             // 101: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 102: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 103: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 104: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 105: ashlar.v1.ClaimsAnswer
-	(*pb.UndeleteAnswer)(nil),           // 106: ashlar.v1.UndeleteAnswer
-	(*pb.Counters)(nil),                 // 107: ashlar.v1.Counters
-	(*pb.Meta)(nil),                     // 108: ashlar.v1.Meta
-	(*pb.Blocks)(nil),                   // 109: ashlar.v1.Blocks
-	(*pb.Labels)(nil),                   // 110: ashlar.v1.Labels
-	(pb.TrashCause)(0),                  // 111: ashlar.v1.TrashCause
+	(*CopyPrefixStep)(nil),              // 36: ashlar.record.v1.CopyPrefixStep
+	(*CancelPrefixJob)(nil),             // 37: ashlar.record.v1.CancelPrefixJob
+	(*ChangeLayout)(nil),                // 38: ashlar.record.v1.ChangeLayout
+	(*SetNodeState)(nil),                // 39: ashlar.record.v1.SetNodeState
+	(*SweepStep)(nil),                   // 40: ashlar.record.v1.SweepStep
+	(*MoveSettled)(nil),                 // 41: ashlar.record.v1.MoveSettled
+	(*CancelSweep)(nil),                 // 42: ashlar.record.v1.CancelSweep
+	(*Tick)(nil),                        // 43: ashlar.record.v1.Tick
+	(*PutJoinToken)(nil),                // 44: ashlar.record.v1.PutJoinToken
+	(*UseJoinToken)(nil),                // 45: ashlar.record.v1.UseJoinToken
+	(*RemoveJoinToken)(nil),             // 46: ashlar.record.v1.RemoveJoinToken
+	(*PutKey)(nil),                      // 47: ashlar.record.v1.PutKey
+	(*RotateKey)(nil),                   // 48: ashlar.record.v1.RotateKey
+	(*RemoveKey)(nil),                   // 49: ashlar.record.v1.RemoveKey
+	(*NoteKeyUses)(nil),                 // 50: ashlar.record.v1.NoteKeyUses
+	(*KeyUse)(nil),                      // 51: ashlar.record.v1.KeyUse
+	(*Result)(nil),                      // 52: ashlar.record.v1.Result
+	(*EffectResult)(nil),                // 53: ashlar.record.v1.EffectResult
+	(*EmptyTrashResult)(nil),            // 54: ashlar.record.v1.EmptyTrashResult
+	(*PrefixStepResult)(nil),            // 55: ashlar.record.v1.PrefixStepResult
+	(*UnreferenceResult)(nil),           // 56: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 57: ashlar.record.v1.DigestResult
+	(*Cluster)(nil),                     // 58: ashlar.record.v1.Cluster
+	(*Suspect)(nil),                     // 59: ashlar.record.v1.Suspect
+	(*Work)(nil),                        // 60: ashlar.record.v1.Work
+	(*Object)(nil),                      // 61: ashlar.record.v1.Object
+	(*Upload)(nil),                      // 62: ashlar.record.v1.Upload
+	(*UploadPage)(nil),                  // 63: ashlar.record.v1.UploadPage
+	(*Block)(nil),                       // 64: ashlar.record.v1.Block
+	(*Level)(nil),                       // 65: ashlar.record.v1.Level
+	(*Held)(nil),                        // 66: ashlar.record.v1.Held
+	(*Session)(nil),                     // 67: ashlar.record.v1.Session
+	(*Node)(nil),                        // 68: ashlar.record.v1.Node
+	(*Disk)(nil),                        // 69: ashlar.record.v1.Disk
+	(*MetaMember)(nil),                  // 70: ashlar.record.v1.MetaMember
+	(*Job)(nil),                         // 71: ashlar.record.v1.Job
+	(*Layout)(nil),                      // 72: ashlar.record.v1.Layout
+	(*OwnTable)(nil),                    // 73: ashlar.record.v1.OwnTable
+	(*Sweep)(nil),                       // 74: ashlar.record.v1.Sweep
+	(*Bucket)(nil),                      // 75: ashlar.record.v1.Bucket
+	(*JoinToken)(nil),                   // 76: ashlar.record.v1.JoinToken
+	(*ReplaceAuthority)(nil),            // 77: ashlar.record.v1.ReplaceAuthority
+	(*DropOldAuthority)(nil),            // 78: ashlar.record.v1.DropOldAuthority
+	(*Authorities)(nil),                 // 79: ashlar.record.v1.Authorities
+	(*RecoveryKey)(nil),                 // 80: ashlar.record.v1.RecoveryKey
+	(*Secrets)(nil),                     // 81: ashlar.record.v1.Secrets
+	(*Key)(nil),                         // 82: ashlar.record.v1.Key
+	(*Trashed)(nil),                     // 83: ashlar.record.v1.Trashed
+	(*PrefixJob)(nil),                   // 84: ashlar.record.v1.PrefixJob
+	(*PendingCopy)(nil),                 // 85: ashlar.record.v1.PendingCopy
+	(*pb.Version)(nil),                  // 86: ashlar.v1.Version
+	(*pb.CommitRequest)(nil),            // 87: ashlar.v1.CommitRequest
+	(*pb.DeleteRequest)(nil),            // 88: ashlar.v1.DeleteRequest
+	(*pb.UploadAppendRequest)(nil),      // 89: ashlar.v1.UploadAppendRequest
+	(*pb.UploadAbortRequest)(nil),       // 90: ashlar.v1.UploadAbortRequest
+	(*pb.ClaimsRequest)(nil),            // 91: ashlar.v1.ClaimsRequest
+	(*pb.RegisterRequest)(nil),          // 92: ashlar.v1.RegisterRequest
+	(*pb.UndeleteRequest)(nil),          // 93: ashlar.v1.UndeleteRequest
+	(*pb.DeletePrefixRequest)(nil),      // 94: ashlar.v1.DeletePrefixRequest
+	(*pb.UploadCopyRequest)(nil),        // 95: ashlar.v1.UploadCopyRequest
+	(*pb.CertificateRevokeRequest)(nil), // 96: ashlar.v1.CertificateRevokeRequest
+	(*pb.CopyPrefixRequest)(nil),        // 97: ashlar.v1.CopyPrefixRequest
+	(*pb.Call)(nil),                     // 98: ashlar.v1.Call
+	(*pb.Ack)(nil),                      // 99: ashlar.v1.Ack
+	(*pb.TrashEmptyRequest)(nil),        // 100: ashlar.v1.TrashEmptyRequest
+	(*pb.NodeChange)(nil),               // 101: ashlar.v1.NodeChange
+	(pb.NodeState)(0),                   // 102: ashlar.v1.NodeState
+	(*pb.Grant)(nil),                    // 103: ashlar.v1.Grant
+	(*pb.CommitAnswer)(nil),             // 104: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 105: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 106: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 107: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 108: ashlar.v1.ClaimsAnswer
+	(*pb.UndeleteAnswer)(nil),           // 109: ashlar.v1.UndeleteAnswer
+	(*pb.Counters)(nil),                 // 110: ashlar.v1.Counters
+	(*pb.Meta)(nil),                     // 111: ashlar.v1.Meta
+	(*pb.Blocks)(nil),                   // 112: ashlar.v1.Blocks
+	(*pb.Labels)(nil),                   // 113: ashlar.v1.Labels
+	(pb.TrashCause)(0),                  // 114: ashlar.v1.TrashCause
+	(*pb.PrefixCopy)(nil),               // 115: ashlar.v1.PrefixCopy
 }
 var file_record_proto_depIdxs = []int32{
 	4,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
-	84,  // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
+	86,  // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
 	5,   // 2: ashlar.record.v1.Command.bootstrap:type_name -> ashlar.record.v1.Bootstrap
 	8,   // 3: ashlar.record.v1.Command.open_session:type_name -> ashlar.record.v1.OpenSession
 	9,   // 4: ashlar.record.v1.Command.close_session:type_name -> ashlar.record.v1.CloseSession
-	85,  // 5: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
-	86,  // 6: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
+	87,  // 5: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
+	88,  // 6: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
 	10,  // 7: ashlar.record.v1.Command.create_upload:type_name -> ashlar.record.v1.CreateUpload
-	87,  // 8: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
-	88,  // 9: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
+	89,  // 8: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
+	90,  // 9: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
 	11,  // 10: ashlar.record.v1.Command.unreference:type_name -> ashlar.record.v1.Unreference
-	89,  // 11: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
-	90,  // 12: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
+	91,  // 11: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
+	92,  // 12: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
 	13,  // 13: ashlar.record.v1.Command.put_meta_member:type_name -> ashlar.record.v1.PutMetaMember
 	14,  // 14: ashlar.record.v1.Command.remove_meta_member:type_name -> ashlar.record.v1.RemoveMetaMember
 	7,   // 15: ashlar.record.v1.Command.put_settings:type_name -> ashlar.record.v1.PutSettings
@@ -8037,126 +8226,131 @@ var file_record_proto_depIdxs = []int32{
 	28,  // 28: ashlar.record.v1.Command.retry_now:type_name -> ashlar.record.v1.RetryNow
 	29,  // 29: ashlar.record.v1.Command.reindex:type_name -> ashlar.record.v1.Reindex
 	32,  // 30: ashlar.record.v1.Command.put_bucket:type_name -> ashlar.record.v1.PutBucket
-	91,  // 31: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
+	93,  // 31: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
 	33,  // 32: ashlar.record.v1.Command.empty_trash:type_name -> ashlar.record.v1.EmptyTrash
-	92,  // 33: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
+	94,  // 33: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
 	35,  // 34: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
-	36,  // 35: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
-	37,  // 36: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
-	38,  // 37: ashlar.record.v1.Command.set_node_state:type_name -> ashlar.record.v1.SetNodeState
-	39,  // 38: ashlar.record.v1.Command.sweep_step:type_name -> ashlar.record.v1.SweepStep
-	40,  // 39: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
-	41,  // 40: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
-	42,  // 41: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
-	43,  // 42: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
-	44,  // 43: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
-	45,  // 44: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
-	46,  // 45: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
-	47,  // 46: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
-	48,  // 47: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
-	49,  // 48: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
-	93,  // 49: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
-	94,  // 50: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
-	76,  // 51: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
-	77,  // 52: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
-	79,  // 53: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
-	6,   // 54: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
-	6,   // 55: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
-	84,  // 56: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
-	95,  // 57: ashlar.record.v1.CreateUpload.call:type_name -> ashlar.v1.Call
-	12,  // 58: ashlar.record.v1.Unreference.steps:type_name -> ashlar.record.v1.UnreferenceStep
-	84,  // 59: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
-	69,  // 60: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
-	84,  // 61: ashlar.record.v1.NodeBlock.version:type_name -> ashlar.v1.Version
-	16,  // 62: ashlar.record.v1.Drop.items:type_name -> ashlar.record.v1.NodeBlock
-	19,  // 63: ashlar.record.v1.Deleted.items:type_name -> ashlar.record.v1.DeletedItem
-	16,  // 64: ashlar.record.v1.DeletedItem.order:type_name -> ashlar.record.v1.NodeBlock
-	96,  // 65: ashlar.record.v1.DeletedItem.kept:type_name -> ashlar.v1.Ack
-	84,  // 66: ashlar.record.v1.Reap.upto:type_name -> ashlar.v1.Version
-	16,  // 67: ashlar.record.v1.Lost.items:type_name -> ashlar.record.v1.NodeBlock
-	84,  // 68: ashlar.record.v1.InventoryTaken.due:type_name -> ashlar.v1.Version
-	27,  // 69: ashlar.record.v1.Postpone.items:type_name -> ashlar.record.v1.PostponeItem
-	84,  // 70: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
-	84,  // 71: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
-	34,  // 72: ashlar.record.v1.EmptyTrash.items:type_name -> ashlar.record.v1.TrashItem
-	97,  // 73: ashlar.record.v1.EmptyTrash.asked:type_name -> ashlar.v1.TrashEmptyRequest
-	84,  // 74: ashlar.record.v1.EmptyTrash.next_version:type_name -> ashlar.v1.Version
-	84,  // 75: ashlar.record.v1.TrashItem.version:type_name -> ashlar.v1.Version
-	84,  // 76: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
-	84,  // 77: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
-	98,  // 78: ashlar.record.v1.ChangeLayout.changes:type_name -> ashlar.v1.NodeChange
-	99,  // 79: ashlar.record.v1.SetNodeState.state:type_name -> ashlar.v1.NodeState
-	99,  // 80: ashlar.record.v1.SetNodeState.if_state:type_name -> ashlar.v1.NodeState
-	100, // 81: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
-	84,  // 82: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
-	50,  // 83: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
-	84,  // 84: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	101, // 85: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	102, // 86: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	103, // 87: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	104, // 88: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	105, // 89: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	55,  // 90: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	56,  // 91: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	52,  // 92: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	106, // 93: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	53,  // 94: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	54,  // 95: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	84,  // 96: ashlar.record.v1.EmptyTrashResult.next_version:type_name -> ashlar.v1.Version
-	84,  // 97: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
-	84,  // 98: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	84,  // 99: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	6,   // 100: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	84,  // 101: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	107, // 102: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	84,  // 103: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	58,  // 104: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	6,   // 105: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	84,  // 106: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	84,  // 107: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	84,  // 108: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	84,  // 109: ashlar.record.v1.Suspect.below:type_name -> ashlar.v1.Version
-	84,  // 110: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
-	108, // 111: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
-	109, // 112: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
-	110, // 113: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
-	109, // 114: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
-	0,   // 115: ashlar.record.v1.Block.phase:type_name -> ashlar.record.v1.Block.Phase
-	84,  // 116: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
-	65,  // 117: ashlar.record.v1.Block.copies:type_name -> ashlar.record.v1.Held
-	65,  // 118: ashlar.record.v1.Block.drops:type_name -> ashlar.record.v1.Held
-	64,  // 119: ashlar.record.v1.Block.levels:type_name -> ashlar.record.v1.Level
-	84,  // 120: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
-	84,  // 121: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
-	99,  // 122: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
-	68,  // 123: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
-	84,  // 124: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
-	109, // 125: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
-	84,  // 126: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
-	84,  // 127: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
-	98,  // 128: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
-	72,  // 129: ashlar.record.v1.Layout.own:type_name -> ashlar.record.v1.OwnTable
-	1,   // 130: ashlar.record.v1.Sweep.state:type_name -> ashlar.record.v1.Sweep.State
-	84,  // 131: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
-	84,  // 132: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
-	84,  // 133: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
-	84,  // 134: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
-	84,  // 135: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
-	84,  // 136: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
-	100, // 137: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
-	84,  // 138: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
-	84,  // 139: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
-	60,  // 140: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
-	111, // 141: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
-	84,  // 142: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
-	84,  // 143: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
-	2,   // 144: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
-	84,  // 145: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
-	146, // [146:146] is the sub-list for method output_type
-	146, // [146:146] is the sub-list for method input_type
-	146, // [146:146] is the sub-list for extension type_name
-	146, // [146:146] is the sub-list for extension extendee
-	0,   // [0:146] is the sub-list for field type_name
+	37,  // 35: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
+	38,  // 36: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
+	39,  // 37: ashlar.record.v1.Command.set_node_state:type_name -> ashlar.record.v1.SetNodeState
+	40,  // 38: ashlar.record.v1.Command.sweep_step:type_name -> ashlar.record.v1.SweepStep
+	41,  // 39: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
+	42,  // 40: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
+	43,  // 41: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
+	44,  // 42: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
+	45,  // 43: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
+	46,  // 44: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
+	47,  // 45: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
+	48,  // 46: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
+	49,  // 47: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
+	50,  // 48: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
+	95,  // 49: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
+	96,  // 50: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
+	77,  // 51: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
+	78,  // 52: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
+	80,  // 53: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
+	97,  // 54: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
+	36,  // 55: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
+	6,   // 56: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
+	6,   // 57: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
+	86,  // 58: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
+	98,  // 59: ashlar.record.v1.CreateUpload.call:type_name -> ashlar.v1.Call
+	12,  // 60: ashlar.record.v1.Unreference.steps:type_name -> ashlar.record.v1.UnreferenceStep
+	86,  // 61: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
+	70,  // 62: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
+	86,  // 63: ashlar.record.v1.NodeBlock.version:type_name -> ashlar.v1.Version
+	16,  // 64: ashlar.record.v1.Drop.items:type_name -> ashlar.record.v1.NodeBlock
+	19,  // 65: ashlar.record.v1.Deleted.items:type_name -> ashlar.record.v1.DeletedItem
+	16,  // 66: ashlar.record.v1.DeletedItem.order:type_name -> ashlar.record.v1.NodeBlock
+	99,  // 67: ashlar.record.v1.DeletedItem.kept:type_name -> ashlar.v1.Ack
+	86,  // 68: ashlar.record.v1.Reap.upto:type_name -> ashlar.v1.Version
+	16,  // 69: ashlar.record.v1.Lost.items:type_name -> ashlar.record.v1.NodeBlock
+	86,  // 70: ashlar.record.v1.InventoryTaken.due:type_name -> ashlar.v1.Version
+	27,  // 71: ashlar.record.v1.Postpone.items:type_name -> ashlar.record.v1.PostponeItem
+	86,  // 72: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
+	86,  // 73: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
+	34,  // 74: ashlar.record.v1.EmptyTrash.items:type_name -> ashlar.record.v1.TrashItem
+	100, // 75: ashlar.record.v1.EmptyTrash.asked:type_name -> ashlar.v1.TrashEmptyRequest
+	86,  // 76: ashlar.record.v1.EmptyTrash.next_version:type_name -> ashlar.v1.Version
+	86,  // 77: ashlar.record.v1.TrashItem.version:type_name -> ashlar.v1.Version
+	86,  // 78: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
+	86,  // 79: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
+	86,  // 80: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
+	101, // 81: ashlar.record.v1.ChangeLayout.changes:type_name -> ashlar.v1.NodeChange
+	102, // 82: ashlar.record.v1.SetNodeState.state:type_name -> ashlar.v1.NodeState
+	102, // 83: ashlar.record.v1.SetNodeState.if_state:type_name -> ashlar.v1.NodeState
+	103, // 84: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
+	86,  // 85: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
+	51,  // 86: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
+	86,  // 87: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	104, // 88: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	105, // 89: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	106, // 90: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	107, // 91: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	108, // 92: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	56,  // 93: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	57,  // 94: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	53,  // 95: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	109, // 96: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	54,  // 97: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	55,  // 98: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	86,  // 99: ashlar.record.v1.EmptyTrashResult.next_version:type_name -> ashlar.v1.Version
+	86,  // 100: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
+	86,  // 101: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	86,  // 102: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	6,   // 103: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	86,  // 104: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	110, // 105: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	86,  // 106: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	59,  // 107: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	6,   // 108: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	86,  // 109: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	86,  // 110: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	86,  // 111: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	86,  // 112: ashlar.record.v1.Suspect.below:type_name -> ashlar.v1.Version
+	86,  // 113: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
+	111, // 114: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
+	112, // 115: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
+	113, // 116: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
+	112, // 117: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
+	0,   // 118: ashlar.record.v1.Block.phase:type_name -> ashlar.record.v1.Block.Phase
+	86,  // 119: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
+	66,  // 120: ashlar.record.v1.Block.copies:type_name -> ashlar.record.v1.Held
+	66,  // 121: ashlar.record.v1.Block.drops:type_name -> ashlar.record.v1.Held
+	65,  // 122: ashlar.record.v1.Block.levels:type_name -> ashlar.record.v1.Level
+	86,  // 123: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
+	86,  // 124: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
+	102, // 125: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
+	69,  // 126: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
+	86,  // 127: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
+	112, // 128: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
+	86,  // 129: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
+	86,  // 130: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
+	101, // 131: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
+	73,  // 132: ashlar.record.v1.Layout.own:type_name -> ashlar.record.v1.OwnTable
+	1,   // 133: ashlar.record.v1.Sweep.state:type_name -> ashlar.record.v1.Sweep.State
+	86,  // 134: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
+	86,  // 135: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
+	86,  // 136: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
+	86,  // 137: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
+	86,  // 138: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
+	86,  // 139: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
+	103, // 140: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
+	86,  // 141: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
+	86,  // 142: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
+	61,  // 143: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
+	114, // 144: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
+	86,  // 145: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
+	86,  // 146: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
+	2,   // 147: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
+	86,  // 148: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
+	115, // 149: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
+	86,  // 150: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
+	151, // [151:151] is the sub-list for method output_type
+	151, // [151:151] is the sub-list for method input_type
+	151, // [151:151] is the sub-list for extension type_name
+	151, // [151:151] is the sub-list for extension extendee
+	0,   // [0:151] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -8217,8 +8411,10 @@ func file_record_proto_init() {
 		(*Command_ReplaceAuthority)(nil),
 		(*Command_DropOldAuthority)(nil),
 		(*Command_PutRecoveryKey)(nil),
+		(*Command_CopyPrefix)(nil),
+		(*Command_CopyPrefixStep)(nil),
 	}
-	file_record_proto_msgTypes[48].OneofWrappers = []any{
+	file_record_proto_msgTypes[49].OneofWrappers = []any{
 		(*Result_Commit)(nil),
 		(*Result_Delete)(nil),
 		(*Result_CreateUpload)(nil),
@@ -8237,7 +8433,7 @@ func file_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_proto_rawDesc), len(file_record_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   81,
+			NumMessages:   83,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,219 @@
+package state
+
+import (
+	"strings"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// A job that copies or moves a prefix (reclamation.md, CopyPrefix) finishes most objects in
+// the step that finds them. The others become pending copies, with a row of their own: long
+// objects, and those whose blocks need more copies first. The cursor goes on meanwhile, so
+// the blockservers work on the blocks of many objects at once. copyobject.go has what a step
+// does with one object.
+
+// rowsOfCopy is the most rows that a step touches for one object, apart from its blocks: the
+// pending copy, its upload and a page, the new object, and the end of the replaced and of the
+// moved one. A page may fill the entry before these are written. They then take the place
+// that reservedRows keeps for a session, which a step does not have.
+const rowsOfCopy = 3 + 2*rowsOfEnd
+
+// rowsOfAbandon is the rows that giving up a pending copy touches: its own, and a job.
+const rowsOfAbandon = 2
+
+func validateCopyPrefix(q *pb.CopyPrefixRequest) error {
+	if err := validateCall(q.Call); err != nil {
+		return err
+	}
+	if err := validatePrefix(q.Bucket, q.Prefix); err != nil {
+		return err
+	}
+	if err := validatePrefix(q.ToBucket, q.ToPrefix); err != nil {
+		return err
+	}
+	if q.Bucket == q.ToBucket && strings.HasPrefix(q.ToPrefix, q.Prefix) {
+		return protocol.Errorf(protocol.InvalidArgument, "the target is the source or below it, so old and new names could be mixed up; use another place in between")
+	}
+	return nil
+}
+
+func validateCopyPrefixStep(q *record.CopyPrefixStep) error { return validateStepCount(q.Count) }
+
+// rowsOfCopyPrefixStep allows for one page more than the count, because a step does not
+// split a page.
+func rowsOfCopyPrefixStep(q *record.CopyPrefixStep) int {
+	return fewRows + rowsOfCopy + rowsOfBlock*(int(min(q.Count, protocol.MaxPrefixStep))+protocol.MaxBlocksPerPage)
+}
+
+// copyPrefix begins a job (apply_prefixjob.go) that copies or moves the objects of a prefix.
+// It is refused if a new name would be below the source: that object could replace one that
+// has not had its turn.
+func (a *applier) copyPrefix(q *pb.CopyPrefixRequest) *record.Result {
+	if between, upwards := strings.CutPrefix(q.Prefix, q.ToPrefix); upwards && q.Bucket == q.ToBucket && a.hasRows(keyObject(q.Bucket, q.Prefix+between)) {
+		return a.refuse(protocol.InvalidArgument, "names that begin with %s would begin with %s, as the source does, so old and new names could be mixed up; use another place in between",
+			protocol.Quote(q.Prefix+between), protocol.Quote(q.Prefix))
+	}
+	kind := pb.AuditKind_AUDIT_KIND_PREFIX_COPY
+	if q.Moves {
+		kind = pb.AuditKind_AUDIT_KIND_PREFIX_MOVE
+	}
+	return a.beginPrefixJob(&record.PrefixJob{
+		Bucket: q.Bucket, Prefix: q.Prefix, Copy: &pb.PrefixCopy{ToBucket: q.ToBucket, ToPrefix: q.ToPrefix, Moves: q.Moves},
+	}, kind)
+}
+
+// copyStep is one step of a job that copies or moves a prefix.
+type copyStep struct {
+	*applier
+	job *record.PrefixJob
+	// redundancy is what new references from the target's bucket ask for.
+	redundancy uint32
+	// budget is how many more names and blocks the step may work on. A look at a copy that
+	// still waits costs nothing, so such copies cannot hold up the others.
+	budget int
+	// replacedBytes is the size of the rows of replaced objects, which the step copies.
+	replacedBytes int
+	// lacking: a copy has a block with too few copies.
+	lacking bool
+	// These are for the audit.
+	replaced, moved, abandoned []*pb.AuditObject
+}
+
+// copyPrefixStep goes on with the pending copies of a job, and then with its next names. The
+// step is stale if it changes nothing: the job is paused, has ended, or still waits.
+func (a *applier) copyPrefixStep(q *record.CopyPrefixStep) *record.Result {
+	out := &record.PrefixStepResult{Stale: true}
+	if job := a.findRunningJob(VersionFromPB(q.Job)); job.GetCopy() != nil {
+		s := &copyStep{applier: a, job: job, redundancy: a.bucketRedundancy(job.Copy.ToBucket), budget: int(q.Count)}
+		out = s.run()
+	}
+	return &record.Result{Version: VersionToPB(a.version()), Body: &record.Result_PrefixStep{PrefixStep: out}}
+}
+
+func (s *copyStep) run() *record.PrefixStepResult {
+	budget, objects := s.budget, s.job.Objects
+	s.continuePending()
+	done := s.beginNextObjects() && s.job.Copy.Pending == 0
+	worked := s.budget < budget
+	waits := !worked && s.lacking
+	if !worked && !done && waits == s.job.Copy.Waits {
+		return &record.PrefixStepResult{Stale: true}
+	}
+	s.job.Copy.Waits = waits
+	s.takeVersion()
+	if key := keyPrefixJob(VersionFromPB(s.job.Upto)); done {
+		s.endPrefixJob(key, s.job, record.PrefixJob_DONE)
+	} else {
+		s.store(key, s.job)
+	}
+	s.writeAudit()
+	return &record.PrefixStepResult{Ended: uint32(s.job.Objects - objects), Done: done}
+}
+
+func (s *copyStep) canGoOn() bool {
+	return s.budget > 0 && s.replacedBytes < maxPrefixStepBytes && s.hasRoom(rowsOfCopy) && s.err == nil
+}
+
+// pendingCopy is the row of a pending copy together with the name of its source.
+type pendingCopy struct {
+	name string
+	*record.PendingCopy
+}
+
+func (s *copyStep) keyOf(p pendingCopy) []byte {
+	return keyPendingCopy(VersionFromPB(s.job.Upto), p.name)
+}
+
+func (s *copyStep) readPending() (pending []pendingCopy) {
+	if s.job.Copy.Pending == 0 {
+		return nil
+	}
+	first := s.keyOf(pendingCopy{})
+	s.noteError(scanRowsBetween(s, first, prefixEnd(first), func(key []byte, row *record.PendingCopy) bool {
+		pending = append(pending, pendingCopy{string(key[len(first):]), row})
+		return true
+	}))
+	return pending
+}
+
+func (s *copyStep) continuePending() {
+	for _, p := range s.readPending() {
+		if !s.canGoOn() {
+			return
+		}
+		before := s.budget
+		switch finished := s.continueObject(p); {
+		case finished:
+			s.budget--
+			s.removePending(p)
+		case s.budget < before:
+			s.store(s.keyOf(p), p.PendingCopy)
+		}
+	}
+}
+
+// beginNextObjects moves the cursor on. It reports whether no name is left.
+func (s *copyStep) beginNextObjects() (last bool) {
+	canBegin := func() bool { return s.canGoOn() && s.job.Copy.Pending < protocol.MaxPendingCopies }
+	if !canBegin() {
+		return false
+	}
+	page, last := s.readNextObjects(s.job, s.budget)
+	for _, n := range page {
+		if !canBegin() {
+			return false
+		}
+		s.job.Cursor = n.name
+		p := pendingCopy{n.name, &record.PendingCopy{Version: n.object.Version}}
+		if s.copyObject(p, n.object) {
+			s.abandonUpload(p)
+		} else {
+			s.job.Copy.Pending++
+			s.store(s.keyOf(p), p.PendingCopy)
+		}
+		s.budget--
+	}
+	return last
+}
+
+func (s *copyStep) removePending(p pendingCopy) {
+	s.abandonUpload(p)
+	s.job.Copy.Pending--
+	s.delete(s.keyOf(p))
+}
+
+// abandonUpload starts a job that takes back the references of a copy, unless an object has
+// taken them over.
+func (s *copyStep) abandonUpload(p pendingCopy) {
+	if len(p.Upload) == 0 {
+		return
+	}
+	ended := s.takeVersion()
+	s.startJob(&record.Job{Upload: p.Upload, BlockCount: s.readUpload(p).BlockCount}, ended)
+	s.abandoned = append(s.abandoned, &pb.AuditObject{Name: p.name, Version: p.Version, Ended: VersionToPB(ended)})
+}
+
+// abandonPendingCopies gives up all pending copies of a job. The caller stores the job.
+func (a *applier) abandonPendingCopies(job *record.PrefixJob) {
+	s := &copyStep{applier: a, job: job}
+	for _, p := range s.readPending() {
+		s.removePending(p)
+	}
+	job.Copy.Waits = false
+	s.writeAudit()
+}
+
+func (s *copyStep) writeAudit() {
+	for _, row := range []*pb.AuditRow{
+		{Kind: pb.AuditKind_AUDIT_KIND_OVERWRITE, Bucket: s.job.Copy.ToBucket, Objects: s.replaced},
+		{Kind: pb.AuditKind_AUDIT_KIND_DELETE, Bucket: s.job.Bucket, Objects: s.moved},
+		{Kind: pb.AuditKind_AUDIT_KIND_UPLOAD, Bucket: s.job.Bucket, Objects: s.abandoned},
+	} {
+		if len(row.Objects) > 0 {
+			row.Causes = []*pb.Version{s.job.Upto}
+			s.addAuditRow(row)
+		}
+	}
+}

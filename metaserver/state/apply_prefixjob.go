@@ -1,0 +1,161 @@
+package state
+
+import (
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// A prefix job deletes (apply_deleteprefix.go), copies or moves (apply_copyprefix.go) the
+// objects of a prefix, in name order and in steps of limited size. Its row is named by the
+// version at which it began. It never deletes or replaces an object that was written after
+// that, so it does not race with a client that goes on writing. A finished job stays in the
+// list until enough later jobs have finished.
+
+// maxPrefixStepBytes limits the size of the rows that one step deletes, since the step
+// copies parts of them: block lists into jobs, and names into the audit.
+const maxPrefixStepBytes = protocol.MaxEntrySize
+
+func validatePrefix(bucket, prefix string) error {
+	if err := protocol.CheckBucket(bucket); err != nil {
+		return err
+	}
+	return protocol.CheckPrefix(prefix)
+}
+
+func validateStepCount(count uint32) error {
+	if count < 1 || count > protocol.MaxPrefixStep {
+		return protocol.Errorf(protocol.InvalidArgument, "a step looks at 1 to %d names, not %d", protocol.MaxPrefixStep, count)
+	}
+	return nil
+}
+
+// beginPrefixJob stores a new job, and its first row of the audit. It is refused if no
+// object's name begins with the prefix.
+func (a *applier) beginPrefixJob(job *record.PrefixJob, kind pb.AuditKind) *record.Result {
+	if !a.hasRows(keyObject(job.Bucket, job.Prefix)) {
+		return a.refuse(protocol.NotFound, "no object begins with %s", protocol.Quote(job.Bucket+"/"+job.Prefix))
+	}
+	if a.cluster.Counters.PrefixJobs >= protocol.MaxPrefixJobs {
+		return a.refuse(protocol.LimitExceeded, "%d deletes, copies and moves of prefixes run, which is the limit", protocol.MaxPrefixJobs)
+	}
+	upto := a.takeVersion()
+	a.cluster.Counters.PrefixJobs++
+	job.Upto, job.Request, job.StartedUnixMs = VersionToPB(upto), a.asked.request, a.nowUnixMs
+	a.store(keyPrefixJob(upto), job)
+	a.addAuditRow(auditRowOfJob(kind, job))
+	return a.success()
+}
+
+func auditRowOfJob(kind pb.AuditKind, job *record.PrefixJob) *pb.AuditRow {
+	return &pb.AuditRow{Kind: kind, Bucket: job.Bucket, Prefix: job.Prefix, ToBucket: job.Copy.GetToBucket(), ToPrefix: job.Copy.GetToPrefix()}
+}
+
+// hasRows reports whether any key begins with prefix.
+func (a *applier) hasRows(prefix []byte) (found bool) {
+	a.noteError(a.Scan(prefix, prefixEnd(prefix), func(_, _ []byte) bool { found = true; return false }))
+	return found
+}
+
+// IsPrefixJobPaused reports whether a job that began at version begun waits for an operator.
+// It does if the metadata was restored since then and such jobs are paused.
+func IsPrefixJobPaused(c *record.Cluster, begun protocol.Version) bool {
+	return IsPaused(c, PausedNames) && begun.Less(VersionFromPB(c.GetFirst()))
+}
+
+// findRunningJob returns the job that began at this version, or nil if it takes no steps now.
+func (a *applier) findRunningJob(begun protocol.Version) *record.PrefixJob {
+	job := &record.PrefixJob{}
+	if IsPrefixJobPaused(a.cluster, begun) || !a.load(keyPrefixJob(begun), job) || job.State != record.PrefixJob_RUNNING {
+		return nil
+	}
+	return job
+}
+
+// mustKeep reports whether an object was written after the job began.
+func (a *applier) mustKeep(job *record.PrefixJob, object *record.Object) bool {
+	return VersionFromPB(job.Upto).Less(VersionFromPB(object.GetVersion())) && a.m.enforces(PrefixUpto)
+}
+
+// named is an object together with its name.
+type named struct {
+	name   string
+	object *record.Object
+}
+
+// readNextObjects reads the objects that the job's next step looks at. last reports that no
+// more objects follow.
+func (a *applier) readNextObjects(job *record.PrefixJob, count int) (page []named, last bool) {
+	prefix := keyObject(job.Bucket, job.Prefix)
+	lower := prefix
+	if job.Cursor != "" {
+		lower = append(keyObject(job.Bucket, job.Cursor), 0)
+	}
+	last = true
+	size := 0
+	a.noteError(a.Scan(lower, prefixEnd(prefix), func(key, value []byte) bool {
+		if len(page) == count || size >= maxPrefixStepBytes {
+			last = false
+			return false
+		}
+		n := named{object: &record.Object{}}
+		_, n.name = splitObjectKey(key)
+		a.noteError(decode(key, value, n.object))
+		page = append(page, n)
+		size += len(key) + len(value)
+		return a.err == nil
+	}))
+	return page, last && a.err == nil
+}
+
+// endPrefixJob marks a running job as ended at the present version.
+func (a *applier) endPrefixJob(key []byte, job *record.PrefixJob, state record.PrefixJob_State) {
+	a.cluster.Counters.PrefixJobs--
+	job.State, job.Ended, job.EndedUnixMs = state, VersionToPB(a.version()), a.nowUnixMs
+	a.store(key, job)
+	a.trimPrefixJobs()
+}
+
+// trimPrefixJobs deletes the row of the job that ended first, if too many ended jobs are
+// kept.
+func (a *applier) trimPrefixJobs() {
+	jobs, err := PrefixJobs(a, true)
+	a.noteError(err)
+	ended, oldest := 0, 0
+	for i, j := range jobs {
+		if j.State == record.PrefixJob_RUNNING {
+			continue
+		}
+		if ended++; ended == 1 || VersionFromPB(j.Ended).Less(VersionFromPB(jobs[oldest].Ended)) {
+			oldest = i
+		}
+	}
+	if ended > protocol.MaxEndedPrefixJobs {
+		a.delete(keyPrefixJob(VersionFromPB(jobs[oldest].Upto)))
+	}
+}
+
+// cancelPrefixJob stops a job before its next step. It is no error to cancel a job twice.
+func (a *applier) cancelPrefixJob(q *record.CancelPrefixJob) *record.Result {
+	key := keyPrefixJob(VersionFromPB(q.Job))
+	job := &record.PrefixJob{}
+	switch {
+	case !a.load(key, job):
+		return a.refuse(protocol.NotFound, "no job on a prefix has the number %s, or it ended long ago", VersionFromPB(q.Job))
+	case job.State == record.PrefixJob_CANCELED:
+		return a.success()
+	case job.State != record.PrefixJob_RUNNING:
+		return a.refuse(protocol.PreconditionFailed, "the job %s has ended already", VersionFromPB(q.Job))
+	case job.Copy != nil && !a.hasRoom(rowsOfAbandon*int(job.Copy.Pending)):
+		return a.refuse(protocol.Busy, "the entry touches too many rows; send the request again")
+	}
+	if job.Copy != nil {
+		a.abandonPendingCopies(job)
+	}
+	a.takeVersion()
+	a.endPrefixJob(key, job, record.PrefixJob_CANCELED)
+	row := auditRowOfJob(pb.AuditKind_AUDIT_KIND_PREFIX_CANCEL, job)
+	row.Causes = []*pb.Version{job.Upto}
+	a.addAuditRow(row)
+	return a.success()
+}

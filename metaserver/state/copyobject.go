@@ -1,0 +1,267 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// This is what a step of a prefix job (apply_copyprefix.go) does with one object. Functions
+// that return finished report whether the job is done with the object, in whatever way. If
+// it is not, they have changed the pending copy only if they have also used some budget.
+
+// continueObject goes on with a copy while its source has the version that it began with.
+// A source that is gone needs no copy any more.
+func (s *copyStep) continueObject(p pendingCopy) (finished bool) {
+	source := s.findObject(keyObject(s.job.Bucket, p.name))
+	switch {
+	case source == nil:
+		return true
+	case VersionFromPB(source.Version) != VersionFromPB(p.Version) && s.m.enforces(CopyNamesVersion):
+		s.noteFailure(p, protocol.Changed)
+		return true
+	}
+	return s.copyObject(p, source)
+}
+
+func (s *copyStep) noteFailure(p pendingCopy, kind protocol.Kind) {
+	c := s.job.Copy
+	if c.Failed++; len(c.Failures) < protocol.MaxCopyFailures {
+		c.Failures = append(c.Failures, &pb.CopyFailure{Name: p.name, Kind: uint32(kind)})
+	}
+}
+
+func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bool) {
+	to := s.job.Copy
+	if to.Moves && s.mustKeep(s.job, source) {
+		s.job.Kept++
+		return true
+	}
+	name := to.ToPrefix + strings.TrimPrefix(p.name, s.job.Prefix)
+	if protocol.CheckName(name) != nil || to.ToBucket == s.job.Bucket && strings.HasPrefix(name, s.job.Prefix) {
+		s.noteFailure(p, protocol.InvalidArgument)
+		return true
+	}
+	key := keyObject(to.ToBucket, name)
+	old := s.findObject(key)
+	same, known := false, true
+	if old != nil && !to.Moves {
+		same, known = s.compareObjects(p, source, old)
+	}
+	switch {
+	case same:
+		to.Skipped++
+		return true
+	case s.mustKeep(s.job, old):
+		s.job.Kept++
+		return true
+	case !known:
+		return false
+	}
+
+	// Labels are left out, as in a return from the trash.
+	object := &record.Object{
+		Size: source.Size, ContentType: source.ContentType, UserMetadata: source.UserMetadata, Digest: source.Digest,
+		ModifiedUnixMs: s.nowUnixMs, Inline: source.Inline, BlockCount: source.BlockCount,
+	}
+	handedOver := s.canHandOver(p, source)
+	if handedOver {
+		object.Blocks, object.Upload, object.Redundancy = source.Blocks, source.Upload, source.Redundancy
+	} else if source.BlockCount > 0 {
+		switch s.copyBlocks(p, source, object) {
+		case blocksPending:
+			return false
+		case blocksLost:
+			s.noteFailure(p, protocol.DataLost)
+			return true
+		}
+	}
+	s.placeObject(key, to.ToBucket, name, object, old)
+	if old != nil {
+		s.replacedBytes += old.SizeVT()
+		s.replaced = append(s.replaced, &pb.AuditObject{Name: name, Version: old.Version, Ended: object.Version})
+	}
+	if to.Moves {
+		s.removeSource(p.name, source, handedOver)
+	}
+	s.job.Objects++
+	s.job.Bytes += source.Size
+	s.job.References += object.BlockCount
+	return true
+}
+
+// canHandOver reports whether the new object can take over the references of its source. The
+// move then costs the same for an object of any size.
+func (s *copyStep) canHandOver(p pendingCopy, source *record.Object) bool {
+	if !s.job.Copy.Moves || len(p.Upload) > 0 || source.Redundancy != s.redundancy {
+		return false
+	}
+	due, _ := s.trashDue(s.job.Bucket)
+	return due == 0
+}
+
+func (s *copyStep) removeSource(name string, source *record.Object, handedOver bool) {
+	if handedOver {
+		source.BlockCount = 0 // so no job takes references back
+	}
+	s.moved = append(s.moved, s.removeObject(s.job.Bucket, name, source, pb.TrashCause_TRASH_CAUSE_DELETED))
+}
+
+// compareObjects reports whether old has the bytes and the metadata of source. Objects that
+// were made of parts have no digest, so their blocks are compared, which may take more steps.
+// Until then, known is false.
+func (s *copyStep) compareObjects(p pendingCopy, source, old *record.Object) (same, known bool) {
+	if source.Size != old.Size || source.ContentType != old.ContentType || !bytes.Equal(source.Digest, old.Digest) ||
+		!slices.EqualFunc(source.UserMetadata, old.UserMetadata, func(x, y *pb.Meta) bool { return x.Key == y.Key && x.Value == y.Value }) {
+		return false, true
+	}
+	switch {
+	case len(source.Digest) == protocol.HashSize && !protocol.Hash(source.Digest).IsZero():
+		return true, true
+	case source.BlockCount == 0 || old.BlockCount == 0:
+		return bytes.Equal(source.Inline, old.Inline), true
+	case s.mustKeep(s.job, old) && p.Same > 0:
+		return false, true // earlier steps may have compared another object
+	}
+	for p.Same < source.Size {
+		if s.budget <= 0 {
+			return false, false
+		}
+		x, _, errX := s.readBlocksFrom(source, p.Same)
+		y, _, errY := s.readBlocksFrom(old, p.Same)
+		if errX != nil || errY != nil {
+			return false, false
+		}
+		// The pages of the two may end at different blocks.
+		n := min(len(x.PlainSizes), len(y.PlainSizes))
+		if !bytes.Equal(x.Hashes[:n*protocol.HashSize], y.Hashes[:n*protocol.HashSize]) || !slices.Equal(x.PlainSizes[:n], y.PlainSizes[:n]) {
+			return false, true
+		}
+		_, size := measureBlocks(&pb.Blocks{PlainSizes: x.PlainSizes[:n]})
+		p.Same += size
+		s.budget -= n
+	}
+	return true, true
+}
+
+// blocksState says how far the blocks of a copy are.
+type blocksState int
+
+const (
+	blocksPending blocksState = iota
+	blocksReady
+	blocksLost
+)
+
+// copyBlocks references the blocks of source for object, as far as the step has budget and
+// room. If all are ready, object has them.
+func (s *copyStep) copyBlocks(p pendingCopy, source, object *record.Object) blocksState {
+	if len(p.Upload) == 0 && source.BlockCount <= protocol.MaxBlocksPerPage && s.referenceAtOnce(source, object) {
+		return blocksReady
+	}
+	upload := s.readUpload(p)
+	for {
+		state := s.checkQuorums(p, source, upload.Size)
+		switch {
+		case state == blocksLost:
+			return blocksLost
+		case upload.Size < source.Size:
+			if !s.canGoOn() || !s.holdNextPage(p, source, upload) {
+				return blocksPending
+			}
+		case state == blocksReady:
+			object.Upload, object.Redundancy, p.Upload = p.Upload, upload.Redundancy, nil
+			return blocksReady
+		default:
+			return blocksPending
+		}
+	}
+}
+
+// referenceAtOnce gives object the blocks of source by the rule for commits, if they are in
+// one page. So most short objects need no upload.
+func (s *copyStep) referenceAtOnce(source, object *record.Object) bool {
+	blocks, groups := s.readPage(source, 0)
+	if groups == nil || uint64(len(blocks.PlainSizes)) != source.BlockCount || s.referenceBlocks(groups, s.redundancy, nil) != nil {
+		return false
+	}
+	object.Blocks, object.Redundancy = blocks, s.redundancy
+	s.budget -= len(blocks.PlainSizes)
+	return true
+}
+
+// readPage returns the blocks of source from offset to the end of their page, also grouped by
+// hash. If that fails, so does the entry, and groups is nil.
+func (s *copyStep) readPage(source *record.Object, offset uint64) (blocks *pb.Blocks, groups []mention) {
+	blocks, _, err := s.readBlocksFrom(source, offset)
+	if err == nil {
+		groups, err = s.groupMentions(blocks, nil)
+		s.noteError(err)
+	}
+	return blocks, groups
+}
+
+// readUpload returns the upload of a copy, or one without pages that is not stored yet.
+func (s *copyStep) readUpload(p pendingCopy) *record.Upload {
+	if len(p.Upload) == 0 {
+		return &record.Upload{Closed: true, Bucket: s.job.Copy.ToBucket, Redundancy: s.redundancy}
+	}
+	upload := &record.Upload{}
+	if !s.load(keyUpload(p.Upload), upload) {
+		s.noteError(protocol.Errorf(protocol.Corrupt, "the upload %x of a pending copy is missing", p.Upload))
+	}
+	return upload
+}
+
+// holdNextPage appends the next page of source to the upload, if the entry has room. Its
+// references ask for the target's redundancy, so the schedule makes the missing copies.
+func (s *copyStep) holdNextPage(p pendingCopy, source *record.Object, upload *record.Upload) bool {
+	blocks, groups := s.readPage(source, upload.Size)
+	if groups == nil || s.holdBlocks(groups, upload.Redundancy) != nil {
+		return false
+	}
+	if len(p.Upload) == 0 {
+		p.Upload = s.takeUploadID()
+	}
+	s.storePage(p.Upload, upload, blocks)
+	s.budget -= len(blocks.PlainSizes)
+	return true
+}
+
+// takeUploadID returns an id that no upload has, and that every replica finds: a version of
+// its own, followed by "copy".
+func (a *applier) takeUploadID() []byte {
+	for {
+		if id := append(a.takeVersion().AppendBinary(nil), "copy"...); !a.load(keyUpload(id), &record.Upload{}) {
+			return id
+		}
+	}
+}
+
+// checkQuorums moves p.Ready towards end, over blocks that have a quorum of trusted copies.
+func (s *copyStep) checkQuorums(p pendingCopy, source *record.Object, end uint64) blocksState {
+	for p.Ready < end {
+		blocks, _, err := s.readBlocksFrom(source, p.Ready)
+		if err != nil || s.budget <= 0 {
+			return blocksPending
+		}
+		for i, size := range blocks.PlainSizes {
+			row := &record.Block{}
+			s.load(keyBlock(hashAt(blocks.Hashes, i)), row)
+			if !slices.ContainsFunc(row.Copies, func(c *record.Held) bool { return s.isMember(c.Node) }) {
+				return blocksLost
+			}
+			if s.countTrustedCopies(row) < int(settingsOf(s.cluster).forBlock(row).quorum) && s.m.enforces(CopyAwaitsQuorum) {
+				s.lacking = true
+				return blocksPending
+			}
+			p.Ready += uint64(size)
+			s.budget--
+		}
+	}
+	return blocksReady
+}
