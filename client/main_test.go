@@ -125,6 +125,7 @@ func TestCluster(t *testing.T) {
 		{"CutOff", testCutOff, false},
 		{"Names", testNames, false},
 		{"Prefixes", testPrefixes, false},
+		{"CopyPrefix", testCopyPrefix, false},
 		{"Conditions", testConditions, false},
 		{"BadInput", testBadInput, false},
 		{"BlockVerbs", testBlockVerbs, false},

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
-// PrefixJob is a background job that deletes every object under a prefix.
+// PrefixJob is a background job that deletes, copies or moves every object under a prefix.
 type PrefixJob struct {
 	ID     Version `json:"id"`
 	Bucket string  `json:"bucket"`
@@ -19,9 +19,9 @@ type PrefixJob struct {
 	State string `json:"state"`
 	// Cursor is the last name that the job has examined.
 	Cursor string `json:"cursor"`
-	// Objects counts the deleted objects and Bytes their sizes. References counts the
-	// block references that they released. Kept counts names that were written after the
-	// job began, which stay.
+	// Objects counts the deleted, copied or moved objects and Bytes their sizes. References
+	// counts their references to blocks. Kept counts names that the job has left as they
+	// are, because it would have removed an object that was written after it began.
 	Objects    uint64 `json:"objects"`
 	Bytes      uint64 `json:"bytes"`
 	References uint64 `json:"references"`
@@ -30,6 +30,8 @@ type PrefixJob struct {
 	Request       string `json:"request"`
 	StartedUnixMs int64  `json:"started_unix_ms"`
 	EndedUnixMs   int64  `json:"ended_unix_ms,omitempty"`
+	// Copy is nil if the job deletes.
+	Copy *PrefixCopy `json:"copy,omitempty"`
 }
 
 // DeletePrefix starts to delete every object of bucket whose name begins with prefix; an
@@ -70,14 +72,15 @@ func (c *Client) prefixJobs(ctx context.Context, q *pb.PrefixListRequest) ([]Pre
 			ID: versionFromWire(j.GetJob()), Bucket: j.GetBucket(), Prefix: j.GetPrefix(), State: j.GetState(), Cursor: j.GetCursor(),
 			Objects: j.GetObjects(), Bytes: j.GetBytes(), References: j.GetReferences(), Kept: j.GetKept(),
 			Request: j.GetRequest(), StartedUnixMs: j.GetStartedUnixMs(), EndedUnixMs: j.GetEndedUnixMs(),
+			Copy: prefixCopyFromWire(j.GetCopy()),
 		})
 	}
 	return out, nil
 }
 
-// WaitPrefix waits until a job of DeletePrefix has ended and returns its final state. It
-// calls progress, which may be nil, after each poll. It fails with ErrNotFound if the job
-// is no longer listed.
+// WaitPrefix waits until a job of DeletePrefix, CopyPrefix or MovePrefix has ended and
+// returns its final state. It calls progress, which may be nil, after each poll. It fails
+// with ErrNotFound if the job is no longer listed.
 func (c *Client) WaitPrefix(ctx context.Context, id Version, progress func(PrefixJob)) (PrefixJob, error) {
 	for pause := minPrefixPause; ; pause = min(2*pause, maxPrefixPause) {
 		jobs, err := c.prefixJobs(ctx, &pb.PrefixListRequest{Job: versionToWire(id)})
@@ -107,8 +110,8 @@ const (
 	maxPrefixPause = 500 * time.Millisecond
 )
 
-// CancelPrefix stops a job of DeletePrefix. Objects that it has already deleted stay
-// deleted. It fails with ErrPreconditionFailed if the job had already ended.
+// CancelPrefix stops a job of DeletePrefix, CopyPrefix or MovePrefix. What it has done
+// stays done. It fails with ErrPreconditionFailed if the job had already ended.
 func (c *Client) CancelPrefix(ctx context.Context, id Version) error {
 	return c.Ask(ctx, protocol.PathPrefixCancel, &pb.PrefixCancelRequest{Job: versionToWire(id)}, &pb.PrefixCancelAnswer{})
 }

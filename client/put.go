@@ -194,22 +194,24 @@ func (p *put) commitObject(ctx context.Context, pg *page) (Object, error) {
 	return p.committedObject(&ans)
 }
 
-// checkFeatureLevel refuses a commit that needs feature level 2 while the cluster is below
-// it. A leader of the first release could not say so.
+// checkFeatureLevel refuses a commit that needs feature level 2 while the cluster is below it.
 func (p *put) checkFeatureLevel(ctx context.Context) error {
-	if p.client.maxInline > protocol.MaxInlineSize {
-		return nil // Open has seen level 2, and the level never falls.
-	}
-	var what string
 	switch {
 	case len(p.request.GetLabels().GetData()) > 0:
-		what = "labels, such as the tags or the access control list of an upload,"
+		return p.client.requireLevel2(ctx, "labels, such as the tags or the access control list of an upload,")
 	case !protocol.MeasureMetadata(p.request.GetUserMetadata()).FitsLevel1():
-		what = fmt.Sprintf("more than %d bytes of metadata, with Ashlar's own keys,", protocol.MaxUserMetadata)
-	default:
-		return nil
+		return p.client.requireLevel2(ctx, fmt.Sprintf("more than %d bytes of metadata, with Ashlar's own keys,", protocol.MaxUserMetadata))
 	}
-	status, err := p.client.Status(ctx)
+	return nil
+}
+
+// requireLevel2 returns Unsupported while the cluster is below feature level 2. A leader of the
+// first release could not say so.
+func (c *Client) requireLevel2(ctx context.Context, what string) error {
+	if c.maxInline > protocol.MaxInlineSize {
+		return nil // Open has seen level 2, and the level never falls.
+	}
+	status, err := c.Status(ctx)
 	if err == nil && status.GetFeatureLevel() < 2 {
 		err = protocol.Errorf(protocol.Unsupported, "%s need feature level 2, and the cluster is at %d; upgrade all metaservers", what, status.GetFeatureLevel())
 	}

@@ -46,4 +46,8 @@ func testPutAtLevel1(t *testing.T, w *world) {
 			t.Errorf("at level 2: %v", err)
 		}
 	}
+	level.Store(1)
+	if _, err := c.CopyPrefix(t.Context(), w.bucket, "new", w.bucket, "copy"); protocol.KindOf(err) != protocol.Unsupported {
+		t.Errorf("a copy of a prefix at level 1: %v", err)
+	}
 }

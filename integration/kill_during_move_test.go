@@ -3,6 +3,7 @@ package integration_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -16,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 // TestKillLeaderWithin copies and renames a large object and a prefix within the cluster: first undisturbed, then
@@ -36,6 +38,7 @@ func TestKillLeaderWithin(t *testing.T) {
 	defer func() { _ = sdk.Close() }()
 	t.Run("object", func(t *testing.T) { copier{t, ctx, c, sdk}.testObject(blockSize, pieces) })
 	t.Run("prefix", func(t *testing.T) { copier{t, ctx, c, sdk}.testPrefix(objects) })
+	t.Run("job", func(t *testing.T) { copier{t, ctx, c, sdk}.testWaitingJob() })
 }
 
 // copier copies and renames objects within a cluster.
@@ -117,9 +120,6 @@ func (c copier) testPrefix(objects int) {
 			if !kills {
 				return <-c.start(args...)
 			}
-			if !cluster.WantsFullSize() {
-				args = append(args, "--parallel=2") // or all would be done at once
-			}
 			done := c.start(args...)
 			wait.Until(c.t, "half of the objects", func() bool {
 				_, err := c.sdk.Stat(c.ctx, to, nameOf(objects/2))
@@ -132,10 +132,7 @@ func (c copier) testPrefix(objects int) {
 			return <-done
 		}
 	}
-	c.measure("cp -r, stopped once", objects, func() error {
-		c.interruptCopy("first", "second", nameOf(1))
-		return run("cp", "first", "second", false)()
-	})
+	c.measure("cp -r", objects, run("cp", "first", "second", false))
 	c.measure("cp -r again", 0, run("cp", "first", "second", false))
 	c.measure("mv -r", 0, run("mv", "second", "third", false))
 	c.measure("cp -r, leader killed", objects, run("cp", "third", "fourth", true))
@@ -159,22 +156,60 @@ func (c copier) testPrefix(objects int) {
 	}
 }
 
-// interruptCopy copies a bucket, and sends SIGINT when the object with this name has arrived. The command must say
-// how far it got, unless it was faster than the signal.
-func (c copier) interruptCopy(from, to, name string) {
-	var said strings.Builder
-	cmd := c.cluster.Command(c.ctx, "cp", "-r", "--parallel=1", "ashlar://"+from, "ashlar://"+to)
-	cmd.Stdout, cmd.Stderr = &said, &said
-	c.must(cmd.Start())
-	wait.Until(c.t, "the first copies", func() bool {
-		_, err := c.sdk.Stat(c.ctx, to, name)
-		return err == nil
-	})
-	c.must(cmd.Process.Signal(os.Interrupt))
-	err := cmd.Wait()
-	c.t.Log(strings.TrimSpace(said.String()))
-	if text := said.String(); !strings.Contains(text, "copied at least") && !strings.Contains(text, " s to ashlar://") {
-		c.t.Errorf("the command did not say how far it got: %v", err)
+// testWaitingJob stops jobs at a known point: the target asks for more copies, and none are made. SIGINT cancels a
+// job. Another job outlives its command and its leader.
+func (c copier) testWaitingJob() {
+	const objects = protocol.MaxPendingCopies + 20
+	all := fixedBytes(16 << 10)
+	run := func(args ...string) string { return runCommand(c.t, c.ctx, c.cluster, args...) }
+	run("bucket", "set", "cache", "--copies", "1")
+	run("resync", "pause")
+	_, err := c.sdk.Put(c.ctx, "cache", "-small", strings.NewReader("needs no block"))
+	c.must(err)
+	for i := range objects {
+		_, err := c.sdk.Put(c.ctx, "cache", fmt.Sprint(i), bytes.NewReader(all[i:]))
+		c.must(err)
+	}
+	signalWaiting := func(verb string, signal os.Signal) (id client.Version, said string) {
+		var text strings.Builder
+		cmd := c.cluster.Command(c.ctx, verb, "-r", "ashlar://cache", "ashlar://ledger")
+		cmd.Stdout, cmd.Stderr = &text, &text
+		c.must(cmd.Start())
+		wait.Until(c.t, "the job to wait", func() bool {
+			jobs, err := c.sdk.CopyJobs(c.ctx, false)
+			if err != nil || len(jobs) != 1 {
+				return false
+			}
+			id = jobs[0].ID
+			return jobs[0].Copy.Waits
+		})
+		c.must(cmd.Process.Signal(signal))
+		if cmd.Wait() == nil {
+			c.t.Errorf("%s reports success: %s", verb, &text)
+		}
+		return id, text.String()
+	}
+	if id, said := signalWaiting("cp", os.Interrupt); !strings.Contains(said, "copy-"+id.String()+" was canceled after it had copied 1 object") {
+		c.t.Errorf("the command did not say how far it got: %s", said)
+	}
+	id, _ := signalWaiting("mv", os.Kill)
+	restartLeader(c.t, c.ctx, c.cluster)
+	c.must(c.cluster.WaitReady(c.ctx))
+	if status, _ := c.cluster.Command(c.ctx, "status").CombinedOutput(); !strings.Contains(string(status), "waits for more copies of the blocks of 100 objects") {
+		c.t.Errorf("the status does not say what the job waits for:\n%s", status)
+	}
+	if _, err := c.sdk.Stat(c.ctx, "ledger", "0"); !errors.Is(err, client.ErrNotFound) {
+		c.t.Errorf("an object with one copy has appeared: %v", err)
+	}
+	run("resync", "resume")
+	if job, err := c.sdk.WaitPrefix(c.ctx, id, nil); err != nil || job.State != "done" || job.Objects != objects+1 {
+		c.t.Fatalf("%+v, %v", job, err)
+	}
+	for i := range objects {
+		c.checkContent("ledger", fmt.Sprint(i), all[i:], 1)
+	}
+	for e, err := range c.sdk.List(c.ctx, "cache") {
+		c.t.Errorf("%s is left, %v", e.Name, err)
 	}
 }
 

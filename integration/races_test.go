@@ -68,7 +68,7 @@ type racer struct {
 	// possible values. It is not used any more, because the request may still take effect at any time.
 	holds map[string][]client.Hash
 	serial,
-	done, copied, reads, unknown int
+	done, copied, jobs, reads, unknown int
 }
 
 // TestRaceOfPutsAndDeletes: clients put, copy, compose, replace and delete the same few contents, each client under
@@ -116,15 +116,17 @@ func TestRaceOfPutsAndDeletes(t *testing.T) {
 			r.checkName(ctx, name)
 		}
 		sum.done, sum.copied, sum.reads, sum.unknown = sum.done+r.done, sum.copied+r.copied, sum.reads+r.reads, sum.unknown+r.unknown
+		sum.jobs += r.jobs
 		_ = r.sdk.Close()
 	}
-	t.Logf("%d changes, %d of them copies, %d of unknown outcome, %d reads, %d kills", sum.done, sum.copied, sum.unknown, sum.reads, kills)
+	t.Logf("%d changes, %d of them copies, %d of unknown outcome, %d copies and moves of prefixes, %d reads, %d kills", sum.done, sum.copied, sum.unknown, sum.jobs, sum.reads, kills)
 	if err := c.Gateways[0].Stop(); err != nil {
 		t.Errorf("the gateway did not end well: %v", err)
 	}
 	sdk := openClient(t, ctx, c)
 	defer func() { _ = sdk.Close() }()
 	checkNoDrift(t, ctx, c)
+	wait.Within(t, ctx, "the jobs to end", func() bool { jobs, err := sdk.CopyJobs(ctx, false); return err == nil && len(jobs) == 0 })
 	runCommand(t, ctx, c, "rm", "-r", "race/")
 	wait.Within(t, ctx, "everything dead to be gone", func() bool { return isEmpty(t, ctx, c, sdk) })
 	checkNoDrift(t, ctx, c)
@@ -199,6 +201,45 @@ func (r *racer) runStep(ctx context.Context) {
 	if r.random.IntN(4) == 0 {
 		r.checkName(ctx, name)
 	}
+	if r.random.IntN(40) == 0 {
+		r.copyPrefix(ctx)
+	}
+}
+
+// copyPrefix has jobs copy all names of any client, which changes them at the same time, and then move the copies. Each
+// copy has some content that a source had, and none is lost by the move.
+func (r *racer) copyPrefix(ctx context.Context) {
+	source, own := fmt.Sprintf("%d/", r.random.IntN(racers)), fmt.Sprintf("jobs/%d/%d/", r.id, r.done)
+	await := func(id client.Version, err error) (client.PrefixJob, error) {
+		if err != nil {
+			return client.PrefixJob{}, err
+		}
+		return r.sdk.WaitPrefix(ctx, id, nil)
+	}
+	copied, err := await(r.sdk.CopyPrefix(ctx, "race", source, "race", own+"copied/"))
+	if err != nil {
+		return
+	}
+	moved, err := await(r.sdk.MovePrefix(ctx, "race", own+"copied/", "race", own+"moved/"))
+	if err != nil {
+		return
+	}
+	var names []string
+	for e, err := range r.sdk.List(ctx, "race", client.WithPrefix(own+"moved/")) {
+		if err != nil {
+			return
+		}
+		names = append(names, e.Name)
+	}
+	if moved.Objects != copied.Objects || uint64(len(names)) != copied.Objects {
+		r.t.Errorf("a job has copied %d objects, the next has moved %d, and these are there: %q", copied.Objects, moved.Objects, names)
+	}
+	for _, name := range names {
+		r.checkName(ctx, name)
+		delete(r.holds, name)
+	}
+	r.jobs += 2
+	_, _ = r.sdk.DeletePrefix(ctx, "race", own) // what is left goes at the end
 }
 
 // record remembers what a name returns after a change.

@@ -155,7 +155,7 @@ func (c collector) counterGauges() []gauge {
 		{"ashlar_meta_sessions", "Open sessions.", float64(n.GetSessions())},
 		{"ashlar_meta_uploads", "Uploads in progress.", float64(n.GetUploads())},
 		{"ashlar_meta_unreference_jobs", "Deleted or replaced objects whose references to blocks are still being removed.", float64(n.GetUnreferenceJobs())},
-		{"ashlar_meta_prefix_jobs", "Running jobs that delete a prefix.", float64(n.GetPrefixJobs())},
+		{"ashlar_meta_prefix_jobs", "Running jobs that delete, copy or move a prefix.", float64(n.GetPrefixJobs())},
 		{"ashlar_meta_audit_rows", "Rows of the audit log.", float64(n.GetAuditRows())},
 		{"ashlar_meta_audit_bytes", "Size of the audit log in bytes.", float64(n.GetAuditBytes())},
 		{"ashlar_meta_unreference_left", "References to blocks that still have to be removed.", float64(n.GetUnreferenceLeft())},

@@ -399,3 +399,56 @@ func TestKeyOnAdminPort(t *testing.T) {
 		}
 	}
 }
+
+// TestKeyCopiesPrefix: a copy of a prefix needs to read and list the source and to write the target, and a move
+// also to delete the source. A key sees and cancels only the jobs that it may start.
+func TestKeyCopiesPrefix(t *testing.T) {
+	a := trusttest.New(t)
+	c := startTLS(t, a)
+	protectSecrets(t, c)
+	all := openTLS(t, c, a.Issue(trust.Admin))
+	if err := putText(t.Context(), all, "docs", "from/a"); err != nil {
+		t.Fatal(err)
+	}
+	open := func(onSource, onTarget access.Verbs) *client.Client {
+		t.Helper()
+		made, err := admin.New(all).CreateKey(t.Context(), &pb.KeyCreateRequest{Grants: []*pb.Grant{
+			{Verbs: uint32(onSource), Bucket: "docs", Prefix: "from/"}, {Verbs: uint32(onTarget), Bucket: "other", Prefix: "to/"},
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return openTLS(t, c, a.IssueAs(trust.Client, trusttest.Request{URI: "spiffe://test/ashlar/client/" + made.GetKey().GetId()}))
+	}
+	copier := open(access.Read|access.List, access.Write)
+	for _, wider := range [][2]string{{"from", "to/"}, {"from/", "to"}} {
+		if _, err := copier.CopyPrefix(t.Context(), "docs", wider[0], "other", wider[1]); !errors.Is(err, client.ErrUnauthorized) {
+			t.Errorf("from %s to %s: %v", wider[0], wider[1], err)
+		}
+	}
+	if _, err := copier.MovePrefix(t.Context(), "docs", "from/", "other", "to/"); !errors.Is(err, client.ErrUnauthorized) {
+		t.Errorf("a move without the right to delete: %v", err)
+	}
+	job, err := copier.CopyPrefix(t.Context(), "docs", "from/", "other", "to/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if done, err := copier.WaitPrefix(t.Context(), job, nil); err != nil || done.Objects != 1 {
+		t.Errorf("its own job: %+v, %v", done, err)
+	}
+	for lacks, other := range map[string]*client.Client{
+		"read":  open(access.List|access.Delete, access.Write),
+		"list":  open(access.Read|access.Delete, access.Write),
+		"write": open(access.Read|access.List|access.Delete, access.Read),
+	} {
+		if _, err := other.CopyPrefix(t.Context(), "docs", "from/", "other", "to/"); !errors.Is(err, client.ErrUnauthorized) {
+			t.Errorf("a key without %s copies: %v", lacks, err)
+		}
+		if jobs, err := other.CopyJobs(t.Context(), true); err != nil || len(jobs) != 0 {
+			t.Errorf("a key without %s sees %v, %v", lacks, jobs, err)
+		}
+		if err := other.CancelPrefix(t.Context(), job); !errors.Is(err, client.ErrNotFound) {
+			t.Errorf("a key without %s cancels: %v", lacks, err)
+		}
+	}
+}

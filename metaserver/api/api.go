@@ -207,6 +207,7 @@ func (a *API) Mount(s *rpc.Server) {
 	mount(a, s, protocol.PathAuthorityReplace, a.replaceAuthority)
 	mount(a, s, protocol.PathClusterStatus, a.status)
 	mount(a, s, protocol.PathPrefixDelete, a.prefixDelete)
+	mount(a, s, protocol.PathPrefixCopy, a.prefixCopy)
 	mount(a, s, protocol.PathPrefixList, a.prefixList)
 	mount(a, s, protocol.PathPrefixCancel, a.prefixCancel)
 	mount(a, s, protocol.PathAudit, a.audit)

@@ -86,7 +86,17 @@ func (a *API) prefixDelete(ctx context.Context, q *pb.DeletePrefixRequest) (*pb.
 	return &pb.DeletePrefixAnswer{Job: res.GetVersion()}, nil
 }
 
-// prefixList returns the progress of the deletes of prefixes: all, or those that the client's key may
+// prefixCopy starts a job that copies or moves all objects with a prefix, as prefixDelete does.
+func (a *API) prefixCopy(ctx context.Context, q *pb.CopyPrefixRequest) (*pb.CopyPrefixAnswer, error) {
+	res, err := a.propose(ctx, &record.Command{Body: &record.Command_CopyPrefix{CopyPrefix: q}})
+	if err != nil {
+		return nil, err
+	}
+	a.cfg.Ended()
+	return &pb.CopyPrefixAnswer{Job: res.GetVersion()}, nil
+}
+
+// prefixList returns the progress of the jobs on prefixes: all, or those that the client's key may
 // start.
 func (a *API) prefixList(ctx context.Context, q *pb.PrefixListRequest) (*pb.PrefixListAnswer, error) {
 	ans, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, state.ListPrefixJobs)
@@ -96,7 +106,7 @@ func (a *API) prefixList(ctx context.Context, q *pb.PrefixListRequest) (*pb.Pref
 	return ans, err
 }
 
-// prefixCancel cancels the delete of a prefix. What it has deleted stays deleted.
+// prefixCancel cancels a job on a prefix. What it has done stays done.
 func (a *API) prefixCancel(ctx context.Context, q *pb.PrefixCancelRequest) (*pb.PrefixCancelAnswer, error) {
 	if err := a.checkOwnJob(ctx, q.GetJob()); err != nil {
 		return nil, err
@@ -105,6 +115,7 @@ func (a *API) prefixCancel(ctx context.Context, q *pb.PrefixCancelRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
+	a.cfg.Ended()
 	return &pb.PrefixCancelAnswer{Version: res.GetVersion()}, nil
 }
 

@@ -28,6 +28,7 @@ var Roles = trust.Table{
 	protocol.PathSessionClose: trust.Anybody,
 	protocol.PathPrepare:      trust.Anybody,
 	protocol.PathPrefixDelete: trust.Anybody,
+	protocol.PathPrefixCopy:   trust.Anybody,
 	protocol.PathPrefixList:   trust.Anybody,
 	protocol.PathPrefixCancel: trust.Anybody,
 

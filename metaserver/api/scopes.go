@@ -65,7 +65,11 @@ var scopes = map[string]scope{
 	protocol.PathUndelete:     needOne(access.Write, func(q *pb.UndeleteRequest) (string, string) { return q.GetBucket(), q.GetName() }),
 	protocol.PathTrashList:    needOne(access.List, func(q *pb.TrashListRequest) (string, string) { return q.GetBucket(), q.GetPrefix() }),
 	protocol.PathPrefixDelete: needOne(access.Delete, func(q *pb.DeletePrefixRequest) (string, string) { return q.GetBucket(), q.GetPrefix() }),
-	protocol.PathBucketGet:    needOne(access.List, func(q *pb.BucketGetRequest) (string, string) { return q.GetBucket(), "" }),
+	protocol.PathPrefixCopy: {access.Read | access.Write | access.List, func(req any) []access.Need {
+		q := req.(*pb.CopyPrefixRequest)
+		return needsOfJob(q.GetBucket(), q.GetPrefix(), &pb.PrefixCopy{ToBucket: q.GetToBucket(), ToPrefix: q.GetToPrefix(), Moves: q.GetMoves()})
+	}},
+	protocol.PathBucketGet: needOne(access.List, func(q *pb.BucketGetRequest) (string, string) { return q.GetBucket(), "" }),
 
 	// These requests name no object. The commit that follows does.
 	protocol.PathPrepare:      {verb: access.Write},
@@ -74,9 +78,9 @@ var scopes = map[string]scope{
 	protocol.PathUploadAbort:  {verb: access.Write},
 	protocol.PathClaims:       {verb: access.Write},
 	protocol.PathReport:       {verb: access.Read},
-	// Of the deletes of prefixes, a key sees those that it may start (removeForeignJobs).
-	protocol.PathPrefixList:   {verb: access.Delete},
-	protocol.PathPrefixCancel: {verb: access.Delete},
+	// Of the jobs on prefixes, a key sees those that it may start (removeForeignJobs).
+	protocol.PathPrefixList:   anyKey,
+	protocol.PathPrefixCancel: anyKey,
 
 	// Clients need these to find the servers, and to send requests once.
 	protocol.PathSessionOpen:   anyKey,
@@ -128,23 +132,39 @@ func checkScope(ctx context.Context, path string, req any) error {
 	return nil
 }
 
-// removeForeignJobs removes the deletes of prefixes that the client's key may not start.
+// needsOfJob returns what a job on a prefix does. to is nil if it deletes the objects. A copy
+// lists too: its new names show the old ones.
+func needsOfJob(bucket, prefix string, to *pb.PrefixCopy) (needs []access.Need) {
+	if to != nil {
+		needs = []access.Need{
+			{Verb: access.Read, Bucket: bucket, Name: prefix},
+			{Verb: access.List, Bucket: bucket, Name: prefix},
+			{Verb: access.Write, Bucket: to.GetToBucket(), Name: to.GetToPrefix()},
+		}
+	}
+	if to == nil || to.GetMoves() {
+		needs = append(needs, access.Need{Verb: access.Delete, Bucket: bucket, Name: prefix})
+	}
+	return needs
+}
+
+// removeForeignJobs removes the jobs on prefixes that the client's key may not start.
 func removeForeignJobs(ctx context.Context, ans *pb.PrefixListAnswer) {
 	if holder, ok := rpc.KeyOf(ctx).(*keys.Holder); ok {
 		ans.Jobs = slices.DeleteFunc(ans.GetJobs(), func(j *pb.PrefixJobInfo) bool {
-			return !holder.Grants.Allow(access.Need{Verb: access.Delete, Bucket: j.GetBucket(), Name: j.GetPrefix()})
+			return slices.ContainsFunc(needsOfJob(j.GetBucket(), j.GetPrefix(), j.GetCopy()), func(n access.Need) bool { return !holder.Grants.Allow(n) })
 		})
 	}
 }
 
-// checkOwnJob returns NotFound if the client has a key that does not see this delete of a prefix.
+// checkOwnJob returns NotFound if the client has a key that does not see this job on a prefix.
 func (a *API) checkOwnJob(ctx context.Context, job *pb.Version) error {
 	if _, ok := rpc.KeyOf(ctx).(*keys.Holder); !ok {
 		return nil
 	}
 	seen, err := a.prefixList(ctx, &pb.PrefixListRequest{Job: job})
 	if err == nil && (job == nil || len(seen.GetJobs()) == 0) {
-		err = protocol.Errorf(protocol.NotFound, "the key sees no such delete of a prefix")
+		err = protocol.Errorf(protocol.NotFound, "the key sees no such job on a prefix")
 	}
 	return err
 }

@@ -2,17 +2,15 @@ package dispatch
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
-	"github.com/ashlar/ashlar/metaserver/dispatch/health"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Limits of work that deletes many objects: deletes of prefixes, and emptying the trash.
+// Limits of work that deletes many objects: jobs on prefixes, and emptying the trash.
 const (
 	// prefixNames is how many names one step examines. Commits wait while a step is
 	// applied, so it is kept short, far below protocol.MaxPrefixStep.
@@ -29,7 +27,7 @@ const (
 // is the delete that the previous step was for. The result is nil if every delete is paused
 // or has ended, or if the backlog is full.
 func planPrefix(jobs []*record.PrefixJob, c *record.Cluster, last protocol.Version) *record.DeletePrefixStep {
-	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *record.PrefixJob) bool { return state.IsPrefixJobPaused(c, state.VersionFromPB(j.Upto)) })
+	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *record.PrefixJob) bool { return j.Copy != nil || isPaused(c, j) })
 	if len(jobs) == 0 || isBacklogFull(c.GetCounters()) {
 		return nil
 	}
@@ -49,20 +47,8 @@ func isBacklogFull(n *pb.Counters) bool {
 	return n.GetUnreferenceJobs() >= MaxPendingJobs || n.GetUnreferenceLeft() >= MaxPendingReferences
 }
 
-// explainDeletes fills in what running deletes wait for.
-func explainDeletes(c *record.Cluster, jobs []*pb.JobInfo) {
-	n := c.GetCounters()
-	for _, j := range jobs {
-		begun, deletes := health.ParseDeleteID(j.Id)
-		switch {
-		case !deletes || !health.IsRunning(j):
-		case state.IsPrefixJobPaused(c, begun):
-			j.WaitsFor = "`ashlar gc resume`, for it began before the metadata was put back; `ashlar job cancel " + j.Id + "` ends it"
-		case isBacklogFull(n):
-			j.WaitsFor = fmt.Sprintf("what is deleted already to give its references back: %d objects, %d references, of which at most %d and %d may wait",
-				n.GetUnreferenceJobs(), n.GetUnreferenceLeft(), MaxPendingJobs, MaxPendingReferences)
-		}
-	}
+func isPaused(c *record.Cluster, j *record.PrefixJob) bool {
+	return state.IsPrefixJobPaused(c, state.VersionFromPB(j.Upto))
 }
 
 // deletePrefixes deletes the objects of prefixes, step by step. The state has the cursor of

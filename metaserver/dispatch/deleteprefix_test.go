@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ashlar/ashlar/metaserver/dispatch/health"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -22,6 +21,7 @@ func TestPlanPrefix(t *testing.T) {
 		cursor string
 	}{
 		{"nothing runs", nil, &pb.Counters{}, 0, ""},
+		{"a copy is no delete", []*record.PrefixJob{{Upto: at(9), Cursor: "nine", Copy: &pb.PrefixCopy{}}}, &pb.Counters{}, 0, ""},
 		{"the first", jobs, &pb.Counters{}, 0, "five"},
 		{"the next in turn", jobs, &pb.Counters{}, 5, "nine"},
 		{"around", jobs, &pb.Counters{}, 9, "five"},
@@ -47,16 +47,16 @@ func TestPlanPrefix(t *testing.T) {
 // TestDeletesTellWhatTheyWaitFor: while too many references wait to be taken back, a
 // running prefix deletion says that it waits for them. Other jobs do not.
 func TestDeletesTellWhatTheyWaitFor(t *testing.T) {
-	jobs := []*pb.JobInfo{{Id: "delete-1.7", Kind: health.Delete, State: "running"}, {Id: "delete-1.8", Kind: health.Delete, State: "done"}, {Id: "drain-1", Kind: "drain", State: "running"}}
-	explainDeletes(&record.Cluster{Counters: &pb.Counters{UnreferenceJobs: MaxPendingJobs - 1}}, jobs)
+	jobs := []*pb.JobInfo{{Id: "delete-1.7", Kind: protocol.JobDelete, State: "running"}, {Id: "delete-1.8", Kind: protocol.JobDelete, State: "done"}, {Id: "drain-1", Kind: "drain", State: "running"}}
+	new(leading).explainPrefixJobs(&record.Cluster{Counters: &pb.Counters{UnreferenceJobs: MaxPendingJobs - 1}}, jobs)
 	if jobs[0].WaitsFor != "" {
 		t.Error(jobs[0].WaitsFor)
 	}
-	explainDeletes(&record.Cluster{Counters: &pb.Counters{UnreferenceJobs: 7, UnreferenceLeft: MaxPendingReferences}}, jobs)
+	new(leading).explainPrefixJobs(&record.Cluster{Counters: &pb.Counters{UnreferenceJobs: 7, UnreferenceLeft: MaxPendingReferences}}, jobs)
 	if want := "what is deleted already to give its references back: 7 objects, 100000 references, of which at most 2000 and 100000 may wait"; jobs[0].WaitsFor != want {
 		t.Error(jobs[0].WaitsFor)
 	}
-	explainDeletes(&record.Cluster{Settings: &record.Settings{PausedClasses: state.HeldByRestore}, First: &pb.Version{Generation: 2, Counter: 1}}, jobs)
+	new(leading).explainPrefixJobs(&record.Cluster{Settings: &record.Settings{PausedClasses: state.HeldByRestore}, First: &pb.Version{Generation: 2, Counter: 1}}, jobs)
 	if want := "`ashlar gc resume`, for it began before the metadata was put back; `ashlar job cancel delete-1.7` ends it"; jobs[0].WaitsFor != want {
 		t.Error(jobs[0].WaitsFor)
 	}

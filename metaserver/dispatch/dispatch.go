@@ -163,9 +163,9 @@ type Config struct {
 type Dispatcher struct {
 	cfg     Config
 	metrics *metrics
-	// wake wakes the unreference loop, bulk the loop of prefix deletions, and nudge the
-	// rounds.
-	wake, bulk, nudge chan struct{}
+	// wake wakes the unreference loop, bulk the loop of prefix deletions, copies that of
+	// copies and moves of prefixes, and nudge the rounds.
+	wake, bulk, copies, nudge chan struct{}
 	// stopped means that this server has found the metadata to be rolled back, and has
 	// already logged a line about that.
 	stopped atomic.Bool
@@ -187,6 +187,8 @@ type leading struct {
 	health *health.Loop
 	// crowd ends sessions if there are too many.
 	crowd crowd
+	// copiesRefused is why the log takes no steps of copies and moves of prefixes; nil if it does.
+	copiesRefused atomic.Pointer[protocol.Error]
 }
 
 // New returns a Dispatcher. It does nothing before Run.
@@ -198,7 +200,7 @@ func New(cfg Config) *Dispatcher {
 		cfg.Now = time.Now
 	}
 	cfg.Timing = cfg.Timing.withDefaults()
-	return &Dispatcher{cfg: cfg, metrics: newMetrics(cfg.Registry), wake: make(chan struct{}, 1), bulk: make(chan struct{}, 1), nudge: make(chan struct{}, 1)}
+	return &Dispatcher{cfg: cfg, metrics: newMetrics(cfg.Registry), wake: make(chan struct{}, 1), bulk: make(chan struct{}, 1), copies: make(chan struct{}, 1), nudge: make(chan struct{}, 1)}
 }
 
 // Run does the leader's work of one term until ctx ends. Then it forgets what it has
@@ -212,7 +214,7 @@ func (d *Dispatcher) Run(ctx context.Context, term uint64) {
 	d.leading.Store(l)
 	defer d.forgetLeadership()
 	var loops sync.WaitGroup
-	work := []func(context.Context){l.unreference, l.emptyTrash, l.recordTime, l.deletePrefixes, l.pingNodes, l.expireIdleSessions, l.makeRoom, l.compareDigests, l.raiseLevelWhenReady, l.watchRisk, l.health.Run}
+	work := []func(context.Context){l.unreference, l.emptyTrash, l.recordTime, l.deletePrefixes, l.copyPrefixes, l.pingNodes, l.expireIdleSessions, l.makeRoom, l.compareDigests, l.raiseLevelWhenReady, l.watchRisk, l.health.Run}
 	if d.cfg.Nodes != nil {
 		work = append(work, l.runRounds, l.readInventories)
 	}
@@ -249,11 +251,12 @@ func (d *Dispatcher) forgetLeadership() {
 	d.metrics.unreadable.Set(0)
 }
 
-// WakeLoops is called when an object or upload may have ended, or a prefix deletion has
+// WakeLoops is called when an object or upload may have ended, or a job on a prefix has
 // begun. It never blocks.
 func (d *Dispatcher) WakeLoops() {
 	signal(d.wake)
 	signal(d.bulk)
+	signal(d.copies)
 	d.StartRound()
 }
 

@@ -18,6 +18,8 @@
 //   - deleteprefix deletes all objects with a prefix, step by step, at the pace of the
 //     settings. It waits while the references of too many deleted objects are still to be
 //     taken back.
+//   - copyprefix copies or moves all objects with a prefix in the same way. A job that waits
+//     for more copies of blocks is tried again when the state has changed.
 //   - pings asks every blockserver whether it answers. The result is shown to clients and
 //     never written to the log.
 //   - sessions closes sessions that were idle for some of the leader's own rounds.

@@ -3,12 +3,14 @@ package dispatch
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/dispatch/health"
 	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -141,7 +143,7 @@ func (d *Dispatcher) Jobs(ctx context.Context, ended bool) (jobs []*pb.JobInfo, 
 		if err != nil {
 			return err
 		}
-		if explainDeletes(cluster, jobs); !slices.ContainsFunc(jobs, health.IsRunning) {
+		if l.explainPrefixJobs(cluster, jobs); !slices.ContainsFunc(jobs, health.IsRunning) {
 			return err
 		}
 		obs, err := l.observe(r)
@@ -161,5 +163,23 @@ func (d *Dispatcher) VerifyCopy(h protocol.Hash, node protocol.NodeID) {
 	if l := d.leading.Load(); l != nil {
 		l.withMemory(func(m *nodememory.Memory) { m.AddDoubts(schedule.Ref{Hash: h, Node: node}) })
 		d.StartRound()
+	}
+}
+
+// explainPrefixJobs fills in what running jobs on prefixes wait for.
+func (l *leading) explainPrefixJobs(c *record.Cluster, jobs []*pb.JobInfo) {
+	n, refused := c.GetCounters(), l.copiesRefused.Load()
+	for _, j := range jobs {
+		kind, begun, ok := protocol.ParsePrefixJobID(j.Id)
+		switch {
+		case !ok || !health.IsRunning(j):
+		case state.IsPrefixJobPaused(c, begun):
+			j.WaitsFor = "`ashlar gc resume`, for it began before the metadata was put back; `ashlar job cancel " + j.Id + "` ends it"
+		case isBacklogFull(n):
+			j.WaitsFor = fmt.Sprintf("what is deleted already to give its references back: %d objects, %d references, of which at most %d and %d may wait",
+				n.GetUnreferenceJobs(), n.GetUnreferenceLeft(), MaxPendingJobs, MaxPendingReferences)
+		case kind != protocol.JobDelete && refused != nil:
+			j.WaitsFor = "room for metadata: " + refused.Detail
+		}
 	}
 }

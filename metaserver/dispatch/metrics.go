@@ -14,8 +14,8 @@ import (
 
 // metrics are the counters of the loops.
 type metrics struct {
-	steps, emptied, prefixSteps, prefixObjects, expired, compared, strays prometheus.Counter
-	unreachable, atRisk, unreadable                                       prometheus.Gauge
+	steps, emptied, prefixSteps, prefixObjects, prefixCopied, expired, compared, strays prometheus.Counter
+	unreachable, atRisk, unreadable                                                     prometheus.Gauge
 	// Orders are counted by kind, answers by outcome, batches by the kind of their error,
 	// and commands by name.
 	orders, answers, batches, commands *prometheus.CounterVec
@@ -33,6 +33,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		emptied:       counter("trash_emptied_total", "Objects that this server has deleted from the trash as the leader, because their time was over."),
 		prefixSteps:   counter("prefix_steps_total", "Steps of jobs that delete a prefix."),
 		prefixObjects: counter("prefix_objects_total", "Objects deleted by jobs that delete a prefix."),
+		prefixCopied:  counter("prefix_copied_total", "Objects copied or moved by jobs on a prefix."),
 		expired:       counter("sessions_expired_total", "Idle sessions that this server has ended as the leader."),
 		compared:      counter("digests_compared_total", "How often this server, as the leader, has compared the digests of all metaservers."),
 		strays:        counter("strays_total", "Files seen in inventories that no record counts."),
@@ -53,7 +54,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		batches:  by("order_batches_total", "Batches of orders, by the error that ended them.", "error"),
 		commands: by("work_commands_total", "Commands of reclamation and repair that this leader proposed.", "command"),
 	}
-	reg.MustRegister(m.steps, m.emptied, m.prefixSteps, m.prefixObjects, m.expired, m.compared, m.strays, m.unreachable, m.atRisk, m.unreadable, m.orders, m.answers, m.batches, m.commands)
+	reg.MustRegister(m.steps, m.emptied, m.prefixSteps, m.prefixObjects, m.prefixCopied, m.expired, m.compared, m.strays, m.unreachable, m.atRisk, m.unreadable, m.orders, m.answers, m.batches, m.commands)
 	return m
 }
 

@@ -1,13 +1,19 @@
 package dispatch_test
 
 import (
+	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -42,4 +48,57 @@ func TestDeleteOfPrefixAcrossLeaders(t *testing.T) {
 	if n := b.counters(); n.Objects != 1 || n.References != 1 {
 		t.Errorf("%d objects and %d references are left", n.Objects, n.References)
 	}
+}
+
+// TestCopyOfPrefixWaitsForCopies: a move to a bucket with more copies waits while no copies are
+// made, says so, and logs no steps meanwhile. The next leader makes the copies and ends the job.
+func TestCopyOfPrefixWaitsForCopies(t *testing.T) {
+	b := newBed(t, 3)
+	const objects = 3 * protocol.MaxPendingCopies
+	b.mustApply(&record.Command{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{Bucket: "bucket", Redundancy: 1}}})
+	for i := range objects {
+		b.commitObject(fmt.Sprintf("%04d", i), 1)
+	}
+	b.mustApply(&record.Command{Body: &record.Command_CopyPrefix{CopyPrefix: &pb.CopyPrefixRequest{Bucket: "bucket", ToBucket: "three", Moves: true}}})
+	log := &stepCounter{bed: b}
+	withoutNodes := dispatch.New(dispatch.Config{
+		Log: log, Registry: prometheus.NewRegistry(), Timing: dispatch.Timing{UnreferenceTick: time.Millisecond},
+		Ping: func(context.Context, string) (*pb.BlockserverStatus, error) { return nil, nil },
+	})
+	end := b.runDispatcher(withoutNodes, 1)
+	wait.Until(t, "the job waits", func() bool {
+		jobs, err := withoutNodes.Jobs(t.Context(), false)
+		return err == nil && len(jobs) == 1 && jobs[0].WaitsFor == "more copies of the blocks of 100 objects"
+	})
+	steps, views, version := log.steps.Load(), log.views.Load(), b.version()
+	wait.Until(t, "the loops have looked again and again", func() bool { return log.views.Load() > views+100 })
+	if more, changes := log.steps.Load()-steps, b.version().Counter-version.Counter; more > 2+changes {
+		t.Errorf("%d steps were logged for %d changes of the state", more, changes)
+	}
+	end()
+
+	b.runDispatcher(b.newDispatcher(), 2)
+	wait.Until(t, "the move ends", func() bool { n := b.counters(); return n.PrefixJobs == 0 && n.UnreferenceJobs == 0 })
+	moved, err := state.ListObjects(b.rows.View(), &pb.ListRequest{Bucket: "three", Limit: protocol.MaxListPage})
+	if n := b.counters(); err != nil || len(moved.Objects) != objects || n.Objects != objects || n.References != objects || n.ReferencedByCopies[1] != 0 {
+		t.Errorf("%d objects have moved, %v; %v", len(moved.GetObjects()), err, n)
+	}
+}
+
+// stepCounter is a log that counts its views, and the steps of copies.
+type stepCounter struct {
+	*bed
+	steps, views atomic.Uint64
+}
+
+func (l *stepCounter) Propose(ctx context.Context, cmd *record.Command) (*record.Result, error) {
+	if cmd.GetCopyPrefixStep() != nil {
+		l.steps.Add(1)
+	}
+	return l.bed.Propose(ctx, cmd)
+}
+
+func (l *stepCounter) View(ctx context.Context, level pb.Level, least protocol.Version) (state.View, error) {
+	l.views.Add(1)
+	return l.bed.View(ctx, level, least)
 }

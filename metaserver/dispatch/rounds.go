@@ -141,6 +141,7 @@ func (l *leading) proposeAll(ctx context.Context, commands []*record.Command) (a
 		l.metrics.countCommand(c)
 		if res.GetEffect() == nil || res.GetEffect().GetApplied() > 0 || c.GetReap() != nil {
 			applied++
+			signal(l.copies) // blocks may have the copies that a job waits for
 		}
 	}
 	return applied, nil

@@ -79,5 +79,6 @@ func (l *leading) unreferenceStep(ctx context.Context, from *protocol.Version) (
 	l.metrics.steps.Add(float64(applied))
 	l.StartRound()
 	signal(l.bulk)
+	signal(l.copies)
 	return applied > 0, pace, nil
 }

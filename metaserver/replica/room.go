@@ -349,7 +349,8 @@ func (r *Replica) makeRoom(s space) {
 // isGrowing reports whether a command adds data that only a user can delete.
 func isGrowing(cmd *record.Command) bool {
 	switch cmd.GetBody().(type) {
-	case *record.Command_Commit, *record.Command_CreateUpload, *record.Command_AppendUpload, *record.Command_CopyPage:
+	case *record.Command_Commit, *record.Command_CreateUpload, *record.Command_AppendUpload, *record.Command_CopyPage,
+		*record.Command_CopyPrefix, *record.Command_CopyPrefixStep:
 		return true
 	default:
 		return false

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// JobList lists the jobs that move blocks and the deletes of prefixes. The leader answers,
+// JobList lists the jobs that move blocks and those on prefixes. The leader answers,
 // because only it has measured their speeds.
 func (v *Verbs) JobList(ctx context.Context, q *pb.JobListRequest) (*pb.JobListAnswer, error) {
 	ans := &pb.JobListAnswer{}
@@ -25,8 +25,8 @@ func (v *Verbs) JobList(ctx context.Context, q *pb.JobListRequest) (*pb.JobListA
 }
 
 // JobCancel cancels a job. A sweep marks no more blocks, a drain is taken back, and a
-// delete of a prefix stops. Blocks that were marked are still moved, and what was deleted
-// stays deleted.
+// job on a prefix stops. Blocks that were marked are still moved, and what was deleted,
+// copied or moved stays so.
 func (v *Verbs) JobCancel(ctx context.Context, q *pb.JobCancelRequest) (*pb.JobCancelAnswer, error) {
 	cmd, err := v.cancelCommand(ctx, q.GetId())
 	if err != nil {
@@ -45,7 +45,7 @@ func (v *Verbs) JobCancel(ctx context.Context, q *pb.JobCancelRequest) (*pb.JobC
 
 // cancelCommand returns the command that cancels the job with this id.
 func (v *Verbs) cancelCommand(ctx context.Context, id string) (*record.Command, error) {
-	if begun, ok := health.ParseDeleteID(id); ok {
+	if _, begun, ok := protocol.ParsePrefixJobID(id); ok {
 		job := &pb.Version{Generation: begun.Generation, Counter: begun.Counter}
 		return &record.Command{Body: &record.Command_CancelPrefixJob{CancelPrefixJob: &record.CancelPrefixJob{Job: job}}}, nil
 	}

@@ -12,12 +12,10 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// The kinds of jobs. A job's id begins with its kind.
+// The kinds of jobs that move blocks. A job's id begins with its kind.
 const (
 	jobSweep = "sweep"
 	jobDrain = "drain"
-	// Delete is the kind of a job that deletes all objects with a prefix.
-	Delete = "delete"
 )
 
 // SweepID returns the id of a sweep.
@@ -25,19 +23,6 @@ func SweepID(number uint64) string { return fmt.Sprintf("%s-%d", jobSweep, numbe
 
 // DrainID returns the id of a node's drain.
 func DrainID(node uint32) string { return fmt.Sprintf("%s-%d", jobDrain, node) }
-
-// DeleteID returns the id of the delete of a prefix that began at a version.
-func DeleteID(begun protocol.Version) string { return Delete + "-" + begun.String() }
-
-// ParseDeleteID parses the id of a delete of a prefix; ok is false for any other text.
-func ParseDeleteID(id string) (begun protocol.Version, ok bool) {
-	text, ok := strings.CutPrefix(id, Delete+"-")
-	if !ok {
-		return begun, false
-	}
-	begun, err := protocol.ParseVersion(text)
-	return begun, err == nil && !begun.IsZero()
-}
 
 // ParseID parses the id of a sweep or a drain: exactly one of sweep and node is not 0.
 func ParseID(id string) (sweep uint64, node uint32, err error) {
@@ -50,10 +35,10 @@ func ParseID(id string) (sweep uint64, node uint32, err error) {
 	case kind == jobDrain:
 		return 0, uint32(n), nil
 	}
-	return 0, 0, protocol.Errorf(protocol.InvalidArgument, "a job is called as in %s, %s or %s, not %s; `ashlar job list --ended` lists them", SweepID(12), DrainID(3), DeleteID(protocol.Version{Generation: 1, Counter: 77}), protocol.Quote(id))
+	return 0, 0, protocol.Errorf(protocol.InvalidArgument, "a job is called as in %s, %s or %s, not %s; `ashlar job list --ended` lists them", SweepID(12), DrainID(3), protocol.PrefixJobID(protocol.JobDelete, protocol.Version{Generation: 1, Counter: 77}), protocol.Quote(id))
 }
 
-// Jobs lists the running sweeps, drains and deletes of prefixes, and on request the ended
+// Jobs lists the running sweeps, drains and jobs on prefixes, and on request the ended
 // ones, from the state alone and so without speeds.
 func Jobs(r state.Reader, ended bool) ([]*pb.JobInfo, error) {
 	cluster, err := state.ClusterRow(r)
@@ -80,22 +65,30 @@ func Jobs(r state.Reader, ended bool) ([]*pb.JobInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	deletes, err := state.PrefixJobs(r, ended)
-	for _, d := range deletes {
-		out = append(out, deleteJob(d))
+	onPrefixes, err := state.PrefixJobs(r, ended)
+	for _, j := range onPrefixes {
+		out = append(out, prefixJob(j))
 	}
 	return out, err
 }
 
-// deleteJob describes the delete of a prefix, as the state knows it. Its progress is a
-// number of deleted objects, without a total, because nobody has counted the objects that
-// are left.
-func deleteJob(d *record.PrefixJob) *pb.JobInfo {
-	return &pb.JobInfo{
-		Id: DeleteID(protocol.Version{Generation: d.GetUpto().GetGeneration(), Counter: d.GetUpto().GetCounter()}), Kind: Delete,
-		State: state.PrefixJobStateName(d.State), StartedUnixMs: d.StartedUnixMs, EndedUnixMs: d.EndedUnixMs,
-		About: fmt.Sprintf("%s: %d objects deleted, %d kept", protocol.Quote(d.Bucket+"/"+d.Prefix), d.Objects, d.Kept),
+// prefixJob describes a job on a prefix, as the state knows it. Its progress is a number of
+// objects, without a total, because nobody has counted the objects that are left.
+func prefixJob(j *record.PrefixJob) *pb.JobInfo {
+	from := protocol.Quote(j.Bucket + "/" + j.Prefix)
+	out := &pb.JobInfo{
+		Kind: protocol.JobDelete, State: state.PrefixJobStateName(j.State), StartedUnixMs: j.StartedUnixMs, EndedUnixMs: j.EndedUnixMs,
+		About: fmt.Sprintf("%s: %d objects deleted, %d kept", from, j.Objects, j.Kept),
 	}
+	if c := j.Copy; c != nil {
+		out.Kind = protocol.CopyJobKind(c.Moves)
+		out.About = fmt.Sprintf("%s to %s: %d objects done, %d skipped, %d kept, %d failed", from, protocol.Quote(c.ToBucket+"/"+c.ToPrefix), j.Objects, c.Skipped, j.Kept, c.Failed)
+		if c.Waits {
+			out.WaitsFor = fmt.Sprintf("more copies of the blocks of %d objects", c.Pending)
+		}
+	}
+	out.Id = protocol.PrefixJobID(out.Kind, state.VersionFromPB(j.Upto))
+	return out
 }
 
 func sweepJob(s state.NumberedSweep, c *pb.Counters) *pb.JobInfo {

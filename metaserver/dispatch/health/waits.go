@@ -22,8 +22,8 @@ func ExplainWaits(r state.Reader, obs schedule.Observation, jobs []*pb.JobInfo) 
 	}
 	moves := mainReason(plan.Waiting)
 	for _, j := range jobs {
-		// A delete of a prefix moves no block.
-		if !IsRunning(j) || j.GetKind() == Delete {
+		// A job on a prefix moves no block.
+		if !IsRunning(j) || protocol.IsPrefixJob(j.GetKind()) {
 			continue
 		}
 		j.WaitsFor = moves

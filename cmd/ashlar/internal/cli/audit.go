@@ -148,6 +148,8 @@ func auditSubject(r report.Audit) string {
 		parts = append(parts, listSome(names, "objects"))
 	case r.Kind == "bucket-settings":
 		parts = append(parts, terminal.SafeName(r.Bucket))
+	case r.ToBucket != "":
+		parts = append(parts, terminal.SafeName(r.Bucket+"/"+r.Prefix)+" to "+terminal.SafeName(r.ToBucket+"/"+r.ToPrefix))
 	case r.Bucket != "":
 		parts = append(parts, terminal.SafeName(r.Bucket+"/"+r.Prefix))
 	}

@@ -12,14 +12,13 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 type cpFlags struct {
-	recursive bool
+	recursive, noWait bool
 	treeFlags
 }
 
@@ -48,8 +47,9 @@ func cpCommand(a *app.App) *cobra.Command {
 			"in the cluster. If neither FROM nor TO begins like this, cp checks which files and objects exist.\n" +
 			"If it still cannot decide, it copies nothing and asks you to be exact.\n\n" +
 			"If both begin with \"ashlar://\", cp copies within the cluster, without moving any bytes. With -r it copies\n" +
-			"every object whose name begins with FROM/, and skips those that TO has already. So if you stop cp, the\n" +
-			fmt.Sprintf("same command copies the rest. Within the cluster, the default of --parallel is %d.", transfer.DefaultParallelWithin),
+			"every object whose name begins with FROM/, and skips those that TO has already. The cluster does this\n" +
+			"as a job (`ashlar job list`), which replaces nothing that is written after it began. Ctrl-C cancels\n" +
+			"the job; the same command then copies the rest.",
 		Example: "  ashlar cp -r \"$(go env GOROOT)\" src/go\n  ashlar cp -r src/go ./back\n  ashlar cp -r ashlar://src/go ashlar://archive/go",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -59,23 +59,23 @@ func cpCommand(a *app.App) *cobra.Command {
 			switch {
 			case err != nil:
 				return err
+			case f.noWait && way != place.Within:
+				return protocol.Errorf(protocol.InvalidArgument, "--no-wait is for copies within the cluster")
 			case way == place.Up:
 				return f.copyIn(cmd.Context(), a, args[0], args[1])
 			case way == place.Within:
 				if f.checksum {
 					return protocol.Errorf(protocol.InvalidArgument, "--checksum is for copies from or to this machine")
 				}
-				within := withinFlags{recursive: f.recursive, parallel: f.parallel}
-				if !settings.IsGiven(cmd, "parallel") {
-					within.parallel = transfer.DefaultParallelWithin
-				}
+				within := withinFlags{recursive: f.recursive, noWait: f.noWait}
 				return within.run(cmd.Context(), a, args[0], args[1])
 			}
 			return f.copyOut(cmd.Context(), a, args[0], args[1])
 		},
 	}
 	cmd.Flags().BoolVarP(&f.recursive, "recursive", "r", false, "copy folders with everything below them")
-	f.bind(cmd, "")
+	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "with -r within the cluster, only start the job and print its id")
+	f.bind(cmd, " (from or to this machine)")
 	return cmd
 }
 

@@ -18,11 +18,11 @@ import (
 func jobCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "job",
-		Short: "Show and cancel long work: sweeps, drains, deletes of prefixes",
-		Long: "A job is work that takes long. There are three kinds. After a change of the layout, a sweep moves\n" +
-			"the blocks to the nodes that the new layout chooses. A drain moves all blocks off a node. A delete\n" +
-			"removes the objects of a prefix, after `ashlar rm -r`. The speeds and the remaining time are\n" +
-			"estimates of the leader.",
+		Short: "Show and cancel long work: sweeps, drains, and jobs on prefixes",
+		Long: "A job is work that takes long. After a change of the layout, a sweep moves the blocks to the nodes\n" +
+			"that the new layout chooses. A drain moves all blocks off a node. A delete, a copy and a move work\n" +
+			"on the objects of a prefix, after `ashlar rm -r`, `cp -r` and `mv -r`. The speeds and the remaining\n" +
+			"time are estimates of the leader.",
 	}
 	cmd.AddCommand(jobListCommand(a), jobShowCommand(a), jobCancelCommand(a))
 	return cmd
@@ -55,7 +55,7 @@ func jobRows(jobs []report.Job) [][]string {
 	rows := [][]string{{"JOB", "KIND", "ABOUT", "STATE", "PROGRESS", "WAITS FOR"}}
 	for _, j := range jobs {
 		progress := "-"
-		if j.State == "running" && j.Kind != "delete" {
+		if j.State == "running" && !protocol.IsPrefixJob(j.Kind) {
 			progress = jobProgress(j)
 		}
 		rows = append(rows, []string{j.ID, j.Kind, textOrDash(j.About), j.State, progress, textOrDash(j.WaitsFor)})
@@ -105,7 +105,7 @@ func jobCancelCommand(a *app.App) *cobra.Command {
 		Use: "cancel ID", Example: "  ashlar job cancel sweep-7", Short: "Cancel a job", Args: cobra.ExactArgs(1),
 		Long: "cancel ends a job. A canceled sweep still moves the blocks that it has already marked; other\n" +
 			"blocks stay where they are until the next change of the layout. After a canceled drain, the node\n" +
-			"accepts blocks again. A canceled delete stops, but the objects that it has deleted stay deleted.",
+			"accepts blocks again. A canceled delete, copy or move stops, but what it has done stays done.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				if err := c.CancelJob(ctx, args[0]); err != nil {
@@ -121,10 +121,10 @@ func jobCancelCommand(a *app.App) *cobra.Command {
 	}
 }
 
-// jobProgress returns how far a job is: blocks, bytes, speed, time left. For a delete of
+// jobProgress returns how far a job is: blocks, bytes, speed, time left. For a job on
 // a prefix, the job's description already says that.
 func jobProgress(j report.Job) string {
-	if j.Kind == "delete" {
+	if protocol.IsPrefixJob(j.Kind) {
 		return textOrDash(j.About)
 	}
 	text := fmt.Sprintf("%d blocks left", j.BlocksLeft)
@@ -149,17 +149,27 @@ func jobSentence(j report.Job) string {
 	what := map[string]string{
 		"layout": "moves blocks to where the layout has them", "rebalance": "moves blocks to where the layout has them",
 		"rebuild": "makes copies again, because " + j.About, "return": "removes copies that are not needed any more, because " + j.About,
-		"drain": "moves all copies off " + j.About, "delete": "deletes " + j.About,
+		"drain":            "moves all copies off " + j.About,
+		protocol.JobDelete: "deletes " + j.About, protocol.JobCopy: "copies " + j.About, protocol.JobMove: "moves " + j.About,
 	}[j.Kind]
 	if what == "" {
 		what = j.Kind + " " + j.About
 	}
 	text := j.ID + " " + what
-	if j.Kind != "delete" {
+	if !protocol.IsPrefixJob(j.Kind) {
 		text += ": " + jobProgress(j)
 	}
 	if j.WaitsFor != "" {
 		text += "; waits for " + j.WaitsFor
 	}
 	return text
+}
+
+// printBackgroundJob prints the id of a job that a command does not wait for.
+func printBackgroundJob(a *app.App, doing, id string) error {
+	if a.Screen.JSON {
+		return a.Screen.PrintJSONLine(map[string]string{"job": id})
+	}
+	a.Screen.Printf("%s in the background: %s\n", doing, id)
+	return nil
 }

@@ -9,16 +9,12 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // withinFlags are the flags of copies and moves between two places of the cluster.
 type withinFlags struct {
-	recursive, moves bool
-	parallel         int
+	recursive, moves, noWait bool
 }
 
 func mvCommand(a *app.App) *cobra.Command {
@@ -28,9 +24,11 @@ func mvCommand(a *app.App) *cobra.Command {
 		Short: "Give objects other names",
 		Long: "mv gives an object another name, or moves it to another bucket. With -r it moves every object whose\n" +
 			"name begins with FROM/. No bytes are copied, so this is fast for large objects too.\n\n" +
-			"Readers see each object under its old or its new name at any time. With -r, not all objects move at\n" +
-			"the same moment: if you stop mv, run it again to move the others. An object that has the new name\n" +
-			"already is replaced. TO may be above FROM, but no new name may begin with FROM/.",
+			"Readers see each object under its old or its new name at any time. An object that has the new name\n" +
+			"already is replaced.\n\n" +
+			"With -r, the cluster does the work as a job (`ashlar job list`), and not all objects move at the same\n" +
+			"moment. Objects that are written after the job began are neither moved nor replaced. Ctrl-C cancels\n" +
+			"the job; run mv again to move the rest. TO may be above FROM, but no new name may begin with FROM/.",
 		Example: "  ashlar mv docs/notes.txt docs/old/notes.txt\n  ashlar mv -r src/go archive/go",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -43,14 +41,17 @@ func mvCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVarP(&f.recursive, "recursive", "r", false, "move all names below the prefix")
-	cmd.Flags().IntVar(&f.parallel, "parallel", transfer.DefaultParallelWithin, "move this many objects at once")
+	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "with -r, only start the job and print its id")
 	return cmd
 }
 
 // run copies or moves one object, or all below a prefix.
 func (f *withinFlags) run(ctx context.Context, a *app.App, from, to string) error {
 	if f.recursive {
-		return f.runTree(ctx, a, from, to)
+		return f.runJob(ctx, a, from, to)
+	}
+	if f.noWait {
+		return protocol.Errorf(protocol.InvalidArgument, "--no-wait needs -r: only the work on a prefix is a job")
 	}
 	source, err := place.ParseObject(from)
 	if err != nil {
@@ -78,52 +79,4 @@ func (f *withinFlags) run(ctx context.Context, a *app.App, from, to string) erro
 		return explainMissing(ctx, c, source, err)
 	}
 	return printPut(a, o)
-}
-
-func (f *withinFlags) runTree(ctx context.Context, a *app.App, from, to string) error {
-	source, err := place.ParsePrefix(from)
-	if err != nil {
-		return err
-	}
-	target, err := place.ParsePrefix(to)
-	if err != nil {
-		return err
-	}
-	c, err := a.OpenClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	p := a.Screen.ShowProgress(source.String(), 0)
-	s, err := transfer.Within(ctx, transfer.Config{
-		Client: c, Parallel: f.parallel, Progress: p,
-		Failed: func(name string, err error) { p.Notef(a.Screen, "ashlar: %s: %s", terminal.SafeName(name), err) },
-		Note:   func(name, what string) { p.Notef(a.Screen, "ashlar: %s: %s", terminal.SafeName(name), what) },
-	}, transfer.Below{Bucket: source.Bucket, Prefix: source.Key}, transfer.Below{Bucket: target.Bucket, Prefix: target.Key}, f.moves)
-	p.Done()
-	if err != nil && app.ExitCode(err) != app.ExitPartial {
-		f.noteEarlyEnd(a, s)
-		return err
-	}
-	if a.Screen.JSON {
-		if printed := a.Screen.PrintJSONLine(s); printed != nil {
-			return printed
-		}
-		return err
-	}
-	a.Screen.Printf("%s, %s in %.1f s to %s%s\n", report.CountText(uint64(s.Files), "object"), terminal.FormatBytes(uint64(s.Bytes)), s.Seconds, terminal.SafeName(place.Scheme+target.String()), skippedText(s))
-	return err
-}
-
-// noteEarlyEnd says how far an interrupted run got. Requests that had no answer yet may have succeeded too.
-func (f *withinFlags) noteEarlyEnd(a *app.App, s transfer.Summary) {
-	if s.Files+s.Skipped == 0 {
-		return
-	}
-	did, does := "copied", "copies"
-	if f.moves {
-		did, does = "moved", "moves"
-	}
-	a.Screen.Notef("ashlar: %s at least %s (%s) before the end%s; the same command again %s the rest",
-		did, report.CountText(uint64(s.Files), "object"), terminal.FormatBytes(uint64(s.Bytes)), skippedText(s), does)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -148,10 +147,7 @@ func (f *rmFlags) removeOne(ctx context.Context, a *app.App, c *client.Client, a
 // removeBelow starts a job that deletes all objects below a prefix, and waits for its end
 // unless --no-wait is set. If the command is stopped meanwhile, the job continues.
 func (f *rmFlags) removeBelow(ctx context.Context, a *app.App, c *client.Client, o place.Object, done *removal) error {
-	prefix := o.Key
-	if prefix != "" {
-		prefix = strings.TrimSuffix(prefix, "/") + "/"
-	}
+	prefix := o.Below()
 	id, err := c.DeletePrefix(ctx, o.Bucket, prefix)
 	switch {
 	case errors.Is(err, client.ErrNotFound):
@@ -159,7 +155,7 @@ func (f *rmFlags) removeBelow(ctx context.Context, a *app.App, c *client.Client,
 	case err != nil:
 		return err
 	case f.noWait:
-		return printBackgroundDelete(a, o.Bucket+"/"+prefix, id)
+		return printBackgroundJob(a, "deleting "+terminal.SafeName(o.Bucket+"/"+prefix), jobName(id))
 	}
 	count := a.Screen.ShowCount("deleting " + terminal.SafeName(o.Bucket+"/"+prefix))
 	defer count.Done()
@@ -186,13 +182,4 @@ func keptUntil(ctx context.Context, c *client.Client, bucket string, job client.
 }
 
 // jobName returns the name of the job in `ashlar job list`.
-func jobName(id client.Version) string { return "delete-" + id.String() }
-
-// printBackgroundDelete prints the job of a delete that rm does not wait for.
-func printBackgroundDelete(a *app.App, what string, id client.Version) error {
-	if a.Screen.JSON {
-		return a.Screen.PrintJSONLine(map[string]string{"job": jobName(id)})
-	}
-	a.Screen.Printf("deleting %s in the background: %s\n", terminal.SafeName(what), jobName(id))
-	return nil
-}
+func jobName(id client.Version) string { return protocol.PrefixJobID(protocol.JobDelete, id) }

@@ -29,6 +29,15 @@ type Object struct {
 // String prints BUCKET/KEY.
 func (o Object) String() string { return o.Bucket + "/" + o.Key }
 
+// Below returns how the names of all objects in the folder o begin. It is empty for a whole
+// bucket.
+func (o Object) Below() string {
+	if o.Key == "" {
+		return ""
+	}
+	return strings.TrimSuffix(o.Key, "/") + "/"
+}
+
 // ParseObject reads BUCKET/KEY, with or without the scheme. It returns InvalidArgument if
 // the key is missing or not a valid name.
 func ParseObject(s string) (Object, error) {

@@ -49,6 +49,9 @@ type Audit struct {
 	// Role is that of the join token or the new certificate. Token is the join token that gave the certificate.
 	Role  string `json:"role,omitempty"`
 	Token string `json:"token,omitempty"`
+	// ToBucket and ToPrefix are where a job copies or moves the objects of Bucket and Prefix to.
+	ToBucket string `json:"to_bucket,omitempty"`
+	ToPrefix string `json:"to_prefix,omitempty"`
 	// Address is that of the server that was added or removed.
 	Address string `json:"address,omitempty"`
 }
@@ -99,7 +102,7 @@ func AuditOf(r *pb.AuditRow) Audit {
 		Session: hex.EncodeToString(r.GetSession()), Bucket: r.GetBucket(), Prefix: r.GetPrefix(), Nodes: r.GetNodes(),
 		Upload: hex.EncodeToString(r.GetUpload()), AcceptLoss: r.GetAcceptLoss(), CriticalBlocks: r.GetCriticalBlocks(),
 		Key: r.GetKey(), ByKey: r.GetByKey(), ByCertificate: r.GetByCertificate(), ForKey: r.GetForKey(), Role: r.GetRole(),
-		Token: r.GetToken(), Address: r.GetAddress(),
+		Token: r.GetToken(), Address: r.GetAddress(), ToBucket: r.GetToBucket(), ToPrefix: r.GetToPrefix(),
 	}
 	if from, ok := netip.AddrFromSlice(r.GetFrom()); ok {
 		out.From = from.String()

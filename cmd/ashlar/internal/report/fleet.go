@@ -173,8 +173,8 @@ func LayoutsOf(list []*pb.LayoutEvent) []Layout {
 // Job describes a job; `ashlar job list` and `ashlar job show` print it.
 type Job struct {
 	ID string `json:"id"`
-	// Kind is "layout", "rebuild", "return", "rebalance", "drain" or "delete"; State is
-	// "running", "done", "canceled" or "superseded".
+	// Kind is "layout", "rebuild", "return", "rebalance", "drain", "delete", "copy" or "move";
+	// State is "running", "done", "canceled" or "superseded".
 	Kind          string `json:"kind"`
 	State         string `json:"state"`
 	About         string `json:"about"`

@@ -83,7 +83,7 @@ type Counters struct {
 	TrashObjects      uint64 `json:"trash_objects"`
 	TrashLogicalBytes uint64 `json:"trash_logical_bytes"`
 	TrashInlineBytes  uint64 `json:"trash_inline_bytes"`
-	// PrefixJobs counts the running jobs that delete a prefix.
+	// PrefixJobs counts the running jobs that delete, copy or move a prefix.
 	PrefixJobs uint64 `json:"prefix_jobs"`
 	AuditRows  uint64 `json:"audit_rows"`
 	AuditBytes uint64 `json:"audit_bytes"`

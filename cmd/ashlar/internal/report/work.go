@@ -108,7 +108,7 @@ type WorkSettings struct {
 
 // Classes are the names of the classes of background work, by number. Number 0 is not
 // used. The last one, "names", can only be paused. It means emptying the trash, and those
-// deletes of prefixes that began before the metadata was restored.
+// jobs on prefixes that began before the metadata was restored.
 var Classes = []string{"", "redundancy", "move", "delete", "condemn", "reap", "scrub", "names"}
 
 // ClassName returns the name of class n.

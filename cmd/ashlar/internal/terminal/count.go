@@ -29,6 +29,16 @@ func (c *Count) Set(n uint64) {
 	}
 }
 
+// Notef prints a message in place of the number, which the next Set shows again.
+func (c *Count) Notef(format string, args ...any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.live {
+		c.screen.writeInPlace("\r\x1b[K")
+	}
+	c.screen.Notef(format, args...)
+}
+
 // Done removes the number from the screen.
 func (c *Count) Done() {
 	c.mu.Lock()

@@ -2,7 +2,6 @@
 //
 // During an upload, one goroutine walks the folder, and workers put the files that it
 // finds. During a download, one goroutine lists the objects, and workers get them.
-// Within copies or moves the objects below a prefix to another one in the same way.
 // Package tree decides how a file is stored as an object.
 //
 // Invariants. An error that concerns only one item is reported, the other items are still

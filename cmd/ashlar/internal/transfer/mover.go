@@ -61,6 +61,9 @@ type Summary struct {
 	Seconds float64 `json:"seconds"`
 	// Skipped counts the files, links and folders that existed already.
 	Skipped int64 `json:"skipped"`
+	// Kept counts the objects that a copy or move within the cluster has left, because one of
+	// their names was written after it began.
+	Kept int64 `json:"kept,omitempty"`
 	// Direction is "upload" or "download", or within the cluster "copy" or "move".
 	Direction string `json:"direction"`
 }

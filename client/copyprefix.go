@@ -1,0 +1,103 @@
+package client
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
+)
+
+// PrefixCopy is the part of a PrefixJob that only copies and moves have.
+type PrefixCopy struct {
+	ToBucket string `json:"to_bucket"`
+	ToPrefix string `json:"to_prefix"`
+	Moves    bool   `json:"moves"`
+	// Skipped counts the objects of which the new name had a copy already.
+	Skipped uint64 `json:"skipped"`
+	// Failed counts the objects that could not be copied or moved. Failures has the first
+	// protocol.MaxCopyFailures of them.
+	Failed   uint64        `json:"failed"`
+	Failures []CopyFailure `json:"failures,omitempty"`
+	// Pending counts the objects that are begun and not finished. Waits means that the job
+	// goes on only when the blockservers have made more copies of their blocks.
+	Pending int  `json:"pending"`
+	Waits   bool `json:"waits"`
+}
+
+// CopyFailure is an object that a job could not copy or move. It still has its old name.
+type CopyFailure struct {
+	Name string        `json:"name"`
+	Kind protocol.Kind `json:"kind"`
+}
+
+// Err returns why the object failed: ErrChanged, ErrDataLost or ErrInvalidArgument.
+func (f CopyFailure) Err() error {
+	switch f.Kind {
+	case protocol.Changed:
+		return protocol.Errorf(f.Kind, "the object was replaced during its copy; try again")
+	case protocol.DataLost:
+		return protocol.Errorf(f.Kind, "the metaservers know no copy of one of its blocks; `ashlar doctor` says more")
+	case protocol.InvalidArgument:
+		return protocol.Errorf(f.Kind, "its new name would be empty, longer than %d bytes, or below the source; choose another target", protocol.MaxNameLength)
+	}
+	return protocol.Errorf(f.Kind, "the object could not be copied")
+}
+
+// CopyPrefix starts a job that copies every object of bucket whose name begins with prefix. In
+// the new names, toPrefix stands in the place of prefix. No bytes are moved, and each copy
+// appears as with Copy, but not all at the same moment. The job skips objects that the target has
+// already, and replaces nothing that is written after the call.
+//
+// The cluster does the work, whatever happens to this program or to the leader. WaitPrefix waits
+// for the end; then look at Copy.Failed of the job. CopyPrefix fails as DeletePrefix does, with
+// ErrInvalidArgument if a new name would begin with prefix in the same bucket, and with
+// the kind Unsupported until all metaservers are at feature level 2.
+func (c *Client) CopyPrefix(ctx context.Context, bucket, prefix, toBucket, toPrefix string) (Version, error) {
+	return c.copyPrefix(ctx, bucket, prefix, toBucket, toPrefix, false)
+}
+
+// MovePrefix is CopyPrefix for moves. Each object moves as with Move. Objects that are written
+// after the call stay where they are.
+func (c *Client) MovePrefix(ctx context.Context, bucket, prefix, toBucket, toPrefix string) (Version, error) {
+	return c.copyPrefix(ctx, bucket, prefix, toBucket, toPrefix, true)
+}
+
+func (c *Client) copyPrefix(ctx context.Context, bucket, prefix, toBucket, toPrefix string, moves bool) (Version, error) {
+	if err := errors.Join(protocol.CheckBucket(bucket), protocol.CheckPrefix(prefix), protocol.CheckBucket(toBucket), protocol.CheckPrefix(toPrefix)); err != nil {
+		return Version{}, err
+	}
+	if err := c.requireLevel2(ctx, "copies and moves of prefixes"); err != nil {
+		return Version{}, err
+	}
+	ctx, end, err := c.beginCall(ctx)
+	if err != nil {
+		return Version{}, err
+	}
+	defer end()
+	var ans pb.CopyPrefixAnswer
+	err = c.meta.Mutate(ctx, nil, protocol.PathPrefixCopy, func(call *pb.Call) rpc.Message {
+		return &pb.CopyPrefixRequest{Call: call, Bucket: bucket, Prefix: prefix, ToBucket: toBucket, ToPrefix: toPrefix, Moves: moves}
+	}, &ans)
+	return versionFromWire(ans.GetJob()), err
+}
+
+// CopyJobs is PrefixJobs for the jobs of CopyPrefix and MovePrefix.
+func (c *Client) CopyJobs(ctx context.Context, ended bool) ([]PrefixJob, error) {
+	return c.prefixJobs(ctx, &pb.PrefixListRequest{Ended: ended, Copies: true})
+}
+
+func prefixCopyFromWire(c *pb.PrefixCopy) *PrefixCopy {
+	if c == nil {
+		return nil
+	}
+	out := &PrefixCopy{
+		ToBucket: c.GetToBucket(), ToPrefix: c.GetToPrefix(), Moves: c.GetMoves(), Skipped: c.GetSkipped(), Failed: c.GetFailed(),
+		Pending: int(c.GetPending()), Waits: c.GetWaits(),
+	}
+	for _, f := range c.GetFailures() {
+		out.Failures = append(out.Failures, CopyFailure{Name: f.GetName(), Kind: protocol.Kind(f.GetKind())})
+	}
+	return out
+}

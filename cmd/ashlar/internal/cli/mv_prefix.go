@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// cancelTimeout bounds how long a command that was stopped tries to cancel its job.
+	cancelTimeout = 5 * time.Second
+	// quietWait is how long a job may wait for copies of blocks before the command says so.
+	quietWait = 5 * time.Second
+)
+
+// copyJob is a job of the cluster that copies or moves a prefix, as the command sees it.
+type copyJob struct {
+	app    *app.App
+	client *client.Client
+	id     client.Version
+	// name is the id in `ashlar job list`.
+	name string
+	verb copyVerb
+}
+
+// copyVerb has the forms of "copy" or "move" that messages need.
+type copyVerb struct{ doing, does, did string }
+
+// runJob starts a job that copies or moves all objects below a prefix, and waits for its end
+// unless --no-wait is set.
+func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) error {
+	source, err := place.ParsePrefix(from)
+	if err != nil {
+		return err
+	}
+	target, err := place.ParsePrefix(to)
+	if err != nil {
+		return err
+	}
+	c, err := a.OpenClient(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	begun, kind := time.Now(), protocol.CopyJobKind(f.moves)
+	j, start := copyJob{app: a, client: c, verb: copyVerb{"copying", "copies", "copied"}}, c.CopyPrefix
+	if f.moves {
+		j.verb, start = copyVerb{"moving", "moves", "moved"}, c.MovePrefix
+	}
+	if j.id, err = start(ctx, source.Bucket, source.Below(), target.Bucket, target.Below()); err != nil {
+		return err
+	}
+	j.name = protocol.PrefixJobID(kind, j.id)
+	doing := j.verb.doing + " " + terminal.SafeName(source.Bucket+"/"+source.Below())
+	if f.noWait {
+		return printBackgroundJob(a, doing, j.name)
+	}
+	job, err := j.wait(ctx, doing)
+	if err != nil {
+		return err
+	}
+	s := transfer.Summary{
+		Files: int64(job.Objects), Bytes: int64(job.Bytes), Skipped: int64(job.Copy.Skipped), Kept: int64(job.Kept),
+		Failed: j.noteFailures(job), Seconds: time.Since(begun).Seconds(), Direction: kind,
+	}
+	if job.State != "done" {
+		return protocol.Errorf(protocol.Canceled, "the job %s was canceled after it had %s %s%s; the same command again %s the rest", j.name, j.verb.did, amountText(s), skippedText(s), j.verb.does)
+	}
+	return printCopies(a, s, target)
+}
+
+// wait returns the job when it has ended. If the command is stopped before, it cancels the job.
+func (j copyJob) wait(ctx context.Context, doing string) (client.PrefixJob, error) {
+	count := j.app.Screen.ShowCount(doing)
+	active, said := time.Now(), false
+	job, err := j.client.WaitPrefix(ctx, j.id, func(now client.PrefixJob) {
+		count.Set(now.Objects + now.Copy.Skipped)
+		if !now.Copy.Waits {
+			active, said = time.Now(), false
+		} else if !said && time.Since(active) > quietWait {
+			said = true
+			count.Notef("ashlar: %s waits for more copies of the blocks of %s; `ashlar status` says what holds them up", j.name, report.CountText(uint64(now.Copy.Pending), "object"))
+		}
+	})
+	count.Done()
+	if err != nil && ctx.Err() != nil {
+		job, err = j.cancel(ctx)
+	}
+	if err != nil && !errors.Is(err, client.ErrNotFound) {
+		j.app.Screen.Notef("ashlar: the job %s may go on in the cluster; see `ashlar job show %s`", j.name, j.name)
+	}
+	return job, err
+}
+
+func (j copyJob) cancel(ctx context.Context) (client.PrefixJob, error) {
+	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
+	defer stop()
+	if err := j.client.CancelPrefix(ctx, j.id); err != nil && !errors.Is(err, client.ErrPreconditionFailed) { // else it is done
+		return client.PrefixJob{}, err
+	}
+	return j.client.WaitPrefix(ctx, j.id, nil)
+}
+
+// noteFailures names the objects that the job has left, and returns how many count as failed.
+func (j copyJob) noteFailures(job client.PrefixJob) int64 {
+	failed := job.Copy.Failed
+	for _, f := range job.Copy.Failures {
+		if f.Name == job.Prefix && job.Copy.ToPrefix == "" {
+			failed--
+			j.app.Screen.Notef("ashlar: %s: stays where it is: a bucket cannot have the permission bits of a folder", terminal.SafeName(f.Name))
+			continue
+		}
+		j.app.Screen.Notef("ashlar: %s: %s", terminal.SafeName(f.Name), f.Err())
+	}
+	if more := job.Copy.Failed - uint64(len(job.Copy.Failures)); more > 0 {
+		j.app.Screen.Notef("ashlar: and %s more that failed", report.CountText(more, "object"))
+	}
+	if job.Kept > 0 {
+		j.app.Screen.Notef("ashlar: %s not %s, because the old or the new name was written after the job began; the same command again %s such objects",
+			report.CountText(job.Kept, "object"), j.verb.did, j.verb.does)
+	}
+	return int64(failed)
+}
+
+func amountText(s transfer.Summary) string {
+	return report.CountText(uint64(s.Files), "object") + ", " + terminal.FormatBytes(uint64(s.Bytes))
+}
+
+// printCopies prints the summary. If objects failed, the error is app.Partial.
+func printCopies(a *app.App, s transfer.Summary, target place.Object) error {
+	if !a.Screen.JSON {
+		a.Screen.Printf("%s in %.1f s to %s%s\n", amountText(s), s.Seconds, terminal.SafeName(place.Scheme+target.String()), skippedText(s))
+	} else if err := a.Screen.PrintJSONLine(s); err != nil {
+		return err
+	}
+	if s.Failed > 0 {
+		return &app.Partial{Failed: int(s.Failed), All: int(s.Failed + s.Files + s.Skipped + s.Kept)}
+	}
+	return nil
+}

@@ -1,0 +1,32 @@
+package protocol
+
+import "strings"
+
+// The kinds of jobs that work on all objects of a prefix.
+const (
+	JobDelete = "delete"
+	JobCopy   = "copy"
+	JobMove   = "move"
+)
+
+// IsPrefixJob reports whether jobs of this kind work on the objects of a prefix.
+func IsPrefixJob(kind string) bool { return kind == JobDelete || kind == JobCopy || kind == JobMove }
+
+// CopyJobKind returns JobMove or JobCopy.
+func CopyJobKind(moves bool) string {
+	if moves {
+		return JobMove
+	}
+	return JobCopy
+}
+
+// PrefixJobID returns the id by which people know the job that began at a version, such as
+// "delete-1.77".
+func PrefixJobID(kind string, begun Version) string { return kind + "-" + begun.String() }
+
+// ParsePrefixJobID is the reverse of PrefixJobID; ok is false for any other text.
+func ParsePrefixJobID(id string) (kind string, begun Version, ok bool) {
+	kind, text, _ := strings.Cut(id, "-")
+	begun, err := ParseVersion(text)
+	return kind, begun, IsPrefixJob(kind) && err == nil && !begun.IsZero()
+}
