@@ -73,8 +73,11 @@ type copyStep struct {
 	// budget is how many more names and blocks the step may work on. A look at a copy that
 	// still waits costs nothing, so such copies cannot hold up the others.
 	budget int
-	// replacedBytes is the size of the rows of replaced objects, which the step copies.
-	replacedBytes int
+	// bytes is the size of the rows of sources and of replaced objects, with the old and the new
+	// names. The step copies these into new objects, the trash and the audit.
+	bytes int
+	// full: the entry had no room for a page. The step ends, since a try reads all its blocks.
+	full bool
 	// lacking: a copy has a block with too few copies.
 	lacking bool
 	// These are for the audit.
@@ -113,7 +116,7 @@ func (s *copyStep) run() *record.PrefixStepResult {
 }
 
 func (s *copyStep) canGoOn() bool {
-	return s.budget > 0 && s.replacedBytes < maxPrefixStepBytes && s.hasRoom(rowsOfCopy) && s.err == nil
+	return s.budget > 0 && s.bytes < maxPrefixStepBytes && !s.full && s.hasRoom(rowsOfCopy) && s.err == nil
 }
 
 // pendingCopy is the row of a pending copy together with the name of its source.

@@ -80,9 +80,9 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 			return true
 		}
 	}
+	s.bytes += len(p.name) + source.SizeVT() + len(key) + old.SizeVT()
 	s.placeObject(key, to.ToBucket, name, object, old)
 	if old != nil {
-		s.replacedBytes += old.SizeVT()
 		s.replaced = append(s.replaced, &pb.AuditObject{Name: name, Version: old.Version, Ended: object.Version})
 	}
 	if to.Moves {
@@ -165,7 +165,7 @@ func (s *copyStep) copyBlocks(p pendingCopy, source, object *record.Object) bloc
 	}
 	upload := s.readUpload(p)
 	for {
-		state := s.checkQuorums(p, source, upload.Size)
+		state := s.checkQuorums(p, upload.Size)
 		switch {
 		case state == blocksLost:
 			return blocksLost
@@ -221,7 +221,11 @@ func (s *copyStep) readUpload(p pendingCopy) *record.Upload {
 // references ask for the target's redundancy, so the schedule makes the missing copies.
 func (s *copyStep) holdNextPage(p pendingCopy, source *record.Object, upload *record.Upload) bool {
 	blocks, groups := s.readPage(source, upload.Size)
-	if groups == nil || s.holdBlocks(groups, upload.Redundancy) != nil {
+	if groups == nil {
+		return false
+	}
+	if refusal := s.holdBlocks(groups, upload.Redundancy); refusal != nil {
+		s.full = protocol.Kind(refusal.Kind) == protocol.Busy
 		return false
 	}
 	if len(p.Upload) == 0 {
@@ -242,10 +246,12 @@ func (a *applier) takeUploadID() []byte {
 	}
 }
 
-// checkQuorums moves p.Ready towards end, over blocks that have a quorum of trusted copies.
-func (s *copyStep) checkQuorums(p pendingCopy, source *record.Object, end uint64) blocksState {
+// checkQuorums moves p.Ready towards the end of the upload, over blocks that have a quorum of
+// trusted copies.
+func (s *copyStep) checkQuorums(p pendingCopy, end uint64) blocksState {
+	held := &record.Object{Version: p.Version, Upload: p.Upload, Size: end}
 	for p.Ready < end {
-		blocks, _, err := s.readBlocksFrom(source, p.Ready)
+		blocks, _, err := s.readBlocksFrom(held, p.Ready)
 		if err != nil || s.budget <= 0 {
 			return blocksPending
 		}
