@@ -58,14 +58,16 @@ func TestDigest(t *testing.T) {
 	}()
 	memory, pebble := newMachine(t), newMachineOn(t, disk)
 	memory.unchecked, pebble.unchecked = true, true
-	memory.bootstrap(someNodes)
-	pebble.bootstrap(someNodes)
-	g := newGenerator(memory, rand.New(rand.NewPCG(testSeed(t), 0)).IntN)
+	draw := rand.New(rand.NewPCG(testSeed(t), 0)).IntN
+	level := anyLevel(draw)
+	memory.bootstrapAt(level, someNodes)
+	pebble.bootstrapAt(level, someNodes)
+	g := newGenerator(memory, draw)
 	for n := 0; n < commits; {
 		c := g.anyCommand()
 		if c.GetCommit() != nil {
 			n++
-		} else if unreference := c.GetUnreference() != nil; unreference && g.chance(50) || !unreference && g.chance(85) {
+		} else if step := c.GetUnreference() != nil || c.GetCopyPrefixStep() != nil; step && g.chance(50) || !step && g.chance(85) {
 			continue
 		}
 		applyBoth(t, memory, pebble, g, c)

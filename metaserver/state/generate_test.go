@@ -28,6 +28,8 @@ type generator struct {
 	// identities counts the nodes that have ever joined, members those that were not
 	// removed.
 	identities, members uint32
+	// withoutCopyPrefix leaves out the jobs that copy or move a prefix.
+	withoutCopyPrefix bool
 }
 
 const (
@@ -62,6 +64,9 @@ func (g *generator) anyCommand() *record.Command {
 }
 
 func (g *generator) anyUntimedCommand() *record.Command {
+	if !g.withoutCopyPrefix && g.chance(12) {
+		return g.anyCopyPrefixCommand()
+	}
 	switch g.draw(40) {
 	case 0:
 		return openSessionCommand(g.anyName("session", someSessions))

@@ -24,6 +24,8 @@ func TestTwin(t *testing.T) {
 		m := newMachine(t)
 		m.bootstrapAt(uint32(rapid.IntRange(1, state.FeatureLevel).Draw(rt, "level")), someNodes)
 		g := newGenerator(m, newDraw(rt))
+		// How far a step of these jobs comes is no rule, so they have their own twin (copyByTwin).
+		g.withoutCopyPrefix = true
 		w := newTwin(m)
 		for range rapid.IntRange(1, max(60, runLength(3000))).Draw(rt, "steps") {
 			// Requests of sessions may share an entry with any command before them.
@@ -200,8 +202,9 @@ func describeObject(rt *rapid.T, m *machine, name string) string {
 // changes nothing, except the time of the session's last use.
 func TestTwice(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		m := bootstrappedMachine(t, someNodes)
-		g := newGenerator(m, newDraw(rt))
+		m, draw := newMachine(t), newDraw(rt)
+		m.bootstrapAt(anyLevel(draw), someNodes)
+		g := newGenerator(m, draw)
 		for i := range someSessions {
 			m.mustApply(openSessionCommand(fmt.Sprintf("session%d", i)))
 		}
@@ -226,7 +229,7 @@ func TestTwice(t *testing.T) {
 
 func isExactlyOnce(c *record.Command) bool {
 	return c.GetCommit().GetCall() != nil || c.GetDelete().GetCall() != nil || c.GetUndelete().GetCall() != nil || c.GetDeletePrefix().GetCall() != nil || c.GetCreateUpload().GetCall() != nil ||
-		c.GetAppendUpload().GetCall() != nil || c.GetAbortUpload().GetCall() != nil || c.GetRegister() != nil
+		c.GetAppendUpload().GetCall() != nil || c.GetAbortUpload().GetCall() != nil || c.GetCopyPrefix().GetCall() != nil || c.GetRegister() != nil
 }
 
 // stripSessionUse removes the fields from a session's row that change with each use.

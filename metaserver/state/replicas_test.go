@@ -20,9 +20,10 @@ import (
 func TestReplicasAgree(t *testing.T) {
 	draw := rand.New(rand.NewPCG(testSeed(t), 0)).IntN
 	steady, forgetful, disk := newMachine(t), newMachine(t), newDiskReplica(t)
+	level := anyLevel(draw)
 	for _, m := range []*machine{steady, forgetful, disk.machine} {
 		m.unchecked = true
-		m.bootstrap(someNodes)
+		m.bootstrapAt(level, someNodes)
 	}
 	g := newGenerator(steady, draw)
 	var held heldAnswers
