@@ -23,6 +23,9 @@ type facts struct {
 	// restored, until Q copies are known to exist again. Meanwhile a missing copy is no
 	// failure.
 	hurt []bool
+	// promised[i] is the earlier Q of block i while it lacks the copies for a higher one, which
+	// a pending copy asks for. Otherwise it is 0.
+	promised []int
 	// lost[slot][i] is the metadata's version at the time when the node's disk lost the
 	// file of block i. A claim up to that version may be false. The zero version means no
 	// loss.
@@ -82,7 +85,7 @@ type start struct {
 func (f *facts) init(w *world) {
 	n := len(w.blocks)
 	*f = facts{
-		w: w, rows: make([]*record.Block, n), hurt: make([]bool, n), floors: make([]protocol.Version, n),
+		w: w, rows: make([]*record.Block, n), hurt: make([]bool, n), promised: make([]int, n), floors: make([]protocol.Version, n),
 		outcomes: map[string]*outcome{}, told: told.New(), tables: map[string]bool{}, starts: map[string]start{}, cluster: &record.Cluster{},
 	}
 }
@@ -133,7 +136,7 @@ func (w *world) checkBlocks() {
 			f.endRestoreExcuse(i, row)
 		}
 		if row.GetRefs() > 0 && !f.hurt[i] {
-			if n := f.countExisting(row, i); n < f.quorumOf(row) {
+			if n := f.countExisting(row, i); n < f.promisedCopies(i, row) {
 				w.fail("survival", "%s has %d references and %d copies that exist: %s", w.blockLabel(i), row.Refs, n, f.explainBlock(i))
 			}
 		}
@@ -211,6 +214,8 @@ func (f *facts) noteForOperator(cmd *record.Command, r *record.Result) {
 		f.balanced = r.Kind == 0 && len(b.ChangeLayout.Changes) == 0 || r.Kind != 0 && f.balanced
 	case *record.Command_Commit, *record.Command_AppendUpload, *record.Command_CopyPage, *record.Command_Register, *record.Command_RemoveNode, *record.Command_SetNodeState:
 		f.balanced = f.balanced && r.Kind != 0
+	case *record.Command_CopyPrefixStep:
+		f.balanced = f.balanced && (r.Kind != 0 || r.GetPrefixStep().Stale)
 	}
 }
 
@@ -343,7 +348,7 @@ func (f *facts) objectVersion(n told.Name) protocol.Version {
 // changesNames reports whether the command may create or delete objects.
 func changesNames(p proposal) bool {
 	switch p.cmd.Body.(type) {
-	case *record.Command_Commit, *record.Command_Undelete, *record.Command_Delete, *record.Command_DeletePrefixStep:
+	case *record.Command_Commit, *record.Command_Undelete, *record.Command_Delete, *record.Command_DeletePrefixStep, *record.Command_CopyPrefixStep:
 		return true
 	}
 	return false

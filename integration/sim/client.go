@@ -81,6 +81,8 @@ func (c *client) act() {
 		c.openSession()
 	case w.chance(0.03):
 		c.closeSession()
+	case w.shape.copiesPrefixes && w.chance(0.6):
+		[]func(){c.copyPrefix, c.uploadLong, c.uploadLong, func() { c.storeObject(2) }}[w.intN(4)]()
 	case w.chance(0.1):
 		c.upload()
 	case w.shape.level >= 2 && w.chance(0.25):
@@ -287,6 +289,7 @@ func (c *client) commit(j *job, tries int) {
 	}
 	q := &pb.CommitRequest{Bucket: j.bucket, Name: c.drawName()}
 	q.Blocks, q.Claims, q.Size = j.content()
+	c.drawMetadata(q)
 	c.callInSession(j.at, func(call *pb.Call) *record.Command {
 		q.Call = call
 		return &record.Command{Body: &record.Command_Commit{Commit: q}}
@@ -306,6 +309,11 @@ func (c *client) commit(j *job, tries int) {
 // aborts the upload, or leaves it unfinished.
 func (c *client) upload() {
 	c.createUpload(func(bucket string, upload []byte) { c.appendPage(bucket, upload, 0, uint32(1+c.w.intN(2)), 0, nil) })
+}
+
+// uploadLong does the same as upload with two or three pages.
+func (c *client) uploadLong() {
+	c.createUpload(func(bucket string, upload []byte) { c.appendPage(bucket, upload, 0, uint32(2+c.w.intN(2)), 0, nil) })
 }
 
 // createUpload creates an upload for a random bucket and then calls then.
@@ -369,6 +377,7 @@ func (c *client) finishUpload(bucket string, upload []byte, size uint64, removes
 		}
 		q := &pb.CommitRequest{Bucket: to, Name: c.drawName(), Upload: upload, Size: size}
 		setRemoves(q, removes)
+		c.drawMetadata(q)
 		c.callInSession(protocol.Version{}, func(call *pb.Call) *record.Command {
 			q.Call = call
 			return &record.Command{Body: &record.Command_Commit{Commit: q}}

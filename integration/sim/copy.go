@@ -212,20 +212,7 @@ func (f *facts) checkContent(q *pb.CommitRequest, r *record.Result) {
 	if r.Kind != 0 || !known || f.objectVersion(name) != state.VersionFromPB(r.Version) {
 		return
 	}
-	var got []byte
-	ask := &pb.LookupRequest{Bucket: name.Bucket, Name: name.Name}
-	for more := true; more; {
-		found, err := state.LookupObject(f.w.log.truth.table, ask)
-		if err != nil {
-			f.w.fail("state", "%s: %v", name, err)
-			return
-		}
-		got, more = append(got, found.Blocks.GetHashes()...), found.More
-		for _, plain := range found.Blocks.GetPlainSizes() {
-			ask.Offset += uint64(plain)
-		}
-	}
-	if !bytes.Equal(got, want) {
+	if got := f.readObject(name).Blocks.Hashes; !bytes.Equal(got, want) {
 		f.w.fail("content", "%s has blocks %s, and its client has asked for %s", name, describeHashes(got), describeHashes(want))
 	}
 }

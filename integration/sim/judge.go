@@ -29,8 +29,9 @@ func (f *facts) readTruth() {
 	}
 }
 
-// checkEntry checks the changes of one applied entry.
-func (f *facts) checkEntry(batch []proposal, results []*record.Result) {
+// checkEntry checks the changes of one applied entry. If that is a step of a copy, objects
+// are those from before it.
+func (f *facts) checkEntry(batch []proposal, results []*record.Result, objects map[told.Name]*told.Seen) {
 	w := f.w
 	before := append([]*record.Block(nil), f.rows...)
 	members := f.members
@@ -49,13 +50,20 @@ func (f *facts) checkEntry(batch []proposal, results []*record.Result) {
 			f.checkRemoved(q.Removes)
 		}
 	}
+	copyStep := isCopyStep(batch[0])
+	if copyStep {
+		f.checkCopyStep(batch[0].cmd.GetCopyPrefixStep(), results[0], objects)
+	}
 	w.cover.CountNodes(members, f.members)
 	steady := !slices.ContainsFunc(batch, endsTrust)
 	for i, row := range f.rows {
 		w.cover.CountTransition(before[i], row)
 		w.cover.CountRedundancy(before[i], row, f.redundancyOf(before[i]), f.redundancyOf(row), f.cluster.Settings.GetQuorum())
-		f.checkQuorum(i, before[i], row, steady)
+		if !copyStep {
+			f.checkQuorum(i, before[i], row, steady)
+		}
 		f.forgetLosses(i, before[i], row)
+		f.followPromise(i, before[i], row, copyStep)
 		f.endExcuse(i, before[i], row)
 		f.checkFloors(i, row)
 	}
@@ -293,7 +301,7 @@ func (f *facts) resetAfterRestore() {
 	f.checkTrashTimes(nil)
 	f.ahead = nil
 	for i := range f.rows {
-		f.hurt[i], f.floors[i] = true, protocol.Version{}
+		f.hurt[i], f.promised[i], f.floors[i] = true, 0, protocol.Version{}
 		for slot := range f.orders {
 			f.orders[slot][i], f.kept[slot][i] = protocol.Version{}, false
 		}

@@ -186,6 +186,9 @@ func (s *server) runRound() {
 	if w.shape.prefixes {
 		s.deletePrefixes()
 	}
+	if w.shape.copiesPrefixes {
+		s.copyPrefixes()
+	}
 	s.emptyTrash()
 	s.raiseLevel()
 	s.changeBucketCopies()

@@ -3,8 +3,10 @@ package sim
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/integration/sim/told"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -102,6 +104,10 @@ func (l *ledger) flush() {
 		return
 	}
 	batch := l.pending[:min(maxEntry, len(l.pending))]
+	// A step of a copy has its own entry, because the checkers compare the objects before and after it.
+	if at := slices.IndexFunc(batch, isCopyStep); at >= 0 {
+		batch = batch[:max(at, 1)]
+	}
 	l.pending = append([]proposal(nil), l.pending[len(batch):]...)
 	if len(l.pending) > 0 {
 		l.w.after(1, l.flush)
@@ -121,6 +127,10 @@ func (l *ledger) commitEntry(batch []proposal) {
 		w.fail("setup", "encode an entry: %v", err)
 		return
 	}
+	var objects map[told.Name]*told.Seen
+	if isCopyStep(batch[0]) {
+		objects = w.facts.readObjects()
+	}
 	results, err := l.truth.m.Apply(uint64(len(l.entries)+1), l.term, data)
 	if err != nil {
 		w.fail("state", "apply entry %d: %v", len(l.entries)+1, err)
@@ -130,7 +140,7 @@ func (l *ledger) commitEntry(batch []proposal) {
 	for i, p := range batch {
 		w.logf("log %d: %s", len(l.entries), describeResult(p.cmd, results[i]))
 	}
-	w.facts.checkEntry(batch, results)
+	w.facts.checkEntry(batch, results, objects)
 	for i, p := range batch {
 		if p.done != nil {
 			p.done(results[i])

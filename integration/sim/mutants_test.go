@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/sim"
+	"github.com/ashlar/ashlar/metaserver/state"
 )
 
 var (
@@ -68,4 +69,27 @@ func TestMutants(t *testing.T) {
 		t.Logf("%-40s %8d %8d  %-10s %s", m, k.seed, k.failure.Step, k.failure.Checker, took)
 	}
 	t.Logf("%d runs in %s", seeds, time.Since(begun).Round(time.Second))
+}
+
+// TestMutantsOfPrefixCopies: other commands share some rules with the jobs that copy a prefix.
+// So TestMutants does not show that the jobs need them.
+func TestMutantsOfPrefixCopies(t *testing.T) {
+	for _, rule := range []state.Rule{state.CopyAwaitsQuorum, state.PrefixUpto, state.CopyNamesVersion} {
+		m := sim.Mutant{Rule: rule}
+		if *only != 0 || !strings.Contains(m.String(), *mutantFilter) {
+			continue
+		}
+		noticed := false
+		options := func(seed uint64) sim.Options { return sim.Options{Seed: seed, Mutant: m} }
+		runSeeds(1, *mutantSeeds, options, func(seed uint64, r *sim.Result) bool {
+			if r.Failure != nil && r.Failure.Checker == sim.PrefixCopyChecker {
+				t.Logf("%s, seed %d: %v", m, seed, r.Failure)
+				noticed = true
+			}
+			return !noticed
+		})
+		if !noticed {
+			t.Errorf("%s: no job has gone wrong in %d seeds", m, *mutantSeeds)
+		}
+	}
 }

@@ -344,9 +344,10 @@ func (w *world) nodesWanted() int {
 func isJoining(n *record.Node) bool { return n.State == pb.NodeState_NODE_STATE_JOINING }
 
 // drawPausedClasses returns the classes of work that a restore pauses. Mostly it returns
-// none, so that restores without a pause are tested too.
+// none, so that restores without a pause are tested too. Worlds that copy prefixes always
+// pause, because few of their restores meet a running job.
 func (w *world) drawPausedClasses() uint32 {
-	if w.chance(0.75) {
+	if w.chance(0.75) && !w.shape.copiesPrefixes {
 		return 0
 	}
 	return state.HeldByRestore

@@ -58,6 +58,9 @@ func (w *world) finishWork() {
 		}
 		members++
 	}
+	if w.shape.copiesPrefixes {
+		w.restartRemovedNodes()
+	}
 	w.addMissingNodes(members)
 	w.placeJoining(s)
 	w.resumeWork(s)
@@ -70,6 +73,16 @@ func (w *world) finishWork() {
 	for _, bucket := range w.shape.buckets {
 		s.setBucket(bucket, func(b *pb.BucketInfo) { b.TrashKeepMs = 0 })
 		w.deleteAll(s, bucket)
+	}
+}
+
+// restartRemovedNodes lets removed nodes that still run learn of their removal, so that new
+// machines take their place. A job that copies a prefix waits while there are fewer than Q nodes.
+func (w *world) restartRemovedNodes() {
+	for _, n := range w.nodes {
+		if id := uint32(n.id); n.isUp() && w.facts.hostOf(id) == n && !w.facts.isMember(id) {
+			n.kill()
+		}
 	}
 }
 
@@ -92,7 +105,7 @@ func (f *facts) whyNotQuiet(emptied bool) string {
 	case c.UnreferenceJobs > 0:
 		return fmt.Sprintf("%d jobs are left", c.UnreferenceJobs)
 	case c.PrefixJobs > 0:
-		return fmt.Sprintf("%d deletes of prefixes run", c.PrefixJobs)
+		return fmt.Sprintf("%d jobs on prefixes run", c.PrefixJobs)
 	case emptied && c.TrashObjects > 0:
 		return fmt.Sprintf("%d objects are in the trash", c.TrashObjects)
 	case emptied && c.Objects > 0:

@@ -158,7 +158,7 @@ func (s *server) deletePrefixes() {
 		w.fail("state", "prefixes: %v", err)
 	}
 	for _, j := range jobs {
-		if !w.calm && w.chance(0.4) {
+		if j.Copy != nil || !w.calm && w.chance(0.4) {
 			continue
 		}
 		if !w.calm && w.chance(0.1) {

@@ -26,7 +26,8 @@
 //
 // Some worlds begin at the previous feature level, which is raised during the run. Some are
 // made for rare events. In these, the metadata is restored soon after a backup, while later
-// delete orders are still on their way, or disks change bytes while clients read.
+// delete orders are still on their way, or disks change bytes while clients read, or jobs
+// copy and move prefixes all the time.
 //
 // After every event the checkers look at the whole world (checkers.go). R is the number of
 // copies that a block should have, and Q is the number that a commit waits for.
@@ -34,8 +35,10 @@
 //   - copies: if the log counts and trusts a copy, the node has a good file of that version
 //     or a higher one.
 //   - survival: a referenced block has Q counted copies that exist, unless a disk has lost
-//     one since the block's last commit.
+//     one since the block's last commit. If a pending copy raises Q, the earlier Q counts
+//     until the block has the copies.
 //   - quorum: an existing block gets new references only while it has Q trusted copies.
+//     Those of a job that copies a prefix are left to the checker prefixes.
 //   - orders: no delete order of the present generation can remove a counted copy.
 //   - claims: a node has every block that it acknowledges.
 //   - absent: a node reports no block as absent while its missing disk has the block and may
@@ -60,11 +63,17 @@
 //     later request ends it. A finished delete of a prefix has left nothing behind. A copy
 //     reads, and a move deletes, only the version that it names. A moved object is gone.
 //   - content: a new object has the blocks that its client has sent or copied, in order.
+//   - prefixes: a job that copies or moves a prefix stores each object once, with the blocks
+//     and metadata that its source had when the cursor came, and without labels. Each block
+//     had Q trusted copies at one of the steps, unless a move hands the references over. A
+//     move deletes the source in the same step. Nothing newer than the job is deleted or
+//     replaced, and nothing else changes. An object is left out or fails only for a reason.
+//     A job that is paused or has ended does nothing.
 //   - state: the invariants of package state hold, and a recount matches its counters.
 //   - quiet: within a bounded number of events after the faults stop, no row, file or work
-//     is left that nobody needs, and every live block has R copies. Drains have ended, no
-//     block is marked, and no sweep runs. Each block is on the nodes that the layout chose
-//     for it, and on no others if these are R nodes. Older layouts are retired.
+//     is left that nobody needs, and every live block has R copies. Jobs and drains have
+//     ended, no block is marked, and no sweep runs. Each block is on the nodes that the
+//     layout chose for it, and on no others if these are R nodes. Older layouts are retired.
 //
 // No checker tests that nothing depends on a clock. The other checkers show this, because
 // every run has arbitrary clocks.
@@ -174,6 +183,8 @@ type shape struct {
 	// moves: operators change the layout, and leaders change the states of nodes. prefixes:
 	// clients delete prefixes. Only the seed decides both.
 	moves, prefixes bool
+	// copiesPrefixes: the world is made for jobs that copy and move prefixes.
+	copiesPrefixes bool
 	// twoDisks: nodes start with two disks. Only the seed decides it.
 	twoDisks bool
 }
@@ -243,6 +254,9 @@ func (w *world) build() {
 		w.servers = append(w.servers, newServer(w, i))
 	}
 	w.log.bootstrap(&record.Settings{Redundancy: w.shape.redundancy, Quorum: w.shape.quorum, FeatureLevel: w.shape.level, GraceMs: w.shape.graceMs})
+	if w.shape.copiesPrefixes {
+		w.setFirstBuckets()
+	}
 	w.elect(w.servers[0])
 	for range w.shape.nodes {
 		w.addNode()
@@ -281,6 +295,9 @@ func (w *world) drawShape() {
 	w.shape.twoDisks = w.opt.Seed%11 < 3
 	w.restless = w.chance(0.15)
 	w.frail = !w.restless && w.chance(0.15)
+	if !w.restless && !w.frail && w.opt.Seed%13 < 3 {
+		w.shapeForPrefixCopies()
+	}
 	for f := range faultEnd {
 		if f == FaultDisk && !w.shape.twoDisks {
 			continue

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/integration/sim/told"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -112,6 +113,22 @@ const (
 	MovedShort
 	MovedUpload
 	MoveChanged
+	PrefixCopyBegun
+	PrefixCopied
+	PrefixMoved
+	PrefixHandedOver
+	PrefixMovedToTrash
+	PrefixReplaced
+	PrefixCopiedLate
+	PendingRaisedQuorum
+	PrefixCopyWaited
+	PrefixCopySkipped
+	PrefixCopyKept
+	PrefixCopyChanged
+	PrefixCopyLost
+	PrefixCopyDone
+	PrefixCopyCanceled
+	PrefixCopyPaused
 	end
 )
 
@@ -130,6 +147,9 @@ var names = [end]string{
 	"PutBucket: a redundancy", "Commit: R rises", "Unreference: R falls", "Commit: fewer copies than Q", "Commit: several redundancies",
 	"CopyPage", "CopyPage: the source has changed", "CopyPage: several objects", "CopyPage: a range",
 	"Commit: a move of one page", "Commit: a move with an upload", "Commit: the moved one has changed",
+	"CopyPrefix", "CopyPrefix: a copy", "CopyPrefix: a move", "CopyPrefix: handed over", "CopyPrefix: source to the trash", "CopyPrefix: replaces",
+	"CopyPrefix: over several steps", "CopyPrefix: Q rises", "CopyPrefix: waited for a quorum", "CopyPrefix: skips", "CopyPrefix: keeps",
+	"CopyPrefix: source has changed", "CopyPrefix: data lost", "CopyPrefix: done", "CopyPrefix: step after cancel", "CopyPrefix: paused",
 }
 
 // String returns the name of the point.
@@ -308,6 +328,8 @@ func (c *Cover) CountCommand(cmd *record.Command, r *record.Result) {
 		c.count(PrefixKept, step.GetKept() > 0)
 		c.count(PrefixDone, step.GetDone())
 		c.count(PrefixStale, step.GetStale())
+	case *record.Command_CopyPrefix:
+		c.count(PrefixCopyBegun, ok)
 	case *record.Command_CancelPrefixJob:
 		c.count(PrefixCanceled, ok)
 	case *record.Command_ChangeLayout:
@@ -323,6 +345,32 @@ func (c *Cover) CountCommand(cmd *record.Command, r *record.Result) {
 		for _, i := range b.Deleted.Items {
 			c.count(KeptCounted, i.Kept != nil)
 		}
+	}
+}
+
+// CountCopyStep counts a step of a job that copies or moves a prefix, and the objects that it
+// has stored.
+func (c *Cover) CountCopyStep(s *told.CopyStep, placed []told.Placed) {
+	for _, p := range placed {
+		c.count(PrefixCopied, !p.Moved)
+		c.count(PrefixMoved, p.Moved)
+		c.count(PrefixHandedOver, p.HandedOver)
+		c.count(PrefixMovedToTrash, p.Trashed)
+		c.count(PrefixReplaced, p.Replaced)
+		c.count(PrefixCopiedLate, p.Late)
+		c.count(PrefixCopyWaited, p.Waited)
+	}
+	c.count(PrefixCopyCanceled, s.Listed.GetState() == "canceled")
+	c.count(PrefixCopyPaused, s.Listed.GetState() == "running" && s.Paused)
+	if !s.Result.Done {
+		return
+	}
+	c.Points[PrefixCopyDone]++
+	c.count(PrefixCopySkipped, s.Listed.Copy.Skipped > 0)
+	c.count(PrefixCopyKept, s.Listed.Kept > 0)
+	for _, f := range s.Listed.Copy.Failures {
+		c.count(PrefixCopyChanged, protocol.Kind(f.Kind) == protocol.Changed)
+		c.count(PrefixCopyLost, protocol.Kind(f.Kind) == protocol.DataLost)
 	}
 }
 

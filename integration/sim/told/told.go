@@ -6,7 +6,6 @@ package told
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -57,13 +56,14 @@ type object struct {
 type Objects struct {
 	objects  map[Name]object
 	prefixes map[protocol.Version]Name
+	copyJobs map[protocol.Version]*copyJob
 	uploads  map[string]upload
 	asks     map[string]uint32
 }
 
 // New returns an Objects without any object.
 func New() *Objects {
-	return &Objects{map[Name]object{}, map[protocol.Version]Name{}, map[string]upload{}, map[string]uint32{}}
+	return &Objects{map[Name]object{}, map[protocol.Version]Name{}, map[protocol.Version]*copyJob{}, map[string]upload{}, map[string]uint32{}}
 }
 
 // NoteResult records the first result of a request. The function there returns the present
@@ -101,6 +101,11 @@ func (o *Objects) NoteResult(cmd *record.Command, r *record.Result, there func(N
 		}
 	case *record.Command_DeletePrefix:
 		o.prefixes[version] = Name{b.DeletePrefix.Bucket, b.DeletePrefix.Prefix}
+	case *record.Command_CopyPrefix:
+		q := b.CopyPrefix
+		o.copyJobs[version] = &copyJob{from: Name{q.Bucket, q.Prefix}, to: Name{q.ToBucket, q.ToPrefix}, moves: q.Moves, turns: map[Name]*turn{}}
+	case *record.Command_CancelPrefixJob:
+		delete(o.copyJobs, state.VersionFromPB(b.CancelPrefixJob.Job))
 	case *record.Command_DeletePrefixStep:
 		return o.noteStep(state.VersionFromPB(b.DeletePrefixStep.Job), r.GetPrefixStep(), there)
 	}
@@ -131,16 +136,7 @@ func (o *Objects) noteStep(job protocol.Version, step *record.PrefixStepResult, 
 }
 
 // Names returns the names of all objects in order.
-func (o *Objects) Names() []Name {
-	out := make([]Name, 0, len(o.objects))
-	for name := range o.objects {
-		out = append(out, name)
-	}
-	slices.SortFunc(out, func(x, y Name) int {
-		return cmp.Or(cmp.Compare(x.Bucket, y.Bucket), cmp.Compare(x.Name, y.Name))
-	})
-	return out
-}
+func (o *Objects) Names() []Name { return sortedNames(o.objects) }
 
 // Version returns the version that clients know for an object.
 func (o *Objects) Version(n Name) protocol.Version { return o.objects[n].version }
@@ -167,15 +163,19 @@ func (c *content) hasHash(h protocol.Hash) bool {
 }
 
 // Reset replaces everything after a restore of the metadata. known are the objects that
-// exist, running are the prefix deletions that are not finished, and asks are the settings
+// exist, jobs are the listed jobs on prefixes, and asks are the settings
 // of buckets.
-func (o *Objects) Reset(known []*pb.ObjectInfo, running []*record.PrefixJob, asks []*pb.BucketInfo) {
+func (o *Objects) Reset(known []*pb.ObjectInfo, jobs []*record.PrefixJob, asks []*pb.BucketInfo) {
 	*o = *New()
 	for _, at := range known {
 		o.objects[Name{at.Bucket, at.Name}] = object{state.VersionFromPB(at.Version), nil}
 	}
-	for _, j := range running {
-		o.prefixes[state.VersionFromPB(j.Upto)] = Name{j.Bucket, j.Prefix}
+	for _, j := range jobs {
+		if j.Copy == nil {
+			o.prefixes[state.VersionFromPB(j.Upto)] = Name{j.Bucket, j.Prefix}
+		} else if j.State == record.PrefixJob_RUNNING {
+			o.resumeCopyJob(j, known)
+		}
 	}
 	for _, b := range asks {
 		o.asks[b.Bucket] = b.Redundancy
