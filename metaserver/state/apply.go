@@ -56,15 +56,38 @@ func (a *applier) runEntry(data []byte) []*record.Result {
 	if len(data) > protocol.MaxEntrySize {
 		return []*record.Result{a.refuse(protocol.TooLarge, "an entry has at most %d bytes; this one has %d", protocol.MaxEntrySize, len(data))}
 	}
-	var e record.Entry
-	if err := e.UnmarshalVT(data); err != nil {
+	level := a.level()
+	commands, err := decodeCommands(data, level)
+	if err != nil {
 		return []*record.Result{a.refuse(protocol.Unsupported, "the entry cannot be decoded: %v", err)}
 	}
-	results := make([]*record.Result, len(e.Commands))
-	for i, c := range e.Commands {
-		results[i] = a.runCommand(c)
+	results := make([]*record.Result, len(commands))
+	for i := range results {
+		if a.level() != level {
+			// The remaining commands may use the fields of the new level. If such a field is
+			// malformed, they run without: it is too late to refuse the entry.
+			level = a.level()
+			if again, err := decodeCommands(data, level); err == nil {
+				commands = again
+			}
+		}
+		results[i] = a.runCommand(commands[i])
 	}
 	return results
+}
+
+// decodeCommands returns the commands of an entry with the fields that the feature level has. So
+// at level 1, no command sees a later field of its message, and none can refuse it: the first
+// release runs the command without that field, and all replicas must do the same.
+func decodeCommands(data []byte, level uint32) ([]*record.Command, error) {
+	var e record.Entry
+	var err error
+	if level < 2 {
+		err = e.UnmarshalLevel1(data)
+	} else {
+		err = e.UnmarshalVT(data)
+	}
+	return e.Commands, err
 }
 
 // runCommand runs one command if the entry has room for the rows that it may touch.
@@ -78,11 +101,12 @@ func (a *applier) runCommand(c *record.Command) *record.Result {
 	if k == nil {
 		return a.refuseWith(unknownCommandError())
 	}
-	if err := k.checkForm(c); err != nil {
-		return a.refuseWith(err)
-	}
+	// The level comes first: below it, the command may have lost fields that its form needs.
 	level, evenRolledBack := k.runConditions(c)
 	if err := a.guardLevel(level); err != nil {
+		return a.refuseWith(err)
+	}
+	if err := k.checkForm(c); err != nil {
 		return a.refuseWith(err)
 	}
 	if err := a.guardLeadership(c); err != nil {

@@ -45,8 +45,8 @@ func (w *twin) runTrashCommand(c *record.Command) (string, bool) {
 	case *record.Command_Undelete:
 		return w.runOnce(body.Undelete.Call, func() string { return w.undeleteObject(body.Undelete) }), true
 	case *record.Command_EmptyTrash:
-		if body.EmptyTrash.Asked != nil && w.level < 2 {
-			return w.answerText(protocol.Unsupported), true
+		if q := body.EmptyTrash; w.level < 2 { // it has no other fields
+			return w.emptyTrash(&record.EmptyTrash{Items: q.Items, IfGeneration: q.IfGeneration}), true
 		}
 		return w.runOnce(body.EmptyTrash.Asked.GetCall(), func() string { return w.emptyTrash(body.EmptyTrash) }), true
 	}

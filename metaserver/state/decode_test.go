@@ -1,0 +1,228 @@
+package state_test
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// releasedFields has the field numbers of each message in the log of feature level 1.
+type releasedFields map[protoreflect.Name][]protowire.Number
+
+// readReleasedFields reads a list that was made from the .proto files of the first release. It never
+// changes, unless a message gets another name.
+func readReleasedFields(t *testing.T) releasedFields {
+	t.Helper()
+	text, err := os.ReadFile("testdata/golden/fields1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	out := releasedFields{}
+	for line := range strings.Lines(string(text)) {
+		words := strings.Fields(line)
+		name := protoreflect.Name(words[0])
+		for _, word := range words[1:] {
+			n, err := strconv.Atoi(word)
+			if err != nil {
+				t.Fatal(err)
+			}
+			out[name] = append(out[name], protowire.Number(n))
+		}
+	}
+	return out
+}
+
+func (r releasedFields) has(m protoreflect.Message, n protowire.Number) bool {
+	return slices.Contains(r[m.Descriptor().Name()], n)
+}
+
+// visit calls fn for m and for each message in it that the release knows.
+func (r releasedFields) visit(m protoreflect.Message, fn func(protoreflect.Message)) {
+	fn(m)
+	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch {
+		case f.Message() == nil || !r.has(m, f.Number()):
+		case f.IsList():
+			for i := range v.List().Len() {
+				r.visit(v.List().Get(i).Message(), fn)
+			}
+		default:
+			r.visit(v.Message(), fn)
+		}
+		return true
+	})
+}
+
+// fillField gives a field a value that is not the default. In a message it fills all fields, to the
+// given depth.
+func fillField(m protoreflect.Message, f protoreflect.FieldDescriptor, depth int) {
+	v := m.NewField(f)
+	if f.IsList() {
+		v = v.List().NewElement()
+	}
+	switch v.Interface().(type) {
+	case protoreflect.Message:
+		for i := 0; depth > 0 && i < f.Message().Fields().Len(); i++ {
+			fillField(v.Message(), f.Message().Fields().Get(i), depth-1)
+		}
+	case bool:
+		v = protoreflect.ValueOf(true)
+	case string:
+		v = protoreflect.ValueOf("text")
+	case []byte:
+		v = protoreflect.ValueOf(idOf("bytes"))
+	case protoreflect.EnumNumber:
+		v = protoreflect.ValueOfEnum(1)
+	case int32:
+		v = protoreflect.ValueOfInt32(1)
+	case int64:
+		v = protoreflect.ValueOfInt64(1)
+	case uint32:
+		v = protoreflect.ValueOfUint32(1)
+	case uint64:
+		v = protoreflect.ValueOfUint64(1)
+	}
+	if f.IsList() {
+		m.Mutable(f).List().Append(v)
+	} else {
+		m.Set(f, v)
+	}
+}
+
+// TestLevel1IgnoresLaterFields: a leader of the first release copies the fields that it does not know
+// from a request into the log, and its replicas ignore them. This build must do the same at level 1,
+// whatever these fields hold. The test finds fields that are added later by itself.
+func TestLevel1IgnoresLaterFields(t *testing.T) {
+	released := readReleasedFields(t)
+	// unknown adds each number that the release lacks, with extra added to its tag.
+	unknown := func(kind protowire.Type, extra uint64, value string) func(protoreflect.Message) {
+		return func(m protoreflect.Message) {
+			if m.Descriptor().Name() == "Command" { // no request can add to it
+				return
+			}
+			var raw []byte
+			for n := protowire.Number(1); n < 200; n++ {
+				if !released.has(m, n) {
+					raw = append(protowire.AppendVarint(raw, protowire.EncodeTag(n, kind)+extra), value...)
+				}
+			}
+			m.SetUnknown(raw)
+		}
+	}
+	for name, add := range map[string]func(protoreflect.Message){
+		"a varint":                         unknown(protowire.VarintType, 0, "\x01"),
+		"4 bytes":                          unknown(protowire.Fixed32Type, 0, "1234"),
+		"8 bytes":                          unknown(protowire.Fixed64Type, 0, "12345678"),
+		"an empty message":                 unknown(protowire.BytesType, 0, "\x00"),
+		"a malformed message":              unknown(protowire.BytesType, 0, "\x01\xff"),
+		"a group that ends as another one": unknown(protowire.StartGroupType, 0, "\x08\x01\x0c"),
+		"a number of more than 32 bits":    unknown(protowire.BytesType, 1<<35, "\x01\xff"),
+		"what a newer client or leader sends": func(m protoreflect.Message) {
+			for i := range m.Descriptor().Fields().Len() {
+				if f := m.Descriptor().Fields().Get(i); !released.has(m, f.Number()) && f.ContainingOneof() == nil {
+					fillField(m, f, 3)
+				}
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			plain, m := newMachine(t), newMachine(t)
+			for _, c := range allSamples() {
+				want := plain.applyOne(c)
+				c = proto.CloneOf(c)
+				released.visit(c.ProtoReflect(), add)
+				if got := m.applyOne(c); !proto.Equal(got, want) {
+					t.Fatalf("%s answered %v, not %v", state.CommandName(c), got, want)
+				}
+				if !bytes.Equal(digestOf(t, m.table), digestOf(t, plain.table)) {
+					t.Fatalf("%s has changed other rows", state.CommandName(c))
+				}
+			}
+		})
+	}
+}
+
+// TestLevel1DecodesReleasedFields: of a command with every field set, exactly the fields of the first
+// release remain. A command of a later level remains whole, so that its refusal can name the level.
+func TestLevel1DecodesReleasedFields(t *testing.T) {
+	if state.FeatureLevel > 2 {
+		t.Error("leaders of level 2 log unknown fields too: decode their entries with only the fields of level 2, and test that here")
+	}
+	released := readReleasedFields(t)
+	bodies := (&record.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
+	for i := range bodies.Len() {
+		want := &record.Command{NowUnixMs: 1, LedMs: 2}
+		fillField(want.ProtoReflect(), bodies.Get(i), 5)
+		var got record.Entry
+		if err := got.UnmarshalLevel1(encodeEntry(t, want)); err != nil {
+			t.Fatal(err)
+		}
+		released.visit(want.ProtoReflect(), func(m protoreflect.Message) {
+			for _, n := range released[m.Descriptor().Name()] {
+				if m.Descriptor().Fields().ByNumber(n) == nil {
+					t.Errorf("%s has lost field %d", m.Descriptor().Name(), n)
+				}
+			}
+			m.Range(func(f protoreflect.FieldDescriptor, _ protoreflect.Value) bool {
+				if m.Interface() != want && !released.has(m, f.Number()) {
+					m.Clear(f)
+				}
+				return true
+			})
+		})
+		if !proto.Equal(got.Commands[0], want) {
+			t.Errorf("decoded\n%v\nnot\n%v", got.Commands[0], want)
+		}
+	}
+}
+
+// TestLevelRisesInEntry: each command of an entry is decoded for the level at which it runs.
+func TestLevelRisesInEntry(t *testing.T) {
+	move := func(m *machine) *record.Command {
+		from := m.mustApply(commitCommand(inlineRequest("from", 1)))
+		q := inlineRequest("to", 1)
+		q.Removes = &pb.ObjectVersion{Bucket: q.Bucket, Name: "from", Version: from.Version}
+		return commitCommand(q)
+	}
+	malformed := func(*machine) *record.Command {
+		q := inlineRequest("name", 1)
+		q.ProtoReflect().SetUnknown([]byte("\x7a\x01\xff")) // labels
+		return commitCommand(q)
+	}
+	for _, c := range []struct {
+		what    string
+		command func(*machine) *record.Command
+		// The answers before the rise, behind it in the same entry, and in the next entry.
+		want []protocol.Kind
+	}{
+		{"a field of level 2", move, []protocol.Kind{protocol.Unsupported, 0, protocol.Changed}},
+		{"a malformed field", malformed, []protocol.Kind{0, 0, protocol.Unsupported}},
+	} {
+		m := newMachine(t)
+		m.bootstrapAt(1, 0)
+		command := c.command(m)
+		raise, _, err := state.PlanLevelRaise(m.table, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []protocol.Kind
+		for _, r := range append(m.apply(command, raise, command), m.applyOne(command)) {
+			got = append(got, protocol.Kind(r.Kind))
+		}
+		if want := slices.Insert(c.want, 1, 0); !slices.Equal(got, want) || m.Level() != 2 {
+			t.Errorf("%s: answered %v, not %v; level %d", c.what, got, want, m.Level())
+		}
+	}
+}
