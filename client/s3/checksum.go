@@ -142,13 +142,3 @@ func (c *checksum) forXML() (s checksums) {
 	}
 	return s
 }
-
-// agrees reports whether a client that says s means this part.
-func (s *checksums) agrees(part client.Object) bool {
-	for i, field := range s.fields() {
-		if *field != "" && *field != part.UserMetadata[algorithms[i].key] {
-			return false
-		}
-	}
-	return true
-}

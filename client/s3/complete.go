@@ -16,34 +16,6 @@ import (
 	"github.com/ashlar/ashlar/client"
 )
 
-// maxCompleteXML bounds the list of parts. One part with a SHA-512 and indentation takes about 250 bytes.
-const maxCompleteXML = maxParts * 400
-
-type completeRequest struct {
-	XMLName xml.Name `xml:"CompleteMultipartUpload"`
-	Part    wantedParts
-}
-
-type wantedPart struct {
-	PartNumber int
-	ETag       string
-	checksums
-}
-
-type wantedParts []wantedPart
-
-// UnmarshalXML adds one part. It refuses the first one too many, so that small elements cannot fill
-// the memory.
-func (w *wantedParts) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
-	if len(*w) == maxParts {
-		return refuse("MalformedXML", fmt.Sprintf("an upload has at most %d parts", maxParts))
-	}
-	var p wantedPart
-	err := d.DecodeElement(&p, &start)
-	*w = append(*w, p)
-	return err
-}
-
 type completeResult struct {
 	XMLName  xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CompleteMultipartUploadResult"`
 	Location string
@@ -68,17 +40,14 @@ func (q *request) completeUpload() error {
 	if err != nil {
 		return err
 	}
-	var wanted completeRequest
-	if err := decodeXMLUpTo(src, &wanted, maxCompleteXML); err != nil {
+	wanted, err := decodeParts(src)
+	if err != nil {
 		return err
-	}
-	if len(wanted.Part) == 0 {
-		return refuse("MalformedXML", "the request names no parts")
 	}
 	upload, id, err := q.openUpload()
 	var o client.Object
 	if err == nil {
-		o, err = q.joinParts(upload, id, wanted.Part)
+		o, err = q.joinParts(upload, id, wanted)
 	}
 	if err != nil {
 		// Another request may have completed the upload at any moment, so any step can fail for this reason.
@@ -154,20 +123,20 @@ func selectParts(stored []client.Object, wanted []wantedPart) ([]client.Object, 
 	for _, p := range stored {
 		known[numberOf(p)] = p
 	}
-	inOrder := func(a, b wantedPart) int { return cmp.Compare(a.PartNumber, b.PartNumber) }
+	inOrder := func(a, b wantedPart) int { return cmp.Compare(a.number, b.number) }
 	if !slices.IsSortedFunc(wanted, inOrder) {
 		return nil, refuse("InvalidPartOrder", "the parts are not in the order of their numbers")
 	}
 	out := make([]client.Object, len(wanted))
 	for i, w := range wanted {
-		p, found := known[w.PartNumber]
+		p, found := known[w.number]
 		switch {
-		case i > 0 && w.PartNumber == wanted[i-1].PartNumber:
-			return nil, refuse("InvalidPartOrder", fmt.Sprintf("part %d is there twice", w.PartNumber))
-		case !found || !matchesETag(w.ETag, etagOf(p)) || !w.agrees(p):
-			return nil, refuse("InvalidPart", fmt.Sprintf("part %d was not uploaded, or has another ETag or checksum", w.PartNumber))
+		case i > 0 && w.number == wanted[i-1].number:
+			return nil, refuse("InvalidPartOrder", fmt.Sprintf("part %d is there twice", w.number))
+		case !found || !w.matches(p):
+			return nil, refuse("InvalidPart", fmt.Sprintf("part %d was not uploaded, or has another ETag or checksum", w.number))
 		case i < len(wanted)-1 && p.Size < minPartSize:
-			return nil, refuse("EntityTooSmall", fmt.Sprintf("part %d has %d bytes; all but the last have at least %d", w.PartNumber, p.Size, minPartSize))
+			return nil, refuse("EntityTooSmall", fmt.Sprintf("part %d has %d bytes; all but the last have at least %d", w.number, p.Size, minPartSize))
 		}
 		out[i] = p
 	}

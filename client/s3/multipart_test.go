@@ -182,6 +182,8 @@ func testMultipartRefusals(t *testing.T, w *world) {
 	for _, c := range []struct{ method, query, body, code string }{
 		{"POST", "uploadId=" + id, completion(small, large), "EntityTooSmall"},
 		{"POST", "uploadId=" + id, completion(large), "InvalidPart"},
+		{"POST", "uploadId=" + id, completion(small+strings.Repeat(" ", 8000), large), "EntityTooSmall"},
+		{"POST", "uploadId=" + id, completion(small) + strings.Repeat(" ", 30_000), "MalformedXML"},
 		{"POST", "uploadId=" + id, completion(), "MalformedXML"},
 		{"POST", "uploadId=" + id, "x", "MalformedXML"},
 		{"POST", "uploadId=" + id, strings.Replace(completion(small, large), "r>1<", "r>5<", 1), "InvalidPartOrder"},
