@@ -15,7 +15,7 @@ import (
 )
 
 // TestPrograms runs S3 clients that people use, as far as this machine has them, with the command lines of
-// their documentation, and those of our pages about them. It finds them on PATH, and in the folder that
+// their documentation, and those of our pages about them. It finds them on PATH, and in the folders that
 // ASHLAR_S3_CLIENTS names. The file is so large that they upload it in parts, and copy it in parts if they can.
 // With `make scale`, rclone syncs the whole Go tree.
 //
@@ -217,10 +217,10 @@ func probeFor(program string) string {
 // isRequired reports whether the test fails without a client. These are the clients that .ci/run installs.
 func isRequired(program string) bool {
 	switch program {
-	case "rclone", "restic", "s3cmd":
+	case "aws", "python3", "rclone", "restic", "s3cmd":
 		return os.Getenv("ASHLAR_CI") != ""
-	case "aws", "python3", "mc", "tofu":
-		return os.Getenv("ASHLAR_S3_CLIENTS") != ""
+	case "mc", "tofu": // only where .ci/run finds micromamba
+		return os.Getenv("ASHLAR_CI_CONDA") != ""
 	}
 	return false
 }
