@@ -81,14 +81,15 @@ type copyStep struct {
 	// lacking: a copy has a block with too few copies.
 	lacking bool
 	// These are for the audit.
-	replaced, moved, abandoned []*pb.AuditObject
+	replaced, moved []*pb.AuditObject
+	abandoned       bool
 }
 
 // copyPrefixStep goes on with the pending copies of a job, and then with its next names. The
-// step is stale if it changes nothing: the job is paused, has ended, or still waits.
+// step is stale if the job gets no further: the job is paused, has ended, or still waits.
 func (a *applier) copyPrefixStep(q *record.CopyPrefixStep) *record.Result {
 	out := &record.PrefixStepResult{Stale: true}
-	if job := a.findRunningJob(VersionFromPB(q.Job)); job.GetCopy() != nil {
+	if job := a.admitStep(VersionFromPB(q.Job)); job.GetCopy() != nil {
 		s := &copyStep{applier: a, job: job, redundancy: a.bucketRedundancy(job.Copy.ToBucket), budget: int(q.Count)}
 		out = s.run()
 	}
@@ -193,9 +194,8 @@ func (s *copyStep) abandonUpload(p pendingCopy) {
 	if len(p.Upload) == 0 {
 		return
 	}
-	ended := s.takeVersion()
-	s.startJob(&record.Job{Upload: p.Upload, BlockCount: s.readUpload(p).BlockCount}, ended)
-	s.abandoned = append(s.abandoned, &pb.AuditObject{Name: p.name, Version: p.Version, Ended: VersionToPB(ended)})
+	s.startJob(&record.Job{Upload: p.Upload, BlockCount: s.readUpload(p).BlockCount}, s.takeVersion())
+	s.abandoned = true
 }
 
 // abandonPendingCopies gives up all pending copies of a job. The caller stores the job.
@@ -212,9 +212,9 @@ func (s *copyStep) writeAudit() {
 	for _, row := range []*pb.AuditRow{
 		{Kind: pb.AuditKind_AUDIT_KIND_OVERWRITE, Bucket: s.job.Copy.ToBucket, Objects: s.replaced},
 		{Kind: pb.AuditKind_AUDIT_KIND_DELETE, Bucket: s.job.Bucket, Objects: s.moved},
-		{Kind: pb.AuditKind_AUDIT_KIND_UPLOAD, Bucket: s.job.Bucket, Objects: s.abandoned},
+		{Kind: pb.AuditKind_AUDIT_KIND_UPLOAD, Bucket: s.job.Copy.ToBucket, Prefix: s.job.Copy.ToPrefix},
 	} {
-		if len(row.Objects) > 0 {
+		if len(row.Objects) > 0 || row.Kind == pb.AuditKind_AUDIT_KIND_UPLOAD && s.abandoned {
 			row.Causes = []*pb.Version{s.job.Upto}
 			s.addAuditRow(row)
 		}

@@ -23,7 +23,7 @@ func (a *applier) deletePrefix(q *pb.DeletePrefixRequest) *record.Result {
 // nothing while the job is paused, or if the job's cursor is not the one that the step
 // names: then the step was done before, perhaps for another leader.
 func (a *applier) deletePrefixStep(q *record.DeletePrefixStep) *record.Result {
-	job, out := a.findRunningJob(VersionFromPB(q.Job)), &record.PrefixStepResult{}
+	job, out := a.admitStep(VersionFromPB(q.Job)), &record.PrefixStepResult{}
 	if job == nil || job.Copy != nil || job.Cursor != q.Cursor {
 		out.Stale = true
 	} else {

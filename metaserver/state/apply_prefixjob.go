@@ -41,7 +41,7 @@ func (a *applier) beginPrefixJob(job *record.PrefixJob, kind pb.AuditKind) *reco
 	}
 	upto := a.takeVersion()
 	a.cluster.Counters.PrefixJobs++
-	job.Upto, job.Request, job.StartedUnixMs = VersionToPB(upto), a.asked.request, a.nowUnixMs
+	job.Upto, job.Request, job.ByKey, job.StartedUnixMs = VersionToPB(upto), a.asked.request, a.asked.key, a.nowUnixMs
 	a.store(keyPrefixJob(upto), job)
 	a.addAuditRow(auditRowOfJob(kind, job))
 	return a.success()
@@ -63,10 +63,15 @@ func IsPrefixJobPaused(c *record.Cluster, begun protocol.Version) bool {
 	return IsPaused(c, PausedNames) && begun.Less(VersionFromPB(c.GetFirst()))
 }
 
-// findRunningJob returns the job that began at this version, or nil if it takes no steps now.
-func (a *applier) findRunningJob(begun protocol.Version) *record.PrefixJob {
+// admitStep returns the job that began at this version, or nil if it takes no step now. If the
+// job's key was revoked, admitStep cancels the job: nothing more happens in that key's name.
+func (a *applier) admitStep(begun protocol.Version) *record.PrefixJob {
 	job := &record.PrefixJob{}
 	if IsPrefixJobPaused(a.cluster, begun) || !a.load(keyPrefixJob(begun), job) || job.State != record.PrefixJob_RUNNING {
+		return nil
+	}
+	if job.ByKey != "" && !a.load(keyClientKey(job.ByKey), &record.Key{}) {
+		a.cancelRunningJob(job) // if there is no room, the next step does it
 		return nil
 	}
 	return job
@@ -137,23 +142,27 @@ func (a *applier) trimPrefixJobs() {
 
 // cancelPrefixJob stops a job before its next step. It is no error to cancel a job twice.
 func (a *applier) cancelPrefixJob(q *record.CancelPrefixJob) *record.Result {
-	key := keyPrefixJob(VersionFromPB(q.Job))
 	job := &record.PrefixJob{}
 	switch {
-	case !a.load(key, job):
+	case !a.load(keyPrefixJob(VersionFromPB(q.Job)), job):
 		return a.refuse(protocol.NotFound, "no job on a prefix has the number %s, or it ended long ago", VersionFromPB(q.Job))
 	case job.State == record.PrefixJob_CANCELED:
 		return a.success()
 	case job.State != record.PrefixJob_RUNNING:
 		return a.refuse(protocol.PreconditionFailed, "the job %s has ended already", VersionFromPB(q.Job))
-	case job.Copy != nil && !a.hasRoom(rowsOfAbandon*int(job.Copy.Pending)):
-		return a.refuse(protocol.Busy, "the entry touches too many rows; send the request again")
 	}
+	return a.cancelRunningJob(job)
+}
+
+func (a *applier) cancelRunningJob(job *record.PrefixJob) *record.Result {
 	if job.Copy != nil {
+		if !a.hasRoom(rowsOfAbandon * int(job.Copy.Pending)) {
+			return a.refuse(protocol.Busy, "the entry touches too many rows; send the request again")
+		}
 		a.abandonPendingCopies(job)
 	}
 	a.takeVersion()
-	a.endPrefixJob(key, job, record.PrefixJob_CANCELED)
+	a.endPrefixJob(keyPrefixJob(VersionFromPB(job.Upto)), job, record.PrefixJob_CANCELED)
 	row := auditRowOfJob(pb.AuditKind_AUDIT_KIND_PREFIX_CANCEL, job)
 	row.Causes = []*pb.Version{job.Upto}
 	a.addAuditRow(row)

@@ -51,7 +51,7 @@ func sampleRowsLevel2() []sample {
 		{"row recovery key", &record.RecoveryKey{PublicKey: []byte("public"), Name: "ABCDE"}},
 		{"sealed secrets", &record.Secrets{Authority: []byte("authority"), SecretsKey: []byte("key")}},
 		{"row object", &record.Object{Labels: &pb.Labels{Data: []byte("labels"), Origin: sampleVersion()}}},
-		{"row prefix job", &record.PrefixJob{Copy: &pb.PrefixCopy{
+		{"row prefix job", &record.PrefixJob{ByKey: "key", Copy: &pb.PrefixCopy{
 			ToBucket: "bucket", ToPrefix: "b/", Moves: true, Skipped: 4, Failed: 5, Failures: []*pb.CopyFailure{{Name: "a/1", Kind: 2}}, Pending: 7, Waits: true,
 		}}},
 		{"row pending copy", &record.PendingCopy{Version: sampleVersion(), Same: 2, Upload: idOf("upload"), Ready: 4}},

@@ -34,7 +34,7 @@ const (
 	classEnd uint32 = 7
 
 	// PausedNames is not a class of the index, but a bit among the paused classes. While it
-	// is set, no object is deleted without a new request: neither by a delete of a prefix
+	// is set, no object is deleted without a new request: neither by a job on a prefix
 	// that began before this generation (IsPrefixJobPaused), nor from the trash when its
 	// time has passed.
 	PausedNames uint32 = 7

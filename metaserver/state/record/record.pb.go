@@ -7227,7 +7227,10 @@ type PrefixJob struct {
 	Ended         *pb.Version `protobuf:"bytes,13,opt,name=ended,proto3" json:"ended,omitempty"`
 	// From feature level 2 on: set if the job copies or moves. Objects, bytes and references
 	// then count what it has copied or moved.
-	Copy          *pb.PrefixCopy `protobuf:"bytes,14,opt,name=copy,proto3" json:"copy,omitempty"`
+	Copy *pb.PrefixCopy `protobuf:"bytes,14,opt,name=copy,proto3" json:"copy,omitempty"`
+	// From feature level 2 on: the id of the key that started the job, if any. The job is
+	// canceled when that key is revoked.
+	ByKey         string `protobuf:"bytes,15,opt,name=by_key,json=byKey,proto3" json:"by_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7358,6 +7361,13 @@ func (x *PrefixJob) GetCopy() *pb.PrefixCopy {
 		return x.Copy
 	}
 	return nil
+}
+
+func (x *PrefixJob) GetByKey() string {
+	if x != nil {
+		return x.ByKey
+	}
+	return ""
 }
 
 // PendingCopy is an object that a job has begun to copy, and that needs more steps.
@@ -8033,7 +8043,7 @@ const file_record_proto_rawDesc = "" +
 	"\x05ended\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\x05ended\x12&\n" +
 	"\x0fdeleted_unix_ms\x18\x04 \x01(\x03R\rdeletedUnixMs\x12\x1e\n" +
 	"\vdue_unix_ms\x18\x05 \x01(\x03R\tdueUnixMs\x12$\n" +
-	"\x0edue_elapsed_ms\x18\x06 \x01(\x03R\fdueElapsedMs\"\x81\x04\n" +
+	"\x0edue_elapsed_ms\x18\x06 \x01(\x03R\fdueElapsedMs\"\x98\x04\n" +
 	"\tPrefixJob\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12&\n" +
@@ -8051,7 +8061,8 @@ const file_record_proto_rawDesc = "" +
 	"\x0fstarted_unix_ms\x18\v \x01(\x03R\rstartedUnixMs\x12\"\n" +
 	"\rended_unix_ms\x18\f \x01(\x03R\vendedUnixMs\x12(\n" +
 	"\x05ended\x18\r \x01(\v2\x12.ashlar.v1.VersionR\x05ended\x12)\n" +
-	"\x04copy\x18\x0e \x01(\v2\x15.ashlar.v1.PrefixCopyR\x04copy\",\n" +
+	"\x04copy\x18\x0e \x01(\v2\x15.ashlar.v1.PrefixCopyR\x04copy\x12\x15\n" +
+	"\x06by_key\x18\x0f \x01(\tR\x05byKey\",\n" +
 	"\x05State\x12\v\n" +
 	"\aRUNNING\x10\x00\x12\b\n" +
 	"\x04DONE\x10\x01\x12\f\n" +
