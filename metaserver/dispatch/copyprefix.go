@@ -3,6 +3,7 @@ package dispatch
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -16,28 +17,43 @@ const copyBudget = 400
 // copyPrefixes copies and moves the objects of prefixes, step by step. The state has how far
 // each job is, so a new leader continues from there.
 func (l *leading) copyPrefixes(ctx context.Context) {
-	var idleAt protocol.Version
-	l.runSteps(ctx, "copy of a prefix", l.copies, l.cfg.Timing.UnreferenceTick, func() (bool, int, error) { return l.stepCopies(ctx, &idleAt) })
+	var last copyTry
+	l.runSteps(ctx, "copy of a prefix", l.copies, l.cfg.Timing.UnreferenceTick, func() (bool, int, error) { return l.stepCopies(ctx, &last) })
 }
 
-// stepCopies proposes one step for each job, and reports whether any has got further. If none
-// has, idleAt becomes the version at which they were tried. In the same state, they would
-// wait again, so an idle cluster logs nothing for them.
-func (l *leading) stepCopies(ctx context.Context, idleAt *protocol.Version) (more bool, pace int, err error) {
+// copyTry is a moment at which the jobs that wait for copies of blocks got a step.
+type copyTry struct {
+	at      time.Time
+	version protocol.Version
+	repairs uint64
+}
+
+// isWorthAnother reports whether such jobs may get further now. They usually do after the
+// leader has made copies. Other changes seldom help, and are so frequent that a step for each
+// would fill the log.
+func (last copyTry) isWorthAnother(now copyTry, tick time.Duration) bool {
+	return now.version != last.version && (now.repairs != last.repairs || now.at.Sub(last.at) >= tick)
+}
+
+// stepCopies proposes one step for each job, and reports whether any has got further.
+func (l *leading) stepCopies(ctx context.Context, last *copyTry) (more bool, pace int, err error) {
 	var jobs []*record.PrefixJob
-	var present protocol.Version
+	now := copyTry{at: time.Now(), repairs: l.repairs.Load()}
 	err = l.readUnlessRolledBack(ctx, func(r state.Reader) error {
 		cluster, err := state.ClusterRow(r)
-		present = state.PresentVersion(cluster)
-		if err != nil || cluster.GetCounters().GetPrefixJobs() == 0 || present == *idleAt || isBacklogFull(cluster.GetCounters()) {
+		if err != nil || cluster.GetCounters().GetPrefixJobs() == 0 || isBacklogFull(cluster.GetCounters()) {
 			return err
 		}
-		pace = int(cluster.GetSettings().GetTranquilityPercent())
+		pace, now.version = int(cluster.GetSettings().GetTranquilityPercent()), state.PresentVersion(cluster)
+		again := last.isWorthAnother(now, l.cfg.Timing.UnreferenceTick)
+		if again {
+			*last = now
+		}
 		jobs, err = state.PrefixJobs(r, false)
-		jobs = slices.DeleteFunc(jobs, func(j *record.PrefixJob) bool { return j.Copy == nil || isPaused(cluster, j) })
+		jobs = slices.DeleteFunc(jobs, func(j *record.PrefixJob) bool { return j.Copy == nil || isPaused(cluster, j) || j.Copy.Waits && !again })
 		return err
 	})
-	if err != nil || len(jobs) == 0 {
+	if err != nil {
 		return false, pace, err
 	}
 	for _, j := range jobs {
@@ -54,12 +70,9 @@ func (l *leading) stepCopies(ctx context.Context, idleAt *protocol.Version) (mor
 		l.metrics.prefixCopied.Add(float64(res.GetPrefixStep().GetEnded()))
 		more = more || !res.GetPrefixStep().GetStale()
 	}
-	if !more {
-		*idleAt = present
-		return false, pace, nil
+	if more { // the steps may have ended objects, and asked for more copies of blocks
+		signal(l.wake)
+		l.StartRound()
 	}
-	// The steps may have ended objects, and asked for more copies of blocks.
-	signal(l.wake)
-	l.StartRound()
-	return true, pace, nil
+	return more, pace, nil
 }

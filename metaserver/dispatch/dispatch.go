@@ -187,6 +187,8 @@ type leading struct {
 	health *health.Loop
 	// crowd ends sessions if there are too many.
 	crowd crowd
+	// repairs counts the commands with which this leader has reported new copies of blocks.
+	repairs atomic.Uint64
 	// copiesRefused is why the log takes no steps of copies and moves of prefixes; nil if it does.
 	copiesRefused atomic.Pointer[protocol.Error]
 }

@@ -19,7 +19,8 @@
 //     settings. It waits while the references of too many deleted objects are still to be
 //     taken back.
 //   - copyprefix copies or moves all objects with a prefix in the same way. A job that waits
-//     for more copies of blocks is tried again when the state has changed.
+//     for more copies of blocks is tried again when the leader has made some, and on a
+//     slow tick.
 //   - pings asks every blockserver whether it answers. The result is shown to clients and
 //     never written to the log.
 //   - sessions closes sessions that were idle for some of the leader's own rounds.

@@ -51,7 +51,8 @@ func TestDeleteOfPrefixAcrossLeaders(t *testing.T) {
 }
 
 // TestCopyOfPrefixWaitsForCopies: a move to a bucket with more copies waits while no copies are
-// made, says so, and logs no steps meanwhile. The next leader makes the copies and ends the job.
+// made, says so, and other changes cause no steps meanwhile. The next leader makes the copies and
+// ends the job.
 func TestCopyOfPrefixWaitsForCopies(t *testing.T) {
 	b := newBed(t, 3)
 	const objects = 3 * protocol.MaxPendingCopies
@@ -62,7 +63,7 @@ func TestCopyOfPrefixWaitsForCopies(t *testing.T) {
 	b.mustApply(&record.Command{Body: &record.Command_CopyPrefix{CopyPrefix: &pb.CopyPrefixRequest{Bucket: "bucket", ToBucket: "three", Moves: true}}})
 	log := &stepCounter{bed: b}
 	withoutNodes := dispatch.New(dispatch.Config{
-		Log: log, Registry: prometheus.NewRegistry(), Timing: dispatch.Timing{UnreferenceTick: time.Millisecond},
+		Log: log, Registry: prometheus.NewRegistry(), Timing: dispatch.Timing{UnreferenceTick: time.Hour},
 		Ping: func(context.Context, string) (*pb.BlockserverStatus, error) { return nil, nil },
 	})
 	end := b.runDispatcher(withoutNodes, 1)
@@ -70,17 +71,22 @@ func TestCopyOfPrefixWaitsForCopies(t *testing.T) {
 		jobs, err := withoutNodes.Jobs(t.Context(), false)
 		return err == nil && len(jobs) == 1 && jobs[0].WaitsFor == "more copies of the blocks of 100 objects"
 	})
-	steps, views, version := log.steps.Load(), log.views.Load(), b.version()
-	wait.Until(t, "the loops have looked again and again", func() bool { return log.views.Load() > views+100 })
-	if more, changes := log.steps.Load()-steps, b.version().Counter-version.Counter; more > 2+changes {
-		t.Errorf("%d steps were logged for %d changes of the state", more, changes)
+	steps := log.steps.Load()
+	for range 20 {
+		b.mustApply(&record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{Bucket: "other", Name: "empty"}}})
+		views := log.views.Load()
+		withoutNodes.WakeLoops()
+		wait.Until(t, "the three loops have looked", func() bool { return log.views.Load() >= views+3 })
+	}
+	if more := log.steps.Load() - steps; more > 0 {
+		t.Errorf("%d steps were logged for a job that waits", more)
 	}
 	end()
 
 	b.runDispatcher(b.newDispatcher(), 2)
 	wait.Until(t, "the move ends", func() bool { n := b.counters(); return n.PrefixJobs == 0 && n.UnreferenceJobs == 0 })
 	moved, err := state.ListObjects(b.rows.View(), &pb.ListRequest{Bucket: "three", Limit: protocol.MaxListPage})
-	if n := b.counters(); err != nil || len(moved.Objects) != objects || n.Objects != objects || n.References != objects || n.ReferencedByCopies[1] != 0 {
+	if n := b.counters(); err != nil || len(moved.Objects) != objects || n.Objects != objects+1 || n.References != objects || n.ReferencedByCopies[1] != 0 {
 		t.Errorf("%d objects have moved, %v; %v", len(moved.GetObjects()), err, n)
 	}
 }

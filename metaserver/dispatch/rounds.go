@@ -141,7 +141,10 @@ func (l *leading) proposeAll(ctx context.Context, commands []*record.Command) (a
 		l.metrics.countCommand(c)
 		if res.GetEffect() == nil || res.GetEffect().GetApplied() > 0 || c.GetReap() != nil {
 			applied++
-			signal(l.copies) // blocks may have the copies that a job waits for
+		}
+		if c.GetCopied() != nil {
+			l.repairs.Add(1)
+			signal(l.copies)
 		}
 	}
 	return applied, nil
