@@ -8,9 +8,11 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -175,14 +177,7 @@ func (c copier) testWaitingJob() {
 		cmd := c.cluster.Command(c.ctx, verb, "-r", "ashlar://cache", "ashlar://ledger")
 		cmd.Stdout, cmd.Stderr = &text, &text
 		c.must(cmd.Start())
-		wait.Until(c.t, "the job to wait", func() bool {
-			jobs, err := c.sdk.CopyJobs(c.ctx, false)
-			if err != nil || len(jobs) != 1 {
-				return false
-			}
-			id = jobs[0].ID
-			return jobs[0].Copy.Waits
-		})
+		id = c.awaitWaitingJob()
 		c.must(cmd.Process.Signal(signal))
 		if cmd.Wait() == nil {
 			c.t.Errorf("%s reports success: %s", verb, &text)
@@ -192,7 +187,13 @@ func (c copier) testWaitingJob() {
 	if id, said := signalWaiting("cp", os.Interrupt); !strings.Contains(said, "copy-"+id.String()+" was canceled after it had copied 1 object") {
 		c.t.Errorf("the command did not say how far it got: %s", said)
 	}
-	id, _ := signalWaiting("mv", os.Kill)
+	id, said := signalWaiting("mv", syscall.SIGHUP)
+	if !strings.Contains(said, "move-"+id.String()+" goes on") {
+		c.t.Errorf("the command did not name its job: %s", said)
+	}
+	if text, err := c.cluster.Command(c.ctx, "job", "cancel", "delete-"+id.String()).CombinedOutput(); err == nil {
+		c.t.Errorf("a move was canceled as a delete: %s", text)
+	}
 	restartLeader(c.t, c.ctx, c.cluster)
 	c.must(c.cluster.WaitReady(c.ctx))
 	if status, _ := c.cluster.Command(c.ctx, "status").CombinedOutput(); !strings.Contains(string(status), "waits for more copies of the blocks of 100 objects") {
@@ -211,6 +212,31 @@ func (c copier) testWaitingJob() {
 	for e, err := range c.sdk.List(c.ctx, "cache") {
 		c.t.Errorf("%s is left, %v", e.Name, err)
 	}
+
+	// A script must learn that a source has stayed, because its new name was written meanwhile.
+	run("resync", "pause")
+	_, err = c.sdk.Put(c.ctx, "cache", "late", bytes.NewReader(all[objects:]))
+	c.must(err)
+	done := c.start("mv", "-r", "cache", "ledger")
+	c.awaitWaitingJob()
+	_, err = c.sdk.Put(c.ctx, "ledger", "late", strings.NewReader("newer"))
+	c.must(err)
+	run("resync", "resume")
+	if exit, ok := errors.AsType[*exec.ExitError](<-done); !ok || exit.ExitCode() != 10 {
+		c.t.Errorf("a move that has left an object ended with %v", exit)
+	}
+	c.checkContent("ledger", "late", []byte("newer"), 1)
+	c.checkContent("cache", "late", all[objects:], 1)
+}
+
+// awaitWaitingJob returns the id of the only job when it waits for copies of blocks.
+func (c copier) awaitWaitingJob() client.Version {
+	var jobs []client.PrefixJob
+	wait.Until(c.t, "the job to wait", func() bool {
+		jobs, _ = c.sdk.CopyJobs(c.ctx, false)
+		return len(jobs) == 1 && jobs[0].Copy.Waits
+	})
+	return jobs[0].ID
 }
 
 // measure prints how long do takes. It must add this many objects to the cluster, and no bytes of blocks.

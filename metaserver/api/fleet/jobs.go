@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/dispatch/health"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -46,8 +47,7 @@ func (v *Verbs) JobCancel(ctx context.Context, q *pb.JobCancelRequest) (*pb.JobC
 // cancelCommand returns the command that cancels the job with this id.
 func (v *Verbs) cancelCommand(ctx context.Context, id string) (*record.Command, error) {
 	if _, begun, ok := protocol.ParsePrefixJobID(id); ok {
-		job := &pb.Version{Generation: begun.Generation, Counter: begun.Counter}
-		return &record.Command{Body: &record.Command_CancelPrefixJob{CancelPrefixJob: &record.CancelPrefixJob{Job: job}}}, nil
+		return v.cancelPrefixCommand(ctx, id, begun)
 	}
 	sweep, node, err := health.ParseID(id)
 	if err != nil {
@@ -57,6 +57,18 @@ func (v *Verbs) cancelCommand(ctx context.Context, id string) (*record.Command, 
 		return v.cancelDrainCommand(ctx, node)
 	}
 	return &record.Command{Body: &record.Command_CancelSweep{CancelSweep: &record.CancelSweep{Sweep: sweep}}}, nil
+}
+
+// cancelPrefixCommand checks the whole id, because the command names only its version.
+func (v *Verbs) cancelPrefixCommand(ctx context.Context, id string, begun protocol.Version) (*record.Command, error) {
+	err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader) error {
+		jobs, err := health.Jobs(r, true)
+		if err == nil && !slices.ContainsFunc(jobs, func(j *pb.JobInfo) bool { return j.GetId() == id }) {
+			err = protocol.Errorf(protocol.NotFound, "there is no job %s, or it ended long ago; `ashlar job list` lists the running ones", id)
+		}
+		return err
+	})
+	return &record.Command{Body: &record.Command_CancelPrefixJob{CancelPrefixJob: &record.CancelPrefixJob{Job: state.VersionToPB(begun)}}}, err
 }
 
 func (v *Verbs) cancelDrainCommand(ctx context.Context, node uint32) (*record.Command, error) {

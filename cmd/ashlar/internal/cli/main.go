@@ -23,14 +23,33 @@ func Main(cfg app.Config, args []string) int {
 	if !signal.Ignored(syscall.SIGHUP) { // nohup
 		signals = append(signals, syscall.SIGHUP)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), signals...)
-	defer stop()
-	context.AfterFunc(ctx, func() {
-		// A terminal that closes may send SIGHUP twice.
-		signal.Ignore(syscall.SIGHUP)
-		stop()
-	})
+	ctx, stop := context.WithCancelCause(context.Background())
+	defer stop(nil)
+	received := make(chan os.Signal, 1)
+	signal.Notify(received, signals...)
+	defer signal.Stop(received)
+	go func() {
+		select {
+		case s := <-received:
+			// A terminal that closes may send SIGHUP twice.
+			signal.Ignore(syscall.SIGHUP)
+			signal.Stop(received)
+			stop(signalError{s})
+		case <-ctx.Done():
+		}
+	}()
 	return Run(ctx, cfg, args)
+}
+
+// signalError is why the context of a command has ended.
+type signalError struct{ signal os.Signal }
+
+func (e signalError) Error() string { return e.signal.String() + " signal received" }
+func (e signalError) Unwrap() error { return context.Canceled }
+
+// isInterrupted reports whether the user has pressed Ctrl-C.
+func isInterrupted(ctx context.Context) bool {
+	return errors.Is(context.Cause(ctx), signalError{os.Interrupt})
 }
 
 // Run does the same as Main, but leaves signals alone.

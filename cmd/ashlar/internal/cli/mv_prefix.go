@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// cancelTimeout bounds how long a command that was stopped tries to cancel its job.
+	// cancelTimeout bounds how long a command goes on after a signal, to learn the id of its job and
+	// to cancel it.
 	cancelTimeout = 5 * time.Second
 	// quietWait is how long a job may wait for copies of blocks before the command says so.
 	quietWait = 5 * time.Second
@@ -35,7 +36,7 @@ type copyJob struct {
 type copyVerb struct{ doing, does, did string }
 
 // runJob starts a job that copies or moves all objects below a prefix, and waits for its end
-// unless --no-wait is set.
+// unless --no-wait is set. Ctrl-C cancels the job. After other signals it goes on.
 func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) error {
 	source, err := place.ParsePrefix(from)
 	if err != nil {
@@ -55,7 +56,14 @@ func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) e
 	if f.moves {
 		j.verb, start = copyVerb{"moving", "moves", "moved"}, c.MovePrefix
 	}
-	if j.id, err = start(ctx, source.Bucket, source.Below(), target.Bucket, target.Below()); err != nil {
+	// After a signal, the command still needs the id of the job, to cancel it or to name it.
+	lasting, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(cancelTimeout, stop) })()
+	if j.id, err = start(lasting, source.Bucket, source.Below(), target.Bucket, target.Below()); err != nil {
+		if lasting.Err() != nil || errors.Is(err, client.ErrUnknownOutcome) {
+			a.Screen.Notef("ashlar: the job may have begun all the same; see `ashlar job list --ended`")
+		}
 		return err
 	}
 	j.name = protocol.PrefixJobID(kind, j.id)
@@ -64,7 +72,11 @@ func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) e
 		return printBackgroundJob(a, doing, j.name)
 	}
 	job, err := j.wait(ctx, doing)
+	if err != nil && isInterrupted(ctx) {
+		job, err = j.cancel(lasting)
+	}
 	if err != nil {
+		a.Screen.Notef("ashlar: the job %s goes on in the cluster, unless it has ended; see `ashlar job show %s`", j.name, j.name)
 		return err
 	}
 	s := transfer.Summary{
@@ -77,11 +89,12 @@ func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) e
 	return printCopies(a, s, target)
 }
 
-// wait returns the job when it has ended. If the command is stopped before, it cancels the job.
+// wait returns the job when it has ended.
 func (j copyJob) wait(ctx context.Context, doing string) (client.PrefixJob, error) {
 	count := j.app.Screen.ShowCount(doing)
+	defer count.Done()
 	active, said := time.Now(), false
-	job, err := j.client.WaitPrefix(ctx, j.id, func(now client.PrefixJob) {
+	return j.client.WaitPrefix(ctx, j.id, func(now client.PrefixJob) {
 		count.Set(now.Objects + now.Copy.Skipped)
 		if !now.Copy.Waits {
 			active, said = time.Now(), false
@@ -90,19 +103,9 @@ func (j copyJob) wait(ctx context.Context, doing string) (client.PrefixJob, erro
 			count.Notef("ashlar: %s waits for more copies of the blocks of %s; `ashlar status` says what holds them up", j.name, report.CountText(uint64(now.Copy.Pending), "object"))
 		}
 	})
-	count.Done()
-	if err != nil && ctx.Err() != nil {
-		job, err = j.cancel(ctx)
-	}
-	if err != nil && !errors.Is(err, client.ErrNotFound) {
-		j.app.Screen.Notef("ashlar: the job %s may go on in the cluster; see `ashlar job show %s`", j.name, j.name)
-	}
-	return job, err
 }
 
 func (j copyJob) cancel(ctx context.Context) (client.PrefixJob, error) {
-	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
-	defer stop()
 	if err := j.client.CancelPrefix(ctx, j.id); err != nil && !errors.Is(err, client.ErrPreconditionFailed) { // else it is done
 		return client.PrefixJob{}, err
 	}
@@ -124,7 +127,7 @@ func (j copyJob) noteFailures(job client.PrefixJob) int64 {
 		j.app.Screen.Notef("ashlar: and %s more that failed", report.CountText(more, "object"))
 	}
 	if job.Kept > 0 {
-		j.app.Screen.Notef("ashlar: %s not %s, because the old or the new name was written after the job began; the same command again %s such objects",
+		j.app.Screen.Notef("ashlar: %s not %s, because the old or the new name was written after the job began; the same command again %s them, and replaces what has the new names",
 			report.CountText(job.Kept, "object"), j.verb.did, j.verb.does)
 	}
 	return int64(failed)
@@ -134,15 +137,16 @@ func amountText(s transfer.Summary) string {
 	return report.CountText(uint64(s.Files), "object") + ", " + terminal.FormatBytes(uint64(s.Bytes))
 }
 
-// printCopies prints the summary. If objects failed, the error is app.Partial.
+// printCopies prints the summary. If objects failed or were left, the error is app.Partial, so
+// that no script goes on to delete them.
 func printCopies(a *app.App, s transfer.Summary, target place.Object) error {
 	if !a.Screen.JSON {
 		a.Screen.Printf("%s in %.1f s to %s%s\n", amountText(s), s.Seconds, terminal.SafeName(place.Scheme+target.String()), skippedText(s))
 	} else if err := a.Screen.PrintJSONLine(s); err != nil {
 		return err
 	}
-	if s.Failed > 0 {
-		return &app.Partial{Failed: int(s.Failed), All: int(s.Failed + s.Files + s.Skipped + s.Kept)}
+	if s.Failed+s.Kept > 0 {
+		return &app.Partial{Failed: int(s.Failed + s.Kept), All: int(s.Failed + s.Files + s.Skipped + s.Kept)}
 	}
 	return nil
 }
