@@ -3,11 +3,9 @@ package s3
 import (
 	"encoding/xml"
 	"errors"
-	"io"
 	"net/http"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/s3/internal/sigv4"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -146,28 +144,5 @@ func (q *request) deleteObjects() error {
 		return err
 	}
 	q.writeXML(http.StatusOK, out)
-	return nil
-}
-
-// decodeXML decodes src into v. It reads to the end, because only there the body's signature and
-// checksums are known to be right.
-func decodeXML(src io.Reader, v any) error { return decodeXMLUpTo(src, v, maxXML) }
-
-func decodeXMLUpTo(src io.Reader, v any, limit int64) error {
-	limited := &io.LimitedReader{R: src, N: limit}
-	d := xml.NewDecoder(limited)
-	err := d.Decode(v)
-	for err == nil {
-		_, err = d.Token()
-	}
-	var known *sigv4.Error
-	switch {
-	case errors.As(err, &known):
-		return err
-	case limited.N == 0:
-		return refuse("MalformedXML", "the XML is too long")
-	case err != io.EOF || d.InputOffset() == 0:
-		return refuse("MalformedXML", "the body is not the XML that this operation takes: "+err.Error())
-	}
 	return nil
 }

@@ -21,8 +21,8 @@
 //   - Private by default. Every bucket has an owner. Others, and requests without a signature, can do
 //     only what an access control list allows. A new object or bucket never inherits one.
 //   - Bounded. Requests have Config.MaxRequests as their limit, and no client alone can use all of it. Bodies
-//     are never collected, and XML requests have at most maxXML bytes, or maxCompleteXML for a list of parts,
-//     of which a request keeps less than 2 MiB.
+//     are never collected, and XML requests have at most maxXML bytes, or maxCompleteXML for a list of parts.
+//     Their form is bounded too (xmlbody.go), so a request keeps about as much memory as it sends.
 //
 // # Copies and multipart uploads
 //

@@ -14,9 +14,8 @@ import (
 const (
 	// maxCompleteXML bounds the list of parts. One part with a SHA-512 and indentation takes about 250 bytes.
 	maxCompleteXML = maxParts * 400
-	// maxPartXML bounds what is read for one part, and behind the last one. The decoder can need 25 times as
-	// much memory, for nested elements.
-	maxPartXML = 16 << 10
+	// maxCompleteElements leaves room for every checksum of each part.
+	maxCompleteElements = maxParts * 16
 	// maxPartETag is more than the length of any ETag that the gateway gives to a part.
 	maxPartETag = 80
 )
@@ -51,41 +50,25 @@ func (w wantedPart) hashSums(value func(algorithm int) string) [16]byte {
 
 // decodeParts reads the body of a request that completes an upload.
 func decodeParts(src io.Reader) ([]wantedPart, error) {
-	request := struct {
+	var request struct {
 		XMLName xml.Name `xml:"CompleteMultipartUpload"`
 		Part    partList
-	}{Part: partList{src: src, room: maxPartXML}}
-	list := &request.Part
-	if err := decodeXMLUpTo(list, &request, maxCompleteXML); err != nil {
+	}
+	if err := decodeXMLUpTo(src, &request, maxCompleteXML, maxCompleteElements); err != nil {
 		return nil, err
 	}
-	if len(list.parts) == 0 {
+	if len(request.Part) == 0 {
 		return nil, refuse("MalformedXML", "the request names no parts")
 	}
-	return list.parts, nil
+	return request.Part, nil
 }
 
-// partList gives the decoder its bytes and gets the parts back, so it can bound the bytes of each part.
-type partList struct {
-	src io.Reader
-	// room is how many bytes may be read before the next part ends.
-	room  int
-	parts []wantedPart
-}
-
-func (l *partList) Read(p []byte) (int, error) {
-	if l.room == 0 {
-		return 0, refuse("MalformedXML", fmt.Sprintf("the XML has more than %d bytes for one part", maxPartXML))
-	}
-	n, err := l.src.Read(p[:min(len(p), l.room)])
-	l.room -= n
-	return n, err
-}
+type partList []wantedPart
 
 // UnmarshalXML adds one part. It refuses the first one too many, so that small elements cannot fill
 // the memory.
 func (l *partList) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
-	if len(l.parts) == maxParts {
+	if len(*l) == maxParts {
 		return refuse("MalformedXML", fmt.Sprintf("an upload has at most %d parts", maxParts))
 	}
 	var p struct {
@@ -107,6 +90,6 @@ func (l *partList) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
 		}
 	}
 	w.sums = w.hashSums(func(i int) string { return *fields[i] })
-	l.parts, l.room = append(l.parts, w), maxPartXML
+	*l = append(*l, w)
 	return nil
 }

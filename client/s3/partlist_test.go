@@ -75,7 +75,7 @@ type heapWatcher struct {
 }
 
 func (h *heapWatcher) Read(p []byte) (int, error) {
-	if h.reads++; h.reads == 4 || h.src.Len() <= len(p) {
+	if h.reads++; h.reads == 1 || h.reads == 4 || h.src.Len() <= len(p) {
 		h.heap = max(h.heap, measureHeap())
 	}
 	return h.src.Read(p)
@@ -87,4 +87,26 @@ func measureHeap() int64 {
 	runtime.GC() // pools are empty only after the second one
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
+}
+
+// TestXMLForm: every operation refuses XML whose form would take much memory, and takes the largest real request.
+func TestXMLForm(t *testing.T) {
+	w := newWorld(t)
+	w.must(200, "PUT", "/forms", "")
+	object := "<Object><Key>a</Key></Object>"
+	for what, list := range map[string]string{
+		"levels":     strings.Repeat("<a>", 100) + strings.Repeat("</a>", 100),
+		"elements":   strings.Repeat("<a/>", 20_000),
+		"attributes": "<a" + strings.Repeat(` a=""`, 100) + "/>",
+		"text":       "<a>" + strings.Repeat("x<!---->", 10_000) + "</a>",
+		"wrong end":  "<a></b>",
+		"no end":     "<a>",
+	} {
+		if ans := w.must(400, "POST", "/forms?delete", "<Delete>"+object+list+"</Delete>"); ans.code() != "MalformedXML" {
+			t.Errorf("%s: %s", what, ans.body)
+		}
+	}
+	w.must(400, "POST", "/forms?delete", "<Delete>"+object)
+	escaped := "<Object><Key>" + strings.Repeat("&quot;", 1024) + "</Key></Object>"
+	w.must(200, "POST", "/forms?delete", `<s3:Delete xmlns:s3="http://s3.amazonaws.com/doc/2006-03-01/">`+escaped+strings.Repeat(object, 999)+"</s3:Delete>")
 }

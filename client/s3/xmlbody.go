@@ -1,0 +1,79 @@
+package s3
+
+import (
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/ashlar/ashlar/client/s3/internal/sigv4"
+)
+
+// Without these limits, the decoder could need 25 times as much memory as a body has bytes.
+const (
+	// maxXMLElements is more than DeleteObjects has with all fields of each object.
+	maxXMLElements   = 16 * maxDeletes
+	maxXMLDepth      = 32
+	maxXMLAttributes = 16
+	// maxXMLRun bounds the bytes from the end of one tag to the end of the next. The longest name fits,
+	// with every byte escaped.
+	maxXMLRun = 16 << 10
+)
+
+// decodeXML decodes src into v. It reads to the end, because only there the body's signature and
+// checksums are known to be right.
+func decodeXML(src io.Reader, v any) error { return decodeXMLUpTo(src, v, maxXML, maxXMLElements) }
+
+func decodeXMLUpTo(src io.Reader, v any, bytes int64, elements int) error {
+	limited := &io.LimitedReader{R: src, N: bytes}
+	tokens := &boundedTokens{src: limited, room: maxXMLRun, maxElements: elements}
+	tokens.raw = xml.NewDecoder(tokens)
+	d := xml.NewTokenDecoder(tokens)
+	err := d.Decode(v)
+	for err == nil {
+		_, err = d.Token()
+	}
+	var known *sigv4.Error
+	switch {
+	case errors.As(err, &known):
+		return err
+	case limited.N == 0:
+		return refuse("MalformedXML", "the XML is too long")
+	case err != io.EOF || tokens.raw.InputOffset() == 0:
+		return refuse("MalformedXML", "the body is not the XML that this operation takes: "+err.Error())
+	}
+	return nil
+}
+
+// boundedTokens gives a decoder its bytes and passes on the tokens that it gets back, so it can bound both.
+type boundedTokens struct {
+	src io.Reader
+	raw *xml.Decoder
+	// room is how many bytes may be read before the next tag ends.
+	room                         int
+	depth, elements, maxElements int
+}
+
+func (b *boundedTokens) Read(p []byte) (int, error) {
+	if b.room == 0 {
+		return 0, refuse("MalformedXML", fmt.Sprintf("the XML has a tag or a text of more than %d bytes", maxXMLRun))
+	}
+	n, err := b.src.Read(p[:min(len(p), b.room)])
+	b.room -= n
+	return n, err
+}
+
+// Token implements xml.TokenReader.
+func (b *boundedTokens) Token() (xml.Token, error) {
+	token, err := b.raw.RawToken()
+	switch t := token.(type) {
+	case xml.StartElement:
+		b.depth, b.elements, b.room = b.depth+1, b.elements+1, maxXMLRun
+		if b.depth > maxXMLDepth || b.elements > b.maxElements || len(t.Attr) > maxXMLAttributes {
+			return nil, refuse("MalformedXML", fmt.Sprintf("the XML has more than %d elements, %d levels, or %d attributes in a tag", b.maxElements, maxXMLDepth, maxXMLAttributes))
+		}
+	case xml.EndElement:
+		b.depth, b.room = b.depth-1, maxXMLRun
+	}
+	return token, err
+}
