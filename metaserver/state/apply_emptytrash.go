@@ -8,14 +8,6 @@ import (
 
 func callOfEmptyTrash(q *record.EmptyTrash) *pb.Call { return q.Asked.GetCall() }
 
-// levelOfEmptyTrash returns the feature level that knows the command's fields.
-func levelOfEmptyTrash(q *record.EmptyTrash) uint32 {
-	if q.Asked != nil {
-		return 2
-	}
-	return 0
-}
-
 func validateEmptyTrash(q *record.EmptyTrash) error {
 	// If a request is repeated, its objects may be gone, and only the stored result counts.
 	if len(q.Items) == 0 && q.Asked.GetCall() == nil || len(q.Items) > protocol.MaxTrashBatch {

@@ -41,7 +41,7 @@ var commands = []command{
 	&kind[record.PutBucket]{name: "put-bucket", body: (*record.Command).GetPutBucket, validate: validatePutBucket, apply: (*applier).putBucket},
 	&kind[record.EmptyTrash]{
 		name: "empty-trash", body: (*record.Command).GetEmptyTrash, validate: validateEmptyTrash, apply: (*applier).emptyTrash,
-		call: callOfEmptyTrash, request: (*request).addEmptyTrash, levelOf: levelOfEmptyTrash,
+		call: callOfEmptyTrash, request: (*request).addEmptyTrash,
 		rows: func(q *record.EmptyTrash) int { return fewRows + rowsOfEmptying*len(q.Items) },
 	},
 	&kind[pb.DeletePrefixRequest]{

@@ -33,7 +33,8 @@ func (m *Machine) Level() uint32 { return m.cluster.Settings.GetFeatureLevel() }
 //
 //	if a.level() >= 2 { ... }
 //
-// Otherwise it does exactly what builds of level 1 do.
+// Otherwise it does exactly what builds of level 1 do. At level 1, a command does not even see
+// the later fields of its message (decodeCommands).
 func (a *applier) level() uint32 { return a.cluster.Settings.GetFeatureLevel() }
 
 // guardKnownLevel refuses a state whose feature level this build does not support, because
