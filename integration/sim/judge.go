@@ -246,7 +246,7 @@ func (f *facts) checkOnce(cmd *record.Command, r *record.Result) (first bool) {
 		return false
 	}
 	switch protocol.Kind(r.Kind) {
-	case protocol.Busy, protocol.SessionExpired, protocol.StaleRequest, protocol.LimitExceeded, protocol.Unavailable:
+	case protocol.Busy, protocol.SessionExpired, protocol.StaleRequest, protocol.LimitExceeded, protocol.Unavailable, protocol.Unsupported:
 		return true
 	}
 	detail := r.Detail
