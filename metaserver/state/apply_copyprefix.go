@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -55,6 +56,9 @@ func (a *applier) copyPrefix(q *pb.CopyPrefixRequest) *record.Result {
 		return a.refuse(protocol.InvalidArgument, "names that begin with %s would begin with %s, as the source does, so old and new names could be mixed up; use another place in between",
 			protocol.Quote(q.Prefix+between), protocol.Quote(q.Prefix))
 	}
+	if !q.Moves && a.mayCloseCircle(q) {
+		return a.refuse(protocol.PreconditionFailed, "running jobs copy into the source and out of the target, so they and this one could copy each other's copies again and again; wait for their end")
+	}
 	kind := pb.AuditKind_AUDIT_KIND_PREFIX_COPY
 	if q.Moves {
 		kind = pb.AuditKind_AUDIT_KIND_PREFIX_MOVE
@@ -62,6 +66,23 @@ func (a *applier) copyPrefix(q *pb.CopyPrefixRequest) *record.Result {
 	return a.beginPrefixJob(&record.PrefixJob{
 		Bucket: q.Bucket, Prefix: q.Prefix, Copy: &pb.PrefixCopy{ToBucket: q.ToBucket, ToPrefix: q.ToPrefix, Moves: q.Moves},
 	}, kind)
+}
+
+// mayCloseCircle reports whether running copies write into the source of q, and others, or
+// the same, read from its target. Moves are never in such a circle, because they leave new
+// objects alone.
+func (a *applier) mayCloseCircle(q *pb.CopyPrefixRequest) bool {
+	overlap := func(x, y []byte) bool { return bytes.HasPrefix(x, y) || bytes.HasPrefix(y, x) }
+	jobs, err := PrefixJobs(a, false)
+	a.noteError(err)
+	var written, read bool
+	for _, j := range jobs {
+		if j.Copy != nil && !j.Copy.Moves {
+			written = written || overlap(keyObject(j.Copy.ToBucket, j.Copy.ToPrefix), keyObject(q.Bucket, q.Prefix))
+			read = read || overlap(keyObject(j.Bucket, j.Prefix), keyObject(q.ToBucket, q.ToPrefix))
+		}
+	}
+	return written && read
 }
 
 // copyStep is one step of a job that copies or moves a prefix.
