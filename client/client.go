@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"log/slog"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -88,6 +89,10 @@ type Config struct {
 	// metaservers, such as while they have no leader. why is the last error. Requests go
 	// on waiting for up to 30 s. nil means no call.
 	Waiting func(why error)
+	// WrapConn gets each new TCP connection to a server, before TLS begins, and returns the one to use.
+	// It is called from any goroutine. Unless the result is a syscall.Conn, the client cannot see that a
+	// server has closed an idle connection. nil means no call.
+	WrapConn func(net.Conn) net.Conn
 }
 
 // Client talks to one cluster. It is safe for concurrent use.
@@ -140,7 +145,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	wire := rpc.ClientConfig{Cluster: cfg.Cluster, Timeout: longestCall, MaxConnsPerHost: rpc.DefaultMaxConnsPerHost, MaxAnswer: protocol.MaxStoredSize + protocol.MaxMetaAnswer, Trust: source, Servers: trust.Meta, Key: cfg.Key}
+	wire := rpc.ClientConfig{Cluster: cfg.Cluster, Timeout: longestCall, MaxConnsPerHost: rpc.DefaultMaxConnsPerHost, MaxAnswer: protocol.MaxStoredSize + protocol.MaxMetaAnswer, Trust: source, Servers: trust.Meta, Key: cfg.Key, WrapConn: cfg.WrapConn}
 	transport := rpc.NewClient(wire)
 	group, err := meta.NewGroup(meta.Config{Caller: transport, Batch: true, Endpoints: cfg.Endpoints, MaxSessions: cfg.MaxSessions, AttemptTimeout: cfg.AttemptTimeout, Logger: cfg.Logger, Waiting: cfg.Waiting, Cluster: transport.Cluster, Pinned: !cfg.Cluster.IsZero(), VersionAge: versionAge})
 	if err != nil {

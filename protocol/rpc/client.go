@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"io"
+	"net"
 	"os"
 	"strconv"
 	"sync"
@@ -35,6 +36,8 @@ type ClientConfig struct {
 	Servers trust.Roles
 	// Key is the key that requests show on connections with TLS. Zero means none.
 	Key access.Key
+	// WrapConn, if it is set, replaces each new TCP connection, before TLS begins.
+	WrapConn func(net.Conn) net.Conn
 }
 
 // Client sends requests to any number of servers of one cluster. It is safe for

@@ -112,10 +112,17 @@ func carrierOf(conn net.Conn) net.Conn {
 // dial connects to addr, with TLS if the client has a certificate. d.Deadline bounds the connection
 // and the handshake together.
 func (c *Client) dial(ctx context.Context, d net.Dialer, addr string) (net.Conn, error) {
+	connect := func(ctx context.Context) (net.Conn, error) {
+		conn, err := d.DialContext(ctx, "tcp", addr)
+		if err == nil && c.cfg.WrapConn != nil {
+			conn = c.cfg.WrapConn(conn)
+		}
+		return conn, err
+	}
 	if c.cfg.Trust == nil {
-		return d.DialContext(ctx, "tcp", addr)
+		return connect(ctx)
 	}
 	ctx, cancel := context.WithDeadline(ctx, d.Deadline)
 	defer cancel()
-	return c.cfg.Trust.Dial(ctx, addr, c.cfg.Servers, func(ctx context.Context) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) })
+	return c.cfg.Trust.Dial(ctx, addr, c.cfg.Servers, connect)
 }

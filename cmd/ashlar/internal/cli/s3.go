@@ -162,7 +162,7 @@ func (f *s3Flags) openKeys(ctx context.Context, a *app.App, c *client.Client) (k
 }
 
 func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, certificate *gateway.Certificate) error {
-	a.ClientLogger = logger
+	a.ClientLogger, a.WrapConn = logger, gateway.DirectConn
 	c, err := a.OpenClient(ctx)
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ func (l slowListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &slowConn{Conn: c}, nil
+	return &slowConn{Conn: DirectConn(c)}, nil
 }
 
 // slowConn renews its write deadline if the client has taken some bytes since it was set. A slow
