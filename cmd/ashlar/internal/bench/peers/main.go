@@ -35,7 +35,7 @@ func main() {
 type options struct {
 	etcd, weed, s3     string
 	sizes, concurrency string
-	small, pids        string
+	small, pids, only  string
 	duration           time.Duration
 	seed               uint64
 }
@@ -48,10 +48,14 @@ func run(ctx context.Context) error {
 	flag.StringVar(&o.sizes, "size", "4096,65536,1048576", "bytes of objects, for put and get")
 	flag.StringVar(&o.concurrency, "concurrency", "8,32", "workers, for put and get")
 	flag.StringVar(&o.small, "small-concurrency", "1,10,100,1000", "workers, for commit and lookup")
+	flag.StringVar(&o.only, "only", "", "put or get, to measure only that one of the two")
 	flag.StringVar(&o.pids, "server-pids", "", "process ids of the servers, for their processor time")
 	flag.DurationVar(&o.duration, "duration", 5*time.Second, "time of each measurement")
 	flag.Uint64Var(&o.seed, "seed", 1, "number that the data is made from")
 	flag.Parse()
+	if o.only != "" && o.only != bench.OpPut && o.only != bench.OpGet {
+		return fmt.Errorf("--only is put or get, not %q", o.only)
+	}
 	pids, err := parseNumbers(o.pids)
 	if err != nil {
 		return err

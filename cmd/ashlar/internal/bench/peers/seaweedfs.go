@@ -66,12 +66,15 @@ func (m *measurement) measureFiles(ctx context.Context, s store, concurrency int
 	for i := range buffers {
 		buffers[i] = make([]byte, c.Size)
 	}
-	err := m.drive(ctx, bench.Work{Name: bench.OpPut, Size: c.Size, Concurrency: concurrency, Do: func(ctx context.Context, worker, n int) error {
-		c.Fill(buffers[worker], worker, n)
-		_, err := s.put(ctx, buffers[worker])
-		return err
-	}})
-	if err != nil {
+	var err error
+	if m.only != bench.OpGet {
+		err = m.drive(ctx, bench.Work{Name: bench.OpPut, Size: c.Size, Concurrency: concurrency, Do: func(ctx context.Context, worker, n int) error {
+			c.Fill(buffers[worker], worker, n)
+			_, err := s.put(ctx, buffers[worker])
+			return err
+		}})
+	}
+	if err != nil || m.only == bench.OpPut {
 		return err
 	}
 	files := make([]string, bench.WorkingSet)
