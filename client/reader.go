@@ -158,13 +158,29 @@ func (r *Reader) acceptInline(ans *pb.LookupAnswer) error {
 		return protocol.Errorf(protocol.Internal, "the inline content of %s has %d bytes of %d", protocol.Quote(r.object.Name), len(content), r.object.Size)
 	}
 	if !r.object.Digest.IsZero() {
-		if err := r.object.Digest.Verify(content); err != nil {
+		if err := verifyInline(r.object.Digest, content); err != nil {
 			return err
 		}
 	}
 	r.counters.addInline(len(content))
 	r.current = content[r.at:r.limit]
 	return nil
+}
+
+// hashers has the *protocol.Hasher of verifyInline.
+var hashers = sync.Pool{New: func() any { return protocol.NewHasher() }}
+
+// verifyInline is digest.Verify with a used Hasher. A new one clears and copies 11 KB, which for a small object
+// takes nearly as long as the hashing.
+func verifyInline(digest Hash, content []byte) error {
+	h := hashers.Get().(*protocol.Hasher)
+	defer hashers.Put(h)
+	h.Reset()
+	_, _ = h.Write(content)
+	if h.Sum() == digest {
+		return nil
+	}
+	return digest.Verify(content)
 }
 
 // Read returns verified bytes, and io.EOF only after the last byte of the range.

@@ -78,6 +78,9 @@ type Hasher struct{ inner *blake3.Hasher }
 // NewHasher returns an empty Hasher.
 func NewHasher() *Hasher { return &Hasher{inner: blake3.New()} }
 
+// Reset makes the Hasher empty again.
+func (h *Hasher) Reset() { h.inner.Reset() }
+
 // Write adds plain bytes; it never fails.
 func (h *Hasher) Write(p []byte) (int, error) { return h.inner.Write(p) }
 
