@@ -58,6 +58,9 @@ func (l *leading) stepCopies(ctx context.Context, last *copyTry) (more bool, pac
 	}
 	for _, j := range jobs {
 		res, err := l.propose(ctx, &record.Command{Body: &record.Command_CopyPrefixStep{CopyPrefixStep: &record.CopyPrefixStep{Job: j.Upto, Count: copyBudget}}})
+		if err != nil {
+			*last = copyTry{} // the jobs that wait have not had their try
+		}
 		if protocol.KindOf(err) == protocol.Full {
 			// The replica has logged that. Every change wakes this loop, so it would fill the log.
 			l.copiesRefused.Store(protocol.AsError(err))

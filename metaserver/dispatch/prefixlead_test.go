@@ -66,11 +66,26 @@ func TestCopyOfPrefixWaitsForCopies(t *testing.T) {
 		Log: log, Registry: prometheus.NewRegistry(), Timing: dispatch.Timing{UnreferenceTick: time.Hour},
 		Ping: func(context.Context, string) (*pb.BlockserverStatus, error) { return nil, nil },
 	})
+	awaitReason := func(want string) {
+		t.Helper()
+		wait.Until(t, "the job waits for "+want, func() bool {
+			withoutNodes.WakeLoops()
+			jobs, err := withoutNodes.Jobs(t.Context(), false)
+			return err == nil && len(jobs) == 1 && jobs[0].WaitsFor == want
+		})
+	}
+	const forCopies = "more copies of the blocks of 100 objects"
 	end := b.runDispatcher(withoutNodes, 1)
-	wait.Until(t, "the job waits", func() bool {
-		jobs, err := withoutNodes.Jobs(t.Context(), false)
-		return err == nil && len(jobs) == 1 && jobs[0].WaitsFor == "more copies of the blocks of 100 objects"
-	})
+	awaitReason(forCopies)
+	end()
+
+	// A step that the log has refused is tried again, although the state is the same.
+	log.full.Store(true)
+	end = b.runDispatcher(withoutNodes, 2)
+	awaitReason("room for metadata: the disk is full")
+	log.full.Store(false)
+	awaitReason(forCopies)
+
 	steps := log.steps.Load()
 	for range 20 {
 		b.mustApply(&record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{Bucket: "other", Name: "empty"}}})
@@ -83,7 +98,7 @@ func TestCopyOfPrefixWaitsForCopies(t *testing.T) {
 	}
 	end()
 
-	b.runDispatcher(b.newDispatcher(), 2)
+	b.runDispatcher(b.newDispatcher(), 3)
 	wait.Until(t, "the move ends", func() bool { n := b.counters(); return n.PrefixJobs == 0 && n.UnreferenceJobs == 0 })
 	moved, err := state.ListObjects(b.rows.View(), &pb.ListRequest{Bucket: "three", Limit: protocol.MaxListPage})
 	if n := b.counters(); err != nil || len(moved.Objects) != objects || n.Objects != objects+1 || n.References != objects || n.ReferencedByCopies[1] != 0 {
@@ -95,10 +110,15 @@ func TestCopyOfPrefixWaitsForCopies(t *testing.T) {
 type stepCounter struct {
 	*bed
 	steps, views atomic.Uint64
+	// full makes it refuse these steps.
+	full atomic.Bool
 }
 
 func (l *stepCounter) Propose(ctx context.Context, cmd *record.Command) (*record.Result, error) {
 	if cmd.GetCopyPrefixStep() != nil {
+		if l.full.Load() {
+			return nil, protocol.Errorf(protocol.Full, "the disk is full")
+		}
 		l.steps.Add(1)
 	}
 	return l.bed.Propose(ctx, cmd)
