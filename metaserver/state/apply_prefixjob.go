@@ -70,7 +70,8 @@ func (a *applier) admitStep(begun protocol.Version) *record.PrefixJob {
 	if IsPrefixJobPaused(a.cluster, begun) || !a.load(keyPrefixJob(begun), job) || job.State != record.PrefixJob_RUNNING {
 		return nil
 	}
-	if job.ByKey != "" && !a.load(keyClientKey(job.ByKey), &record.Key{}) {
+	// A newer key with the same id may have other grants.
+	if key := (&record.Key{}); job.ByKey != "" && (!a.load(keyClientKey(job.ByKey), key) || begun.Less(VersionFromPB(key.Created))) {
 		a.cancelRunningJob(job) // if there is no room, the next step does it
 		return nil
 	}
