@@ -68,7 +68,7 @@ func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) e
 	}
 	j.name = protocol.PrefixJobID(kind, j.id)
 	doing := j.verb.doing + " " + terminal.SafeName(source.Bucket+"/"+source.Below())
-	if f.noWait {
+	if f.noWait && !isInterrupted(ctx) {
 		return printBackgroundJob(a, doing, j.name)
 	}
 	job, err := j.wait(ctx, doing)
