@@ -21,6 +21,10 @@ func (g *generator) anyCopyPrefix() *pb.CopyPrefixRequest {
 	if q.Bucket == q.ToBucket && q.Prefix == q.ToPrefix && g.chance(80) {
 		q.ToPrefix = "copy"
 	}
+	// Copies under ever new names would multiply the objects, and each check reads them all.
+	if cluster, err := state.ClusterRow(g.m.table); err != nil || cluster.Counters.GetObjects() > 3*someNames {
+		q.Prefix, q.ToPrefix = prefixes[g.draw(4)], prefixes[g.draw(4)]
+	}
 	return q
 }
 
