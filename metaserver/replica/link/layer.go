@@ -75,6 +75,7 @@ type Layer struct {
 func New(cfg Config) *Layer {
 	cfg.Listener = rpc.NewPatientListener(cfg.Listener, cfg.Logger)
 	l := &Layer{cfg: cfg, process: newProcess(), accept: make(chan net.Conn), done: make(chan struct{}), conns: map[net.Conn]bool{}}
+	l.SetRoom(Room{})
 	l.group.Go(l.acceptAll)
 	return l
 }
@@ -104,8 +105,9 @@ func (l *Layer) Close() error {
 	return err
 }
 
-// Mute closes all connections and makes no new ones until unmute is called. Meanwhile, the
-// other members go on without this one.
+// Mute closes all connections and refuses new ones until unmute is called. Meanwhile, the
+// other members go on without this one. Only a member without space still answers the room
+// role, so that every new leader learns why it stays behind.
 func (l *Layer) Mute() (unmute func()) {
 	l.mu.Lock()
 	l.muted++
@@ -117,6 +119,12 @@ func (l *Layer) Mute() (unmute func()) {
 		defer l.mu.Unlock()
 		l.muted--
 	})
+}
+
+func (l *Layer) isMuted() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.muted > 0
 }
 
 func (l *Layer) openConns() []net.Conn { return slices.Collect(maps.Keys(l.conns)) }
@@ -160,11 +168,11 @@ func (l *Layer) turnAway(c net.Conn) {
 }
 
 // track adds a connection. It returns nil if there are too many connections, or if the port
-// is closed or muted.
+// is closed. A muted port dials nobody, and refuses a caller once its hello names the role.
 func (l *Layer) track(c net.Conn, accepted bool) *conn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.muted > 0 || accepted && l.taken >= l.cfg.MaxConnections {
+	if l.closed || l.muted > 0 && !accepted || accepted && l.taken >= l.cfg.MaxConnections {
 		return nil
 	}
 	tc := &conn{Conn: c, layer: l}
@@ -197,7 +205,9 @@ func (l *Layer) Connections() int {
 func (l *Layer) serveConn(c *conn) {
 	role, err := l.answerHello(c)
 	if err != nil {
-		l.cfg.Logger.Warn("raft port: caller refused", "from", c.RemoteAddr(), "error", err)
+		if !l.isMuted() { // the leader calls many times a second, and the disk may be full
+			l.cfg.Logger.Warn("raft port: caller refused", "from", c.RemoteAddr(), "error", err)
+		}
 		_ = c.Close()
 		return
 	}
@@ -268,6 +278,8 @@ func (l *Layer) checkHello(h Hello, parse error) Status {
 		return StatusNotReady
 	case h.Cluster != own:
 		return StatusWrongCluster
+	case l.isMuted() && (h.Role != RoleRoom || l.room.Load().Level != None):
+		return StatusBusy
 	case l.cfg.Removed(h.ID):
 		return StatusRemoved
 	default:
@@ -291,7 +303,7 @@ func refusalError(h Hello, peer string) error {
 	case StatusNotReady:
 		return protocol.Errorf(protocol.Unavailable, "raft port: no cluster known yet")
 	case StatusBusy:
-		return protocol.Errorf(protocol.Busy, "raft port: too many connections")
+		return protocol.Errorf(protocol.Busy, "raft port: %q has too many connections, or its disk is full or hangs", peer)
 	case StatusUnauthorized:
 		return protocol.Errorf(protocol.Unauthorized, "raft port: member %q does not accept this server's certificate; its log says why", peer)
 	case StatusRemoved:

@@ -319,6 +319,26 @@ func TestAMutePortHangsUp(t *testing.T) {
 	}
 }
 
+// A member whose disk hangs must not look fit to lead, so only a full disk is reported.
+func TestAMutePortStillReportsAFullDisk(t *testing.T) {
+	a, b := startLayer(t, "a", nil), startLayer(t, "b", nil)
+	defer b.Mute()()
+	if got, err := a.AskRoom(t.Context(), "b", b.Addr().String()); protocol.KindOf(err) != protocol.Busy {
+		t.Fatalf("a mute port with enough space reports %+v, %v", got, err)
+	}
+	full := Room{Level: None, Text: "nothing is left"}
+	b.SetRoom(full)
+	if got, err := a.AskRoom(t.Context(), "b", b.Addr().String()); err != nil || got != full {
+		t.Fatalf("a mute port without space reports %+v, %v", got, err)
+	}
+	if _, err := dialLayer(t, a, b); protocol.KindOf(err) != protocol.Busy {
+		t.Fatalf("a mute port without space answers a call of raft with %v", err)
+	}
+	if _, err := a.DialTerm(t.Context(), "b", b.Addr().String()); protocol.KindOf(err) != protocol.Busy {
+		t.Fatalf("a mute port without space answers the term role with %v", err)
+	}
+}
+
 // A closed Stream takes no connection away from the next Stream.
 func TestStreamsFollowEachOther(t *testing.T) {
 	a, b := startLayer(t, "a", nil), startLayer(t, "b", nil)

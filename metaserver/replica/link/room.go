@@ -122,12 +122,8 @@ func (l *Layer) SetRoom(r Room) { l.room.Store(&r) }
 
 // serveRoom sends this member's Room once.
 func (l *Layer) serveRoom(c *conn) {
-	r := l.room.Load()
-	if r == nil {
-		r = &Room{}
-	}
 	if err := c.SetDeadline(time.Now().Add(l.cfg.HandshakeTimeout)); err == nil {
-		_, _ = c.Write(r.append(nil))
+		_, _ = c.Write(l.room.Load().append(nil))
 	}
 }
 
