@@ -72,6 +72,10 @@ type Config struct {
 	// half of HeartbeatTimeout. They decide when something is tried, and never what is
 	// true.
 	HeartbeatTimeout, ElectionTimeout, LeaderLeaseTimeout time.Duration
+	// Pace is the unit of the pauses between a member's own checks and tries; the default is
+	// HeartbeatTimeout. With long timeouts and a short Pace, a member acts quickly, but begins
+	// no election by itself.
+	Pace time.Duration
 	// CommitTimeout is the shortest pause between two calls of an idle leader to a follower, and
 	// the longest is twice that; the default is 50 ms. A follower hears of the last commit with
 	// the next call, so session reads there may wait that long. The calls take a quarter of the
@@ -131,6 +135,7 @@ func (cfg Config) withDefaults() (Config, error) {
 	cfg.HeartbeatTimeout = cmp.Or(cfg.HeartbeatTimeout, time.Second)
 	cfg.ElectionTimeout = cmp.Or(cfg.ElectionTimeout, cfg.HeartbeatTimeout)
 	cfg.LeaderLeaseTimeout = cmp.Or(cfg.LeaderLeaseTimeout, cfg.HeartbeatTimeout/2)
+	cfg.Pace = cmp.Or(cfg.Pace, cfg.HeartbeatTimeout)
 	cfg.CommitTimeout = cmp.Or(cfg.CommitTimeout, 50*time.Millisecond)
 	cfg.DialTimeout = cmp.Or(cfg.DialTimeout, 10*time.Second)
 	cfg.ReadTimeout = cmp.Or(cfg.ReadTimeout, 10*time.Second)

@@ -26,7 +26,7 @@ func (stub) Addr() net.Addr { return &net.TCPAddr{} }
 func TestFailedAppendEndsTheLeader(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("input/output error")
-	g := newGroup(t, 3, nil)
+	g := newGroup(t, 3, electsByItself)
 	g.put("key", "before")
 	l := g.leader()
 	l.logs.InjectFault(func() error { return broken })
@@ -118,7 +118,7 @@ func TestForeignClusterReachesNobody(t *testing.T) {
 // others can elect another leader, and it comes back when its disk works again.
 func TestAStalledDiskGivesLeadershipUp(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 3, nil)
+	g := newGroup(t, 3, electsByItself)
 	g.put("key", "before")
 	l := g.leader()
 	resume := make(chan struct{})

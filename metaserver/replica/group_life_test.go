@@ -19,7 +19,7 @@ import (
 
 func TestLeaderIsKilledAndComesBack(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 3, nil)
+	g := newGroup(t, 3, electsByItself)
 	for i := range 20 {
 		g.put(fmt.Sprintf("key-%d", i), "before")
 	}
@@ -38,7 +38,7 @@ func TestLeaderIsKilledAndComesBack(t *testing.T) {
 
 func TestEveryoneStopsAndStarts(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 3, nil)
+	g := newGroup(t, 3, electsByItself)
 	for i := range 50 {
 		g.put(fmt.Sprintf("key-%d", i), "value")
 	}
@@ -162,18 +162,13 @@ func TestMembersComeAndGo(t *testing.T) {
 		"a member at another address":   {gone.name, "127.0.0.1:1", protocol.Unavailable},
 		"another member at its address": {"impostor", gone.address, protocol.InvalidArgument},
 	} {
-		// Leadership may move on a slow machine.
-		wait.Until(t, what, func() bool {
-			err := g.leader().AddMember(testContext(t), c.id, c.address)
-			if kind := protocol.KindOf(err); kind != c.want && kind != protocol.NotLeader && kind != protocol.UnknownOutcome {
-				t.Fatalf("%s: %v", what, err)
-			}
-			return protocol.KindOf(err) == c.want
-		})
+		if err := l.AddMember(testContext(t), c.id, c.address); protocol.KindOf(err) != c.want {
+			t.Fatalf("%s: %v", what, err)
+		}
 	}
-	wait.Until(t, "a follower refuses to add", func() bool {
-		return protocol.KindOf(g.others(g.leader())[0].AddMember(testContext(t), "impostor", gone.address)) == protocol.NotLeader
-	})
+	if err := gone.AddMember(testContext(t), "impostor", gone.address); protocol.KindOf(err) != protocol.NotLeader {
+		t.Fatalf("a follower is asked to add a member: %v", err)
+	}
 	wait.Until(t, "the member is removed", func() bool { return g.leader().RemoveMember(testContext(t), gone.name) == nil })
 	select {
 	case who := <-told:
@@ -218,13 +213,11 @@ func TestAChangeIsNoneUntilCommitted(t *testing.T) {
 	g.checkSameState()
 }
 
-// With these timeouts no member begins an election by itself during the test. So the new
-// leader was asked to take over by the old one.
+// No member begins an election by itself. So the new leader was asked to take over by the
+// old one.
 func TestCloseHandsLeadershipOn(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 3, func(cfg *Config) {
-		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = 2*patience, 2*patience, 2*patience
-	})
+	g := newGroup(t, 3, nil)
 	old := g.leader()
 	term := old.Status().Term
 	old.stop()
@@ -262,7 +255,7 @@ func TestLeadershipIsToldAfterTheTermsOwnEntry(t *testing.T) {
 
 func TestBootstrapIsRepeatable(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 1, nil)
+	g := newGroup(t, 1, electsByItself)
 	m := g.members[0]
 	if err := m.Bootstrap(testContext(t), g.cluster, &record.Settings{Redundancy: 3, Quorum: 2}); err != nil {
 		t.Fatal(err)

@@ -67,6 +67,12 @@ type member struct {
 	running bool
 }
 
+// electsByItself gives a member timeouts that really pass. A test that uses it must allow an
+// election at any moment, because a busy machine stands still for longer than they last.
+func electsByItself(cfg *Config) { cfg.HeartbeatTimeout = 300 * time.Millisecond }
+
+// newGroup starts n members, with m0 as their leader. No member begins an election by itself,
+// however slow the machine is, unless tweak calls electsByItself.
 func newGroup(t testing.TB, n int, tweak func(*Config)) *group {
 	t.Helper()
 	g := &group{t: t, net: newNetwork(), dir: t.TempDir(), tweak: tweak}
@@ -76,10 +82,7 @@ func newGroup(t testing.TB, n int, tweak func(*Config)) *group {
 		m := g.newMember(fmt.Sprintf("m%d", i))
 		m.start()
 		if i == 0 {
-			go m.electWhenMember()
-			if err := m.Bootstrap(testContext(t), g.cluster, &record.Settings{Redundancy: 3, Quorum: 2}); err != nil {
-				t.Fatal(err)
-			}
+			m.bootstrap()
 			continue
 		}
 		g.addVoter(m)
@@ -87,11 +90,18 @@ func newGroup(t testing.TB, n int, tweak func(*Config)) *group {
 	return g
 }
 
-// electWhenMember makes a member a candidate as soon as the configuration has it, without
-// waiting for its election timeout.
-func (m *member) electWhenMember() {
-	if wait.For(func() bool { return hasServer(m.servers(), m.name) }) {
-		m.makeCandidate(m)
+// bootstrap makes m the only member and the leader, without waiting for its election timeout.
+func (m *member) bootstrap() {
+	m.g.t.Helper()
+	var electing sync.WaitGroup
+	defer electing.Wait()
+	electing.Go(func() {
+		if wait.For(func() bool { return hasServer(m.servers(), m.name) }) {
+			m.makeCandidate(m)
+		}
+	})
+	if err := m.Bootstrap(testContext(m.g.t), m.g.cluster, &record.Settings{Redundancy: 3, Quorum: 2}); err != nil {
+		m.g.t.Fatal(err)
 	}
 }
 
@@ -132,7 +142,7 @@ func (g *group) newMember(name string) *member {
 func (m *member) config() Config {
 	cfg := Config{
 		Dir: m.dir, ID: m.name, Advertise: m.address,
-		HeartbeatTimeout: 300 * time.Millisecond, ElectionTimeout: 300 * time.Millisecond, LeaderLeaseTimeout: 150 * time.Millisecond,
+		HeartbeatTimeout: 10 * patience, Pace: 100 * time.Millisecond,
 		CommitTimeout: 5 * time.Millisecond, SnapshotInterval: 20 * time.Millisecond, SnapshotThreshold: 1 << 40,
 		DialTimeout: 5 * time.Second, ReadTimeout: 20 * time.Second,
 		OnFatal: func(err error) { m.fatal <- err },

@@ -57,7 +57,10 @@ func TestCheckHistory(t *testing.T) {
 // entries.
 func newStoppedMember(t *testing.T) *member {
 	t.Helper()
-	g := newGroup(t, 1, func(cfg *Config) { cfg.TrailingLogs = 1 })
+	g := newGroup(t, 1, func(cfg *Config) {
+		electsByItself(cfg)
+		cfg.TrailingLogs = 1
+	})
 	m := g.members[0]
 	for range 20 {
 		g.put("key", "old")

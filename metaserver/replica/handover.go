@@ -27,7 +27,7 @@ const (
 	slowSync   = 250 * time.Millisecond
 	slowFactor = 5
 	// After it has handed over, a member rests for handOverRest times ElectionTimeout.
-	// Between two tries to hand over, it waits for handOverRetry times ElectionTimeout.
+	// Between two tries to hand over, it waits for handOverRetry times Pace.
 	handOverRest  = 60
 	handOverRetry = 3
 )
@@ -164,7 +164,7 @@ func (r *Replica) transferTo(to raft.Server, why string) {
 	h.mu.Lock()
 	early := time.Now().Before(h.retry)
 	if !early {
-		h.retry = time.Now().Add(handOverRetry * r.cfg.ElectionTimeout)
+		h.retry = time.Now().Add(handOverRetry * r.cfg.Pace)
 	}
 	h.mu.Unlock()
 	if early {

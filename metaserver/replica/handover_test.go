@@ -22,8 +22,7 @@ func (d slowDisk) Write() error {
 // no slower.
 func TestASlowLeaderHandsOver(t *testing.T) {
 	t.Parallel()
-	// With the default timeouts, a slow disk alone does not cost a leader its place.
-	g := newGroup(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = 0, 0, 0 })
+	g := newGroup(t, 3, nil)
 	slow := g.leader()
 	slow.logs.InjectFault(slowDisk{slowSync + slowSync/5}.Write)
 	wait.Until(t, "another member leads", func() bool {
@@ -34,14 +33,8 @@ func TestASlowLeaderHandsOver(t *testing.T) {
 		why, count := slow.LastHandover()
 		return count == 1 && strings.Contains(why, "its disk takes")
 	})
-	var next *member
+	next := g.leader()
 	wait.Until(t, "the new leader knows why", func() bool {
-		if next = g.leader(); next == slow {
-			// On a busy machine, an election may make the slow one leader again. It rests, so it
-			// does not hand over by itself.
-			_ = slow.TransferLeadership(testContext(t))
-			return false
-		}
 		syncs, notes := next.Fitness()
 		return syncs[slow.name] >= slowSync && strings.Contains(notes[slow.name], "its disk takes")
 	})
@@ -80,10 +73,6 @@ func TestHandOver(t *testing.T) {
 	first.ReportRefusal("the reason")
 	wait.Until(t, "the first one gives leadership to the one that clients can reach, and says why", func() bool {
 		why, count := first.LastHandover()
-		if leader := g.leader(); count == 0 && leader != first {
-			// On a busy machine, an election may come first.
-			_ = leader.TransferLeadershipTo(testContext(t), first.name)
-		}
 		return count == 1 && strings.HasSuffix(why, ": the reason") && g.leader() == fit
 	})
 	if _, count := deaf.LastHandover(); count != 0 {

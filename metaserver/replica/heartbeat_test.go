@@ -2,7 +2,6 @@ package replica
 
 import (
 	"net"
-	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -48,7 +47,7 @@ func sendHeartbeat(t *testing.T, from, m *member, term uint64) (*raft.AppendEntr
 // then woke up among heartbeats and requests.
 func TestNothingIsAppendedUnderAnothersTerm(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 1, nil)
+	g := newGroup(t, 1, electsByItself)
 	m := g.members[0]
 	g.put("key", "before")
 	for range 5 {
@@ -87,8 +86,7 @@ func (m *member) lastLog(t *testing.T) uint64 {
 // it writes an entry. A heartbeat of a newer term is answered after that write.
 func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 	t.Parallel()
-	// A member stops answering when its disk has hung for twice ElectionTimeout.
-	g := newGroup(t, 3, func(cfg *Config) { cfg.ElectionTimeout = patience / 6 })
+	g := newGroup(t, 3, nil)
 	g.put("key", "before")
 	l := g.leader()
 	f := g.others(l)[0]
@@ -119,14 +117,8 @@ func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 	if err := <-newer; err != nil {
 		t.Fatal(err)
 	}
-	// The leader steps down when the follower tells it the newer term. The next leader
-	// stays.
-	wait.Until(t, "a leader of a newer term", func() bool {
-		return slices.ContainsFunc(g.members, func(m *member) bool {
-			lead := m.lead.now.Load()
-			return lead.Leader && lead.Term > term
-		})
-	})
+	wait.Until(t, "the leader hears of the newer term, and steps down", func() bool { return !l.lead.now.Load().Leader })
+	l.makeCandidate(l)
 	g.put("key", "after")
 	g.checkSameState()
 }

@@ -15,10 +15,7 @@ import (
 func TestAMemberJoinsBesideALaggingVoter(t *testing.T) {
 	cluster.SkipLong(t)
 	t.Parallel()
-	g := newGroup(t, 3, func(cfg *Config) {
-		// With these timeouts no member begins an election by itself during the test.
-		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = 2*patience, 2*patience, 2*patience
-	})
+	g := newGroup(t, 3, nil)
 	l := g.leader()
 	lagging := g.others(l)[0]
 	release := g.net.holdAnswers(l.name, lagging)

@@ -186,7 +186,7 @@ func (r *Replica) awaitEntryAt(ctx context.Context, s raft.Server, index uint64)
 		if err != nil || a.LastLog >= index {
 			return err
 		}
-		pause(ctx, min(r.cfg.HeartbeatTimeout/100, askAgain))
+		pause(ctx, min(r.cfg.Pace/100, askAgain))
 		if ctx.Err() != nil {
 			return protocol.Errorf(protocol.Unavailable, "its log ends at entry %d: %w", a.LastLog, ctx.Err())
 		}
@@ -214,7 +214,7 @@ func (r *Replica) awaitCaughtUp(ctx context.Context, id string) error {
 		if a, err := r.askTerm(ctx, id, ""); err == nil && a.Applied+caughtUp >= target && a.Applied > 0 {
 			return nil
 		}
-		pause(ctx, min(r.cfg.HeartbeatTimeout/10, askAgain))
+		pause(ctx, min(r.cfg.Pace/10, askAgain))
 		if err := ctx.Err(); err != nil {
 			return protocol.Errorf(protocol.Unavailable, "member %q has not caught up; it stays without a vote: %w", id, err)
 		}

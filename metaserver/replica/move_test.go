@@ -49,7 +49,7 @@ func TestEveryMemberHasMoved(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := newGroup(t, 3, nil)
+			g := newGroup(t, 3, electsByItself)
 			g.put("key", "value")
 			g.checkSameState()
 			var old []string
@@ -152,9 +152,7 @@ func TestAMemberComesBackWithoutItsFolder(t *testing.T) {
 func TestAMovedMemberIsNotReplaced(t *testing.T) {
 	skipRaftsRace(t)
 	t.Parallel()
-	g := newGroup(t, 3, func(cfg *Config) {
-		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = time.Second, time.Second, time.Second
-	})
+	g := newGroup(t, 3, func(cfg *Config) { cfg.Pace = patience })
 	g.checkSameState()
 	moved := g.others(g.leader())[0]
 	moved.kill()
@@ -205,9 +203,7 @@ func TestANewcomerIsLostToo(t *testing.T) {
 	cluster.SkipLong(t)
 	skipRaftsRace(t)
 	t.Parallel()
-	g := newGroup(t, 3, func(cfg *Config) {
-		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = time.Second, time.Second, time.Second
-	})
+	g := newGroup(t, 3, func(cfg *Config) { cfg.Pace = time.Second })
 	g.checkSameState()
 	l := g.leader()
 	gone := g.others(l)[0]

@@ -96,7 +96,7 @@ func TestFullQueueIsBusy(t *testing.T) {
 	for range MaxQueued + (MaxInFlight+1)*MaxBatch + 100 {
 		callers.Go(func() {
 			_, err := l.Propose(ctx, putCommand("key", "value"))
-			if protocol.KindOf(err) == protocol.Busy || protocol.KindOf(err) == protocol.NotLeader {
+			if protocol.KindOf(err) == protocol.Busy {
 				select {
 				case busy <- err:
 				default:

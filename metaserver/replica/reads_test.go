@@ -20,7 +20,10 @@ import (
 
 func TestIsolatedLeaderServesNothing(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 3, func(cfg *Config) { cfg.ReadTimeout = 2 * time.Second })
+	g := newGroup(t, 3, func(cfg *Config) {
+		electsByItself(cfg)
+		cfg.ReadTimeout = 2 * time.Second
+	})
 	g.put("key", "old")
 	old := g.leader()
 	g.isolate(old)
@@ -57,7 +60,7 @@ func TestIsolatedLeaderServesNothing(t *testing.T) {
 // others.
 func TestReadsGoOnWithoutOneMember(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 3, nil)
+	g := newGroup(t, 3, electsByItself)
 	g.put("key", "value")
 	for _, m := range g.members {
 		g.isolate(m)
@@ -88,9 +91,7 @@ func TestHeldBackAcknowledgementsProveNothing(t *testing.T) {
 // runHeldBack runs the test once. It returns false if the old leader stepped down by
 // itself, which proves nothing.
 func runHeldBack(t *testing.T) (judged bool) {
-	g := newGroup(t, 3, func(cfg *Config) {
-		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = 10*time.Second, 10*time.Second, 10*time.Second
-	})
+	g := newGroup(t, 3, nil)
 	defer g.close()
 	g.put("key", "old")
 	g.checkSameState() // so that either of the others can be elected
@@ -230,6 +231,7 @@ func TestHistoriesAreLinearizable(t *testing.T) {
 	}
 	t.Logf("seed %d", seed)
 	g := newGroup(t, 3, func(cfg *Config) {
+		electsByItself(cfg)
 		cfg.ReadTimeout, cfg.SnapshotThreshold, cfg.TrailingLogs = time.Second, 200, 50
 	})
 	h := &history{start: time.Now()}

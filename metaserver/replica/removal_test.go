@@ -98,8 +98,6 @@ func TestAnUncommittedRemovalIsNone(t *testing.T) {
 func TestAReplacedLeaderTellsNobodyThatItIsRemoved(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 3, func(cfg *Config) {
-		// With these timeouts nobody notices during the test that the leader is gone.
-		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = 2*patience, 2*patience, 2*patience
 		cfg.ReadTimeout, cfg.DialTimeout = time.Second, 4*time.Second
 	})
 	old := g.leader()
@@ -210,18 +208,20 @@ func TestAnOlderCopyIsToldToEnd(t *testing.T) {
 	cluster.SkipLong(t)
 	t.Parallel()
 	told := make(chan string, 3)
+	var older string
 	g := newGroup(t, 3, func(cfg *Config) {
 		id := cfg.ID
-		// The long timeouts keep the same leader. A new leader would not know which entries
-		// the member has acknowledged to this one.
-		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = 2*time.Second, 2*time.Second, 2*time.Second
+		if cfg.Dir == older {
+			electsByItself(cfg) // a member asks whether it must end when it misses its leader
+		}
 		cfg.OnRemoved = func() { told <- id }
 	})
 	m := g.others(g.leader())[0]
 	g.put("key", "old")
 	g.checkSameState()
 	m.stop()
-	right, older := m.dir, copyTree(t, m.dir)
+	right := m.dir
+	older = copyTree(t, right)
 	m.start()
 	g.put("key", "new")
 	g.checkSameState()

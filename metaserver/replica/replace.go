@@ -54,7 +54,7 @@ func replacedBy(servers []raft.Server, id string) (out []raft.Server) {
 	return out
 }
 
-// A member must be silent for silentBefore times ElectionTimeout before another one
+// A member must be silent for silentBefore times Pace before another one
 // replaces it. The silent member may only have moved, and may soon report its new address.
 // Safety does not depend on this wait.
 const silentBefore = 3
@@ -62,7 +62,7 @@ const silentBefore = 3
 // removeReplaced removes the members whose address id has taken, unless they answer elsewhere.
 func (r *Replica) removeReplaced(ctx context.Context, id string) error {
 	for _, old := range replacedBy(r.servers(), id) {
-		gone, err := r.isSilentFor(ctx, string(old.ID), silentBefore*r.cfg.ElectionTimeout)
+		gone, err := r.isSilentFor(ctx, string(old.ID), silentBefore*r.cfg.Pace)
 		if err != nil {
 			return err
 		}

@@ -247,13 +247,13 @@ func (r *Replica) startPortAndRaft() (err error) {
 		return err
 	}
 	r.lead = &leadership{
-		raft: r.raftNode, notify: r.engine.notify, poll: r.cfg.HeartbeatTimeout / 10,
+		raft: r.raftNode, notify: r.engine.notify, poll: r.cfg.Pace / 10,
 		watch: r.watch,
 	}
 	r.lead.start()
 	r.rounds = &rounds{
 		id: r.id, layer: r.layer, lead: r.lead, voters: r.servers, ownTerm: r.logs.Term,
-		limit: r.cfg.ReadTimeout, ask: r.cfg.HeartbeatTimeout, redial: r.cfg.HeartbeatTimeout / 20,
+		limit: r.cfg.ReadTimeout, ask: r.cfg.HeartbeatTimeout, redial: r.cfg.Pace / 20,
 	}
 	r.rounds.start()
 	r.batcher = newBatcher(func(entry []byte) raft.ApplyFuture {

@@ -23,7 +23,7 @@ import (
 //   - No space: the member writes only what it must. A leader proposes nothing, and hands
 //     leadership to a member that has space. A follower closes its connections before its
 //     disk is full, and catches up when it has space again. The group goes on without it,
-//     as without a member that is down.
+//     as without a member that is down. It still tells every leader why.
 //
 // A member that is short of space and has lost its ballast file counts as one without
 // space. Another program fills its disk then, and that must not stop the group.
@@ -239,11 +239,11 @@ func (r *Replica) updateRoom(s space) {
 	r.handOverIfUnfit(said, now.others)
 }
 
-// judgeOtherRooms asks the other members every HeartbeatTimeout, and records in now which
+// judgeOtherRooms asks the other members once in each Pace, and records in now which
 // disks are short of space or full.
 func (r *Replica) judgeOtherRooms(now *rooms) {
 	w, servers := &r.watcher.room, r.servers()
-	if time.Since(w.asked) >= r.cfg.HeartbeatTimeout {
+	if time.Since(w.asked) >= r.cfg.Pace {
 		w.asked = time.Now()
 		w.others = r.askEveryRoom(servers, w.others)
 	}
@@ -268,7 +268,7 @@ func (r *Replica) judgeOtherRooms(now *rooms) {
 		case level == link.Short && string(s.ID) != r.id:
 			now.short = fmt.Sprintf("metaserver %s (raft port %s): %s", s.ID, n.address, n.Text)
 		}
-		if n.Level == link.None { // it may have closed its connections since it said so
+		if n.Level == link.None { // however old: a member without space may have had to stop
 			now.without[string(s.ID)] = n.Text
 		}
 	}
@@ -343,7 +343,7 @@ func (r *Replica) makeRoom(s space) {
 	if err := r.awaitFuture(node.Snapshot()); err != nil {
 		r.cfg.Logger.Debug("no snapshot to make room", "error", err)
 	}
-	w.snapshot = time.Now().Add(max(r.cfg.HeartbeatTimeout/4, snapshotWork*time.Since(began)))
+	w.snapshot = time.Now().Add(max(r.cfg.Pace/4, snapshotWork*time.Since(began)))
 }
 
 // isGrowing reports whether a command adds data that only a user can delete.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -121,7 +122,7 @@ func TestShortOfRoom(t *testing.T) {
 }
 
 // TestAFollowerWithoutRoom: a follower with a full disk closes its connections while the
-// others go on. When it has space again, it catches up.
+// others go on. Every leader learns why. When it has space again, it catches up.
 func TestAFollowerWithoutRoom(t *testing.T) {
 	t.Parallel()
 	var d disks
@@ -150,6 +151,12 @@ func TestAFollowerWithoutRoom(t *testing.T) {
 	if !isKnown() {
 		t.Error("the leader has forgotten why the follower stays behind")
 	}
+	first := g.leader()
+	next := slices.DeleteFunc(g.others(first), func(other *member) bool { return other == m })[0]
+	if err := first.TransferLeadershipTo(testContext(t), next.name); err != nil {
+		t.Fatal(err)
+	}
+	wait.Until(t, "the next leader knows why", func() bool { return g.leader() == next && isKnown() })
 	d.freeOf(m).Store(diskSize)
 	wait.Until(t, "nothing is short of room", func() bool {
 		why, without := g.leader().Shortage()
@@ -241,14 +248,11 @@ func newGroupOnDisk(t *testing.T, name, size string) (*group, *member) {
 	t.Helper()
 	disk := t.TempDir()
 	mount(t, disk, "size="+size)
-	g := newGroup(t, 0, nil)
+	g := newGroup(t, 0, electsByItself)
 	m := g.newMember(name)
 	m.dir = filepath.Join(disk, name)
 	m.start()
-	go m.electWhenMember()
-	if err := m.Bootstrap(testContext(t), g.cluster, &record.Settings{Redundancy: 3, Quorum: 2}); err != nil {
-		t.Fatal(err)
-	}
+	m.bootstrap()
 	return g, m
 }
 

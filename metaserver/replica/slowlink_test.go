@@ -44,7 +44,6 @@ func TestALateMemberCatchesUpOnASlowLink(t *testing.T) {
 	var late atomic.Pointer[member]
 	g := newGroup(t, 3, func(c *Config) {
 		c.DialTimeout = timeout
-		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 3*time.Second, 3*time.Second, 2*time.Second
 		inner := c.dial
 		c.dial = func(ctx context.Context, a string) (net.Conn, error) {
 			conn, err := inner(ctx, a)
@@ -61,7 +60,6 @@ func TestALateMemberCatchesUpOnASlowLink(t *testing.T) {
 	value := strings.Repeat("x", 3000)
 	first, _ := l.logs.LastIndex()
 	wait.Until(t, "many large entries", func() bool {
-		l = g.leader() // which may change on a busy machine
 		var all sync.WaitGroup
 		for i := range 4 * MaxBatch {
 			all.Go(func() { _, _ = l.Propose(testContext(t), putCommand(fmt.Sprint(i), value)) })

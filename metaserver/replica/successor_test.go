@@ -16,7 +16,7 @@ import (
 // not applied there. The old folder does not change.
 func TestBuildSuccessor(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 1, nil)
+	g := newGroup(t, 1, electsByItself)
 	m := g.members[0]
 	g.put("key", "old")
 	m.stop()

@@ -73,7 +73,7 @@ func (r *Replica) watchMembership() {
 	leader, _ := r.raftNode().LeaderWithID()
 	settled := leader != "" && (!last.isKnown() || hasServer(r.servers(), r.id))
 	joining := last.isKnown() && !hasServer(last.servers, r.id)
-	if settled || joining || time.Since(w.asked) < r.cfg.ElectionTimeout || w.busy.Swap(true) {
+	if settled || joining || time.Since(w.asked) < r.cfg.Pace || w.busy.Swap(true) {
 		return
 	}
 	w.asked = time.Now()
@@ -251,7 +251,7 @@ func (r *Replica) MajorityDigest(ctx context.Context, own *record.DigestResult) 
 				return nil, protocol.Errorf(protocol.Unavailable, "digests: the mark %v is followed by %v", mine.At, said.mark.At)
 			}
 		}
-		pause(ctx, r.cfg.HeartbeatTimeout/20)
+		pause(ctx, r.cfg.Pace/20)
 	}
 }
 
