@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
@@ -56,16 +57,20 @@ func cpCommand(a *app.App) *cobra.Command {
 			way, err := place.FindWay(args[0], args[1], f.recursive, func(o place.Object) (bool, error) {
 				return existsInCluster(cmd.Context(), a, o)
 			})
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
-			case f.noWait && way != place.Within:
-				return protocol.Errorf(protocol.InvalidArgument, "--no-wait is for copies within the cluster")
-			case way == place.Up:
+			}
+			if way != place.Within || !f.recursive {
+				if err := settings.RefuseSwitch(cmd, "no-wait", "needs -r and a copy within the cluster"); err != nil {
+					return err
+				}
+			}
+			switch way {
+			case place.Up:
 				return f.copyIn(cmd.Context(), a, args[0], args[1])
-			case way == place.Within:
-				if f.checksum {
-					return protocol.Errorf(protocol.InvalidArgument, "--checksum is for copies from or to this machine")
+			case place.Within:
+				if err := settings.RefuseSwitch(cmd, "checksum", "is for copies from or to this machine"); err != nil {
+					return err
 				}
 				within := withinFlags{recursive: f.recursive, noWait: f.noWait}
 				return within.run(cmd.Context(), a, args[0], args[1])

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -37,6 +38,11 @@ func mvCommand(a *app.App) *cobra.Command {
 					return protocol.Errorf(protocol.InvalidArgument, "%s is a file on this machine; mv renames objects in the cluster, and `ashlar cp` copies files", protocol.Quote(arg))
 				}
 			}
+			if !f.recursive {
+				if err := settings.RefuseSwitch(cmd, "no-wait", "needs -r: only the work on a prefix is a job"); err != nil {
+					return err
+				}
+			}
 			return f.run(cmd.Context(), a, args[0], args[1])
 		},
 	}
@@ -49,9 +55,6 @@ func mvCommand(a *app.App) *cobra.Command {
 func (f *withinFlags) run(ctx context.Context, a *app.App, from, to string) error {
 	if f.recursive {
 		return f.runJob(ctx, a, from, to)
-	}
-	if f.noWait {
-		return protocol.Errorf(protocol.InvalidArgument, "--no-wait needs -r: only the work on a prefix is a job")
 	}
 	source, err := place.ParseObject(from)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
@@ -39,8 +40,10 @@ func rmCommand(a *app.App) *cobra.Command {
 			if f.ifVersion != "" && (f.recursive || len(args) > 1) {
 				return protocol.Errorf(protocol.InvalidArgument, "--if-version works with one name only")
 			}
-			if f.noWait && !f.recursive {
-				return protocol.Errorf(protocol.InvalidArgument, "--no-wait works only with -r")
+			if !f.recursive {
+				if err := settings.RefuseSwitch(cmd, "no-wait", "works only with -r"); err != nil {
+					return err
+				}
 			}
 			c, err := a.OpenClient(cmd.Context())
 			if err != nil {

@@ -48,6 +48,17 @@ func IsGiven(cmd *cobra.Command, name string) bool {
 	return f != nil && (f.Changed || sourceOf(f) != "")
 }
 
+// RefuseSwitch is for a switch that has no meaning for these arguments. It returns
+// InvalidArgument with why if the command line has turned it on. A value from the environment or
+// the file is a default for other calls of the command, so it is only turned off.
+func RefuseSwitch(cmd *cobra.Command, name, why string) error {
+	f := cmd.Flags().Lookup(name)
+	if f.Changed && f.Value.String() == "true" {
+		return protocol.Errorf(protocol.InvalidArgument, "--%s %s", name, why)
+	}
+	return f.Value.Set("false")
+}
+
 // DescribeSources explains an error whose text mentions flags: it returns which file or
 // variable set them. Flags that were set on the command line are left out.
 func DescribeSources(cmd *cobra.Command, text string) string {
