@@ -20,7 +20,7 @@ import (
 func steadyTiming(cfg *Config) {
 	cfg.noSync = false
 	cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = 2*time.Second, 2*time.Second, time.Second
-	cfg.CommitTimeout = 25 * time.Millisecond
+	cfg.CommitTimeout, cfg.Pace = 25*time.Millisecond, 0
 }
 
 // BenchmarkPropose commits small objects through three replicas. It compares that with the

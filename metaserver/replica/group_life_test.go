@@ -28,8 +28,8 @@ func TestLeaderIsKilledAndComesBack(t *testing.T) {
 	for i := range 20 {
 		g.put(fmt.Sprintf("key-%d", i), "after")
 	}
-	if got, err := g.leader().get(testContext(t), pb.Level_LEVEL_LINEARIZABLE, "key-7"); err != nil || got != "after" {
-		t.Fatalf("read %q, %v", got, err)
+	if got := g.read("key-7"); got != "after" {
+		t.Fatalf("read %q", got)
 	}
 	old.start()
 	g.put("last", "one")
@@ -149,10 +149,12 @@ func TestMembersComeAndGo(t *testing.T) {
 	told := make(chan string, 3)
 	g := newGroup(t, 3, func(cfg *Config) {
 		id := cfg.ID
+		if id == "m1" {
+			electsByItself(cfg) // a member that has missed its removal asks when it misses its leader
+		}
 		cfg.OnRemoved = func() { told <- id }
 	})
-	l := g.leader()
-	gone := g.others(l)[0]
+	l, gone := g.members[0], g.members[1]
 	wait.Until(t, "the configuration is applied", func() bool { return len(l.Status().Members) == 3 })
 	for what, c := range map[string]struct {
 		id, address string
@@ -169,7 +171,9 @@ func TestMembersComeAndGo(t *testing.T) {
 	if err := gone.AddMember(testContext(t), "impostor", gone.address); protocol.KindOf(err) != protocol.NotLeader {
 		t.Fatalf("a follower is asked to add a member: %v", err)
 	}
+	g.isolate(gone) // raft may or may not send the removal; this way it never arrives
 	wait.Until(t, "the member is removed", func() bool { return g.leader().RemoveMember(testContext(t), gone.name) == nil })
+	g.net.heal()
 	select {
 	case who := <-told:
 		if who != gone.name {

@@ -72,7 +72,7 @@ type member struct {
 func electsByItself(cfg *Config) { cfg.HeartbeatTimeout = 300 * time.Millisecond }
 
 // newGroup starts n members, with m0 as their leader. No member begins an election by itself,
-// however slow the machine is, unless tweak calls electsByItself.
+// however slow the machine is, unless tweak gives it shorter timeouts.
 func newGroup(t testing.TB, n int, tweak func(*Config)) *group {
 	t.Helper()
 	g := &group{t: t, net: newNetwork(), dir: t.TempDir(), tweak: tweak}
@@ -97,12 +97,20 @@ func (m *member) bootstrap() {
 	defer electing.Wait()
 	electing.Go(func() {
 		if wait.For(func() bool { return hasServer(m.servers(), m.name) }) {
-			m.makeCandidate(m)
+			m.beginElection()
 		}
 	})
 	if err := m.Bootstrap(testContext(m.g.t), m.g.cluster, &record.Settings{Redundancy: 3, Quorum: 2}); err != nil {
 		m.g.t.Fatal(err)
 	}
+}
+
+// beginElection makes m a candidate now. It asks again if a call is lost.
+func (m *member) beginElection() {
+	wait.For(func() bool {
+		m.makeCandidate(m)
+		return m.raftNode().State() != raft.Follower
+	})
 }
 
 // makeCandidate makes another member begin an election now. It leaves alone one that has
@@ -233,6 +241,7 @@ func (g *group) leader() *member {
 	g.t.Helper()
 	var found *member
 	wait.Until(g.t, "a leader", func() bool {
+		found = nil
 		for _, m := range g.members {
 			if m.running && m.lead.now.Load().Leader && (found == nil || m.logs.Term() > found.logs.Term()) {
 				found = m
@@ -271,6 +280,17 @@ func (g *group) put(key, value string) protocol.Version {
 			g.t.Fatalf("put: %v %v", r, err)
 		}
 	}
+}
+
+// read reads through the present leader until one has answered.
+func (g *group) read(key string) (value string) {
+	g.t.Helper()
+	wait.Until(g.t, "a leader reads "+key, func() bool {
+		var err error
+		value, err = g.leader().get(testContext(g.t), pb.Level_LEVEL_LINEARIZABLE, key)
+		return err == nil
+	})
+	return value
 }
 
 func readKey(v state.View, key string) (string, error) {

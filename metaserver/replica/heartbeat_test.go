@@ -117,8 +117,8 @@ func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 	if err := <-newer; err != nil {
 		t.Fatal(err)
 	}
-	wait.Until(t, "the leader hears of the newer term, and steps down", func() bool { return !l.lead.now.Load().Leader })
-	l.makeCandidate(l)
+	wait.Until(t, "the leader hears of the newer term, and steps down", func() bool { return l.raftNode().State() == raft.Follower })
+	l.beginElection()
 	g.put("key", "after")
 	g.checkSameState()
 }

@@ -64,11 +64,9 @@ func TestReadsGoOnWithoutOneMember(t *testing.T) {
 	g.put("key", "value")
 	for _, m := range g.members {
 		g.isolate(m)
-		// Another member may have to be elected first.
-		wait.Until(t, "a read without "+m.name, func() bool {
-			got, err := g.leader().get(testContext(t), pb.Level_LEVEL_LINEARIZABLE, "key")
-			return err == nil && got == "value"
-		})
+		if got := g.read("key"); got != "value" {
+			t.Fatalf("read %q without %s", got, m.name)
+		}
 		g.net.heal()
 	}
 }

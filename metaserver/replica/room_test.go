@@ -104,10 +104,9 @@ func TestShortOfRoom(t *testing.T) {
 			why, _ := g.leader().Shortage()
 			return strings.Contains(why, m.name) && strings.Contains(why, "are left on the disk of")
 		})
-		wait.Until(t, "the old object is read", func() bool {
-			got, err := g.leader().get(testContext(t), pb.Level_LEVEL_LINEARIZABLE, key)
-			return err == nil && got == "value"
-		})
+		if got := g.read(key); got != "value" {
+			t.Fatalf("read %q", got)
+		}
 		wait.Until(t, "the old object is deleted", func() bool {
 			r, err := g.leader().Propose(testContext(t), deleteCommand(key))
 			if protocol.KindOf(err) == protocol.Full {
@@ -164,6 +163,24 @@ func TestAFollowerWithoutRoom(t *testing.T) {
 	})
 	g.put("key", "last")
 	g.checkSameState()
+}
+
+// TestAnOldReportOfAFullDiskIsKept: a member without space may have had to stop. The leader
+// still says why, long after the member's last answer.
+func TestAnOldReportOfAFullDiskIsKept(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3, nil)
+	l, gone := g.members[0], g.members[1]
+	gone.kill()
+	w := &l.watcher.room
+	w.measuring.Lock()
+	w.others = map[string]neighbour{gone.name: {Room: link.Room{Level: link.None, Text: "nothing is left"}, at: time.Now().Add(-24 * time.Hour)}}
+	w.asked = time.Time{}
+	w.measuring.Unlock()
+	l.awaitLook()
+	if why, without := l.Shortage(); why != "" || without[gone.name] != "nothing is left" {
+		t.Errorf("new objects are refused because of %q, and without space are %v", why, without)
+	}
 }
 
 // TestAnotherProgramFillsOneDisk: another program fills the disk of one member, a leader or

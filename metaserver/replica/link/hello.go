@@ -47,7 +47,7 @@ const (
 	StatusWrongCluster Status = 1
 	// StatusNotReady means that this member does not know its cluster yet.
 	StatusNotReady Status = 2
-	// StatusBusy means that this member has as many connections as it may have.
+	// StatusBusy means that this member has as many connections as it may have, or is muted.
 	StatusBusy Status = 3
 	// StatusUnsupported means that the role or format is unknown.
 	StatusUnsupported Status = 4
