@@ -14,6 +14,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -197,15 +198,13 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-func waitForLeader(t *testing.T, c *Cluster) int {
+func waitForLeader(t *testing.T, c *Cluster) (leader int) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		if i := c.Leader(); i >= 0 {
-			return i
-		}
-	}
-	t.Fatal("there is no leader")
-	return 0
+	wait.Until(t, "a leader", func() bool {
+		leader = c.Leader()
+		return leader >= 0
+	})
+	return leader
 }
 
 // freeBase finds a base port whose neighbours are free now.

@@ -360,7 +360,11 @@ func TestKeyOnAdminPort(t *testing.T) {
 		defer h.Close()
 		var q fasthttp.Request
 		var resp fasthttp.Response
-		err := h.Do(t.Context(), c.AdminEndpoints()[0], "/debug/pprof/cmdline", &q, &resp)
+		var err error
+		wait.Until(t, "a metaserver that leads is asked", func() bool {
+			err = h.Do(t.Context(), c.AdminEndpoints()[waitForLeader(t, c)], "/debug/pprof/cmdline", &q, &resp)
+			return resp.StatusCode() != http.StatusMisdirectedRequest && resp.StatusCode() != http.StatusServiceUnavailable
+		})
 		// The admin port does not repeat the id of the request, so this client takes no answer as a success.
 		if resp.StatusCode() != http.StatusOK && resp.StatusCode() != http.StatusUnauthorized {
 			t.Errorf("answered %d, %v", resp.StatusCode(), err)
@@ -376,14 +380,17 @@ func TestKeyOnAdminPort(t *testing.T) {
 			t.Fatal(err)
 		}
 		key := parseKey(t, made.GetKey().GetId(), made.GetSecret())
-		// A follower may hear of a new key a moment later.
-		if !wait.For(func() bool { return isRefused(source, key) == refused }) {
+		if isRefused(source, key) != refused {
 			t.Errorf("with a key that may %s, refused is not %v", grant, refused)
 		}
 		port := adminport.NewTLSClient(protocol.ID{}, source)
 		port.UseKey(key)
 		for range 2 { // the second request uses the same connection
-			if _, err := port.Hello(t.Context(), c.AdminEndpoints()[0]); refused != (protocol.KindOf(err) == protocol.Unauthorized) {
+			wait.Until(t, "a metaserver that leads is asked", func() bool {
+				_, err = port.Hello(t.Context(), c.AdminEndpoints()[waitForLeader(t, c)])
+				return protocol.KindOf(err) != protocol.NotLeader && protocol.KindOf(err) != protocol.Unavailable
+			})
+			if refused != (protocol.KindOf(err) == protocol.Unauthorized) {
 				t.Errorf("a command with a key that may %s: %v", grant, err)
 			}
 		}

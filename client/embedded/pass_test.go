@@ -358,7 +358,7 @@ func TestPutWhileNodesGetKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lacking := (c.Leader() + 1) % len(c.Endpoints())
+	lacking := (waitForLeader(t, c) + 1) % len(c.Endpoints())
 	secrets := filepath.Join(c.cfg.Dir, fmt.Sprintf("meta-%d", lacking+1), "ashlar-secrets.key")
 	restart := func(change error, seals bool) {
 		t.Helper()

@@ -74,7 +74,7 @@ func TestDoctor(t *testing.T) {
 	t.Parallel()
 	c := ashlartest.Start(t, func(cfg *embedded.Config) { cfg.Timing = dispatch.Timing{PingEvery: 50 * time.Millisecond} })
 	putRandom(t, c.Client(), 100_000)
-	at := c.Endpoints()[c.Leader()]
+	at := c.Endpoints()[0]
 	findWrong(t, at)
 	if code, stdout, _ := runCommand(t, nil, "doctor", "--endpoints", at); code != 0 || stdout != "All is well.\n" {
 		t.Errorf("a cluster that is well: exit %d, %q", code, stdout)
@@ -84,7 +84,11 @@ func TestDoctor(t *testing.T) {
 		t.Fatal(err)
 	}
 	findWrong(t, at, "blockserver-silent", "blocks-at-risk")
-	if err := errors.Join(c.KillBlockserver(1), c.KillBlockserver(2), c.KillMetaserver((c.Leader()+1)%3)); err != nil {
+	follower := 1
+	if c.Leader() == follower {
+		follower = 2
+	}
+	if err := errors.Join(c.KillBlockserver(1), c.KillBlockserver(2), c.KillMetaserver(follower)); err != nil {
 		t.Fatal(err)
 	}
 	var found []report.Finding
