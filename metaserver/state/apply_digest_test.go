@@ -43,8 +43,8 @@ func testSeed(tb testing.TB) uint64 {
 
 // TestDigest applies random commands to a table on Pebble and to one in memory, with
 // 100,000 commits if ASHLAR_FULL=1 and fewer otherwise. Both must have the same digest
-// after every entry, and the same rows at the end. The invariants are checked after every
-// tenth entry only, because that reads every row. TestTwin checks them after each.
+// after every entry, and the same rows at the end. A check of the invariants reads every
+// row, so the checks get rarer as the table grows. TestTwin checks after each entry.
 func TestDigest(t *testing.T) {
 	commits := runLength(100_000)
 	disk, err := table.OpenPebble(table.PebbleConfig{Dir: filepath.Join(t.TempDir(), "table"), Create: true})
@@ -63,6 +63,7 @@ func TestDigest(t *testing.T) {
 	memory.bootstrapAt(level, someNodes)
 	pebble.bootstrapAt(level, someNodes)
 	g := newGenerator(memory, draw)
+	var nextCheck uint64
 	for n := 0; n < commits; {
 		c := g.anyCommand()
 		if c.GetCommit() != nil {
@@ -71,6 +72,12 @@ func TestDigest(t *testing.T) {
 			continue
 		}
 		applyBoth(t, memory, pebble, g, c)
+		if memory.index >= nextCheck {
+			if err := state.Check(memory.table); err != nil {
+				t.Fatalf("entry %d: %v: %v", memory.index, c, err)
+			}
+			nextCheck = memory.index + uint64(max(10, memory.table.(*table.Memory).Len()/100))
+		}
 		if n%200 == 0 {
 			// A machine that is opened again must continue as if nothing had happened.
 			pebble = newMachineOn(t, disk)
@@ -99,12 +106,6 @@ func applyBoth(t *testing.T, memory, pebble *machine, g *generator, c *record.Co
 	}
 	if one.Kind == 0 && c.GetCommit().GetCall() == nil && c.GetCommit() != nil && bytes.Equal(before, after) {
 		t.Fatalf("entry %d: %v: the digest does not see the commit", memory.index, c)
-	}
-	if memory.index%10 != 0 {
-		return
-	}
-	if err := state.Check(memory.table); err != nil {
-		t.Fatalf("entry %d: %v: %v", memory.index, c, err)
 	}
 }
 
