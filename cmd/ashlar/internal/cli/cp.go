@@ -11,8 +11,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/protocol"
@@ -133,7 +133,7 @@ func (f *cpFlags) copyOut(ctx context.Context, a *app.App, from, to string) erro
 		return err
 	}
 	return f.copyTree(ctx, a, "get "+o.String(), "to "+to, func(cfg transfer.Config) (transfer.Summary, error) {
-		return transfer.Download(ctx, cfg, o.Bucket, o.Key, to)
+		return transfer.Download(ctx, cfg, o, to)
 	})
 }
 
@@ -146,7 +146,7 @@ func (f *treeFlags) upload(ctx context.Context, a *app.App, from, to, contentTyp
 	}
 	return f.copyTree(ctx, a, "put "+o.String(), "to "+place.Scheme+o.String(), func(cfg transfer.Config) (transfer.Summary, error) {
 		cfg.ContentType, cfg.Metadata, cfg.Options = contentType, metadata, opts
-		return transfer.Upload(ctx, cfg, from, o.Bucket, strings.TrimSuffix(o.Key, "/"))
+		return transfer.Upload(ctx, cfg, from, place.Object{Bucket: o.Bucket, Key: strings.TrimSuffix(o.Key, "/")})
 	})
 }
 

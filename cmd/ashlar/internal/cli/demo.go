@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
@@ -88,13 +89,13 @@ type demoTour struct {
 
 func (t *demoTour) run(ctx context.Context) error {
 	in, err := t.copyTree("put", func(cfg transfer.Config) (transfer.Summary, error) {
-		return transfer.Upload(ctx, cfg, t.from, "demo", "first")
+		return transfer.Upload(ctx, cfg, t.from, place.Object{Bucket: "demo", Key: "first"})
 	})
 	if err != nil {
 		return err
 	}
 	if _, err := t.copyTree("again", func(cfg transfer.Config) (transfer.Summary, error) {
-		return transfer.Upload(ctx, cfg, t.from, "demo", "second")
+		return transfer.Upload(ctx, cfg, t.from, place.Object{Bucket: "demo", Key: "second"})
 	}); err != nil {
 		return err
 	}
@@ -102,7 +103,7 @@ func (t *demoTour) run(ctx context.Context) error {
 		return err
 	}
 	if _, err := t.copyTree("get", func(cfg transfer.Config) (transfer.Summary, error) {
-		return transfer.Download(ctx, cfg, "demo", "first", t.back)
+		return transfer.Download(ctx, cfg, place.Object{Bucket: "demo", Key: "first"}, t.back)
 	}); err != nil {
 		return err
 	}

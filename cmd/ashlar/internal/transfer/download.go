@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -15,16 +16,14 @@ import (
 // maxTarget is the maximum size of an object that stores a symbolic link, in bytes.
 const maxTarget = 4096
 
-// Download copies every object under prefix into the folder dir. The path below dir is
-// the part of the name after prefix and its "/". Files that dir already has are skipped.
-func Download(ctx context.Context, cfg Config, bucket, prefix, dir string) (Summary, error) {
+// Download copies every object below the folder from into the folder dir. Files that dir
+// already has are skipped.
+func Download(ctx context.Context, cfg Config, from place.Object, dir string) (Summary, error) {
 	m, err := newMover(cfg, "download")
 	if err != nil {
 		return Summary{}, err
 	}
-	if prefix != "" {
-		prefix = strings.TrimSuffix(prefix, "/") + "/"
-	}
+	bucket, prefix := from.Bucket, from.Below()
 	if err := m.checkAny(ctx, bucket, prefix); err != nil {
 		return Summary{}, err
 	}

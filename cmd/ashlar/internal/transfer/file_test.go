@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
 )
@@ -117,7 +118,7 @@ func TestDeletedFilesAreNoFailures(t *testing.T) {
 			Options: []client.Option{client.WithFinalMetadata(func() (map[string]string, error) { return nil, removeRest() })},
 			Failed:  func(name string, _ error) { failed[filepath.Base(name)] = true },
 			Note:    func(name, _ string) { noted[filepath.Base(name)] = true },
-		}, dir, "bucket", fmt.Sprint(all))
+		}, dir, place.Object{Bucket: "bucket", Key: fmt.Sprint(all)})
 		missed := noted
 		if all {
 			missed = failed
@@ -165,8 +166,12 @@ func TestCopyAgainInATerminal(t *testing.T) {
 			write("c")
 		}
 		for _, transfer := range []func(Config) (Summary, error){
-			func(cfg Config) (Summary, error) { return Upload(t.Context(), cfg, from, "bucket", "tree") },
-			func(cfg Config) (Summary, error) { return Download(t.Context(), cfg, "bucket", "tree", to) },
+			func(cfg Config) (Summary, error) {
+				return Upload(t.Context(), cfg, from, place.Object{Bucket: "bucket", Key: "tree"})
+			},
+			func(cfg Config) (Summary, error) {
+				return Download(t.Context(), cfg, place.Object{Bucket: "bucket", Key: "tree"}, to)
+			},
 		} {
 			p := (&terminal.Screen{Err: io.Discard, Live: true}).ShowProgress("tree", 0)
 			s, err := transfer(Config{Client: c, Parallel: 2, Progress: p})
@@ -199,7 +204,7 @@ func TestUploadTellsOfLosses(t *testing.T) {
 		Client: c, Parallel: 2,
 		Failed: func(name string, err error) { told[filepath.Base(name)] = err.Error() },
 		Note:   func(name, what string) { told[filepath.Base(name)] = what },
-	}, dir, "losses", "")
+	}, dir, place.Object{Bucket: "losses"})
 	if app.ExitCode(err) != app.ExitPartial || s.Files != 2 || s.Failed != 2 || len(told) != 3 || told["plain"] != "" {
 		t.Fatalf("%+v, %v, told %q", s, err, told)
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -25,17 +26,14 @@ type upload struct {
 	have *client.Object
 }
 
-// Upload stores everything below the folder dir under prefix. prefix is the beginning of
-// the names, without a "/" at its end; it may be empty. Objects that are the same already
-// are skipped. If dir is empty, it is stored as an object that marks an empty folder.
-func Upload(ctx context.Context, cfg Config, dir, bucket, prefix string) (Summary, error) {
+// Upload stores everything below the folder dir in the folder to. Objects that are the same
+// already are skipped. If dir is empty, it is stored as an object that marks an empty folder.
+func Upload(ctx context.Context, cfg Config, dir string, to place.Object) (Summary, error) {
 	m, err := newMover(cfg, "upload")
 	if err != nil {
 		return Summary{}, err
 	}
-	if prefix != "" {
-		prefix = strings.TrimSuffix(prefix, "/") + "/"
-	}
+	bucket, prefix := to.Bucket, to.Below()
 	m.root.path = dir
 	if m.root.info, err = os.Stat(dir); err != nil {
 		return m.summarize(err)
