@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
@@ -391,28 +392,36 @@ func TestNoLeader(t *testing.T) {
 }
 
 func TestClose(t *testing.T) {
-	w := newWorld(t)
-	c := w.Open(client.Config{})
-	content := randomBytes(w.rng, 12<<20)
-	w.put("bucket", "object", content)
+	// Close gives up after two seconds, and an election may take longer.
+	w := newWorld(t, ashlartest.WithMetaservers(1))
+	// A client closes an idle session by itself after an upload, so c uploads nothing.
+	writer, c := w.Open(client.Config{}), w.Open(client.Config{})
+	for name, size := range map[string]int{"object": 12 << 20, "small": 1} {
+		if _, err := writer.Put(t.Context(), "bucket", name, bytes.NewReader(randomBytes(w.rng, size))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := writer.Close(); err != nil {
+		t.Fatal(err)
+	}
+	wait.Until(t, "the writer's session is closed", func() bool { return w.counters().GetSessions() == 0 })
 	r, err := c.Get(t.Context(), "bucket", "object")
 	if err != nil {
 		t.Fatal(err)
 	}
-	before := w.counters().GetSessions()
-	if _, err := c.Put(t.Context(), "bucket", "small", strings.NewReader("x")); err != nil {
+	if err := c.Delete(t.Context(), "bucket", "small"); err != nil {
 		t.Fatal(err)
 	}
-	if got := w.counters().GetSessions(); got != before+1 {
-		t.Errorf("%d sessions after a change, %d before", got, before)
+	if got := w.counters().GetSessions(); got != 1 {
+		t.Errorf("%d sessions after a change", got)
 	}
 	for range 2 {
 		if err := c.Close(); err != nil {
 			t.Error(err)
 		}
 	}
-	if got := w.counters().GetSessions(); got != before {
-		t.Errorf("%d sessions after Close, %d before", got, before)
+	if got := w.counters().GetSessions(); got != 0 {
+		t.Errorf("%d sessions after Close", got)
 	}
 	if _, err := c.Put(t.Context(), "bucket", "late", strings.NewReader("x")); !errors.Is(err, client.ErrCanceled) {
 		t.Errorf("put after Close: %v", err)
