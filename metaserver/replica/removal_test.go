@@ -102,9 +102,7 @@ func TestAReplacedLeaderTellsNobodyThatItIsRemoved(t *testing.T) {
 	})
 	old := g.leader()
 	others := g.others(old)
-	if !old.isRemovedForSure("nobody") {
-		t.Error("a leader does not say who is no member")
-	}
+	wait.Until(t, "a leader says who is no member", func() bool { return old.isRemovedForSure("nobody") })
 	g.isolate(old)
 	wait.Until(t, "a certain other member leads", func() bool {
 		if others[1].lead.now.Load().Leader {

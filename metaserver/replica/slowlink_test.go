@@ -41,13 +41,13 @@ func TestALateMemberCatchesUpOnASlowLink(t *testing.T) {
 		timeout = time.Second // the timeout of a call, which is enough for 4 MiB
 		entries = 64
 	)
-	var late atomic.Pointer[member]
+	var lateAddress atomic.Value
 	g := newGroup(t, 3, func(c *Config) {
 		c.DialTimeout = timeout
 		inner := c.dial
 		c.dial = func(ctx context.Context, a string) (net.Conn, error) {
 			conn, err := inner(ctx, a)
-			if m := late.Load(); err == nil && m != nil && m.address == a {
+			if err == nil && lateAddress.Load() == a {
 				return &narrow{conn, rate}, nil
 			}
 			return conn, err
@@ -56,7 +56,7 @@ func TestALateMemberCatchesUpOnASlowLink(t *testing.T) {
 	l := g.leader()
 	m := g.others(l)[0]
 	m.kill()
-	late.Store(m)
+	lateAddress.Store(m.address)
 	value := strings.Repeat("x", 3000)
 	first, _ := l.logs.LastIndex()
 	wait.Until(t, "many large entries", func() bool {
