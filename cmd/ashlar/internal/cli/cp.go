@@ -22,7 +22,6 @@ import (
 type cpFlags struct {
 	recursive, noWait bool
 	versionID         string
-	at                moment
 	treeFlags
 }
 
@@ -31,6 +30,8 @@ type treeFlags struct {
 	parallel int
 	checksum bool
 	choice   choiceFlags
+	// Only cp sets this.
+	at moment
 	// Only sync sets these.
 	sync, deletes  bool
 	bytesPerSecond int64

@@ -1,4 +1,4 @@
-package cli
+package cli_test
 
 import (
 	"net/http"
@@ -48,11 +48,13 @@ func newImportTest(t *testing.T) *importTest {
 // expect runs a command, and returns what it prints. A negative code stands for any.
 func (t *importTest) expect(code int, part string, args ...string) string {
 	t.Helper()
-	got, stdout, stderr := runCommand(t.T, nil, append(args, t.flags...)...)
-	if t.Logf("ashlar %s\n%s%s", strings.Join(args, " "), stdout, stderr); got != code && code >= 0 || !strings.Contains(stdout+stderr, part) {
-		t.Fatalf("exit %d; want %d and %q", got, code, part)
+	cmd := command(t.T, append(args, t.flags...)...)
+	out, err := cmd.CombinedOutput()
+	t.Logf("ashlar %s\n%s", strings.Join(args, " "), out)
+	if got := cmd.ProcessState.ExitCode(); got != code && code >= 0 || !strings.Contains(string(out), part) {
+		t.Fatalf("exit %d (%v); want %d and %q", got, err, code, part)
 	}
-	return stdout + stderr
+	return string(out)
 }
 
 // TestImportCommand copies a bucket of the cluster into another one, through its gateway.
