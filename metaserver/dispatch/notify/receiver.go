@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -62,11 +63,17 @@ func isVisible(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-// checkAddress refuses link-local addresses, because clouds serve a machine's credentials there, and whoever controls
-// the receiver's name can point it anywhere.
+// metadataServices are those that are not link-local: Amazon's and Google's for IPv6, and Alibaba's.
+var metadataServices = []string{"fd00:ec2::254", "fd20:ce::254", "100.100.100.200"}
+
+// checkAddress refuses the addresses at which clouds serve a machine's credentials, because whoever controls the
+// receiver's name can point it anywhere.
 func checkAddress(address netip.Addr) error {
-	if address = address.Unmap(); address.IsLinkLocalUnicast() || address.IsMulticast() || address.IsUnspecified() {
+	switch address = address.Unmap().WithZone(""); {
+	case address.IsLinkLocalUnicast() || address.IsMulticast() || address.IsUnspecified():
 		return protocol.Errorf(protocol.InvalidArgument, "a webhook cannot be at %s, which is a link-local, multicast or unspecified address", address)
+	case slices.Contains(metadataServices, address.String()):
+		return protocol.Errorf(protocol.InvalidArgument, "a webhook cannot be at %s, which is the metadata service of a cloud", address)
 	}
 	return nil
 }
@@ -79,16 +86,16 @@ type receiver struct {
 	openToken func(*record.Webhook) (string, error)
 	client    *http.Client
 	slots     chan struct{}
+	// checkAddress is replaced in tests, which have only loopback to refuse.
+	checkAddress func(netip.Addr) error
 }
 
 func newReceiver(row *record.Webhook, openToken func(*record.Webhook) (string, error)) *receiver {
-	dialer := &net.Dialer{Timeout: requestTimeout, Control: func(_, address string, _ syscall.RawConn) error {
-		at, err := netip.ParseAddrPort(address)
-		if err != nil {
-			return err
-		}
-		return checkAddress(at.Addr())
-	}}
+	r := &receiver{
+		row: row, version: state.VersionFromPB(row.GetVersion()), batch: max(1, int(row.GetTarget().GetBatch())),
+		openToken: openToken, slots: make(chan struct{}, maxRequests), checkAddress: checkAddress,
+	}
+	dialer := &net.Dialer{Timeout: requestTimeout, Control: r.guardDial}
 	transport := &http.Transport{
 		DialContext: dialer.DialContext, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12}, TLSHandshakeTimeout: requestTimeout,
 		MaxIdleConnsPerHost: maxRequests, IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxResponse, DisableCompression: true,
@@ -97,10 +104,17 @@ func newReceiver(row *record.Webhook, openToken func(*record.Webhook) (string, e
 		transport.TLSClientConfig.RootCAs = x509.NewCertPool()
 		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(ca)
 	}
-	return &receiver{
-		row: row, version: state.VersionFromPB(row.GetVersion()), batch: max(1, int(row.GetTarget().GetBatch())), openToken: openToken, slots: make(chan struct{}, maxRequests),
-		client: &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
+	r.client = &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	return r
+}
+
+// guardDial sees each address after the name was resolved, and before a packet is sent.
+func (r *receiver) guardDial(_, address string, _ syscall.RawConn) error {
+	at, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return err
 	}
+	return r.checkAddress(at.Addr())
 }
 
 func (r *receiver) close() { r.client.CloseIdleConnections() }
