@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/xml"
 	"net/http"
+	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
@@ -90,7 +92,10 @@ func (d notificationDocument) toRules() (rules []client.NotificationRule, err er
 		if err != nil {
 			return nil, err
 		}
-		rules = append(rules, r)
+		// `mc event add --ignore-existing` sends its rule once more at each run.
+		if !slices.ContainsFunc(rules, func(earlier client.NotificationRule) bool { return reflect.DeepEqual(earlier, r) }) {
+			rules = append(rules, r)
+		}
 	}
 	return rules, nil
 }

@@ -50,12 +50,13 @@ func testNotifications(t *testing.T, w *world) {
 	w.must(200, "PUT", path, "<NotificationConfiguration/>")
 	w.must(501, "PUT", path, "<NotificationConfiguration><TopicConfiguration/></NotificationConfiguration>")
 	w.must(200, "PUT", path, document("<Queue>arn:aws:sqs:us-east-1:000000000000:hook</Queue>"+event))
-	w.must(200, "PUT", path, document(rule))
+	w.must(200, "PUT", path, document(rule+"</QueueConfiguration><QueueConfiguration>"+rule))
 	for _, c := range []struct{ rule, refusal string }{
 		{"<Queue>arn:minio:sqs::other:webhook</Queue>" + event, "ashlar webhook set"},
 		{"<Queue>http://receiver.invalid/</Queue>" + event, "the ARN of a webhook"},
 		{queue, "names no event"},
 		{queue + "<Event>s3:ObjectAccessed:*</Event>", "reads are not reported"},
+		{queue + "<Event>s3:ObjectCreated:Copy</Event>", "reported as puts"},
 		{queue + event + "<Filter><Key>" + prefix + "</Key></Filter>", "MalformedXML"},
 		{queue + event + "<Filter><S3Key>" + prefix + prefix + "</S3Key></Filter>", "one prefix"},
 	} {
@@ -84,7 +85,8 @@ func TestProgramsNotifications(t *testing.T) {
 	w.runProgram("mc", `
 		mc mb a/notified
 		mc event add a/notified arn:ashlar:sqs::hook:webhook --event put,delete --suffix .txt
-		mc event ls a/notified | grep hook:webhook | grep '[.]txt'
+		mc event add a/notified arn:ashlar:sqs::hook:webhook --event put,delete --suffix .txt --ignore-existing
+		test "$(mc event ls a/notified | grep -c 'hook:webhook.*[.]txt')" = 1
 		echo abc >a.txt
 		mc cp a.txt a/notified/`, nil)
 	await("s3:ObjectCreated:Put|notified/a.txt||a.txt")

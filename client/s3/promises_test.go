@@ -30,9 +30,9 @@ var (
 		?key-marker ?version-id-marker ?upload-id-marker ?max-uploads ?max-parts ?part-number-marker ?max-buckets ?bucket-region
 		?annotation-prefix ?max-annotation-results`)
 	// In S3 too, these mean nothing for a bucket without replication, archives, MFA and payment by the requester. Nobody has
-	// to confirm a policy, because an operator can always remove it.
+	// to confirm a policy, because an operator can always remove it. No destination gets a test event.
 	ignoredNames = strings.Fields(`x-amz-bucket-object-lock-token x-amz-mfa x-amz-optional-object-attributes x-amz-request-payer x-amz-sdk-checksum-algorithm
-		x-amz-confirm-remove-self-bucket-access`)
+		x-amz-confirm-remove-self-bucket-access x-amz-skip-destination-validation`)
 )
 
 // modelRequest is the shortest request of an operation in testdata/s3-model.txt.

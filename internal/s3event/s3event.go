@@ -27,10 +27,12 @@ const (
 	tagged       = "s3:ObjectTagging:Put"
 	untagged     = "s3:ObjectTagging:Delete"
 	aclPut       = "s3:ObjectAcl:Put"
+	copied       = "s3:ObjectCreated:Copy"
+	posted       = "s3:ObjectCreated:Post"
 )
 
 // known has the events that a configuration may name. A copy and the post of a form are reported as puts.
-var known = []string{put, completed, retention, legalHold, removed, marked, expired, expiryMarked, tagged, untagged, aclPut, "s3:ObjectCreated:Copy", "s3:ObjectCreated:Post"}
+var known = []string{put, completed, retention, legalHold, removed, marked, expired, expiryMarked, tagged, untagged, aclPut, copied, posted}
 
 // Name returns the type of an event, such as s3:ObjectCreated:Put. An update of several things is named after the first.
 func Name(e *pb.FeedEvent) string {
@@ -78,9 +80,19 @@ func Matches(pattern, name string) bool {
 	return pattern == name || isGroup && strings.HasPrefix(name, group+":") && (group == "s3" || name != retention && name != legalHold)
 }
 
+// MatchesAny is Matches for several patterns.
+func MatchesAny(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return Matches(pattern, name) })
+}
+
 // IsKnown reports whether a pattern selects any event that a configuration may name.
 func IsKnown(pattern string) bool {
 	return slices.ContainsFunc(known, func(name string) bool { return Matches(pattern, name) })
+}
+
+// MissesCopies reports whether patterns ask for copies or posts of forms, but not for the puts as which these are reported.
+func MissesCopies(patterns []string) bool {
+	return (slices.Contains(patterns, copied) || slices.Contains(patterns, posted)) && !MatchesAny(patterns, put)
 }
 
 // Message is the body of one notification.

@@ -75,6 +75,9 @@ func checkEventNames(c *pb.BucketChange) error {
 	var n pb.Notifications
 	_ = n.UnmarshalVT(c.Settings[at].GetValue()) // propose reports a wrong form or size
 	for _, r := range n.GetRules() {
+		if s3event.MissesCopies(r.GetEvents()) {
+			return protocol.Errorf(protocol.InvalidArgument, "copies and posts of forms are reported as puts; add s3:ObjectCreated:Put to the rule")
+		}
 		for _, pattern := range r.GetEvents() {
 			switch {
 			case strings.HasPrefix(pattern, "s3:ObjectAccessed:"):

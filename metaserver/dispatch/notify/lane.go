@@ -3,7 +3,6 @@ package notify
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -140,8 +139,7 @@ func (l *lane) readPage(r state.Reader) (p page, err error) {
 func selectRule(rules []*pb.NotificationRule, e *pb.FeedEvent) *pb.NotificationRule {
 	name := s3event.Name(e)
 	for _, r := range rules {
-		if strings.HasPrefix(e.GetName(), r.GetPrefix()) && strings.HasSuffix(e.GetName(), r.GetSuffix()) &&
-			slices.ContainsFunc(r.GetEvents(), func(pattern string) bool { return s3event.Matches(pattern, name) }) {
+		if strings.HasPrefix(e.GetName(), r.GetPrefix()) && strings.HasSuffix(e.GetName(), r.GetSuffix()) && s3event.MatchesAny(r.GetEvents(), name) {
 			return r
 		}
 	}
