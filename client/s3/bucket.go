@@ -146,6 +146,9 @@ type bucketList struct {
 
 // listBuckets lists the caller's buckets, as far as the key may list them.
 func (q *request) listBuckets() error {
+	if q.query.Has("events") { // mc hides the message of NotImplemented.
+		return refuse("InvalidRequest", "each bucket has its own change feed; name one, as in `mc watch ALIAS/BUCKET`")
+	}
 	limit := maxBuckets
 	if text := q.query.Get("max-buckets"); text != "" {
 		n, err := strconv.Atoi(text)

@@ -81,6 +81,9 @@ type Gateway struct {
 	standing  knownStanding
 	admission *admission
 	prober    prober
+	// watches ends with EndWatches.
+	watches    context.Context
+	endWatches context.CancelFunc
 }
 
 // New returns a gateway to the cluster of cfg.Client, which must stay open.
@@ -118,7 +121,9 @@ func newGateway(cfg Config) *Gateway {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	watches, endWatches := context.WithCancel(context.Background())
 	return &Gateway{
+		watches: watches, endWatches: endWatches,
 		cfg: cfg, client: cfg.Client, tickets: newTickets(cfg), createsRows: cfg.Client.CreatesRows,
 		rules: recent.New[knownRules](cfg.Now),
 		rows:  recent.New[client.Bucket](cfg.Now), old: legacy.New(cfg.Client, cfg.Now), admission: newAdmission(cfg),

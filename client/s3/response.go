@@ -123,6 +123,8 @@ func (q *request) finishAnswer(err error, abort bool) Cut {
 	switch {
 	case errors.Is(context.Cause(q.ctx()), http.ErrServerClosed):
 		cut = CutByShutdown
+	case errors.Is(err, errWatchEnded):
+		cut, level = CutByShutdown, slog.LevelInfo
 	case errors.Is(a.failed, os.ErrDeadlineExceeded):
 		cut = CutByStall
 	case a.failed != nil || q.ctx().Err() != nil:

@@ -38,7 +38,7 @@ const (
 	CutByStall Cut = "stall"
 	// CutByFault means that the cluster or the gateway has failed.
 	CutByFault Cut = "fault"
-	// CutByShutdown means that the server has ended the request's context with the cause http.ErrServerClosed.
+	// CutByShutdown means that the server has ended the request's context with the cause http.ErrServerClosed, or has called EndWatches.
 	CutByShutdown Cut = "shutdown"
 )
 

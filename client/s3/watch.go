@@ -1,9 +1,9 @@
 package s3
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -23,18 +23,24 @@ const (
 	watchPause = time.Second
 )
 
+// EndWatches cuts the streams of `mc watch`, also those that begin later. They never end by themselves, so a server
+// calls it when it shuts down, as with http.Server.RegisterOnShutdown.
+func (g *Gateway) EndWatches() { g.endWatches() }
+
+var errWatchEnded = refuse("InvalidRequest", "the gateway is shutting down; watch again")
+
 // listen is MinIO's ListenBucketNotification, which `mc watch` sends: the changes from now on, one line of JSON each,
 // until the client leaves. It waits out an outage of the cluster, because the request has no cursor to come back with.
 // After any other error the connection is cut, so that the client does not take the end for a normal one.
 func (q *request) listen() error {
 	feed := client.FeedQuery{Prefix: q.query.Get("prefix"), Limit: watchPage}
-	if !q.key.allows(List, q.bucket, feed.Prefix) {
-		return refuse("AccessDenied", "the key may not list this")
-	}
-	page, err := q.gateway.client.ReadFeedMessage(q.ctx(), q.bucket, feed)
+	page, err := q.readFeed(q.ctx(), feed)
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithCancel(q.ctx())
+	defer cancel()
+	defer context.AfterFunc(q.gateway.watches, cancel)()
 	q.streams, feed.Wait = true, watchPing
 	q.answer.Header().Set("Content-Type", "application/x-ndjson")
 	q.answer.Header().Set("X-Accel-Buffering", "no") // Otherwise nginx holds the lines back.
@@ -47,24 +53,51 @@ func (q *request) listen() error {
 				return nil // the client has left
 			}
 		}
-		page, err = q.gateway.client.ReadFeedMessage(q.ctx(), q.bucket, feed)
+		page, err = q.readFeed(ctx, feed)
 		switch kind := protocol.KindOf(err); {
 		case q.ctx().Err() != nil:
 			return nil
+		case ctx.Err() != nil:
+			return errWatchEnded
 		case kind == protocol.Unavailable || kind == protocol.Busy || kind == protocol.UnknownOutcome:
-			sleep.For(q.ctx(), watchPause)
+			sleep.For(ctx, watchPause)
 		case err != nil:
 			return err
 		}
 	}
 }
 
+// readFeed returns a page if the client may still have it.
+func (q *request) readFeed(ctx context.Context, feed client.FeedQuery) (*pb.FeedAnswer, error) {
+	page, err := q.gateway.client.ReadFeedMessage(ctx, q.bucket, feed)
+	if refusal := q.checkWatcher(ctx, feed.Prefix); refusal != nil {
+		return nil, refusal
+	}
+	return page, err
+}
+
+// checkWatcher looks the key up again, because a stream can outlive it. For a key with a ticket the metaservers do that.
+func (q *request) checkWatcher(ctx context.Context, prefix string) error {
+	if q.ticket != nil || q.signed == nil {
+		return nil
+	}
+	key, err := q.gateway.cfg.Keys.FindKey(ctx, q.keyID, q.signed.at)
+	if err == nil && (key.Secret != q.key.Secret || !key.allows(List, q.bucket, prefix)) {
+		return refuse("AccessDenied", "the key may not list this")
+	}
+	return explainKey(q.keyID, err)
+}
+
 // selectEvents ignores patterns that match nothing here, because mc also asks for reads by default.
 func (q *request) selectEvents(events []*pb.FeedEvent) (messages []s3event.Message) {
 	source := s3event.Source{Bucket: q.bucket, Owner: q.row.Owner, Region: q.gateway.cfg.Region}
+	wanted := q.query["events"]
 	for _, e := range events {
+		if !s3event.MatchesAny(wanted, s3event.Name(e)) {
+			e.Cause = 0 // In MinIO's stream an expiry is a removal, and `mc mirror --watch` relies on that.
+		}
 		name := s3event.Name(e)
-		if !strings.HasSuffix(e.GetName(), q.query.Get("suffix")) || !slices.ContainsFunc(q.query["events"], func(p string) bool { return s3event.Matches(p, name) }) {
+		if !s3event.MatchesAny(wanted, name) || !strings.HasSuffix(e.GetName(), q.query.Get("suffix")) {
 			continue
 		}
 		e.Key, e.From = "", nil // The gateway may have read them with an operator's rights.

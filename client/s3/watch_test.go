@@ -2,13 +2,17 @@ package s3_test
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/internal/tier"
 )
@@ -18,6 +22,9 @@ func testListen(t *testing.T, w *world) {
 	w.must(200, "PUT", "/listen", "")
 	if got := w.must(400, "GET", listen, ""); !strings.Contains(got.body, "--feed") {
 		t.Errorf("without a feed: %s", got.body)
+	}
+	if got := w.must(400, "GET", "/?events=s3%3AObjectCreated%3A%2A", ""); !strings.Contains(got.body, "ALIAS/BUCKET") {
+		t.Errorf("without a bucket: %s", got.body)
 	}
 	setFeed := func(keep time.Duration) {
 		if _, err := w.c.SetBucket(t.Context(), "listen", client.BucketChange{FeedKeep: &keep}); err != nil {
@@ -29,19 +36,12 @@ func testListen(t *testing.T, w *world) {
 		t.Errorf("without a key: %d %s", got.status, got.body)
 	}
 	w.must(200, "PUT", "/listen/in/before.txt", "")
-	r := w.request("GET", listen, "")
-	sign(r, w.key, time.Now(), hashHex(""))
-	stream, err := w.server.Client().Do(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer stream.Body.Close()
+	lines := w.watch(listen)
 	w.must(200, "PUT", "/listen/out/a.txt", "")
 	w.must(200, "PUT", "/listen/in/a.jpg", "")
 	etag := w.must(200, "PUT", "/listen/in/a b.txt", "abc").header.Get("ETag")
 	w.must(200, "PUT", "/listen/in/a b.txt?tagging", "<Tagging><TagSet/></Tagging>")
 	w.must(204, "DELETE", "/listen/in/a b.txt", "")
-	lines := bufio.NewScanner(stream.Body)
 	for _, want := range []string{"s3:ObjectCreated:Put in/a b.txt " + strings.Trim(etag, `"`), "s3:ObjectRemoved:Delete in/a b.txt "} {
 		var m s3event.Message
 		for len(m.Records) == 0 {
@@ -54,10 +54,61 @@ func testListen(t *testing.T, w *world) {
 		}
 	}
 	setFeed(0)
+	w.mustBeCut(lines)
+}
+
+// watch returns the lines of a stream that has begun.
+func (w *world) watch(path string) *bufio.Scanner {
+	w.t.Helper()
+	r := w.request("GET", path, "")
+	sign(r, w.key, time.Now(), hashHex(""))
+	stream, err := w.server.Client().Do(r)
+	if err != nil || stream.StatusCode != 200 {
+		w.t.Fatal(stream, err)
+	}
+	w.t.Cleanup(func() { _ = stream.Body.Close() })
+	return bufio.NewScanner(stream.Body)
+}
+
+// mustBeCut fails if a stream has another event, or a normal end.
+func (w *world) mustBeCut(lines *bufio.Scanner) {
+	w.t.Helper()
 	for lines.Scan() {
+		if strings.Contains(lines.Text(), "eventName") {
+			w.t.Fatalf("the stream goes on with %s", lines.Text())
+		}
 	}
 	if lines.Err() == nil {
-		t.Error("the stream has ended as if nothing could be missing")
+		w.t.Error("the stream has ended as if nothing could be missing")
+	}
+}
+
+// changingKey is a source of one key that can be replaced.
+type changingKey struct{ atomic.Pointer[s3.OneKey] }
+
+func (k *changingKey) FindKey(ctx context.Context, id string, at s3.SigningPlace) (s3.Key, error) {
+	return k.Load().FindKey(ctx, id, at)
+}
+
+func TestWatchEndsWithItsKey(t *testing.T) {
+	g := newGranted(t)
+	_, err := g.c.CreateBucket(t.Context(), "docs", client.BucketChange{FeedKeep: new(time.Hour)})
+	g.noError(err)
+	mustEnd := func(endKey func()) {
+		t.Helper()
+		lines := g.watch("/docs?events=s3%3AObjectCreated%3A%2A")
+		endKey()
+		g.check(g.c.Put(t.Context(), "docs", "later", strings.NewReader("a")))
+		g.mustBeCut(lines)
+	}
+	mustEnd(func() { g.noError(admin.New(g.c).RevokeKey(t.Context(), g.key.ID)) })
+
+	var keys changingKey
+	g.server = g.serve(s3.Config{Keys: &keys})
+	for _, next := range []s3.OneKey{{ID: "other", Secret: "first"}, {ID: "local", Secret: "second"}} {
+		g.key = s3.OneKey{ID: "local", Secret: "first"}
+		keys.Store(new(g.key))
+		mustEnd(func() { keys.Store(&next) })
 	}
 }
 
@@ -69,6 +120,9 @@ func TestProgramsWatch(t *testing.T) {
 	}
 	// Nothing tells when mc has begun to listen, so the script writes until it has.
 	w.runProgram("mc", `
+		mc mb a/unwatched
+		(mc watch a/unwatched 2>&1 || true) | grep 'ashlar bucket set unwatched --feed 7d'
+		(mc watch a 2>&1 || true) | grep 'mc watch ALIAS/BUCKET'
 		mc watch --json a/watched >events 2>&1 &
 		trap "kill $!" EXIT
 		for try in $(seq 300); do

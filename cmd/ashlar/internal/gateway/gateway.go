@@ -150,6 +150,9 @@ func runGateway(ctx context.Context, handler *front, cfg Config) (err error) {
 	if err == nil {
 		handler.gateway, err = s3.New(cfg.S3)
 	}
+	if err == nil {
+		context.AfterFunc(ctx, handler.gateway.EndWatches)
+	}
 	if err == nil && cfg.Metrics != nil {
 		cfg.Metrics.watchCache(cfg.S3.Client)
 		cfg.Metrics.watchMemory(handler.gateway, cfg.Limits.Memory)

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -29,6 +30,7 @@ import (
 type running struct {
 	t       *testing.T
 	address string
+	client  *client.Client
 	signed  s3test.Client
 	metrics *Metrics
 	// stop ends the gateway, and waits for that.
@@ -43,7 +45,7 @@ func startGateway(t *testing.T, cfg Config, wrap func(net.Listener) net.Listener
 		t.Fatal(err)
 	}
 	c, key := cluster.Client(), NewKey()
-	g := &running{t: t, address: listener.Addr().String(), metrics: NewMetrics()}
+	g := &running{t: t, address: listener.Addr().String(), client: c, metrics: NewMetrics()}
 	g.signed = s3test.Client{Endpoint: "http://" + g.address, Key: key}
 	if cfg.Limits, err = (Resources{Memory: unlimited, Files: unlimited}).Fit(cfg.Limits); err != nil {
 		t.Fatal(err)
@@ -148,5 +150,23 @@ func TestCutsAreCounted(t *testing.T) {
 	g.stop()
 	if !g.hasMetric(`ashlar_s3_responses_cut_total{cause="shutdown"} 1`) || !g.hasMetric(`ashlar_s3_responses_cut_total{cause="fault"} 0`) {
 		t.Error("the download that the stop has ended is not counted as such")
+	}
+}
+
+// TestWatchDoesNotHoldShutdown: the stream is cut, so its client knows that it misses events.
+func TestWatchDoesNotHoldShutdown(t *testing.T) {
+	g := startGateway(t, Config{drain: time.Hour}, nil)
+	if _, err := g.client.CreateBucket(t.Context(), "docs", client.BucketChange{FeedKeep: new(time.Hour)}); err != nil {
+		t.Fatal(err)
+	}
+	stream, err := g.signed.Send(t.Context(), s3test.Request{Method: http.MethodGet, Path: "/docs", Query: url.Values{"events": {"s3:ObjectCreated:*"}}})
+	if err != nil || stream.StatusCode != http.StatusOK {
+		t.Fatal(stream, err)
+	}
+	defer stream.Body.Close()
+	go g.stop()
+	wait.Until(t, "the stream is cut", func() bool { return g.hasMetric(`ashlar_s3_responses_cut_total{cause="shutdown"} 1`) })
+	if _, err := io.ReadAll(stream.Body); err == nil {
+		t.Error("the stream has ended as if nothing could be missing")
 	}
 }
