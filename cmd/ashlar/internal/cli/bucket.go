@@ -142,10 +142,7 @@ func bucketShowCommand(a *app.App) *cobra.Command {
 					a.Screen.Notef("there is no bucket %s yet; it will have these settings when it gets its first object", b.Name)
 				}
 				if b.State == client.BucketCreated {
-					// A key may be allowed to see the bucket, and not its policy.
-					if withPolicy, err := c.Bucket(cmd.Context(), b.Name, client.WithSettings(pb.SettingKind_SETTING_KIND_POLICY)); err == nil {
-						b = withPolicy
-					} else if !errors.Is(err, client.ErrUnauthorized) {
+					if b.Settings, err = readShownSettings(cmd.Context(), c, b.Name); err != nil {
 						return err
 					}
 				}
@@ -160,6 +157,21 @@ func bucketShowCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
+}
+
+// readShownSettings asks for each by itself, because a key may be allowed to see the bucket and only some of them.
+func readShownSettings(ctx context.Context, c *client.Client, bucket string) (*client.Settings, error) {
+	var settings client.Settings
+	for _, kind := range []pb.SettingKind{pb.SettingKind_SETTING_KIND_POLICY, pb.SettingKind_SETTING_KIND_NOTIFICATIONS} {
+		b, err := c.Bucket(ctx, bucket, client.WithSettings(kind))
+		if err != nil && !errors.Is(err, client.ErrUnauthorized) {
+			return nil, err
+		}
+		if setting, found := b.Setting(kind); found {
+			settings = append(settings, setting)
+		}
+	}
+	return &settings, nil
 }
 
 // warnOfFewNodes warns if there are fewer blockservers than copies. It ignores errors,
@@ -194,8 +206,14 @@ func printChangedBucket(ctx context.Context, a *app.App, c *client.Client, b cli
 
 // printBucket prints the settings of a bucket, and its usage unless that is nil.
 func printBucket(a *app.App, b client.Bucket, used *client.Usage) error {
+	notifications, _ := b.Setting(pb.SettingKind_SETTING_KIND_NOTIFICATIONS)
+	rules, err := notifications.NotificationRules()
+	if err != nil {
+		return err
+	}
 	if a.Screen.JSON {
 		out := report.BucketOf(b)
+		out.Notifications = rules
 		if used != nil {
 			out.Usage = new(report.UsageOf(*used))
 		}
@@ -223,6 +241,9 @@ func printBucket(a *app.App, b client.Bucket, used *client.Usage) error {
 	}
 	if b.FeedKeep > 0 {
 		rows = append(rows, []string{"feed", setup.TrashText(b.FeedKeep)})
+	}
+	for _, r := range rules {
+		rows = append(rows, []string{"webhook", terminal.SafeName(setup.NotificationText(r))})
 	}
 	if b.SnapshotSchedule.Every > 0 {
 		rows = append(rows, []string{"snapshots", setup.ScheduleText(b.SnapshotSchedule)})

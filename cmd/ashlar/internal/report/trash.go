@@ -39,6 +39,8 @@ type Bucket struct {
 	// HasPolicy is printed only by `ashlar bucket show`.
 	HasPolicy    bool `json:"has_policy,omitempty"`
 	HasLifecycle bool `json:"has_lifecycle,omitempty"`
+	// Notifications are printed only by `ashlar bucket show`.
+	Notifications []client.NotificationRule `json:"notifications,omitempty"`
 }
 
 // BucketOf converts the SDK's type.

@@ -220,16 +220,21 @@ func parseNotifications(n node) (rules []client.NotificationRule, err error) {
 	return rules, nil
 }
 
+// NotificationText writes a rule in one line.
+func NotificationText(r client.NotificationRule) string {
+	text := r.Webhook + " events=" + strings.Join(r.Events, ",")
+	for _, field := range [][2]string{{"prefix", r.Prefix}, {"suffix", r.Suffix}, {"id", r.ID}} {
+		if field[1] != "" {
+			text += " " + field[0] + "=" + quoteIfNeeded(field[1])
+		}
+	}
+	return text
+}
+
 func showNotifications(rules []client.NotificationRule) string {
 	var texts []string
 	for _, r := range rules {
-		text := r.Webhook + " events=" + strings.Join(r.Events, ",")
-		for _, field := range [][2]string{{"prefix", r.Prefix}, {"suffix", r.Suffix}, {"id", r.ID}} {
-			if field[1] != "" {
-				text += " " + field[0] + "=" + quoteIfNeeded(field[1])
-			}
-		}
-		texts = append(texts, text)
+		texts = append(texts, NotificationText(r))
 	}
 	return cmp.Or(strings.Join(texts, "; "), none)
 }
