@@ -156,10 +156,11 @@ func TestExitCodeReferenceIsFresh(t *testing.T) {
 func TestLimitsReferenceIsFresh(t *testing.T) {
 	checkPage(t, "limits.md", "# Limits\n\nThis page lists the limits of the protocol, as defined in protocol/limits.go, and of the admin port of a metaserver. A request that exceeds a limit is refused early, with an error of\n"+
 		"the kind `too-large`, `limit-exceeded`, `busy` or `invalid-argument`.\n\n"+tableOfLimits(t, "protocol/limits.go")+
+		"\n## Change feeds\n\n"+tableOfLimits(t, "protocol/feed.go")+"\n## Webhooks\n\n"+tableOfLimits(t, "protocol/webhook.go")+
 		"\n## Admin port\n\n"+tableOfLimits(t, "metaserver/api/admin/limits.go"))
 }
 
-// tableOfLimits lists the constants in a file, which imports nothing.
+// tableOfLimits lists the constants in a file. They must need no import.
 func tableOfLimits(t *testing.T, path string) string {
 	t.Helper()
 	set := token.NewFileSet()
@@ -167,6 +168,10 @@ func tableOfLimits(t *testing.T, path string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	file.Decls = slices.DeleteFunc(file.Decls, func(d ast.Decl) bool {
+		group, ok := d.(*ast.GenDecl)
+		return !ok || group.Tok != token.CONST || !group.Lparen.IsValid()
+	})
 	pkg, err := new(types.Config).Check("limits", set, []*ast.File{file}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -190,13 +195,13 @@ func tableOfLimits(t *testing.T, path string) string {
 	return b.String()
 }
 
-var countsBytes = regexp.MustCompile(`(Size|Bytes|Length|Metadata|Labels|ZstdWindow|MetaRequest|MetaAnswer|Body|CertificateName)(Level\d)?$`)
+var countsBytes = regexp.MustCompile(`(Size|Bytes|Length|Metadata|Labels|ZstdWindow|MetaRequest|MetaAnswer|Body|CertificateName|ReaderName|Webhook(Name|URL|Token|CA))(Level\d)?$`)
 
 // formatLimit writes a limit exactly, in the unit that its name implies.
 func formatLimit(name string, value int64) string {
 	const day, year = 24 * 3600 * 1000, 365 * 24 * 3600 * 1000
 	switch {
-	case strings.HasSuffix(name, "Ms") && value >= year:
+	case strings.HasSuffix(name, "Ms") && value > year:
 		return fmt.Sprintf("%d years", value/year)
 	case strings.HasSuffix(name, "Ms") && value%day == 0:
 		return fmt.Sprintf("%d days", value/day)
