@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -123,6 +124,36 @@ func TestWatchUnderKilledLeaders(t *testing.T) {
 	if !maps.Equal(replayed, listed) {
 		t.Errorf("the feed gives %v, and the bucket has %v", replayed, listed)
 	}
+}
+
+// BenchmarkPutWithFeed puts 1 KiB by turns into a bucket without a feed and one with, and reports the median latencies.
+func BenchmarkPutWithFeed(b *testing.B) {
+	c, content := ashlartest.Start(b, ashlartest.WithMetaservers(3)).Client(), strings.Repeat("a", 1<<10)
+	buckets := [2]string{"plain", "feed"}
+	for i, bucket := range buckets {
+		if _, err := c.CreateBucket(b.Context(), bucket, client.BucketChange{FeedKeep: new(time.Duration(i) * time.Hour)}); err != nil {
+			b.Fatal(err)
+		}
+	}
+	var took [2][]time.Duration
+	for n := 0; b.Loop(); n++ {
+		for _, i := range []int{n % 2, 1 - n%2} {
+			begun := time.Now()
+			if _, err := c.Put(b.Context(), buckets[i], fmt.Sprintf("some/where/object-%010d", n), strings.NewReader(content)); err != nil {
+				b.Fatal(err)
+			}
+			took[i] = append(took[i], time.Since(begun))
+		}
+	}
+	for i, bucket := range buckets {
+		slices.Sort(took[i])
+		b.ReportMetric(float64(took[i][len(took[i])/2].Microseconds()), bucket+"-µs")
+	}
+	feed, err := c.Feed(b.Context(), "feed")
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.ReportMetric(float64(feed.Bytes)/float64(feed.Events), "B/event")
 }
 
 // Follow the changes of a bucket. A program that keeps a copy lists the bucket after it has taken the cursor.

@@ -181,3 +181,14 @@ func TestEventsFitIntoTheirEntry(t *testing.T) {
 		t.Errorf("%d requests have fit, and the feed has %v: %v", done, lag, err)
 	}
 }
+
+// BenchmarkFeedCost compares a cluster without feeds, one in which another bucket has one, and a bucket with a feed.
+func BenchmarkFeedCost(b *testing.B) {
+	compareCommits(b, "beside-ratio", "feed-ratio", func(machines [3]*machine) {
+		for _, m := range machines {
+			m.mustApply(countUsageCommand(1))
+		}
+		machines[1].mustApply(createBucketCommand("other", &pb.BucketChange{FeedKeepMs: new(uint64(protocol.DefaultFeedKeepMs))}))
+		machines[2].mustApply(feedCommand("bench", protocol.DefaultFeedKeepMs))
+	})
+}

@@ -139,9 +139,19 @@ func TestCountStaysWithinAnEntry(t *testing.T) {
 	}
 }
 
-// BenchmarkUsageCost applies the commits of BenchmarkApply by turns to three machines: one that keeps no usage because its
-// count has not begun, one that does, and one whose bucket has a quota. It reports their median times as ratios to the first.
+// BenchmarkUsageCost compares a machine that keeps no usage because its count has not begun, one that does, and one whose
+// bucket has a quota.
 func BenchmarkUsageCost(b *testing.B) {
+	compareCommits(b, "usage-ratio", "quota-ratio", func(machines [3]*machine) {
+		machines[1].mustApply(countUsageCommand(1))
+		machines[2].mustApply(countUsageCommand(1))
+		machines[2].mustApply(quotaCommand("bench", 1<<60, 0))
+	})
+}
+
+// compareCommits applies the commits of BenchmarkApply by turns to three machines. It reports the median times of the
+// second and the third as ratios to that of the first.
+func compareCommits(b *testing.B, second, third string, prepare func([3]*machine)) {
 	for _, batch := range []int{1, 16} {
 		b.Run(fmt.Sprintf("batch=%d", batch), func(b *testing.B) {
 			var machines [3]*machine
@@ -158,9 +168,7 @@ func BenchmarkUsageCost(b *testing.B) {
 				m.mustApply(openSessionCommand("s"))
 				m.mustApply(createBucketCommand("bench", nil))
 			}
-			machines[1].mustApply(countUsageCommand(1))
-			machines[2].mustApply(countUsageCommand(1))
-			machines[2].mustApply(quotaCommand("bench", 1<<60, 0))
+			prepare(machines)
 			var took [3][]time.Duration
 			for n := 0; n < b.N; n += batch {
 				var commands []*record.Command
@@ -182,8 +190,8 @@ func BenchmarkUsageCost(b *testing.B) {
 			}
 			median := func(i int) float64 { slices.Sort(took[i]); return float64(took[i][len(took[i])/2]) }
 			b.ReportMetric(median(0)/float64(batch), "ns/op")
-			b.ReportMetric(median(1)/median(0), "usage-ratio")
-			b.ReportMetric(median(2)/median(0), "quota-ratio")
+			b.ReportMetric(median(1)/median(0), second)
+			b.ReportMetric(median(2)/median(0), third)
 		})
 	}
 }

@@ -36,6 +36,10 @@ func TestLifecycleCommands(t *testing.T) {
 	}
 	const rules = "- {id: past, prefix: logs/, expire-on: 2001-01-01}\n- {id: soon, prefix: tmp/, expire-after: 3d}\n"
 	expect("lifecycle dry-run docs -", rules, "past logs/b RULE ACTION COUNT SIZE past object 2 10 B")
+	expect("bucket set docs --feed 7d", "", "feed 7d")
+	expect("feed hold docs site-b", "", "the whole bucket")
+	expect("lifecycle dry-run docs - --totals", rules, "past held 2 10 B")
+	expect("feed release docs site-b", "", "keeps 7d")
 	expect("lifecycle dry-run docs - --in 5d --totals -o json", rules, `{"rule":"soon","action":"object","count":1,"bytes":5}]}`)
 	expect("lifecycle pause", "", "paused lifecycle")
 	expect("lifecycle set docs -", rules, "docs has no trash")

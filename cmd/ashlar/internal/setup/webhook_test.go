@@ -28,6 +28,8 @@ func TestApplyWebhooks(t *testing.T) {
 	w.apply(webhook(", token-env: OTHER_SECRET")+bucket, "webhook hook: target: "+shown+" -> "+shown+" (another token)")
 	w.apply(webhook(", batch: 1"), "webhook hook: target: "+shown+" -> "+shown+" (no token)")
 	w.apply("buckets: {docs: {notifications: []}}", "bucket docs: notifications: hook events=s3:ObjectCreated:* prefix=in/ -> none")
+	w.apply("buckets: {docs: {feed: 2d}}", "bucket docs: feed: 7d -> 2d")
+	w.refused("buckets: {docs: {feed: off}}", "ashlar bucket set docs --feed off")
 	for text, want := range map[string]string{
 		"webhooks: {hook: {batch: 2}}": "needs a url",
 		webhook(", batch: 0"):          "from 1 to",
