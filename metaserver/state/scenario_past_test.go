@@ -20,7 +20,7 @@ func trimPastCommand(q *record.TrimPast) *record.Command {
 	return &record.Command{Body: &record.Command_TrimPast{TrimPast: q}}
 }
 
-// pastVerbs are `snapshot NAME at=VERSION`, `unsnapshot NAME`, `restore at=VERSION`, and `trimpast after=MS`: what a leader proposes
+// pastVerbs are `snapshot NAME at=VERSION`, `unsnapshot NAME`, `restorepast at=VERSION`, and `trimpast after=MS`: what a leader proposes
 // that takes so much time for counted.
 func (s *scenario) pastVerbs() map[string]func(*arguments) *record.Command {
 	return map[string]func(*arguments) *record.Command{
@@ -28,7 +28,7 @@ func (s *scenario) pastVerbs() map[string]func(*arguments) *record.Command {
 			return createSnapshotCommand(parseBucket(a), a.word(0), s.parseAt(a))
 		},
 		"unsnapshot": func(a *arguments) *record.Command { return deleteSnapshotCommand(parseBucket(a), a.word(0)) },
-		"restore": func(a *arguments) *record.Command {
+		"restorepast": func(a *arguments) *record.Command {
 			return restoreCommand(parseBucket(a), "", s.parseAt(a), &pb.Restore{})
 		},
 		"trimpast": func(a *arguments) *record.Command {
