@@ -55,9 +55,9 @@ type Moment struct {
 }
 
 // VersionAt returns the version at which At shows a bucket as it was at t, by the clocks of the metaservers. It
-// rounds t down to a second. In a busy cluster, it rounds to a minute after a day, and to an hour after 60 days.
-// A time after the last change gives the present version. It takes WithLevel, and fails with ErrBeyondHorizon if
-// the bucket cannot be read at that version.
+// rounds t down to a second. If buckets with a trash change all the time, it rounds to a minute after a day, and to
+// an hour after 60 days. A time after the last change gives the present version. The version says nothing about
+// other buckets. It takes WithLevel, and fails with ErrBeyondHorizon unless the bucket's trash covers t.
 func (c *Client) VersionAt(ctx context.Context, bucket string, t time.Time, opts ...Option) (Moment, error) {
 	q := &pb.PastVersionRequest{Bucket: bucket, UnixMs: t.UnixMilli()}
 	var err error

@@ -25,6 +25,8 @@ type applier struct {
 	audited audited
 	// removed has the object versions that the running command has deleted, for the audit.
 	removed []*pb.AuditRow
+	// needsDate is set if the running command has changed a bucket with a trash (dates.go).
+	needsDate bool
 	// usageChanges has each bucket whose usage the entry has changed.
 	usageChanges []usageChange
 	// index and term are those of the log entry.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -8,9 +9,10 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// People name a moment by its date, and reads by its version. Once a bucket has had a trash, the first change in
-// each second notes the version that came before it. So does the first in each minute and in each hour, and these
-// rows reach further back. The dates are those of the proposers' clocks. They choose a version, and decide nothing.
+// People name a moment by its date, and reads by its version. In each second, the first change of any bucket with a
+// trash notes the version that came before it. So does the first in each minute and in each hour, and these rows
+// reach further back. Other buckets note nothing, so a date says nothing about them. The dates are those of the
+// proposers' clocks. They choose a version, and decide nothing.
 
 // resolutionsMs are the resolutions of dates, the finest first. Their indexes are stored.
 var resolutionsMs = [...]int64{1000, 60 * 1000, 60 * 60 * 1000}
@@ -25,18 +27,28 @@ func keyDate(resolution int, number uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{tableDates, byte(resolution)}, number)
 }
 
+// beginDates runs when the past of a trash begins.
 func (a *applier) beginDates() {
+	a.needsDate = true
 	if past := a.ensurePast(); len(past.Dates) == 0 {
 		past.Dates = make([]uint64, len(resolutionsMs))
 	}
 }
 
+// askForDate runs when a name of a bucket gets or loses its current object.
+func (a *applier) askForDate(bucket string) {
+	if !a.needsDate && len(a.cluster.Past.GetDates()) > 0 {
+		a.needsDate = a.peekBucketRow(bucket).TrashKeepMs > 0
+	}
+}
+
 // noteDate runs after each command. before is the version that the command has found.
 func (a *applier) noteDate(before protocol.Version) {
-	past := a.cluster.Past
-	if len(past.GetDates()) != len(resolutionsMs) || before == a.version() {
+	if !a.needsDate {
 		return
 	}
+	a.needsDate = false
+	past := a.cluster.Past
 	for i, unit := range resolutionsMs {
 		if past.Dates[i] > 0 && a.nowUnixMs/unit == past.DatedUnixMs/unit {
 			break
@@ -50,13 +62,23 @@ func (a *applier) noteDate(before protocol.Version) {
 	past.DatedUnixMs = a.nowUnixMs
 }
 
-// PastVersion answers with the version that was the present one at a date, if a bucket can be read at it. It rounds
+// PastVersion answers with a version at which a bucket was as at a date, if its trash covers that date. It rounds
 // the date down to the finest resolution that reaches back so far.
 func PastVersion(r Reader, q *pb.PastVersionRequest) (*pb.PastVersionAnswer, error) {
 	if err := validateCreatable(q.Bucket); err != nil {
 		return nil, err
 	}
 	cluster, err := ClusterRow(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := readingApplier(r, cluster).guardLevel(3); err != nil {
+		return nil, err
+	}
+	if row, err := BucketRow(r, q.Bucket); err != nil || row.TrashKeepMs == 0 {
+		return nil, cmp.Or(err, error(protocol.Errorf(protocol.BeyondHorizon, "bucket %s has no trash, so it keeps no past but its snapshots; `ashlar snapshot list %[1]s` shows them, and `ashlar bucket set %[1]s --trash 7d` keeps every moment from now on", q.Bucket)))
+	}
+	horizon, err := readHorizon(r, cluster, q.Bucket)
 	if err != nil {
 		return nil, err
 	}
@@ -67,14 +89,19 @@ func PastVersion(r Reader, q *pb.PastVersionRequest) (*pb.PastVersionAnswer, err
 		if err != nil {
 			return nil, err
 		}
-		if at != nil {
-			return &pb.PastVersionAnswer{At: at, UnixMs: date, Version: present}, CheckReadable(r, cluster, q.Bucket, VersionFromPB(at))
+		if at == nil {
+			continue
 		}
+		// A snapshot of that version does not help: the bucket may have changed since the date, without a trash.
+		if VersionFromPB(at).Less(VersionFromPB(horizon.GetVersion())) {
+			break
+		}
+		return &pb.PastVersionAnswer{At: at, UnixMs: date, Version: present}, nil
 	}
-	return nil, protocol.Errorf(protocol.BeyondHorizon, "no trash of bucket %s goes back to that date; choose a later one, or a snapshot from `ashlar snapshot list %s`", q.Bucket, q.Bucket)
+	return nil, protocol.Errorf(protocol.BeyondHorizon, "the trash of bucket %s does not go back to that time; `ashlar snapshot list %[1]s` shows how far it does, and the snapshots", q.Bucket)
 }
 
-// findVersionAt returns the version before the first change at or after a date, or nil if the rows of this
+// findVersionAt returns the version before the first noted change at or after a date, or nil if the rows of this
 // resolution begin later.
 //
 // A leader's clock may have been wrong for a while, so the dates need not ascend. findVersionAt cuts the rows

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -121,6 +123,9 @@ func CheckReadable(r Reader, c *record.Cluster, bucket string, at protocol.Versi
 	}
 	if pinned, err := hasRows(r, keyPins(bucket, at)); pinned || err != nil {
 		return err
+	}
+	if ref, err := readShown(r, c, bucket); ref != nil || err != nil {
+		return cmp.Or(err, error(protocol.Errorf(protocol.BeyondHorizon, "bucket %s shows a snapshot, and has no past of its own; read that of bucket %s", bucket, ref.GetBucket())))
 	}
 	horizon, err := readHorizon(r, c, bucket)
 	switch from, end := VersionFromPB(horizon.GetVersion()), VersionFromPB(c.Past.GetPreviousEnd()); {

@@ -220,6 +220,41 @@ func (b crowdedBucket) wantVersionAt(unixMs int64, want protocol.Version, wantMs
 	}
 }
 
+func TestOnlyBucketsWithATrashNoteDates(t *testing.T) {
+	counting := &trafficTable{Table: table.NewMemory()}
+	b, now := newBucketOf(t, counting, 1), int64(1_700_000_000_000)
+	rowsAnHourLater := func(c *record.Command) int {
+		now += 3_600_000
+		c.NowUnixMs, counting.written = now, 0
+		b.mustApply(c)
+		return counting.written
+	}
+	measure := func() [2]int {
+		b.mustApply(sizedCommit("plain", "name", 1))
+		return [2]int{rowsAnHourLater(sizedCommit("plain", "name", 1)), rowsAnHourLater(&record.Command{Body: &record.Command_Tick{Tick: &record.Tick{}}})}
+	}
+	before := measure()
+	b.turnTrashOn(now)
+	if after := measure(); after != before {
+		t.Errorf("a put to another bucket and a tick write %d rows, and %d before the trash", after, before)
+	}
+}
+
+// The version that a date leads to is right only for the buckets that had a trash then.
+func TestDatesNeedATrashThatCoversThem(t *testing.T) {
+	const start = 1_700_000_000_000
+	b := newBucketOf(t, table.NewMemory(), 0)
+	b.mustApply(&record.Command{NowUnixMs: start, Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{Bucket: "other", TrashKeepMs: 1000, IfVersion: b.bucketInfo("other").GetVersion()}}})
+	b.mustApply(putAt(start + 9000))
+	b.snapshot("after-the-date")
+	for _, when := range []string{"without a trash", "with a later trash"} {
+		if ans, err := state.PastVersion(b.table, &pb.PastVersionRequest{Bucket: "docs", UnixMs: start + 5000}); protocol.KindOf(err) != protocol.BeyondHorizon {
+			t.Errorf("%s: %v, %v", when, ans, err)
+		}
+		b.turnTrashOn(start + 20_000)
+	}
+}
+
 // A leader whose clock is wrong for a while spoils no date from before or after it.
 func TestDatesOutliveAWrongClock(t *testing.T) {
 	const start, year = 1_700_000_000_000, 365 * 24 * 3600 * 1000

@@ -47,6 +47,10 @@ func TestPublishedSnapshotIsReadLikeABucket(t *testing.T) {
 		t.Errorf("the bucket is %v", info)
 	}
 
+	if page, err := state.ListObjects(c.table, &pb.ListRequest{Bucket: "shown", At: versionPB(c.Version())}); protocol.KindOf(err) != protocol.BeyondHorizon {
+		t.Errorf("its own past is %v: %v", page, err)
+	}
+
 	c.finishJob(c.beginJob(&pb.CopyPrefixRequest{Bucket: "shown", ToBucket: "copy"}), 3)
 	c.wantContents("copy", in("copy"))
 

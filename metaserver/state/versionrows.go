@@ -94,6 +94,9 @@ func (a *applier) rewrite(v *Stored) { a.store(v.key(), v.Object) }
 func (a *applier) countStored(area Area, bucket, name string, o *record.Object, sign uint64) {
 	countObject(a.cluster.Counters, area, o, sign)
 	a.followObject(area, bucket, name, o, sign)
+	if area == AreaCurrent {
+		a.askForDate(bucket)
+	}
 }
 
 // countObject adds a row to the counters, or subtracts it if sign is ^0 (minus one).
