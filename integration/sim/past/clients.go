@@ -15,10 +15,13 @@ var (
 	names   = []string{"a", "a/", "a/1", "a/2", "b"}
 )
 
+// maxSnapshots is the number of snapshots from which clients take no more.
+const maxSnapshots = 6
+
 // act does what a client or an operator does.
 func (w *world) act() {
 	bucket, name := pick(w, buckets...), pick(w, names...)
-	switch n := w.rng.IntN(100); {
+	switch n := w.rng.IntN(112); {
 	case n < 30:
 		w.put(bucket, name)
 	case n < 42:
@@ -50,7 +53,13 @@ func (w *world) act() {
 		w.emptyTrash(bucket)
 	case n < 82:
 		w.copyFromPast(bucket, name)
-	case n < 92 && len(w.snapshots) < 6:
+	case n < 89:
+		w.beginJob(bucket)
+	case n < 93:
+		w.useShown(bucket, name)
+	case n < 94:
+		w.setSchedule(bucket)
+	case n < 104 && len(w.snapshots) < maxSnapshots:
 		w.createSnapshot(bucket)
 	case len(w.snapshots) > 0:
 		w.deleteSnapshot(w.rng.IntN(len(w.snapshots)))
@@ -167,14 +176,26 @@ func (w *world) createSnapshot(bucket string) {
 		q.At = state.VersionToPB(pick(w, w.pickMoment().version, w.pickMoment().version, pick(w, w.snapshots...).at))
 	}
 	if made := w.apply(&record.Command{Body: &record.Command_CreateSnapshot{CreateSnapshot: q}}).GetSnapshot(); made != nil {
-		w.snapshots = append(w.snapshots, snapshot{bucket, q.Name, state.VersionFromPB(made.Snapshot.At)})
+		w.snapshots = append(w.snapshots, snapshot{bucket: bucket, name: q.Name, at: state.VersionFromPB(made.Snapshot.At)})
 	}
 }
 
 func (w *world) deleteSnapshot(i int) {
 	s := w.snapshots[i]
-	w.snapshots = slices.Delete(w.snapshots, i, i+1)
-	if r := w.apply(&record.Command{Body: &record.Command_DeleteSnapshot{DeleteSnapshot: &pb.SnapshotDeleteRequest{Bucket: s.bucket, Name: s.name}}}); r.Kind != 0 {
+	r := w.apply(&record.Command{Body: &record.Command_DeleteSnapshot{DeleteSnapshot: &pb.SnapshotDeleteRequest{Bucket: s.bucket, Name: s.name}}})
+	switch isUsed := w.isUsed(s); {
+	case isUsed && protocol.Kind(r.Kind) == protocol.PreconditionFailed:
+		w.Counts["snapshot in use"]++
+	case isUsed:
+		w.fail("published", "%s of %s is in use, and its deletion gives %v", s.name, s.bucket, r)
+	case r.Kind != 0:
 		w.fail("promise", "%s of %s cannot be deleted: %s", s.name, s.bucket, r.Detail)
+	default:
+		w.snapshots = slices.Delete(w.snapshots, i, i+1)
 	}
+}
+
+// isUsed reports whether a snapshot is published, or a job reads it.
+func (m *model) isUsed(s snapshot) bool {
+	return s == m.shown || slices.ContainsFunc(m.jobs, func(j job) bool { return j.from == s.bucket && j.at == s.at })
 }

@@ -43,11 +43,19 @@ func (w *world) plan(elapsed int64) (commands []*record.Command) {
 	if w.require(err); trim != nil {
 		commands = append(commands, &record.Command{Body: &record.Command_TrimPast{TrimPast: trim}})
 	}
+	scheduled, err := state.ScheduledBuckets(w.table, w.cluster())
+	w.require(err)
+	for _, bucket := range scheduled {
+		plan, err := state.PlanSchedule(w.table, w.cluster(), bucket, elapsed)
+		if w.require(err); plan.Takes || len(plan.Expired) > 0 {
+			commands = append(commands, &record.Command{Body: &record.Command_RunSchedule{RunSchedule: &record.RunSchedule{Bucket: bucket}}})
+		}
+	}
 	jobs, err := state.PrefixJobs(w.table, false)
 	w.require(err)
 	for _, j := range jobs {
 		if j.Copy != nil {
-			commands = append(commands, &record.Command{Body: &record.Command_CopyPrefixStep{CopyPrefixStep: &record.CopyPrefixStep{Job: j.Upto, Count: 4}}})
+			commands = append(commands, &record.Command{Body: &record.Command_CopyPrefixStep{CopyPrefixStep: &record.CopyPrefixStep{Job: j.Upto, Count: pick[uint32](w, 1, 2, 4, 8)}}})
 		} else {
 			commands = append(commands, &record.Command{Body: &record.Command_DeletePrefixStep{DeletePrefixStep: &record.DeletePrefixStep{Job: j.Upto, Cursor: j.Cursor, Count: 2}}})
 		}
@@ -86,13 +94,17 @@ func (w *world) finishWork() {
 
 // freeAll deletes the objects, and then the snapshots one by one.
 func (w *world) freeAll() {
+	for _, bucket := range buckets {
+		w.changeSchedule(bucket, &pb.SnapshotSchedule{})
+	}
 	w.finishWork()
+	w.unpublish()
 	for _, bucket := range buckets {
 		for _, v := range w.versions(bucket) {
 			w.deleteItems(bucket, &pb.DeleteItem{Name: v.Name, VersionId: state.VersionID(v.Object)})
 		}
 	}
-	for w.finishWork(); len(w.snapshots) > 0; w.finishWork() {
+	for w.finishWork(); len(w.snapshots) > 0 && w.Failure == ""; w.finishWork() {
 		w.checkSome()
 		w.deleteSnapshot(w.rng.IntN(len(w.snapshots)))
 	}

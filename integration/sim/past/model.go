@@ -18,6 +18,11 @@ type model struct {
 	snapshots []snapshot
 	// covered has each bucket with a trash, and the version from which that has kept everything for its time.
 	covered map[string]protocol.Version
+	// jobs are the running jobs that read the past.
+	jobs []job
+	// shown is the snapshot that shownBucket shows, or zero.
+	shown     snapshot
+	schedules map[string]schedule
 }
 
 // moment is all buckets, as reads of the present have shown them.
@@ -38,12 +43,17 @@ type object struct {
 type snapshot struct {
 	bucket, name string
 	at           protocol.Version
+	// isScheduled is set if a schedule has taken it, at the counted time takenMs.
+	isScheduled bool
+	takenMs     int64
 }
 
-func newModel() model { return model{covered: map[string]protocol.Version{}} }
+func newModel() model {
+	return model{covered: map[string]protocol.Version{}, schedules: map[string]schedule{}}
+}
 
 func (m *model) clone() model {
-	return model{slices.Clone(m.moments), slices.Clone(m.snapshots), maps.Clone(m.covered)}
+	return model{slices.Clone(m.moments), slices.Clone(m.snapshots), maps.Clone(m.covered), slices.Clone(m.jobs), m.shown, maps.Clone(m.schedules)}
 }
 
 // coverFrom takes back the promise for earlier versions.
@@ -68,6 +78,26 @@ func (w *world) save() {
 	w.moments = append(w.moments, now)
 }
 
+// momentAt returns the moment of a version that the state has accepted.
+func (w *world) momentAt(v protocol.Version) moment {
+	at, found := slices.BinarySearchFunc(w.moments, v, func(m moment, v protocol.Version) int { return m.version.Compare(v) })
+	if !found {
+		w.fail("exact", "version %s is accepted, and no client has seen it", v)
+		return moment{}
+	}
+	return w.moments[at]
+}
+
+// addSnapshot notes a snapshot that the last command has taken on its way, before it has changed any object.
+func (w *world) addSnapshot(s snapshot) {
+	if last := len(w.moments) - 1; !w.moments[last-1].version.Less(s.at) {
+		w.fail("exact", "%s of %s has the earlier version %s", s.name, s.bucket, s.at)
+	} else if s.at != w.moments[last].version {
+		w.moments = slices.Insert(w.moments, last, moment{s.at, w.now, w.moments[last-1].buckets})
+	}
+	w.snapshots = append(w.snapshots, s)
+}
+
 func (w *world) lookUp(bucket, name string, at *pb.Version) (object, error) {
 	ans, err := state.LookupObject(w.table, &pb.LookupRequest{Bucket: bucket, Name: name, At: at})
 	if err != nil {
@@ -88,12 +118,11 @@ func (w *world) checkSome() {
 		return
 	}
 	for _, s := range w.snapshots {
-		if at := slices.IndexFunc(w.moments, func(m moment) bool { return m.version == s.at }); at < 0 {
-			w.fail("exact", "%s of %s has version %s, which is lost", s.name, s.bucket, s.at)
-		} else if !w.checkMoment(s.bucket, w.moments[at]) {
+		if !w.checkMoment(s.bucket, w.momentAt(s.at)) {
 			w.fail("promise", "%s of %s cannot be read", s.name, s.bucket)
 		}
 	}
+	w.checkShown()
 	bucket := pick(w, buckets...)
 	w.checkMoment(bucket, w.pickMoment())
 	w.checkDate(bucket, w.pickMoment().unixMs+w.rng.Int64N(2000))
@@ -129,21 +158,26 @@ func (w *world) checkMoment(bucket string, then moment) (isReadable bool) {
 		return false
 	}
 	w.Counts["moment read"]++
-	at := state.VersionToPB(then.version)
+	w.checkObjects(bucket, state.VersionToPB(then.version), then.buckets[bucket])
+	return true
+}
+
+// checkObjects compares a bucket with the model. at is nil for the present.
+func (w *world) checkObjects(bucket string, at *pb.Version, objects map[string]object) {
+	version := state.VersionFromPB(at)
 	for _, name := range names {
-		want, exists := then.buckets[bucket][name]
+		want, exists := objects[name]
 		if got, err := w.lookUp(bucket, name, at); got != want || !exists && protocol.KindOf(err) != protocol.NotFound {
-			w.fail("exact", "%s/%s at %s is %+v, %v; it was %+v", bucket, name, then.version, got, err, want)
+			w.fail("exact", "%s/%s at %s is %+v, %v; it was %+v", bucket, name, version, got, err, want)
 		}
 		if want.hashes != "" {
 			block, _, err := state.BlockRow(w.table, protocol.Hash([]byte(want.hashes)))
 			if w.require(err); block.GetPhase() != record.Block_LIVE {
-				w.fail("blocks", "%s/%s can be read at %s, and its block is %s", bucket, name, then.version, block.GetPhase())
+				w.fail("blocks", "%s/%s can be read at %s, and its block is %s", bucket, name, version, block.GetPhase())
 			}
 		}
 	}
-	w.checkListing(then.buckets[bucket], &pb.ListRequest{Bucket: bucket, At: at, Prefix: pick(w, "", "", "a", "a/"), Delimiter: pick(w, "", "/"), Limit: w.rng.Uint32N(4)})
-	return true
+	w.checkListing(objects, &pb.ListRequest{Bucket: bucket, At: at, Prefix: pick(w, "", "", "a", "a/"), Delimiter: pick(w, "", "/"), Limit: w.rng.Uint32N(4)})
 }
 
 func (w *world) checkListing(objects map[string]object, q *pb.ListRequest) {
@@ -186,7 +220,8 @@ func (w *world) checkDate(bucket string, unixMs int64) {
 	from, hasTrash := w.covered[bucket]
 	switch {
 	case err == nil:
-		if w.Counts["date found"]++; state.VersionFromPB(ans.At) != then.version || ans.UnixMs != second {
+		found := w.momentAt(state.VersionFromPB(ans.At))
+		if w.Counts["date found"]++; !maps.Equal(found.buckets[bucket], then.buckets[bucket]) || ans.UnixMs != second || !w.checkMoment(bucket, found) {
 			w.fail("date", "%s at %d is %v; it was %s", bucket, unixMs, ans, then.version)
 		}
 	case protocol.KindOf(err) != protocol.BeyondHorizon || hasTrash && !then.version.Less(from) && w.now < then.unixMs+trashKeep:

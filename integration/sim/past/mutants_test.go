@@ -14,7 +14,11 @@ const mutantSeeds = 200
 
 // TestMutants leaves out one rule of the past at a time, and the checkers must notice each.
 func TestMutants(t *testing.T) {
-	for rule := state.SnapshotPins; rule <= state.TrashBeginsHorizon; rule++ {
+	rules := []state.Rule{state.PrefixUpto}
+	for rule := state.SnapshotPins; rule <= state.CopyNeedsItsPast; rule++ {
+		rules = append(rules, rule)
+	}
+	for _, rule := range rules {
 		t.Run(rule.String(), func(t *testing.T) {
 			for seed := uint64(1); seed <= mutantSeeds; seed++ {
 				r := past.Run(seed, func(table state.Table) (*state.Machine, error) { return state.OpenWithout(table, rule) })

@@ -1,15 +1,18 @@
 // Package past simulates snapshots and reads of the past: the real state machine, beside a model that saves
 // every bucket after every command.
 //
-// Clients put, delete, undelete, copy and move, while versioning and the trash are switched and snapshots come and
-// go. Leaders change, collect garbage, and send their commands late, twice or too early. Some worlds begin at
-// feature level 2, and some are restored from a backup. The checkers (model.go) are:
+// Clients put, delete, undelete, copy, move and restore, while versioning and the trash are switched. Snapshots come
+// and go, by hand and by a schedule, and are published. Leaders change, collect garbage, and send their commands late,
+// twice or too early. Some worlds begin at feature level 2, and some are restored from a backup. The checkers are:
 //
 //   - exact: at every version that the state accepts, lookups and listings equal the model. It accepts no version
 //     that a restore has lost.
 //   - blocks: the blocks of these objects are live.
 //   - promise: it accepts the version of every snapshot, and every version that a trash covers in true time.
-//   - date: a date leads to the version that was the present one then.
+//   - date: a date leads to a version at which the bucket was as it was then.
+//   - job: a restore, or a copy of the past, writes only what the past had, spares later writes, and leaves nothing out.
+//   - published: a published snapshot equals the model and refuses changes. A snapshot in use cannot be deleted.
+//   - schedule: it takes one snapshot in each interval, and deletes exactly those of its own that nothing keeps.
 //   - freed: when all snapshots and objects are deleted and the time has passed, nothing is left.
 //   - state: the invariants of package state hold.
 //
@@ -35,6 +38,7 @@ const (
 	// epoch is the date at which a world begins, and trashKeep the time of every trash, in milliseconds.
 	epoch     = 1_700_000_000_000
 	trashKeep = 60_000
+	hour      = 3_600_000
 )
 
 // Result is what a run has found.
@@ -120,7 +124,9 @@ func Run(seed uint64, open func(state.Table) (*state.Machine, error)) Result {
 }
 
 func (w *world) passTime() {
-	w.now += w.rng.Int64N(2000)
+	if w.now += w.rng.Int64N(2000); len(w.schedules) > 0 && w.chance(0.02) {
+		w.now += w.rng.Int64N(hour)
+	}
 	if w.chance(0.02) {
 		w.term, w.ledFrom = w.term+1, w.now
 	}
@@ -145,6 +151,10 @@ func (w *world) apply(c *record.Command) *record.Result {
 	if w.m.Version() != before {
 		w.Counts[state.CommandName(c)]++
 		w.save()
+		w.followJobs(c)
+	}
+	if q := c.GetRunSchedule(); q != nil {
+		w.checkSchedule(q.Bucket)
 	}
 	return results[0]
 }

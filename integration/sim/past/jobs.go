@@ -1,0 +1,136 @@
+package past
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// job is a restore, or a copy of the past. Objects keep their names.
+type job struct {
+	kind             string
+	id, at           protocol.Version
+	from, to, prefix string
+	// deletes is set if the job removes the objects that the past lacks.
+	deletes bool
+	// isPinned is set if the job must not lapse.
+	isPinned bool
+	// contested has the names that others have changed since the job began. Clones of the model share it, so it is
+	// replaced, never changed.
+	contested []string
+}
+
+// content is what a copy of an object keeps.
+func (o object) content() object {
+	o.version, o.modified = protocol.Version{}, 0
+	return o
+}
+
+// beginJob restores a prefix, or copies its past to either bucket.
+func (w *world) beginJob(bucket string) {
+	at := w.pickMoment().version
+	if s := pick(w, w.snapshots...); s.name != "" && w.chance(0.5) {
+		bucket, at = s.bucket, s.at
+	}
+	j := job{kind: "copy of the past", at: at, from: bucket, to: pick(w, buckets...), prefix: pick(w, "", "a", "a/")}
+	j.isPinned = slices.ContainsFunc(w.snapshots, func(s snapshot) bool { return s.bucket == bucket && s.at == at })
+	q := &pb.CopyPastRequest{Bucket: bucket, Prefix: j.prefix, At: state.VersionToPB(at), ToBucket: j.to, ToPrefix: j.prefix}
+	if w.chance(0.7) {
+		q.ToBucket, q.Restore = bucket, &pb.Restore{KeepsNew: w.chance(0.3)}
+		j.kind, j.to, j.deletes = "restore", bucket, !q.Restore.KeepsNew
+		if len(w.snapshots) < maxSnapshots && w.chance(0.5) {
+			q.Restore.Undo = w.newName("undo")
+		}
+	}
+	isReadable := state.CheckReadable(w.table, w.cluster(), bucket, at) == nil
+	if !w.startJob(j, &record.Command{Body: &record.Command_CopyPast{CopyPast: q}}) {
+		return
+	}
+	if !isReadable {
+		w.fail("job", "a job reads %s at %s, which cannot be read", bucket, at)
+	}
+	if undo := q.Restore.GetUndo(); undo != "" {
+		s, err := state.FindSnapshot(w.table, bucket, undo)
+		w.require(err)
+		w.addSnapshot(snapshot{bucket: bucket, name: undo, at: state.VersionFromPB(s.GetAt())})
+	}
+}
+
+func (w *world) startJob(j job, c *record.Command) (accepted bool) {
+	r := w.apply(c)
+	if r.Kind == 0 {
+		j.id = state.VersionFromPB(r.Version)
+		w.jobs = append(w.jobs, j)
+	}
+	return r.Kind == 0
+}
+
+// followJobs runs after each command that has taken a version.
+func (w *world) followJobs(c *record.Command) {
+	var running []job
+	for _, j := range w.jobs {
+		before, now := w.moments[len(w.moments)-2].buckets[j.to], w.moments[len(w.moments)-1].buckets[j.to]
+		changed := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return before[name] == now[name] })
+		if state.VersionFromPB(c.GetCopyPrefixStep().GetJob()) != j.id {
+			j.contested = slices.Concat(j.contested, changed)
+		} else if w.checkStep(j, changed, before, now); w.checkEnd(j, now) {
+			continue
+		}
+		running = append(running, j)
+	}
+	w.jobs = running
+}
+
+func (w *world) checkStep(j job, changed []string, before, now map[string]object) {
+	past := w.momentAt(j.at).buckets[j.from]
+	for _, name := range changed {
+		_, exists := now[name]
+		switch {
+		case !strings.HasPrefix(name, j.prefix) || j.id.Less(before[name].version):
+			w.fail("job", "%+v has changed %s, which was %+v", j, name, before[name])
+		case now[name].content() != past[name].content() || !exists && !j.deletes:
+			w.fail("job", "%+v has made %s %+v; it was %+v then", j, name, now[name], past[name])
+		case !exists:
+			w.Counts["deleted by a restore"]++
+		}
+	}
+}
+
+// checkEnd reports whether a job has ended.
+func (w *world) checkEnd(j job, now map[string]object) (hasEnded bool) {
+	rows, err := state.PrefixJobs(w.table, true)
+	w.require(err)
+	at := slices.IndexFunc(rows, func(row *record.PrefixJob) bool { return state.VersionFromPB(row.Upto) == j.id })
+	if at < 0 {
+		w.fail("job", "%+v has no row", j)
+		return true
+	}
+	switch row := rows[at]; {
+	case row.State == record.PrefixJob_RUNNING:
+		return false
+	case row.Copy.Lapsed && !j.isPinned:
+		w.Counts["job lapsed"]++
+		return true
+	case row.State != record.PrefixJob_DONE || row.Copy.Failed > 0:
+		w.fail("job", "%+v has ended as %v", j, row)
+	default:
+		w.Counts[j.kind+" done"]++
+		w.Counts["later write spared"] += int(row.Kept)
+	}
+	past := w.momentAt(j.at).buckets[j.from]
+	due := names
+	if !j.deletes {
+		due = slices.Sorted(maps.Keys(past))
+	}
+	for _, name := range due {
+		if strings.HasPrefix(name, j.prefix) && !slices.Contains(j.contested, name) && now[name].content() != past[name].content() {
+			w.fail("job", "%+v is done, and %s is %+v; it was %+v then", j, name, now[name], past[name])
+		}
+	}
+	return true
+}
