@@ -169,7 +169,10 @@ func (f *treeFlags) copyWithin(ctx context.Context, a *app.App, from, to string)
 	if err != nil {
 		return err
 	}
-	return f.copyTree(ctx, a, "copy "+source.String(), "to "+place.Scheme+target.String(), func(cfg transfer.Config) (transfer.Summary, error) {
+	return f.copyTree(ctx, a, "copy "+source.String(), "to "+place.Scheme+target.String(), func(cfg transfer.Config) (_ transfer.Summary, err error) {
+		if cfg.At, err = f.at.resolve(ctx, a, cfg.Client, source.Bucket); err != nil {
+			return transfer.Summary{}, err
+		}
 		return transfer.Copy(ctx, cfg, source, target)
 	})
 }

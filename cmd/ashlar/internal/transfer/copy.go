@@ -22,13 +22,14 @@ type pair struct {
 }
 
 // Copy copies the objects below from to the folder to, without moving their bytes. Objects that are the same
-// already are skipped. It returns InvalidArgument if one folder contains the other.
+// already are skipped. It returns InvalidArgument if one folder contains the other, unless it reads the past, which
+// no copy can change.
 func Copy(ctx context.Context, cfg Config, from, to place.Object) (Summary, error) {
 	m, err := newMover(cfg, "copy")
 	if err != nil {
 		return Summary{}, err
 	}
-	if from.Bucket == to.Bucket && (strings.HasPrefix(from.Below(), to.Below()) || strings.HasPrefix(to.Below(), from.Below())) {
+	if m.At.IsZero() && from.Bucket == to.Bucket && (strings.HasPrefix(from.Below(), to.Below()) || strings.HasPrefix(to.Below(), from.Below())) {
 		return Summary{}, protocol.Errorf(protocol.InvalidArgument, "%s and %s overlap; choose a target that is neither above nor below the source", protocol.Quote(from.String()), protocol.Quote(to.String()))
 	}
 	if m.Progress.IsShown() {
@@ -91,13 +92,14 @@ func (m *mover) isCopied(p pair) bool {
 		return false
 	case !maps.Equal(withoutContentKeys(a.UserMetadata), withoutContentKeys(b.UserMetadata)):
 		return false
-	case !a.Digest.IsZero():
+	case !a.Digest.IsZero() || a.Version == b.Version:
 		return true
 	case a.UserMetadata[keyETag] != "":
 		return a.UserMetadata[keyETag] == b.UserMetadata[keyETag]
 	}
 	// A composed object has no hash of its content. The order of the log says whether it has changed since the copy.
-	return !m.Checksum && a.Version.Less(b.Version)
+	// It says nothing about a source from the past, which is older than the object that has replaced it.
+	return !m.Checksum && m.At.IsZero() && a.Version.Less(b.Version)
 }
 
 func withoutContentKeys(metadata map[string]string) map[string]string {
@@ -112,7 +114,7 @@ func (m *mover) copyObject(ctx context.Context, p pair, to place.Object) error {
 		return m.planCopy(name, Step{Name: p.name, Size: p.source.Size}, 0)
 	}
 	err := retry(ctx, func() error {
-		o, err := m.Client.Copy(ctx, client.Source{Bucket: p.source.Bucket, Name: p.source.Name}, to.Bucket, name)
+		o, err := m.Client.Copy(ctx, client.Source{Bucket: p.source.Bucket, Name: p.source.Name, At: m.At}, to.Bucket, name)
 		if err == nil {
 			m.files.Add(1)
 			m.bytes.Add(o.Size)
@@ -121,7 +123,7 @@ func (m *mover) copyObject(ctx context.Context, p pair, to place.Object) error {
 	})
 	m.Progress.Add(p.source.Size)
 	if errors.Is(err, client.ErrNotFound) {
-		if _, gone := m.Client.Stat(ctx, p.source.Bucket, p.source.Name); errors.Is(gone, client.ErrNotFound) {
+		if _, gone := m.Client.Stat(ctx, p.source.Bucket, p.source.Name, client.At(m.At)); errors.Is(gone, client.ErrNotFound) {
 			m.noteLoss(p.source.Bucket+"/"+p.source.Name, wasDeleted)
 			return nil
 		}

@@ -53,7 +53,7 @@ type Config struct {
 	// DryRun: change nothing, and call Planned, which may be nil, for each step.
 	DryRun  bool
 	Planned func(Step)
-	// At is the version of the log at which a download reads its bucket; zero is the present.
+	// At is the version of the log at which a download or a copy reads its source; zero is the present.
 	At client.Version
 	// Metadata is added to the metadata of each uploaded file.
 	Metadata map[string]string
