@@ -31,9 +31,10 @@ func snapshotRestoreCommand(a *app.App) *cobra.Command {
 		Long: "restore brings back the objects that have changed or gone since MOMENT, and deletes those that have\n" +
 			"come. It moves no bytes. First it takes a snapshot of the present; restore that one to undo it.\n\n" +
 			"The cluster does the work as a job (`ashlar job list`), and not all objects change at the same moment.\n" +
-			"Objects that are written after the job began stay. Ctrl-C cancels the job; the same command then\n" +
-			"restores the rest. For one object, use `ashlar cp --at`.\n\n" + momentHelp + "\n" +
-			"restore keeps such a moment as a snapshot, so that it cannot leave the trash during the job.",
+			"Objects that are written after the job began stay. Ctrl-C cancels the job, and prints the command\n" +
+			"that restores the rest. For one object, use `ashlar cp --at`.\n\n" + momentHelp + "\n" +
+			"restore keeps such a moment as the snapshot at-VERSION, so that it cannot leave the trash during the\n" +
+			"job. It deletes that snapshot when all is restored.",
 		Example: "  ashlar snapshot restore docs monday --dry-run\n  ashlar snapshot restore docs monday\n  ashlar snapshot restore docs/reports 2h --keep-new",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -64,19 +65,23 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 		return f.preview(ctx, a, c, o, at)
 	}
 	out := report.Restored{Bucket: o.Bucket, Prefix: o.Below(), Version: at.String(), Snapshot: m.snapshot}
-	if out.Snapshot == "" {
-		if out.Snapshot, err = keepMoment(ctx, a, c, o.Bucket, at); err != nil {
-			return err
-		}
-	}
 	if !f.noUndo {
 		if out.Undo, err = nameUndo(ctx, c, o.Bucket); err != nil {
 			return err
 		}
 	}
+	isSpare := false // whether the snapshot that keeps the moment can go
+	if m.snapshot == "" {
+		var kept string
+		if kept, isSpare, err = keepMoment(ctx, a, c, o.Bucket, at); err != nil {
+			return err
+		}
+		defer func() { releaseMoment(ctx, a, c, o.Bucket, kept, isSpare) }()
+	}
 	j := copyJob{app: a, client: c, verb: copyVerb{"restoring", "restores", "restored"}}
 	job, err := j.run(ctx, protocol.JobRestore, o, f.noWait, func(ctx context.Context) (client.Version, error) {
 		id, err := c.RestorePrefix(ctx, o.Bucket, o.Below(), at, client.Restore{KeepNew: f.keepNew, Undo: out.Undo})
+		isSpare = isSpare && err != nil && !errors.Is(err, client.ErrUnknownOutcome)
 		if err == nil && out.Undo != "" && !a.Screen.JSON {
 			a.Screen.Notef("ashlar: to undo this, run `ashlar snapshot restore %s %s`", terminal.SafeName(o.String()), out.Undo)
 		}
@@ -88,10 +93,13 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	out.Restored, out.Bytes, out.Deleted, out.Unchanged = job.Objects, job.Bytes, job.Copy.Deleted, job.Copy.Skipped
 	out.Kept, out.Failed = job.Kept, uint64(j.noteFailures(*job))
 	if job.State != "done" {
-		return protocol.Errorf(protocol.Canceled, "the job %s was canceled, with %s; the same command again restores the rest", j.name, restoredText(out))
+		// A time ago would be another moment in the next run.
+		return protocol.Errorf(protocol.Canceled, "the job %s was canceled, with %s; `ashlar snapshot restore %s %s` with the same flags restores the rest",
+			j.name, restoredText(out), terminal.SafeName(o.String()), cmp.Or(out.Snapshot, out.Version))
 	}
+	isSpare = out.Failed+out.Kept == 0
 	if !a.Screen.JSON {
-		a.Screen.Printf("%s is as of %s: %s\n", terminal.SafeName(o.Bucket+"/"+o.Below()), out.Snapshot, restoredText(out))
+		a.Screen.Printf("%s is as of %s: %s\n", terminal.SafeName(o.Bucket+"/"+o.Below()), cmp.Or(out.Snapshot, "version "+out.Version), restoredText(out))
 	} else if err := a.Screen.PrintJSONLine(out); err != nil {
 		return err
 	}
@@ -106,13 +114,23 @@ func restoredText(r report.Restored) string {
 }
 
 // keepMoment returns the name of a snapshot at a version, which it takes unless an earlier run has.
-func keepMoment(ctx context.Context, a *app.App, c *client.Client, bucket string, at client.Version) (string, error) {
-	name := "at-" + at.String()
+func keepMoment(ctx context.Context, a *app.App, c *client.Client, bucket string, at client.Version) (name string, isNew bool, err error) {
+	name = "at-" + at.String()
 	if s, err := c.Snapshot(ctx, bucket, name); err == nil && s.At == at {
-		return name, nil
+		return name, false, nil
 	}
-	_, err := createSnapshot(ctx, a, c, bucket, name, at)
-	return name, err
+	_, err = createSnapshot(ctx, a, c, bucket, name, at)
+	return name, true, err
+}
+
+// releaseMoment deletes the snapshot of keepMoment if it is spare, or says that it stays. A key may lack the right.
+func releaseMoment(ctx context.Context, a *app.App, c *client.Client, bucket, name string, isSpare bool) {
+	if isSpare {
+		if _, err := c.DeleteSnapshot(ctx, bucket, name); err == nil || errors.Is(err, client.ErrNotFound) {
+			return
+		}
+	}
+	a.Screen.Notef("ashlar: a snapshot keeps that moment until you run `ashlar snapshot rm %s %s`", bucket, name)
 }
 
 // nameUndo returns a free name with the date, for the snapshot before a restore.

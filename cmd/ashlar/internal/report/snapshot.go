@@ -55,7 +55,7 @@ func scheduleOf(s client.SnapshotSchedule) Schedule {
 type Restored struct {
 	Bucket   string `json:"bucket"`
 	Prefix   string `json:"prefix"`
-	Snapshot string `json:"snapshot"`
+	Snapshot string `json:"snapshot,omitempty"`
 	Version  string `json:"version"`
 	// Undo is the snapshot that was taken before.
 	Undo      string `json:"undo,omitempty"`
