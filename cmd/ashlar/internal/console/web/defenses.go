@@ -1,0 +1,86 @@
+package web
+
+import (
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// pagePolicy allows only the console's own files.
+	pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; media-src 'self'; connect-src 'self'; frame-src 'self'; " +
+		"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+	// storedPolicy gives stored content an origin of its own, without scripts, forms and requests.
+	storedPolicy = "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; media-src 'self'; frame-ancestors 'self'"
+)
+
+func setDefenses(h http.Header) {
+	h.Set("Content-Security-Policy", pagePolicy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Referrer-Policy", "same-origin") // with no-referrer, forms would have no Origin
+	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+}
+
+// Sandbox must be called before stored bytes are written. Whatever they are, they then cannot run in the console's origin.
+func (r *Request) Sandbox() { r.W.Header().Set("Content-Security-Policy", storedPolicy) }
+
+// checkSender refuses what another site has made a browser send. SameSite cookies are not enough: the S3 gateway serves
+// stored pages on another port of the same site.
+func (s *Server) checkSender(r *http.Request) error {
+	if r.TLS == nil && !s.isOwnHost(r.Host) {
+		return protocol.RefusedPage.Errorf("The console does not serve the name %s. Use %s, or start it with --console-url and that name.", protocol.Quote(r.Host), s.url)
+	}
+	site := r.Header.Get("Sec-Fetch-Site")
+	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	switch {
+	case site == "same-origin":
+	case isRead && (site == "" || site == "none" || r.Header.Get("Sec-Fetch-Dest") == "document"):
+	case !isRead && site == "" && s.isOwnOrigin(r): // browsers send no Sec-Fetch-Site over plain HTTP
+	default:
+		return protocol.RefusedPage.Errorf("The console accepts this request only from its own pages.")
+	}
+	return nil
+}
+
+// isOwnHost reports whether a Host header cannot be the name of a stranger, who has pointed it here (DNS rebinding).
+// With TLS, the certificate settles that.
+func (s *Server) isOwnHost(header string) bool {
+	host := (&url.URL{Host: header}).Hostname()
+	_, err := netip.ParseAddr(host)
+	return err == nil || strings.EqualFold(host, "localhost") || strings.EqualFold(host, s.url.Hostname())
+}
+
+func (s *Server) isOwnOrigin(r *http.Request) bool {
+	scheme := "http://"
+	if r.TLS != nil {
+		scheme = "https://"
+	}
+	origin := r.Header.Get("Origin")
+	return strings.EqualFold(origin, scheme+r.Host) || strings.EqualFold(origin, s.url.String())
+}
+
+// newCookie returns the cookie of a sign-in. Browsers keep cookies by host, so its name has the port.
+func (s *Server) newCookie(r *http.Request, value string) *http.Cookie {
+	c := &http.Cookie{Name: "ashlar-console", Value: value, Path: "/", HttpOnly: true, SameSite: http.SameSiteLaxMode}
+	if _, port, err := net.SplitHostPort(r.Host); err == nil {
+		c.Name += "-" + port
+	}
+	if isProxied := s.url.Scheme == "https" && strings.EqualFold(r.Host, s.url.Host); r.TLS != nil || isProxied {
+		c.Name, c.Secure = "__Host-"+c.Name, true
+	}
+	return c
+}
+
+// readCookie returns "" if there are several: a page on another port can add one with a longer path.
+func (s *Server) readCookie(r *http.Request) string {
+	if found := r.CookiesNamed(s.newCookie(r, "").Name); len(found) == 1 {
+		return found[0].Value
+	}
+	return ""
+}

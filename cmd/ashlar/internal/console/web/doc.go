@@ -1,0 +1,13 @@
+// Package web is the frame of the console: sign-in, routing, templates, assets and the defenses of the browser's origin.
+// The pages are in the packages beside it. Each gives the frame a [Section].
+//
+// The console is a client like any other. A sign-in with a key opens a client with that key, so the metaservers decide
+// every request. A sign-in with a one-time link uses the client of the command that has printed the link.
+//
+// Invariants:
+//
+//   - No page runs without a sign-in, and a sign-in ends with its key: the cluster is asked at every request.
+//   - GET changes nothing, and no other method is served unless the console's own pages have sent it.
+//   - Scripts and styles come only from the embedded assets. Stored bytes are served only after [Request.Sandbox].
+//   - A cluster without TLS checks no keys, so there the console accepts none but its own ([Config.OwnKey]).
+package web

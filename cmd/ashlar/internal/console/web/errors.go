@@ -1,0 +1,63 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// problem is an error for people.
+type problem struct {
+	Error string `json:"error"`
+	// Next says what helps.
+	Next      string `json:"next,omitempty"`
+	RequestID string `json:"request_id,omitempty"`
+}
+
+// explainError returns the status and the title for err, and its text.
+func explainError(err error) (status int, title string, p problem) {
+	e := protocol.AsError(err)
+	p = problem{Error: Sentence(e.Detail), RequestID: e.RequestID}
+	kind := e.Kind
+	if errors.Is(err, context.DeadlineExceeded) && kind != protocol.UnknownOutcome {
+		kind = protocol.Unavailable
+	}
+	status, title = kind.HTTPStatus(), "That did not work"
+	switch kind {
+	case protocol.NotFound, protocol.NoSuchBucket:
+		title = "Not found"
+	case protocol.Unauthorized:
+		status, title = http.StatusForbidden, "Not allowed"
+	case protocol.Unavailable, protocol.NotLeader:
+		status, title, p.Next = http.StatusServiceUnavailable, "The cluster does not answer", "Try again. If it lasts, `ashlar doctor` names the servers to start."
+	case protocol.UnknownOutcome:
+		p.Next = "The change may still take effect. Look before you repeat it."
+	}
+	if o, found := errors.AsType[*protocol.Obstacle](err); found && p.Next == "" {
+		p.Next = Sentence(o.Next)
+	}
+	if p.Error == "" {
+		p.Error = Sentence(kind.String())
+	}
+	return status, title, p
+}
+
+func (r *Request) showError(err error) {
+	status, title, p := explainError(err)
+	if status == http.StatusInternalServerError && r.Context().Err() == nil {
+		r.server.cfg.Logger.Warn("a page of the console has failed", "route", r.Pattern, "err", err)
+	}
+	// The handler may have prepared a download.
+	for _, name := range []string{"Content-Disposition", "Content-Length", "Content-Range", "Content-Encoding", "Etag", "Last-Modified"} {
+		r.W.Header().Del(name)
+	}
+	setDefenses(r.W.Header())
+	// If these fail, the browser has left.
+	if r.wantsPage() {
+		_ = r.render(status, r.server.own["error.html"], Page{Title: title, Data: p})
+	} else {
+		_ = r.writeJSON(status, p)
+	}
+}

@@ -1,0 +1,175 @@
+package web
+
+import (
+	"fmt"
+	"html/template"
+	"math"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+)
+
+// These functions are the only ones of the frame that make markup. Each escapes the text that it gets.
+
+func (s *Server) templateFuncs() template.FuncMap {
+	return template.FuncMap{
+		"asset": s.assets.url, "icon": icon, "name": formatName, "prose": formatProse, "sentence": Sentence, "visible": makeVisible,
+		"duration": formatDuration, "dict": makeDict, "meter": meter, "progress": progress,
+		"bytes":     func(n any) string { return terminal.FormatBytes(uint64(max(0, number(n)))) },
+		"count":     formatCount,
+		"plural":    formatPlural,
+		"percent":   func(part, whole any) string { return fmt.Sprintf("%.0f%%", math.Floor(percent(part, whole))) },
+		"when":      func(t any) template.HTML { return formatTime(t, s.cfg.Now()) },
+		"url":       func(path string, pairs ...any) string { return URL(path, toStrings(pairs)...) },
+		"bucketURL": func(bucket, suffix string, pairs ...any) string { return BucketURL(bucket, suffix, toStrings(pairs)...) },
+	}
+}
+
+func toStrings(values []any) (texts []string) {
+	for _, v := range values {
+		texts = append(texts, fmt.Sprint(v))
+	}
+	return texts
+}
+
+func makeDict(pairs ...any) map[string]any {
+	dict := map[string]any{}
+	for i := 0; i+1 < len(pairs); i += 2 {
+		dict[fmt.Sprint(pairs[i])] = pairs[i+1]
+	}
+	return dict
+}
+
+// number converts a number of any type. A template turns its panic into an error.
+func number(n any) float64 { return reflect.ValueOf(n).Convert(reflect.TypeFor[float64]()).Float() }
+
+func formatCount(n any) string { return humanize.Commaf(math.Round(number(n))) }
+
+func formatPlural(n any, thing string) string {
+	switch stem, endsInY := strings.CutSuffix(thing, "y"); {
+	case number(n) == 1:
+	case endsInY && strings.TrimRight(stem, "aeou") == stem:
+		thing = stem + "ies"
+	default:
+		thing += "s"
+	}
+	return formatCount(n) + " " + thing
+}
+
+func percent(part, whole any) float64 {
+	if number(whole) <= 0 {
+		return 0
+	}
+	return 100 * number(part) / number(whole)
+}
+
+func meter(part, whole any, label string) template.HTML {
+	class, filled := "meter", percent(part, whole)
+	switch {
+	case filled >= 90:
+		class += " bad"
+	case filled >= 80:
+		class += " warn"
+	}
+	return formatBar(class, filled, label)
+}
+
+func progress(part, whole any, label string) template.HTML {
+	return formatBar("", percent(part, whole), label)
+}
+
+func formatBar(class string, filled float64, label string) template.HTML {
+	return template.HTML(fmt.Sprintf(`<progress class="%s" max="100" value="%.1f" aria-label="%s"></progress>`, class, min(filled, 100), template.HTMLEscapeString(label)))
+}
+
+func icon(name string) template.HTML {
+	return template.HTML(`<svg class="icon" aria-hidden="true"><use href="/assets/icons.svg#` + template.HTMLEscapeString(name) + `"/></svg>`)
+}
+
+// formatDuration rounds to the unit that people would use.
+func formatDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d < time.Second:
+		return fmt.Sprintf("%d ms", d.Milliseconds())
+	case d < time.Minute:
+		return fmt.Sprintf("%.0f s", d.Seconds())
+	case d < time.Hour:
+		return fmt.Sprintf("%.0f min", d.Minutes())
+	case d < 2*day && d != day:
+		return fmt.Sprintf("%.0f h", d.Hours())
+	}
+	return formatPlural(math.Round(float64(d)/float64(day)), "day")
+}
+
+// formatTime takes a time.Time or Unix milliseconds.
+func formatTime(value any, now time.Time) template.HTML {
+	t, isTime := value.(time.Time)
+	if !isTime && number(value) != 0 {
+		t = time.UnixMilli(int64(number(value)))
+	}
+	var text string
+	switch age := now.Sub(t); {
+	case t.IsZero():
+		return "never"
+	case age.Abs() > 30*24*time.Hour:
+		text = t.UTC().Format("2 Jan 2006")
+	case age.Abs() < 5*time.Second:
+		text = "just now"
+	case age < 0:
+		text = "in " + formatDuration(-age)
+	default:
+		text = formatDuration(age) + " ago"
+	}
+	return template.HTML(fmt.Sprintf(`<time datetime="%s" title="%s UTC">%s</time>`, t.UTC().Format(time.RFC3339), t.UTC().Format(time.DateTime), text))
+}
+
+// formatName shows a user's text so that it cannot change the direction of what is around it.
+func formatName(text string) template.HTML {
+	return template.HTML(`<bdi class="name">` + template.HTMLEscapeString(makeVisible(text)) + "</bdi>")
+}
+
+// makeVisible escapes what a browser would hide or obey. With U+202E, a program could be shown as "exe.txt".
+func makeVisible(text string) string {
+	var b strings.Builder
+	for len(text) > 0 {
+		r, size := utf8.DecodeRuneInString(text)
+		if r == utf8.RuneError && size == 1 || unicode.In(r, unicode.Cc, unicode.Bidi_Control, unicode.Zl, unicode.Zp) {
+			b.WriteString(strings.Trim(strconv.QuoteToASCII(text[:size]), `"`))
+		} else {
+			b.WriteString(text[:size])
+		}
+		text = text[size:]
+	}
+	return b.String()
+}
+
+// formatProse shows what is between backticks as code.
+func formatProse(text string) template.HTML {
+	parts := strings.Split(template.HTMLEscapeString(text), "`")
+	if len(parts)%2 == 0 {
+		return template.HTML(strings.Join(parts, "`"))
+	}
+	for i := 1; i < len(parts); i += 2 {
+		parts[i] = "<code>" + parts[i] + "</code>"
+	}
+	return template.HTML(strings.Join(parts, ""))
+}
+
+// Sentence gives a message of the command a capital letter and a period. A first word that may be a name stays as it is.
+func Sentence(text string) string {
+	if text == "" {
+		return ""
+	}
+	if first, _, _ := strings.Cut(text, " "); !strings.ContainsFunc(strings.TrimRight(first, ",:"), func(r rune) bool { return r < 'a' || r > 'z' }) {
+		text = strings.ToUpper(text[:1]) + text[1:]
+	}
+	return strings.TrimSuffix(text, ".") + "."
+}

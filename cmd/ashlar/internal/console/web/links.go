@@ -1,0 +1,111 @@
+package web
+
+import (
+	"context"
+	"crypto/rand"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// There are two kinds of one-time links. The console's own process prints one with a random token, which works without
+// a quorum and without TLS. Another process prints one with a new key, which the sign-in revokes.
+// The token follows a #, so it reaches no log, and a chat program that fetches the link does not use it up.
+
+const (
+	// LinkLifetime is how long an unused link is valid.
+	LinkLifetime = 15 * time.Minute
+	// linkKeyName is the name of the keys of CreateLink.
+	linkKeyName = "console sign-in"
+)
+
+// links has the unused tokens of this process, and when they were made.
+type links struct {
+	mu     sync.Mutex
+	unused map[digest]time.Time
+}
+
+// NewLink returns a one-time link that signs in with the rights of Config.Client.
+func (s *Server) NewLink() string {
+	token, now := rand.Text(), s.cfg.Now()
+	s.links.mu.Lock()
+	defer s.links.mu.Unlock()
+	if s.links.unused == nil {
+		s.links.unused = map[digest]time.Time{}
+	}
+	maps.DeleteFunc(s.links.unused, func(_ digest, made time.Time) bool { return now.Sub(made) >= LinkLifetime })
+	s.links.unused[digestOf(token)] = now
+	return formatLink(s.url.String(), token)
+}
+
+func formatLink(console, token string) string { return console + "/signin#link=" + token }
+
+func (l *links) take(token string, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	made, found := l.unused[digestOf(token)]
+	delete(l.unused, digestOf(token))
+	return found && now.Sub(made) < LinkLifetime
+}
+
+// CreateLink returns a one-time link that signs in as an operator, at a console of c's cluster in another process.
+func CreateLink(ctx context.Context, c *client.Client, console string) (string, error) {
+	u, err := ParseURL(console)
+	if err != nil {
+		return "", err
+	}
+	made, err := admin.New(c).CreateKey(ctx, &pb.KeyCreateRequest{
+		Name: linkKeyName, Grants: []*pb.Grant{{Verbs: uint32(access.Admin)}}, KeepMs: uint64(LinkLifetime.Milliseconds()),
+	})
+	if err != nil {
+		return "", err
+	}
+	return formatLink(u.String(), made.GetKey().GetId()+":"+made.GetSecret()), nil
+}
+
+func refuseLink() error {
+	return protocol.RefusedToken.Errorf("this link was used already, or is older than %.0f minutes. `ashlar console` prints a new one", LinkLifetime.Minutes())
+}
+
+// redeemKey exchanges the key in a link of CreateLink for one that lasts as long as a sign-in.
+func (s *Server) redeemKey(ctx context.Context, token string) (*signIn, error) {
+	id, secret, _ := strings.Cut(token, ":")
+	shown, err := s.openWithKey(ctx, id, secret)
+	if err != nil {
+		return nil, err
+	}
+	defer shown.release()
+	operator := admin.New(shown.client)
+	info, err := operator.Key(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	if info.GetName() != linkKeyName {
+		return nil, refuseLink()
+	}
+	made, err := operator.CreateKey(ctx, &pb.KeyCreateRequest{Name: "console session", Grants: info.GetGrants(), KeepMs: uint64(SignInLifetime.Milliseconds())})
+	if err != nil {
+		return nil, err
+	}
+	in, err := s.openWithKey(ctx, made.GetKey().GetId(), made.GetSecret())
+	if err != nil {
+		return nil, err
+	}
+	in.endsKey = true
+	// Of two browsers with one link, only one finds the key.
+	if err := in.client.Ask(ctx, protocol.PathKeyRevoke, &pb.KeyRevokeRequest{Id: id}, &pb.KeyRevokeAnswer{}); err != nil {
+		in.release()
+		if protocol.KindOf(err) == protocol.NotFound {
+			err = refuseLink()
+		}
+		return nil, err
+	}
+	return in, nil
+}

@@ -1,0 +1,132 @@
+package web
+
+import (
+	"bytes"
+	"embed"
+	"html/template"
+	"io/fs"
+	"net/http"
+	"path"
+	"strings"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+// Page is what the layout shows around a template.
+type Page struct {
+	// Lead is a sentence below the title.
+	Title, Lead string
+	// Nav is the part of the navigation that the page belongs to, such as "buckets".
+	Nav          string
+	Crumbs, Tabs []Link
+	// Data is the dot of the template.
+	Data any
+}
+
+// Link is a link in the navigation.
+type Link struct {
+	Text, URL string
+	Current   bool
+}
+
+// BucketPage returns the page for one tab of a bucket: objects, trash, snapshots or settings.
+func (r *Request) BucketPage(bucket, tab string) Page {
+	p := Page{Title: bucket, Nav: "buckets", Crumbs: []Link{{Text: "Buckets", URL: "/buckets"}}}
+	for _, text := range []string{"Objects", "Trash", "Snapshots", "Settings"} {
+		name := strings.ToLower(text)
+		p.Tabs = append(p.Tabs, Link{Text: text, URL: BucketURL(bucket, strings.TrimSuffix("/"+name, "/objects")), Current: name == tab})
+	}
+	return p
+}
+
+// pages has the templates of a section by the names of their files.
+type pages map[string]*template.Template
+
+// load parses the templates of a section, and adds its assets.
+func (s *Server) load(section Section) (pages, error) {
+	if err := s.assets.add(section.Files); err != nil {
+		return nil, err
+	}
+	shared, err := template.New("").Funcs(s.templateFuncs()).Funcs(section.Funcs).ParseFS(files, "templates/*.part.html")
+	if err != nil {
+		return nil, err
+	}
+	if parts, _ := fs.Glob(section.Files, "templates/*.part.html"); len(parts) > 0 {
+		if _, err := shared.ParseFS(section.Files, parts...); err != nil {
+			return nil, err
+		}
+	}
+	names, err := fs.Glob(section.Files, "templates/*.html")
+	parsed := pages{}
+	for _, name := range names {
+		if strings.HasSuffix(name, ".part.html") {
+			continue
+		}
+		if parsed[path.Base(name)], err = template.Must(shared.Clone()).ParseFS(section.Files, name); err != nil {
+			break
+		}
+	}
+	return parsed, err
+}
+
+// layout is the dot of the layout.
+type layout struct {
+	Page
+	// Places is empty without a sign-in.
+	Places              []place
+	Who                 Identity
+	Theme, Toast, Host string
+}
+
+// place is an entry of the navigation.
+type place struct {
+	Link
+	Icon string
+}
+
+// Render answers with a template of the route's section.
+func (r *Request) Render(file string, p Page) error {
+	t := r.pages[file]
+	if t == nil {
+		return protocol.Errorf(protocol.Internal, "the section has no template %s", file)
+	}
+	return r.render(http.StatusOK, t, p)
+}
+
+func (r *Request) render(status int, t *template.Template, p Page) error {
+	l := layout{Page: p, Who: r.Who, Host: r.Host}
+	if theme, err := r.Cookie("ashlar-theme"); err == nil {
+		l.Theme = theme.Value
+	}
+	if r.signIn != nil {
+		l.Places = listPlaces(r.Who, p.Nav)
+	}
+	if r.signIn != nil && !r.IsRefresh() {
+		if toast := r.signIn.toast.Swap(nil); toast != nil {
+			l.Toast = *toast
+		}
+	}
+	var text bytes.Buffer
+	if err := t.ExecuteTemplate(&text, "layout", l); err != nil {
+		return err
+	}
+	return r.write(status, "text/html; charset=utf-8", text.Bytes())
+}
+
+func listPlaces(who Identity, current string) (places []place) {
+	for _, p := range []place{
+		{Link{Text: "Overview", URL: "/"}, "overview"},
+		{Link{Text: "Buckets", URL: "/buckets"}, "bucket"},
+		{Link{Text: "Keys", URL: "/keys"}, "key"},
+		{Link{Text: "Cluster", URL: "/cluster"}, "cluster"},
+		{Link{Text: "Audit", URL: "/audit"}, "audit"},
+	} {
+		if p.Current = strings.EqualFold(p.Text, current); who.Operator || p.URL == "/buckets" {
+			places = append(places, p)
+		}
+	}
+	return places
+}

@@ -1,0 +1,114 @@
+package web
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+// Identity says who has signed in.
+type Identity struct {
+	// Key is zero if a certificate gives the rights, or the cluster has no TLS.
+	Key      access.Key
+	Operator bool
+}
+
+// Request is a request of somebody who has signed in.
+type Request struct {
+	*http.Request
+	W http.ResponseWriter
+	// Client and Admin have the rights of Who. The frame closes them.
+	Client *client.Client
+	Admin  *admin.Client
+	Who    Identity
+	S3     Gateway
+	// Invite is Config.Invite for operators, and nil for others.
+	Invite func(context.Context) (string, error)
+
+	server *Server
+	pages  pages
+	signIn *signIn
+}
+
+func (r *Request) parseForm() error {
+	r.Body = http.MaxBytesReader(r.W, r.Body, maxForm)
+	err := r.ParseForm()
+	if _, isLarge := errors.AsType[*http.MaxBytesError](err); isLarge {
+		return protocol.Errorf(protocol.TooLarge, "a form has at most %d KiB", maxForm>>10)
+	}
+	if err != nil {
+		return protocol.Errorf(protocol.InvalidArgument, "the address or the form is damaged: %w", err)
+	}
+	return nil
+}
+
+// wantsPage tells the browser itself from a script.
+func (r *Request) wantsPage() bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
+
+// IsRefresh reports whether the request updates the live parts of a page.
+func (r *Request) IsRefresh() bool { return r.Header.Get("Ashlar-Refresh") != "" }
+
+// Confirm fails unless the user has typed text into the form's field confirm.
+func (r *Request) Confirm(text string) error {
+	if strings.TrimSpace(r.PostFormValue("confirm")) != strings.TrimSpace(text) {
+		return protocol.Errorf(protocol.InvalidArgument, "type %s to confirm", protocol.Quote(text))
+	}
+	return nil
+}
+
+// Done ends a change. The browser goes to address, and shows toast there unless it is "".
+func (r *Request) Done(address, toast string) error {
+	if toast != "" {
+		r.signIn.toast.Store(&toast)
+	}
+	if !r.wantsPage() {
+		return r.JSON(map[string]string{"location": address})
+	}
+	http.Redirect(r.W, r.Request, address, http.StatusSeeOther)
+	return nil
+}
+
+// JSON answers a script.
+func (r *Request) JSON(v any) error { return r.writeJSON(http.StatusOK, v) }
+
+func (r *Request) writeJSON(status int, v any) error {
+	text, err := json.Marshal(v)
+	if err == nil {
+		err = r.write(status, "application/json", text)
+	}
+	return err
+}
+
+func (r *Request) write(status int, contentType string, body []byte) error {
+	r.W.Header().Set("Content-Type", contentType)
+	r.W.WriteHeader(status)
+	_, err := r.W.Write(body)
+	return err
+}
+
+// URL returns path with a query of keys and values. It leaves out empty values.
+func URL(path string, pairs ...string) string {
+	query := url.Values{}
+	for i := 0; i+1 < len(pairs); i += 2 {
+		if pairs[i+1] != "" {
+			query.Add(pairs[i], pairs[i+1])
+		}
+	}
+	if len(query) == 0 {
+		return path
+	}
+	return path + "?" + query.Encode()
+}
+
+// BucketURL is URL for a page of a bucket. suffix is "", or like "/trash".
+func BucketURL(bucket, suffix string, pairs ...string) string {
+	return URL("/buckets/"+url.PathEscape(bucket)+suffix, pairs...)
+}

@@ -1,0 +1,217 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"html/template"
+	"io/fs"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+const (
+	// maxForm bounds the body of a form, in bytes.
+	maxForm = 1 << 20
+	// pageTimeout bounds a request that is no stream.
+	pageTimeout = 30 * time.Second
+)
+
+// Section is a group of pages.
+type Section struct {
+	// Files has the folder templates, and may have assets. Templates named *.part.html are shared by the section's pages.
+	Files  fs.FS
+	Funcs  template.FuncMap
+	Routes []Route
+}
+
+// Route serves one address.
+type Route struct {
+	// Pattern is for http.ServeMux, and names a method.
+	Pattern string
+	// Handle serves the request. Its error becomes a page, or the alert in a form.
+	Handle func(*Request) error
+	// Operator refuses everybody else with an explanation. The metaservers would refuse them too.
+	Operator bool
+	// Stream is for uploads and downloads. Only a stall ends them, and their body is not parsed.
+	Stream bool
+}
+
+// Gateway describes the cluster's S3 gateway.
+type Gateway struct {
+	// Endpoint is "" if the console knows no gateway.
+	Endpoint, Region string
+	// HTTP trusts the gateway's certificate; nil means http.DefaultClient.
+	HTTP *http.Client
+	// Key is the key of whoever signed in. It may be zero.
+	Key s3.OneKey
+}
+
+// Config describes a console. Client and Logger are required.
+type Config struct {
+	// Client serves those who sign in with a link. Key is the key that it uses, if any.
+	Client *client.Client
+	Key    access.Key
+	// OpenWithKey opens a client that shows a key. It must be nil if the cluster has no TLS.
+	OpenWithKey func(context.Context, access.Key) (*client.Client, error)
+	// OwnKey is a key that the cluster does not know. It signs in as a link does.
+	OwnKey s3.OneKey
+	// S3 is the gateway, without its Key.
+	S3 Gateway
+	// Invite returns the command line that adds a machine. It may be nil.
+	Invite func(context.Context) (string, error)
+	// URL is where browsers reach the console, such as https://host1:7490. Without TLS, its host is the only DNS name
+	// that is served beside localhost.
+	URL string
+	// ClientAddress returns the address of a request's client; nil means that of the connection.
+	ClientAddress func(*http.Request) netip.Addr
+	Logger        *slog.Logger
+	// Now replaces time.Now in tests.
+	Now func() time.Time
+}
+
+// Server is the console's http.Handler.
+type Server struct {
+	cfg      Config
+	url      *url.URL
+	mux      *http.ServeMux
+	assets   assets
+	own      pages
+	signIns  signIns
+	links    links
+	failures failures
+}
+
+// New makes a console with these pages. Close it when it has stopped serving.
+func New(cfg Config, sections ...Section) (s *Server, err error) {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	cfg.S3.Region = cmp.Or(cfg.S3.Region, s3.DefaultRegion)
+	s = &Server{cfg: cfg, mux: http.NewServeMux(), assets: assets{}}
+	if s.url, err = ParseURL(cfg.URL); err != nil {
+		return nil, err
+	}
+	if s.own, err = s.load(Section{Files: files}); err != nil {
+		return nil, err
+	}
+	for _, section := range sections {
+		pages, err := s.load(section)
+		if err != nil {
+			return nil, err
+		}
+		for _, route := range section.Routes {
+			s.mux.Handle(route.Pattern, s.serve(pages, route, s.behindSignIn(route)))
+		}
+	}
+	for _, route := range []Route{
+		{Pattern: "GET /signin", Handle: s.showSignIn},
+		{Pattern: "POST /signin", Handle: s.signIn},
+		{Pattern: "POST /signout", Handle: s.signOut},
+		{Pattern: "GET /assets/{name}", Handle: s.assets.serve},
+	} {
+		s.mux.Handle(route.Pattern, s.serve(s.own, route, route.Handle))
+	}
+	s.mux.Handle("/", s.serve(s.own, Route{}, s.behindSignIn(Route{Handle: func(*Request) error {
+		return protocol.Errorf(protocol.NotFound, "the console has no page at this address")
+	}})))
+	return s, nil
+}
+
+// ParseURL checks the address of a console.
+func ParseURL(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.Path != "" && u.Path != "/" {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "the address of a console is like https://console.example.com, without a path, not %s", protocol.Quote(text))
+	}
+	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
+}
+
+// ServeHTTP implements http.Handler.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	setDefenses(w.Header())
+	if err := s.checkSender(r); err != nil {
+		http.Error(w, protocol.AsError(err).Detail, http.StatusForbidden)
+		return
+	}
+	s.mux.ServeHTTP(w, r)
+}
+
+// Close ends all sign-ins.
+func (s *Server) Close() {
+	s.signIns.endIf(func(*signIn) bool { return true })
+	s.signIns.closing.Wait()
+}
+
+// EndExpired releases the clients of sign-ins that have expired. They are refused without it too.
+func (s *Server) EndExpired() {
+	now := s.cfg.Now()
+	s.signIns.endIf(func(in *signIn) bool { return in.hasExpired(now) })
+}
+
+// serve applies the limits of a route, and shows the error of handle.
+func (s *Server) serve(pages pages, route Route, handle func(*Request) error) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, plain *http.Request) {
+		out := &response{ResponseWriter: w}
+		ctx := plain.Context()
+		if !route.Stream {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, pageTimeout)
+			defer cancel()
+		}
+		r := &Request{Request: plain.WithContext(ctx), W: out, server: s, pages: pages}
+		r.Body = &stallingBody{r.Body, http.NewResponseController(w)}
+		var err error
+		if !route.Stream {
+			err = r.parseForm()
+		}
+		if err == nil {
+			err = handle(r)
+		}
+		switch {
+		case err == nil:
+		case out.begun:
+			panic(http.ErrAbortHandler) // or the browser would take half a download for all of it
+		default:
+			r.showError(err)
+		}
+	})
+}
+
+// behindSignIn runs a route with the rights of whoever has signed in.
+func (s *Server) behindSignIn(route Route) func(*Request) error {
+	return func(r *Request) error {
+		in := s.signIns.find(s.readCookie(r.Request), s.cfg.Now())
+		if in == nil {
+			return r.askForSignIn(false)
+		}
+		err := in.check(r.Context())
+		if protocol.KindOf(err) == protocol.Unauthorized {
+			s.signIns.end(in)
+			return r.askForSignIn(true)
+		}
+		// After other errors the page is tried, because it may need no leader. The metaservers check the key anyway.
+		r.signIn, r.Client, r.Admin = in, in.client, admin.New(in.client)
+		r.Who = Identity{Key: in.key, Operator: in.isOperator.Load()}
+		if r.S3 = s.cfg.S3; in.key.ID != "" {
+			r.S3.Key = s3.OneKey{ID: in.key.ID, Secret: in.key.SecretText()}
+		} else {
+			r.S3.Key = s.cfg.OwnKey
+		}
+		if r.Who.Operator && err == nil { // Invite has the machine's rights, and shows no key
+			r.Invite = s.cfg.Invite
+		}
+		if route.Operator && !r.Who.Operator {
+			return protocol.Errorf(protocol.Unauthorized, "this page is for operators. Sign in with a key that has the permission `admin`, or with a link from `ashlar console`")
+		}
+		return route.Handle(r)
+	}
+}

@@ -1,0 +1,148 @@
+package web
+
+import (
+	"context"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+// openTimeout bounds the wait for the cluster at a sign-in.
+const openTimeout = 10 * time.Second
+
+type signInView struct {
+	AcceptsKeys, HasEnded bool
+	Next                  string
+}
+
+func (s *Server) showSignIn(r *Request) error {
+	return r.Render("signin.html", Page{Title: "Sign in", Data: signInView{
+		AcceptsKeys: s.cfg.OpenWithKey != nil || s.cfg.OwnKey.ID != "", HasEnded: r.FormValue("ended") != "", Next: localAddress(r.FormValue("next")),
+	}})
+}
+
+// askForSignIn leads to the sign-in, and from there back to this page.
+func (r *Request) askForSignIn(hasEnded bool) error {
+	next, ended := "", ""
+	if r.Method == http.MethodGet && r.RequestURI != "/" {
+		next = r.URL.RequestURI()
+	}
+	if hasEnded {
+		ended = "1"
+	}
+	if r.wantsPage() {
+		http.Redirect(r.W, r.Request, URL("/signin", "ended", ended, "next", next), http.StatusSeeOther)
+		return nil
+	}
+	return r.writeJSON(http.StatusUnauthorized, problem{Error: "Your sign-in has ended. Sign in again."})
+}
+
+// localAddress returns address if it cannot lead to another site, and else that of the first page.
+func localAddress(address string) string {
+	if _, err := url.Parse(address); err != nil || !strings.HasPrefix(address, "/") || strings.HasPrefix(address, "//") || strings.Contains(address, `\`) {
+		return "/"
+	}
+	return address
+}
+
+func (s *Server) signIn(r *Request) error {
+	in, err := s.authenticate(r)
+	if err != nil {
+		return err
+	}
+	if old := s.signIns.find(s.readCookie(r.Request), s.cfg.Now()); old != nil {
+		s.signIns.end(old)
+	}
+	http.SetCookie(r.W, s.newCookie(r.Request, s.signIns.add(in, s.cfg.Now())))
+	s.cfg.Logger.Info("somebody has signed in to the console", "from", s.clientAddress(r.Request), "key", in.key.ID, "operator", in.isOperator.Load())
+	return r.Done(localAddress(r.FormValue("next")), "")
+}
+
+func (s *Server) authenticate(r *Request) (in *signIn, err error) {
+	ctx, link := r.Context(), r.PostFormValue("link")
+	// Nobody can guess such a link, so strangers behind the same address cannot lock the operator out.
+	if s.links.take(link, s.cfg.Now()) {
+		return s.signInAsOwner(ctx), nil
+	}
+	from := s.clientAddress(r.Request)
+	forgive, err := s.failures.count(from, s.cfg.Now())
+	if err != nil {
+		return nil, err
+	}
+	id, secret := strings.TrimSpace(r.PostFormValue("id")), r.PostFormValue("secret")
+	switch own := s.cfg.OwnKey; {
+	case link != "":
+		in, err = s.redeemKey(ctx, link)
+	case own.ID != "" && id == own.ID && digestOf(secret) == digestOf(own.Secret):
+		in = s.signInAsOwner(ctx)
+	default:
+		in, err = s.openWithKey(ctx, id, secret)
+	}
+	if protocol.KindOf(err) != protocol.Unauthorized {
+		forgive()
+		return in, err
+	}
+	s.cfg.Logger.Info("a sign-in to the console has failed", "from", from)
+	if link != "" {
+		return nil, refuseLink()
+	}
+	// The cluster's answer would tell which ids exist.
+	return nil, protocol.RefusedKey.Errorf("the access key ID or the secret is wrong, or the key has ended")
+}
+
+func (s *Server) signInAsOwner(ctx context.Context) *signIn {
+	in := &signIn{client: s.cfg.Client, key: s.cfg.Key}
+	in.isOperator.Store(in.key.ID == "") // for the bad day on which check gets no answer
+	_ = in.check(ctx)                    // every page checks again
+	return in
+}
+
+func (s *Server) openWithKey(ctx context.Context, id, secret string) (*signIn, error) {
+	key, err := access.NewKey(id, secret)
+	if err != nil || key.ID == "" || s.cfg.OpenWithKey == nil {
+		return nil, protocol.RefusedKey.Errorf("this is no key of the cluster")
+	}
+	opening, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	c, err := s.cfg.OpenWithKey(opening, key)
+	if err != nil {
+		return nil, hideServers(err)
+	}
+	in := &signIn{client: c, key: key, ownsClient: true}
+	if err := in.check(ctx); err != nil {
+		in.release()
+		return nil, hideServers(err)
+	}
+	return in, nil
+}
+
+// hideServers keeps the cluster's addresses from those who have not signed in.
+func hideServers(err error) error {
+	if protocol.KindOf(err) == protocol.Unauthorized {
+		return err
+	}
+	return protocol.Errorf(protocol.Unavailable, "the metaservers do not answer, so the key cannot be checked. `ashlar doctor` shows why")
+}
+
+func (s *Server) signOut(r *Request) error {
+	if in := s.signIns.find(s.readCookie(r.Request), s.cfg.Now()); in != nil {
+		s.signIns.end(in)
+	}
+	ended := s.newCookie(r.Request, "")
+	ended.MaxAge = -1
+	http.SetCookie(r.W, ended)
+	return r.Done("/signin", "")
+}
+
+func (s *Server) clientAddress(r *http.Request) netip.Addr {
+	if s.cfg.ClientAddress != nil {
+		return s.cfg.ClientAddress(r)
+	}
+	from, _ := netip.ParseAddrPort(r.RemoteAddr)
+	return from.Addr()
+}

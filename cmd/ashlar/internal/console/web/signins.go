@@ -1,0 +1,134 @@
+package web
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// SignInLifetime is how long a sign-in lasts, unless its key ends before.
+	SignInLifetime = 12 * time.Hour
+	// maxSignIns bounds all sign-ins, and maxSignInsPerKey those of one key or of links. A new one ends the oldest.
+	maxSignIns, maxSignInsPerKey = 256, 16
+	// checkTimeout bounds the check of a key.
+	checkTimeout = 2 * time.Second
+)
+
+// digest stands for a secret token, so that the time of a lookup tells nothing about it.
+type digest [sha256.Size]byte
+
+func digestOf(token string) digest { return sha256.Sum256([]byte(token)) }
+
+// signIn is one browser that has signed in. It is only in memory, because it has the secret of its key.
+type signIn struct {
+	client *client.Client
+	key    access.Key
+	// ownsClient is false if client is Config.Client.
+	ownsClient bool
+	// endsKey is set if the key was made for this sign-in alone.
+	endsKey bool
+	token   digest
+	began   time.Time
+
+	isOperator atomic.Bool
+	// toast is shown on the next page.
+	toast atomic.Pointer[string]
+}
+
+func (in *signIn) hasExpired(now time.Time) bool { return now.Sub(in.began) >= SignInLifetime }
+
+// check asks the cluster about the rights of the sign-in. Unauthorized means that its key has ended.
+func (in *signIn) check(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	operator := admin.New(in.client)
+	ans, err := operator.Ticket(ctx, &pb.KeyTicketRequest{})
+	isOperator := ans.GetIsOperator()
+	if protocol.KindOf(err) == protocol.Unsupported { // below feature level 3; the key was accepted
+		if _, err = operator.Members(ctx, true); protocol.KindOf(err) == protocol.Unauthorized {
+			err = nil
+		} else {
+			isOperator = true
+		}
+	}
+	if err == nil {
+		in.isOperator.Store(isOperator)
+	}
+	return err
+}
+
+// signIns has the sign-ins, the oldest first.
+type signIns struct {
+	mu      sync.Mutex
+	all     []*signIn
+	closing sync.WaitGroup
+}
+
+// add returns the value of the cookie.
+func (s *signIns) add(in *signIn, now time.Time) (token string) {
+	token = rand.Text()
+	in.token, in.began = digestOf(token), now
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	rivals := slices.DeleteFunc(slices.Clone(s.all), func(other *signIn) bool { return other.key.ID != in.key.ID })
+	switch {
+	case len(rivals) >= maxSignInsPerKey:
+		s.endLocked(rivals[0])
+	case len(s.all) >= maxSignIns:
+		s.endLocked(s.all[max(0, slices.IndexFunc(s.all, func(other *signIn) bool { return !other.isOperator.Load() }))])
+	}
+	s.all = append(s.all, in)
+	return token
+}
+
+func (s *signIns) find(token string, now time.Time) *signIn {
+	wanted := digestOf(token)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, in := range s.all {
+		if in.token == wanted && !in.hasExpired(now) {
+			return in
+		}
+	}
+	return nil
+}
+
+func (s *signIns) end(in *signIn) { s.endIf(func(other *signIn) bool { return other == in }) }
+
+func (s *signIns) endIf(ends func(*signIn) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, in := range slices.Clone(s.all) {
+		if ends(in) {
+			s.endLocked(in)
+		}
+	}
+}
+
+func (s *signIns) endLocked(in *signIn) {
+	s.all = slices.DeleteFunc(s.all, func(other *signIn) bool { return other == in })
+	s.closing.Go(in.release)
+}
+
+// release ends what the sign-in is doing. If the cluster does not answer, a key of its own still expires.
+func (in *signIn) release() {
+	if in.endsKey {
+		ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
+		defer cancel()
+		_ = admin.New(in.client).RevokeKey(ctx, in.key.ID)
+	}
+	if in.ownsClient {
+		_ = in.client.Close()
+	}
+}
