@@ -25,6 +25,14 @@ func (a *App) ServerMemory() string {
 	return filepath.Join(filepath.Dir(a.ConfigFile), "servers")
 }
 
+// GrowthFile returns where `ashlar console` notes how a cluster grows; "" if this user has no configuration folder.
+func (a *App) GrowthFile(cluster protocol.ID) string {
+	if a.ConfigFile == "" {
+		return ""
+	}
+	return filepath.Join(filepath.Dir(a.ConfigFile), "growth-"+cluster.String()+".json")
+}
+
 // serverLoginFolders returns the places for the login, the best first. A container may have no
 // home and a read-only root, but it has /dev/shm.
 func (a *App) serverLoginFolders() (folders []string) {

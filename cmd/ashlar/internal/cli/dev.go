@@ -18,8 +18,11 @@ import (
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/machine"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -27,8 +30,8 @@ import (
 // closeTimeout bounds how long dev and demo wait for their servers to end.
 const closeTimeout = 20 * time.Second
 
-// s3Port is the port for S3 clients, counted from the base port.
-const s3Port = 9
+// The ports for browsers and for S3 clients, counted from the base port.
+const devConsolePort, s3Port = 8, 9
 
 // devCache is the memory for blocks that S3 clients read again, in bytes.
 const devCache = 64 << 20
@@ -52,9 +55,9 @@ func devCommand(a *app.App) *cobra.Command {
 		Short: "Run a whole cluster on this machine, to try it out",
 		Long: "dev runs 3 metaservers and 3 blockservers in one process on this machine, with all data in one\n" +
 			"folder. ^C stops them. The next start with the same folder continues with the same data.\n\n" +
-			"It also serves S3 clients, and prints a key for them. The key is kept in the folder, in s3.key.\n\n" +
-			"With base port N it listens on N to N+2 (clients), N+9 (S3), N+10 to N+12 (Raft), N+20 to N+22\n" +
-			"(blockservers) and N+30 to N+32 (admin).",
+			"It also serves S3 clients and the console, and prints a key for both. The key is kept in the folder, in s3.key.\n\n" +
+			"With base port N it listens on N to N+2 (clients), N+8 (console), N+9 (S3), N+10 to N+12 (Raft),\n" +
+			"N+20 to N+22 (blockservers) and N+30 to N+32 (admin).",
 		Example: "  ashlar dev\n  ashlar dev --dir /tmp/try --base-port 9400",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context(), a) },
@@ -114,6 +117,17 @@ func (f *devFlags) serveClients(ctx context.Context, a *app.App, p devCluster, l
 	if err != nil {
 		// The cluster is useful without S3 too.
 		a.Screen.Notef("ashlar: warning: S3 clients are not served: %s", explainPort(err, listenFlag{"base-port", address}))
+	} else {
+		defer listener.Close()
+		p.S3 = &s3Gateway{endpointOf(listener, nil), key.ID, key.Secret}
+	}
+	traffic := overview.NewTraffic("S3 requests", time.Now())
+	console, err := f.startConsole(ctx, web.Config{Client: c, OwnKey: key, Logger: logger}, traffic, &p)
+	defer console.close()
+	if err != nil {
+		a.Screen.Notef("ashlar: warning: the console is not served: %s", err)
+	}
+	if p.S3 == nil {
 		if err := f.announce(a, p); err != nil {
 			return err
 		}
@@ -121,9 +135,8 @@ func (f *devFlags) serveClients(ctx context.Context, a *app.App, p devCluster, l
 		noteStop(a)
 		return nil
 	}
-	p.S3 = &s3Gateway{endpointOf(listener, nil), key.ID, key.Secret}
 	cfg := gateway.Config{
-		S3: s3.Config{Logger: logger}, Limits: limits,
+		S3: s3.Config{Logger: logger, Served: traffic.Count}, Limits: limits,
 		Connect: func(context.Context) (*client.Client, s3.Keys, error) { return c, key, nil },
 		Ready:   func() error { return f.announce(a, p) },
 	}
@@ -136,6 +149,23 @@ func (f *devFlags) serveClients(ctx context.Context, a *app.App, p devCluster, l
 		noteStop(a)
 		return <-ended
 	}
+}
+
+// startConsole serves the console, and adds its address to p.
+func (f *devFlags) startConsole(ctx context.Context, cfg web.Config, traffic *overview.Traffic, p *devCluster) (*consolePort, error) {
+	address := fmt.Sprintf("127.0.0.1:%d", f.basePort+devConsolePort)
+	port, err := openConsolePort(address, "", gateway.Config{S3: s3.Config{Logger: cfg.Logger}})
+	if err != nil {
+		return nil, explainPort(err, listenFlag{"base-port", address})
+	}
+	if p.S3 != nil {
+		cfg.S3.Endpoint = p.S3.Endpoint
+	}
+	started, err := port.start(ctx, cfg, overview.NewHistory(filepath.Join(f.dir, machine.GrowthFileName), traffic))
+	if err == nil {
+		p.Console, p.ConsoleLink = port.url, started.NewLink()
+	}
+	return port, err
 }
 
 // keepKey returns the S3 key in the folder, and makes it at the first start. The running cluster has locked the
@@ -161,6 +191,9 @@ type devCluster struct {
 	Admin        []string `json:"admin"`
 	// S3 is missing if its port is in use.
 	S3 *s3Gateway `json:"s3,omitempty"`
+	// Console and ConsoleLink, which signs in once, are missing if the port is in use.
+	Console     string `json:"console,omitempty"`
+	ConsoleLink string `json:"console_link,omitempty"`
 }
 
 // describe returns the addresses of the servers that run. It says which do not, because they
@@ -219,6 +252,9 @@ func (f *devFlags) announce(a *app.App, p devCluster) (err error) {
 		a.Screen.Printf("S3 clients, such as aws, rclone and restic, see the same objects. For aws:\n\n"+
 			"  export AWS_ENDPOINT_URL=%s AWS_REGION=%s AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\n  aws s3 ls s3://docs\n\n",
 			p.S3.Endpoint, s3.DefaultRegion, p.S3.AccessKey, p.S3.SecretKey)
+	}
+	if p.Console != "" {
+		a.Screen.Printf("%s\n", describeLink(p.ConsoleLink))
 	}
 	a.Screen.Printf("^C stops the cluster; `ashlar dev` on the same folder goes on.\n")
 	return nil

@@ -2,16 +2,12 @@ package cli
 
 import (
 	"context"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/metaserver/api/findings"
-	"github.com/ashlar/ashlar/protocol"
 )
 
 func doctorCommand(a *app.App) *cobra.Command {
@@ -33,9 +29,9 @@ func doctorCommand(a *app.App) *cobra.Command {
 func runDoctor(ctx context.Context, a *app.App, c *client.Client) error {
 	waiting, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
-	d, err := readFindings(waiting, c, false)
+	d, err := report.ReadFindings(waiting, c, false)
 	if err != nil && ctx.Err() == nil {
-		d, err = readFindings(ctx, c, true)
+		d, err = report.ReadFindings(ctx, c, true)
 	}
 	if err != nil {
 		return err
@@ -68,30 +64,4 @@ func printFinding(a *app.App, f report.Finding) {
 	if f.Next != "" {
 		a.Screen.Printf("        -> %s\n", f.Next)
 	}
-}
-
-// readFindings asks for the problems of the cluster. The leader answers; with stale, any
-// metaserver may answer.
-func readFindings(ctx context.Context, c *client.Client, stale bool) (report.Doctor, error) {
-	operator := admin.New(c)
-	ans, err := operator.Findings(ctx, stale)
-	if protocol.KindOf(err) != protocol.NotFound {
-		return report.Doctor{Findings: report.FindingsOf(ans.GetFindings()), AnsweredBy: ans.GetAnsweredBy(), Survivals: report.SurvivalsOf(ans)}, err
-	}
-	// Older metaservers do not know the request for findings. For them, this command looks
-	// for problems in the cluster's status.
-	var opts []client.Option
-	if stale {
-		opts = append(opts, client.WithLevel(client.Stale))
-	}
-	status, err := c.Status(ctx, opts...)
-	if err != nil {
-		return report.Doctor{}, err
-	}
-	nodes, err := operator.Nodes(ctx, stale, false)
-	if err != nil {
-		return report.Doctor{}, err
-	}
-	list := findings.List(findings.Facts{Status: status, Nodes: nodes, Now: time.Now()})
-	return report.Doctor{Findings: report.FindingsOf(list), AnsweredBy: status.GetAnsweredBy()}, nil
 }

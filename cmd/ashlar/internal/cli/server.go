@@ -21,6 +21,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
@@ -36,9 +37,9 @@ func serverCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server DIR[=CAPACITY]...",
 		Short: "Run the store on this machine: its disks, the metadata and S3",
-		Long: "server runs all that one machine needs: a blockserver for each disk, the S3 gateway, backups of the\n" +
-			"metadata, and metaservers where the cluster needs them. Name one empty folder on each disk. The\n" +
-			"first start prints the addresses and a key. `ashlar` commands of the same user need no login.\n\n" +
+		Long: "server runs all that one machine needs: a blockserver for each disk, the S3 gateway, the console,\n" +
+			"backups of the metadata, and metaservers where the cluster needs them. Name one empty folder on each disk.\n" +
+			"The first start prints the addresses and a key. `ashlar` commands of the same user need no login.\n\n" +
 			"It listens on loopback until --listen names this machine. Then it speaks HTTPS, and prints the line\n" +
 			"that adds a machine. To add a disk, start again with one more folder. The replication factor follows\n" +
 			"the number of disks, up to three; copies go to different machines where there are enough.\n\n" +
@@ -62,6 +63,7 @@ func serverCommand(a *app.App) *cobra.Command {
 type serverFlags struct {
 	cfg      machine.Config
 	gateway  gatewayFlags
+	console  serverConsoleFlags
 	setup    setup.Sources
 	s3Listen string
 
@@ -82,7 +84,7 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.cfg.Restore.From, "restore-from", "", "`file` with a backup of the metadata, if all metaservers are lost; on exactly one machine")
 	flags.Uint32Var(&f.cfg.Restore.Generation, "restore-generation", 0, "`number` that ashlar rebuild prints; --restore-from needs it")
 	flags.StringVar(&f.recoveryKeyFile, "recovery-key-file", "", "`file` with the recovery key, for --restore-from; - asks for it, or reads standard input")
-	flags.IntVar(&f.cfg.BasePort, "base-port", machine.DefaultBasePort, "lowest `port`; the others are up to 163 above it, and S3 is 80 above it")
+	flags.IntVar(&f.cfg.BasePort, "base-port", machine.DefaultBasePort, "lowest `port`; the others are up to 163 above it, S3 is 80 above it and the console 90")
 	flags.StringVar(&f.s3Listen, "s3-listen", "", "`address` for S3 clients (default: port 7480 at the host of --listen)")
 	flags.StringVar(&f.setup.KeyFile, "key-file", "", "`file` with the first key, which is then not printed; or set "+setup.AccessKeyVariable+" and "+setup.SecretKeyVariable)
 	flags.StringSliceVar(&f.setup.Buckets, "buckets", nil, "`names` of buckets to make, unless they exist")
@@ -91,6 +93,7 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.cfg.CertificateLifetime, "certificate-lifetime", 0, "`time` for which certificates are valid; for tests")
 	_ = flags.MarkHidden("certificate-lifetime")
 	f.gateway.bind(flags)
+	f.console.bind(flags)
 }
 
 // run checks everything that it can before a disk is touched, and then runs the machine.
@@ -100,6 +103,9 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	}
 	if f.cfg.BasePort <= 0 {
 		return protocol.Errorf(protocol.InvalidArgument, "--base-port is a port number, not %d", f.cfg.BasePort)
+	}
+	if err := checkConsoleURL(f.console.url); err != nil {
+		return err
 	}
 	if f.cfg.ClusterSecret, err = f.readClusterSecret(a); err != nil {
 		return err
@@ -141,6 +147,10 @@ type runningServer struct {
 	setup   *setup.Setup
 	// madeKeys are the keys whose secrets the set-up has drawn.
 	madeKeys []setup.Secret
+	// console and traffic are nil if no console is served. consoleLink is "" unless it may be printed.
+	console     *consolePort
+	traffic     *overview.Traffic
+	consoleLink string
 }
 
 // serve stops the gateway first, because its requests need the other roles.
@@ -158,12 +168,16 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 		return err
 	}
 	defer s.gateway.close()
+	if err := s.openConsole(); err != nil {
+		return err
+	}
 	defer s.withdrawLogin()
 	storing, stopStoring := context.WithCancel(context.WithoutCancel(ctx))
 	group, serving := errgroup.WithContext(ctx)
 	group.Go(func() error { return explainMachinePort(s.machine.Run(storing)) })
 	group.Go(func() error {
 		defer stopStoring()
+		defer s.console.close()
 		return s.gateway.serve(serving, s.connect, func() error { return s.announce(serving) })
 	})
 	return group.Wait()
@@ -193,6 +207,9 @@ func explainMachinePort(err error) error {
 
 func (s *runningServer) connect(ctx context.Context) (c *client.Client, keys s3.Keys, err error) {
 	if c, err = s.machine.AwaitClient(ctx); err != nil {
+		return nil, nil, err
+	}
+	if err := s.startConsole(ctx, c); err != nil {
 		return nil, nil, err
 	}
 	err = awaitCluster(ctx, s.logger, func(ctx context.Context) (err error) {

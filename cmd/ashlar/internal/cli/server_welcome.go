@@ -14,6 +14,7 @@ import (
 // serverStarted is the JSON of server, printed once when it serves. Secrets are there only once.
 type serverStarted struct {
 	Endpoint    string         `json:"endpoint"`
+	Console     string         `json:"console,omitempty"`
 	Cluster     string         `json:"cluster"`
 	Machine     string         `json:"machine"`
 	Disks       []string       `json:"disks"`
@@ -27,14 +28,25 @@ type serverStarted struct {
 }
 
 func (s *runningServer) printWelcome(w machine.Welcome) error {
+	console := ""
+	if s.console != nil {
+		console = s.console.url
+	}
 	if s.a.Screen.JSON {
 		return json.NewEncoder(s.out).Encode(serverStarted{
-			Endpoint: s.gateway.endpoint(), Cluster: w.Cluster.String(), Machine: s.machine.Name(), Disks: w.Disks, Endpoints: w.Endpoints,
+			Endpoint: s.gateway.endpoint(), Console: console, Cluster: w.Cluster.String(), Machine: s.machine.Name(), Disks: w.Disks, Endpoints: w.Endpoints,
 			AccessKey: w.AccessKey, SecretKey: w.SecretKey, RecoveryKey: w.RecoveryKey, Join: w.Join, Token: w.Token, Keys: s.madeKeys,
 		})
 	}
 	b := &strings.Builder{}
-	fmt.Fprintf(b, "\nAshlar serves S3 at %s\n\n  machine  %s\n  disks    %s\n  cluster  %s\n\n", s.gateway.endpoint(), s.machine.Name(), strings.Join(w.Disks, " "), w.Cluster)
+	fmt.Fprintf(b, "\nAshlar serves S3 at %s\n\n  machine  %s\n  disks    %s\n  cluster  %s\n", s.gateway.endpoint(), s.machine.Name(), strings.Join(w.Disks, " "), w.Cluster)
+	if console != "" {
+		fmt.Fprintf(b, "  console  %s\n", console)
+	}
+	b.WriteString("\n")
+	if s.consoleLink != "" {
+		b.WriteString(describeLink(s.consoleLink) + "\n")
+	}
 	if w.AccessKey != "" {
 		fmt.Fprintf(b, "The first key may use all buckets. Its secret is shown only now; `ashlar key create` makes more.\n\n"+
 			"  export AWS_ENDPOINT_URL=%s AWS_REGION=%s\n  export AWS_ACCESS_KEY_ID=%s\n  export AWS_SECRET_ACCESS_KEY=%s\n  aws s3 mb s3://docs\n\n",

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
@@ -57,7 +56,7 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 	tick := time.NewTicker(f.every)
 	defer tick.Stop()
 	for {
-		s, err := f.readStatus(ctx, c)
+		s, err := report.ReadStatus(ctx, c, f.stale)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -86,7 +85,7 @@ const leaderWait = 5 * time.Second
 
 func (f *statusFlags) printOnce(ctx context.Context, a *app.App, c *client.Client) error {
 	if a.Screen.JSON || f.stale {
-		s, err := f.readStatus(ctx, c)
+		s, err := report.ReadStatus(ctx, c, f.stale)
 		switch {
 		case err != nil:
 			return err
@@ -97,15 +96,14 @@ func (f *statusFlags) printOnce(ctx context.Context, a *app.App, c *client.Clien
 	}
 	waiting, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
-	s, err := f.readStatus(waiting, c)
+	s, err := report.ReadStatus(waiting, c, f.stale)
 	if err == nil {
 		return printStatus(a, s)
 	}
 	if ctx.Err() != nil {
 		return err
 	}
-	one := statusFlags{stale: true}
-	s, failed := one.readStatus(ctx, c)
+	s, failed := report.ReadStatus(ctx, c, true)
 	if failed != nil {
 		return err
 	}
@@ -129,38 +127,6 @@ func (f *statusFlags) printWatched(a *app.App, s report.Status) error {
 	}
 	a.Screen.Printf("%s\n", statusLine(s))
 	return nil
-}
-
-// readStatus asks for the status, the nodes and the jobs.
-func (f *statusFlags) readStatus(ctx context.Context, c *client.Client) (s report.Status, err error) {
-	var opts []client.Option
-	if f.stale {
-		opts = append(opts, client.WithLevel(client.Stale))
-	}
-	answer, err := c.Status(ctx, opts...)
-	if err != nil {
-		return s, err
-	}
-	s = report.StatusOf(answer)
-	found, err := readFindings(ctx, c, f.stale)
-	if err != nil {
-		return s, err
-	}
-	s.Found, s.Survivals = found.Findings, found.Survivals
-	operator := admin.New(c)
-	nodes, err := operator.Nodes(ctx, f.stale, false)
-	if err != nil {
-		return s, err
-	}
-	s.AddNodes(report.NodesOf(nodes))
-	if !f.stale {
-		jobs, err := operator.Jobs(ctx, false)
-		if err != nil {
-			return s, err
-		}
-		s.Jobs = report.JobsOf(jobs)
-	}
-	return s, nil
 }
 
 // statusLine returns the status in one line.
@@ -243,14 +209,7 @@ func printStatus(a *app.App, s report.Status) error {
 func printFindings(a *app.App, s report.Status) {
 	critical, warnings := report.CountWrong(s.Found)
 	if wrong := critical + warnings; wrong == 0 {
-		answer := 0
-		for _, b := range s.Blockservers {
-			if b.Reachable {
-				answer++
-			}
-		}
-		a.Screen.Printf("All is well: %s and %s answer, and every block has its copies.\n",
-			report.CountText(uint64(len(s.Metaservers)), "metaserver"), report.CountText(uint64(answer), "blockserver"))
+		a.Screen.Printf("All is well: %s.\n", s.AllIsWellText())
 	} else {
 		printFinding(a, s.Found[0])
 		if wrong > 1 {

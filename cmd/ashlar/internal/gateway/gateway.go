@@ -11,7 +11,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
-	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -96,12 +95,7 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 		if l == nil {
 			continue
 		}
-		group.Go(func() error {
-			if err := server.Serve(withTLS(slowListener{l}, cfg)); !errors.Is(err, http.ErrServerClosed) {
-				return err
-			}
-			return nil
-		})
+		group.Go(func() error { return serveOn(server, withTLS(slowListener{l}, cfg)) })
 	}
 	group.Go(func() error { return runGateway(serving, handler, cfg) })
 	<-serving.Done()
@@ -116,12 +110,7 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 }
 
 func newServer(handler *front, cfg Config) *http.Server {
-	server := &http.Server{
-		Handler: handler, ReadHeaderTimeout: 20 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxHeader,
-		ErrorLog: slog.NewLogLogger(cfg.S3.Logger.Handler(), slog.LevelDebug), Protocols: new(http.Protocols),
-	}
-	// S3 has no HTTP/2, and an upload that ends early must close its connection.
-	server.Protocols.SetHTTP1(true)
+	server := newHTTPServer(handler, cfg.S3.Logger)
 	conns := connlimit.New(cfg.Limits.Conns, cfg.Limits.ConnsPerAddress)
 	if proxies := cfg.S3.TrustedProxies; len(proxies) > 0 {
 		conns.IsProxy = proxies.Contains

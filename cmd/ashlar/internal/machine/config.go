@@ -20,6 +20,8 @@ const (
 	DefaultBasePort = 7400
 	// S3Port is that of the gateway.
 	S3Port = 80
+	// ConsolePort is that of the console for browsers.
+	ConsolePort = 90
 	// peerPort is open only with Config.Peers.
 	peerPort = 70
 

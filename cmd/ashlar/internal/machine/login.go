@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
@@ -221,12 +222,20 @@ func (m *Machine) logInWith(ctx context.Context, token string, d *disk, node str
 	return m.update(func(r *record) { r.LoginDisk = d.id })
 }
 
+// OpenClientWithKey opens a client with the machine's login that has only the rights of key.
+func (m *Machine) OpenClientWithKey(ctx context.Context, key access.Key) (*client.Client, error) {
+	return m.openClientAs(ctx, client.Config{Key: key})
+}
+
 func (m *Machine) openClient(ctx context.Context) (*client.Client, error) {
+	return m.openClientAs(ctx, m.cfg.Client)
+}
+
+func (m *Machine) openClientAs(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	path, saved := m.findLogin()
 	if !saved.IsValid(time.Now()) {
 		return nil, protocol.RefusedExpired.Errorf("this machine has no valid login")
 	}
-	cfg := m.cfg.Client
 	cfg.Endpoints, cfg.Cluster, cfg.TLS, cfg.Zone = m.addresses().Client, m.snapshot().Cluster, join.Names(path), m.Name()
 	if len(cfg.Endpoints) == 0 {
 		return nil, refuse("this machine has no metaserver, and knows no other; name a machine of the cluster with --join")

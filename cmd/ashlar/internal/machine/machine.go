@@ -123,6 +123,9 @@ func (m *Machine) Host() string {
 // HTTPSFile returns a place on a disk for the gateway's certificate.
 func (m *Machine) HTTPSFile() string { return m.disks[0].file(httpsFile) }
 
+// GrowthFile returns a place on a disk for the notes of the console's forecast.
+func (m *Machine) GrowthFile() string { return m.disks[0].file(GrowthFileName) }
+
 // IsNew reports whether the machine has neither founded nor joined a cluster yet.
 func (m *Machine) IsNew() bool { return m.snapshot().Cluster.IsZero() && m.findMetaFolder() == nil }
 

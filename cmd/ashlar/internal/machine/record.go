@@ -215,3 +215,7 @@ func (r record) remember(dir string) error {
 	}
 	return r.write(filepath.Join(dir, r.Machine.String()+".json"), "")
 }
+
+// GrowthFileName is the file with the notes of the console's forecast. With its dot, a folder still counts as empty if
+// the file was written there while the disk was unmounted.
+const GrowthFileName = ".growth.json"

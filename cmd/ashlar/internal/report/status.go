@@ -96,6 +96,9 @@ type Counters struct {
 	NoncurrentObjects      uint64 `json:"noncurrent_objects"`
 	NoncurrentLogicalBytes uint64 `json:"noncurrent_logical_bytes"`
 	DeleteMarkers          uint64 `json:"delete_markers"`
+	// These are the bytes in metadata of the objects that only snapshots keep, and of noncurrent versions.
+	SnapshotInlineBytes   uint64 `json:"snapshot_inline_bytes"`
+	NoncurrentInlineBytes uint64 `json:"noncurrent_inline_bytes"`
 	// PrefixJobs counts the running jobs that delete, copy or move a prefix.
 	PrefixJobs uint64 `json:"prefix_jobs"`
 	AuditRows  uint64 `json:"audit_rows"`
@@ -245,6 +248,7 @@ func countersOf(n *pb.Counters) Counters {
 		TrashObjects: n.GetTrashObjects(), TrashLogicalBytes: n.GetTrashLogicalBytes(), TrashInlineBytes: n.GetTrashInlineBytes(),
 		SnapshotObjects: n.GetSnapshotObjects(), SnapshotLogicalBytes: n.GetSnapshotLogicalBytes(),
 		NoncurrentObjects: n.GetNoncurrentObjects(), NoncurrentLogicalBytes: n.GetNoncurrentLogicalBytes(), DeleteMarkers: n.GetDeleteMarkers(),
+		SnapshotInlineBytes: n.GetSnapshotInlineBytes(), NoncurrentInlineBytes: n.GetNoncurrentInlineBytes(),
 		UnreferenceJobs: n.GetUnreferenceJobs(), UnreferenceLeft: n.GetUnreferenceLeft(),
 		PrefixJobs: n.GetPrefixJobs(), AuditRows: n.GetAuditRows(), AuditBytes: n.GetAuditBytes(),
 		MovingBlocks: n.GetMovingBlocks(), MovingStoredBytes: n.GetMovingStoredBytes(),

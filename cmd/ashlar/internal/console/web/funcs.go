@@ -22,13 +22,15 @@ func (s *Server) templateFuncs() template.FuncMap {
 	return template.FuncMap{
 		"asset": s.assets.url, "icon": icon, "name": formatName, "prose": formatProse, "sentence": Sentence, "visible": makeVisible,
 		"duration": formatDuration, "dict": makeDict, "meter": meter, "progress": progress,
-		"bytes":     func(n any) string { return terminal.FormatBytes(uint64(max(0, number(n)))) },
-		"count":     formatCount,
-		"plural":    formatPlural,
-		"percent":   func(part, whole any) string { return fmt.Sprintf("%.0f%%", math.Floor(percent(part, whole))) },
-		"when":      func(t any) template.HTML { return formatTime(t, s.cfg.Now()) },
-		"url":       func(path string, pairs ...any) string { return URL(path, toStrings(pairs)...) },
-		"bucketURL": func(bucket, suffix string, pairs ...any) string { return BucketURL(bucket, suffix, toStrings(pairs)...) },
+		"bytes":   func(n any) string { return terminal.FormatBytes(uint64(max(0, number(n)))) },
+		"count":   formatCount,
+		"plural":  formatPlural,
+		"percent": func(part, whole any) string { return fmt.Sprintf("%.0f%%", math.Floor(percent(part, whole))) },
+		"when":    func(t any) template.HTML { return formatTime(t, s.cfg.Now()) },
+		"url":     func(path string, pairs ...any) string { return URL(path, toStrings(pairs)...) },
+		"bucketURL": func(bucket, suffix string, pairs ...any) string {
+			return BucketURL(bucket, suffix, toStrings(pairs)...)
+		},
 	}
 }
 

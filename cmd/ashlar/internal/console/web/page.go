@@ -76,8 +76,8 @@ func (s *Server) load(section Section) (pages, error) {
 type layout struct {
 	Page
 	// Places is empty without a sign-in.
-	Places              []place
-	Who                 Identity
+	Places             []place
+	Who                Identity
 	Theme, Toast, Host string
 }
 

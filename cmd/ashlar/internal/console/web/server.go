@@ -71,8 +71,8 @@ type Config struct {
 	// URL is where browsers reach the console, such as https://host1:7490. Without TLS, its host is the only DNS name
 	// that is served beside localhost.
 	URL string
-	// ClientAddress returns the address of a request's client; nil means that of the connection.
-	ClientAddress func(*http.Request) netip.Addr
+	// ProxiedClient returns the address for which a trusted proxy has sent a request. It may be nil.
+	ProxiedClient func(*http.Request) (netip.Addr, bool)
 	Logger        *slog.Logger
 	// Now replaces time.Now in tests.
 	Now func() time.Time
@@ -210,7 +210,7 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 			r.Invite = s.cfg.Invite
 		}
 		if route.Operator && !r.Who.Operator {
-			return protocol.Errorf(protocol.Unauthorized, "this page is for operators. Sign in with a key that has the permission `admin`, or with a link from `ashlar console`")
+			return protocol.Errorf(protocol.Unauthorized, "this page is for operators. Sign in with a key that has the permission `admin`, or with a link from `ashlar console link`")
 		}
 		return route.Handle(r)
 	}

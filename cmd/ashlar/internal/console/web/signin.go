@@ -140,8 +140,10 @@ func (s *Server) signOut(r *Request) error {
 }
 
 func (s *Server) clientAddress(r *http.Request) netip.Addr {
-	if s.cfg.ClientAddress != nil {
-		return s.cfg.ClientAddress(r)
+	if s.cfg.ProxiedClient != nil {
+		if from, ok := s.cfg.ProxiedClient(r); ok {
+			return from
+		}
 	}
 	from, _ := netip.ParseAddrPort(r.RemoteAddr)
 	return from.Addr()

@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"strconv"
+	"sync"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/gateway"
+)
+
+// consolePort is the open port of a console.
+type consolePort struct {
+	listeners []net.Listener
+	// scheme has the certificate, the rules for plain HTTP, the proxies and the logger.
+	scheme gateway.Config
+	// url is where browsers connect.
+	url string
+
+	stop    context.CancelFunc
+	running sync.WaitGroup
+}
+
+// openConsolePort listens on address. publicURL replaces the port's own URL, unless it is "".
+func openConsolePort(address, publicURL string, scheme gateway.Config) (*consolePort, error) {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	p := &consolePort{listeners: []net.Listener{listener}, scheme: scheme, stop: func() {}}
+	at := listener.Addr().(*net.TCPAddr)
+	if at.IP.IsLoopback() && scheme.AllowLocalHTTP {
+		p.scheme.Certificate = nil // or the browser would warn of the CA for nothing
+	}
+	// An SSH tunnel leads to loopback, and needs no CA in the browser.
+	if !at.IP.IsLoopback() && !at.IP.IsUnspecified() && scheme.AllowLocalHTTP {
+		if local, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(at.Port))); err == nil {
+			p.listeners = append(p.listeners, local)
+		}
+	}
+	p.url = cmp.Or(publicURL, endpointOf(listener, p.scheme.Certificate))
+	return p, nil
+}
+
+// start serves a console until close. It completes cfg from the port.
+func (p *consolePort) start(ctx context.Context, cfg web.Config, history *overview.History) (*console.Console, error) {
+	cfg.URL, cfg.Logger = p.url, p.scheme.S3.Logger
+	cfg.ProxiedClient = p.scheme.S3.TrustedProxies.ClientOf
+	c, err := console.New(cfg, history)
+	if err != nil {
+		return nil, err
+	}
+	ctx, p.stop = context.WithCancel(ctx)
+	p.running.Go(func() { c.Run(ctx) })
+	p.running.Go(func() {
+		defer c.Close()
+		if err := gateway.ServePages(ctx, p.listeners, c, p.scheme); err != nil {
+			cfg.Logger.Error("the console has stopped", "err", err)
+		}
+	})
+	return c, nil
+}
+
+// close returns when the console uses its client no more. p may be nil.
+func (p *consolePort) close() {
+	if p == nil {
+		return
+	}
+	p.stop()
+	p.running.Wait()
+	for _, l := range p.listeners {
+		_ = l.Close()
+	}
+}

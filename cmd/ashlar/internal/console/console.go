@@ -1,0 +1,43 @@
+// Package console is Ashlar in the browser, for `ashlar server`, `ashlar dev` and `ashlar console`.
+//
+// Package web is the frame, and states the invariants. Each other package below has a group of pages, which pages.go
+// lists. Pages are html/template, CSS and small JavaScript modules. They are embedded, and need no build step.
+package console
+
+import (
+	"context"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/internal/sleep"
+)
+
+// upkeepEvery is the time between two rounds of Run.
+const upkeepEvery = time.Minute
+
+// Console is an http.Handler with all pages.
+type Console struct {
+	*web.Server
+	cfg     web.Config
+	history *overview.History
+}
+
+// New makes a console. Close it when it has stopped serving.
+func New(cfg web.Config, history *overview.History) (*Console, error) {
+	server, err := web.New(cfg, Sections(history)...)
+	if err != nil {
+		return nil, err
+	}
+	return &Console{server, cfg, history}, nil
+}
+
+// Run ends old sign-ins and notes how the cluster grows, until ctx ends.
+func (c *Console) Run(ctx context.Context) {
+	for ok := true; ok; ok = sleep.For(ctx, upkeepEvery) {
+		c.EndExpired()
+		if err := c.history.NoteSpace(ctx, c.cfg.Client, time.Now()); err != nil {
+			c.cfg.Logger.Debug("the console could not note how much is stored", "err", err)
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package consoletest
+
+import (
+	"html"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// Browser keeps cookies, follows redirects, and sends the headers of a page of the console.
+type Browser struct {
+	HTTP *http.Client
+	// Header is sent with every request.
+	Header http.Header
+	t      testing.TB
+	base   string
+}
+
+// NewBrowser returns a browser that has not signed in at the console with this URL.
+func NewBrowser(t testing.TB, base string) *Browser {
+	jar, _ := cookiejar.New(nil)
+	return &Browser{&http.Client{Jar: jar}, http.Header{"Accept": {"text/html"}, "Origin": {base}, "Sec-Fetch-Site": {"same-origin"}}, t, base}
+}
+
+// Page is a response.
+type Page struct {
+	Status int
+	Header http.Header
+	Body   string
+	// URL is the path and the query after all redirects.
+	URL string
+	t   testing.TB
+}
+
+// Get opens a page.
+func (b *Browser) Get(path string) *Page {
+	b.t.Helper()
+	return b.Do(http.MethodGet, path, nil)
+}
+
+// Post sends a form with these names and values.
+func (b *Browser) Post(path string, fields ...string) *Page {
+	b.t.Helper()
+	form := url.Values{}
+	for i := 0; i+1 < len(fields); i += 2 {
+		form.Add(fields[i], fields[i+1])
+	}
+	return b.Do(http.MethodPost, path, strings.NewReader(form.Encode()), "Content-Type", "application/x-www-form-urlencoded")
+}
+
+// Do sends any request. header has names and values; an empty value removes one.
+func (b *Browser) Do(method, path string, body io.Reader, header ...string) *Page {
+	b.t.Helper()
+	r, err := http.NewRequestWithContext(b.t.Context(), method, b.base+path, body)
+	must(b.t, err)
+	r.Header = b.Header.Clone()
+	for i := 0; i+1 < len(header); i += 2 {
+		if r.Header.Set(header[i], header[i+1]); header[i+1] == "" {
+			r.Header.Del(header[i])
+		}
+	}
+	r.Host = r.Header.Get("Host")
+	ans, err := b.HTTP.Do(r)
+	must(b.t, err)
+	defer ans.Body.Close()
+	text, err := io.ReadAll(ans.Body)
+	must(b.t, err)
+	return &Page{Status: ans.StatusCode, Header: ans.Header, Body: string(text), URL: ans.Request.URL.RequestURI(), t: b.t}
+}
+
+var (
+	inlineTag = regexp.MustCompile(`</?(bdi|code|time)\b[^>]*>`)
+	toastTag  = regexp.MustCompile(`<[^>]* data-toast="([^"]*)">`)
+	anyTag    = regexp.MustCompile(`<[^>]*>`)
+)
+
+// Text returns the text of the page and of its toast, with single spaces.
+func (p *Page) Text() string {
+	text := anyTag.ReplaceAllString(inlineTag.ReplaceAllString(toastTag.ReplaceAllString(p.Body, "$1"), ""), " ")
+	return html.UnescapeString(strings.Join(strings.Fields(text), " "))
+}
+
+// Expect ends the test unless the page has this status and shows these texts.
+func (p *Page) Expect(status int, texts ...string) *Page {
+	p.t.Helper()
+	if p.Status != status {
+		p.t.Fatalf("%s has the status %d, not %d: %s", p.URL, p.Status, status, p.Text())
+	}
+	for _, text := range texts {
+		if !strings.Contains(p.Text(), text) {
+			p.t.Fatalf("%s does not show %q: %s", p.URL, text, p.Text())
+		}
+	}
+	return p
+}
+
+// ExpectNo ends the test if one of the texts is in the page or its markup.
+func (p *Page) ExpectNo(texts ...string) *Page {
+	p.t.Helper()
+	for _, text := range texts {
+		if strings.Contains(p.Body, text) || strings.Contains(p.Text(), text) {
+			p.t.Fatalf("%s shows %q: %s", p.URL, text, p.Text())
+		}
+	}
+	return p
+}

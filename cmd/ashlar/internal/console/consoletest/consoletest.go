@@ -1,0 +1,124 @@
+// Package consoletest gives the tests of the console's pages a real cluster with TLS and keys, an S3 gateway, a
+// console, and a client that behaves like a browser without scripts.
+package consoletest
+
+import (
+	"context"
+	"log/slog"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/client/embedded"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/trust"
+	"github.com/ashlar/ashlar/protocol/trust/trusttest"
+)
+
+// Console is a running console.
+type Console struct {
+	*console.Console
+	Cluster *ashlartest.Cluster
+	// Client is an operator's.
+	Client *client.Client
+	// URL is that of the console, and S3 that of the gateway.
+	URL, S3 string
+	t       testing.TB
+	ahead   atomic.Int64
+}
+
+// Start starts everything until the test ends. The cluster has one metaserver and three blockservers, unless opts say otherwise.
+func Start(t testing.TB, opts ...ashlartest.Option) *Console {
+	t.Helper()
+	ca := trusttest.New(t)
+	secure := func(cfg *embedded.Config) {
+		cfg.Metaservers, cfg.MetaTLS, cfg.BlockTLS, cfg.RequireKeys = 1, ca.Issue(trust.Meta), ca.Issue(trust.Block), true
+	}
+	operator := ca.Issue(trust.Admin)
+	cluster := ashlartest.Start(t, append([]ashlartest.Option{secure}, opts...)...)
+	c := &Console{Cluster: cluster, Client: cluster.Open(client.Config{TLS: operator}), t: t}
+	traffic := overview.NewTraffic("S3 requests", time.Now())
+	keys, err := s3.NewClusterKeys(t.Context(), c.Client)
+	must(t, err)
+	gateway, err := s3.New(s3.Config{Client: c.Client, Keys: keys, Served: traffic.Count})
+	must(t, err)
+	s3Server, server := httptest.NewServer(gateway), httptest.NewUnstartedServer(nil)
+	t.Cleanup(s3Server.Close)
+	c.URL, c.S3 = "http://"+server.Listener.Addr().String(), s3Server.URL
+	c.Console, err = console.New(web.Config{
+		Client: c.Client, URL: c.URL, S3: web.Gateway{Endpoint: c.S3}, Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+		OpenWithKey: func(ctx context.Context, key access.Key) (*client.Client, error) {
+			return client.Open(ctx, client.Config{Endpoints: cluster.Endpoints(), TLS: operator, Key: key})
+		},
+		Now: func() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) },
+	}, overview.NewHistory("", traffic))
+	must(t, err)
+	t.Cleanup(c.Close)
+	server.Config.Handler = c.Console
+	server.Start()
+	t.Cleanup(server.Close)
+	return c
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Advance moves the console's clock.
+func (c *Console) Advance(d time.Duration) { c.ahead.Add(int64(d)) }
+
+// CreateKey makes a key with grants such as "all:docs".
+func (c *Console) CreateKey(grants ...string) access.Key {
+	c.t.Helper()
+	q := &pb.KeyCreateRequest{Name: "test"}
+	for _, text := range grants {
+		g, err := access.ParseGrant(text)
+		must(c.t, err)
+		q.Grants = append(q.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+	}
+	made, err := admin.New(c.Client).CreateKey(c.t.Context(), q)
+	must(c.t, err)
+	key, err := access.NewKey(made.GetKey().GetId(), made.GetSecret())
+	must(c.t, err)
+	return key
+}
+
+// SignIn signs in with a key.
+func (c *Console) SignIn(key access.Key) *Browser {
+	c.t.Helper()
+	return c.signIn("id", key.ID, "secret", key.SecretText())
+}
+
+// SignInOperator signs in with a one-time link.
+func (c *Console) SignInOperator() *Browser {
+	c.t.Helper()
+	return c.signIn("link", TokenOf(c.NewLink()))
+}
+
+func (c *Console) signIn(fields ...string) *Browser {
+	c.t.Helper()
+	b := NewBrowser(c.t, c.URL)
+	b.Post("/signin", append(fields, "next", "/signin")...).Expect(200) // that page costs the cluster nothing
+	return b
+}
+
+// TokenOf returns what a browser sends for a one-time link.
+func TokenOf(link string) string {
+	_, fragment, _ := strings.Cut(link, "#")
+	values, _ := url.ParseQuery(fragment)
+	return values.Get("link")
+}

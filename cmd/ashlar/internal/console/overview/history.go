@@ -1,0 +1,103 @@
+package overview
+
+import (
+	"context"
+	"encoding/json"
+	"math"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/durablefile"
+)
+
+const (
+	// The stored bytes are noted once in spaceEvery, and the forecast goes by the notes of spaceWindow.
+	spaceEvery, spaceWindow = time.Hour, 7 * 24 * time.Hour
+	// noteTimeout bounds the request for a note.
+	noteTimeout = 10 * time.Second
+)
+
+// History has what the cluster does not remember: recent traffic, and how the stored bytes have grown.
+// It is safe for concurrent use.
+type History struct {
+	// Traffic is nil if nothing counts requests.
+	Traffic *Traffic
+	file    string
+
+	mu    sync.Mutex
+	space []spaceNote
+}
+
+// spaceNote has the bytes of all copies at one time.
+type spaceNote struct {
+	Unix  int64  `json:"unix"`
+	Bytes uint64 `json:"bytes"`
+}
+
+// NewHistory continues the notes in file, unless that is "". If they are damaged, the forecast begins again.
+func NewHistory(file string, traffic *Traffic) *History {
+	h := &History{Traffic: traffic, file: file}
+	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &h.space) != nil {
+		h.space = nil
+	}
+	return h
+}
+
+// NoteSpace notes the stored bytes, if that is due.
+func (h *History) NoteSpace(ctx context.Context, c *client.Client, now time.Time) error {
+	notes := h.listNotes(now)
+	if len(notes) > 0 && now.Sub(time.Unix(notes[len(notes)-1].Unix, 0)) < spaceEvery {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
+	defer cancel()
+	status, err := c.Status(ctx, client.WithLevel(client.Stale))
+	if err != nil {
+		return err
+	}
+	notes = append(notes, spaceNote{now.Unix(), status.GetCounters().GetCopiesStoredBytes()})
+	h.mu.Lock()
+	h.space = notes
+	h.mu.Unlock()
+	text, err := json.Marshal(notes)
+	if err != nil || h.file == "" {
+		return err
+	}
+	return durablefile.Replace(h.file, text)
+}
+
+// listNotes leaves out the notes that are too old, or from before the clock was set back.
+func (h *History) listNotes(now time.Time) []spaceNote {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(h.space), func(n spaceNote) bool { return n.Unix > now.Unix() || n.Unix < now.Add(-spaceWindow).Unix() })
+}
+
+// forecast says when the disks will be full.
+type forecast struct {
+	// Span is the time that the forecast goes by. It is 0 if that is too short to tell.
+	Span time.Duration
+	// PerDay is in bytes, and Days is 0 unless it is positive.
+	PerDay, Days float64
+}
+
+// predict fits a line to the notes and to the bytes that are stored now, by least squares.
+func (h *History) predict(stored, free uint64, now time.Time) (f forecast) {
+	notes := append(h.listNotes(now), spaceNote{now.Unix(), stored})
+	span := now.Sub(time.Unix(notes[0].Unix, 0))
+	if span < spaceEvery {
+		return f
+	}
+	var n, x, y, xx, xy float64
+	for _, note := range notes {
+		days, bytes := float64(note.Unix-now.Unix())/86400, float64(note.Bytes)-float64(stored)
+		n, x, y, xx, xy = n+1, x+days, y+bytes, xx+days*days, xy+days*bytes
+	}
+	if f.Span, f.PerDay = span, (n*xy-x*y)/(n*xx-x*x); f.PerDay >= 1 {
+		f.Days = max(1, math.Floor(float64(free)/f.PerDay))
+	}
+	return f
+}

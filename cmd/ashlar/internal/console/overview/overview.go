@@ -1,0 +1,114 @@
+// Package overview is the console's first page: health, findings, what the cluster survives, space and traffic. Its
+// facts and sentences are those of `ashlar status`.
+package overview
+
+import (
+	"context"
+	"embed"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+const (
+	// leaderWait is how long the page waits for a leader. Then it shows what one metaserver knows.
+	leaderWait = 2 * time.Second
+	// maxFindings bounds the findings on the page.
+	maxFindings = 50
+)
+
+// Section returns the page.
+func Section(h *History) web.Section {
+	return web.Section{Files: files, Routes: []web.Route{{Pattern: "GET /{$}", Handle: h.show}}}
+}
+
+type view struct {
+	Status   *report.Status
+	Health   health
+	Findings []report.Finding
+	// MoreFindings counts those that are left out.
+	MoreFindings int
+	Losses       []loss
+	Space        space
+	Forecast     forecast
+	// Charts is empty without Traffic.
+	Traffic *Traffic
+	Charts  []chart
+}
+
+func (h *History) show(r *web.Request) error {
+	if !r.Who.Operator {
+		http.Redirect(r.W, r.Request, "/buckets", http.StatusSeeOther)
+		return nil
+	}
+	waiting, cancel := context.WithTimeout(r.Context(), leaderWait)
+	defer cancel()
+	s, err := report.ReadStatus(waiting, r.Client, false)
+	if err != nil {
+		s, err = report.ReadStatus(r.Context(), r.Client, true)
+	}
+	if err != nil {
+		return err
+	}
+	now, shown := time.Now(), min(len(s.Found), maxFindings)
+	v := view{
+		Status: &s, Health: judgeHealth(&s), Findings: s.Found[:shown], MoreFindings: len(s.Found) - shown,
+		Losses: listLosses(s.SurvivesNow), Space: measureSpace(&s), Traffic: h.Traffic,
+	}
+	if v.Space.Capacity > 0 {
+		v.Forecast = h.predict(s.Counters.CopiesStoredBytes, v.Space.Free, now)
+	}
+	if h.Traffic != nil {
+		v.Charts = drawTraffic(h.Traffic, now)
+	}
+	return r.Render("overview.html", web.Page{Title: "Overview", Nav: "overview", Data: v})
+}
+
+// health is the first sentence of the page.
+type health struct{ Tone, Icon, Title, Text string }
+
+func judgeHealth(s *report.Status) health {
+	critical, warnings := report.CountWrong(s.Found)
+	switch {
+	case critical > 0:
+		return health{"bad", "error", "The cluster needs you now", fmt.Sprintf("%s and %s, the worst first.",
+			report.CountText(uint64(critical), "critical problem"), report.CountText(uint64(warnings), "warning"))}
+	case warnings > 0:
+		return health{"warn", "alert", "The cluster works, but needs attention", report.CountText(uint64(warnings), "warning") + "."}
+	case !s.IsFromLeader():
+		return health{"warn", "alert", "The leader has not answered in time", "This is what another metaserver knows. It may be old."}
+	}
+	return health{"ok", "check", "All is well", s.AllIsWellText() + "."}
+}
+
+// loss says what follows if one part of the cluster fails.
+type loss struct{ Icon, Part, Tone, Outcome string }
+
+func listLosses(s *report.Survival) (losses []loss) {
+	if s == nil {
+		return nil
+	}
+	add := func(part, icon string, o *report.Outcome) {
+		switch {
+		case o == nil:
+		case o.Data == "lost":
+			losses = append(losses, loss{icon, part, "bad", "Data is lost"})
+		case o.Data != "kept":
+			losses = append(losses, loss{icon, part, "warn", "The newest changes are lost"})
+		case !o.KeepsRunning:
+			losses = append(losses, loss{icon, part, "warn", "Stops, but keeps the data"})
+		default:
+			losses = append(losses, loss{icon, part, "ok", "Keeps running"})
+		}
+	}
+	add("disk", "disk", s.Disk)
+	add("machine", "server", s.Machine)
+	add("zone", "zone", s.Zone)
+	return losses
+}

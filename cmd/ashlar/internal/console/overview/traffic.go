@@ -1,0 +1,110 @@
+package overview
+
+import (
+	"math"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/client/s3"
+)
+
+const (
+	// The last hour has trafficSlots slots of slotTime.
+	slotTime, trafficSlots = 30 * time.Second, 120
+	// Latencies are counted in classes. The first ends at leastLatency, and four make a doubling, up to an hour.
+	leastLatency, latencyClasses, classesPerDoubling = 100 * time.Microsecond, 102, 4
+)
+
+// Traffic counts the requests of the last hour. It is safe for concurrent use.
+type Traffic struct {
+	// Source says which requests are counted.
+	Source string
+	began  time.Time
+
+	mu    sync.Mutex
+	slots [trafficSlots]slot
+}
+
+type slot struct {
+	// number counts slotTime since 1970.
+	number           int64
+	requests, failed float64
+	received, sent   float64
+	latencies        [latencyClasses]float64
+}
+
+// NewTraffic begins to count.
+func NewTraffic(source string, now time.Time) *Traffic { return &Traffic{Source: source, began: now} }
+
+func slotNumber(t time.Time) int64 { return t.Unix() / int64(slotTime/time.Second) }
+
+// Count is for s3.Config.Served. The bytes of a long request are spread over its time.
+func (t *Traffic) Count(r s3.Served) {
+	first, last := slotNumber(r.At), slotNumber(r.At.Add(r.Took))
+	class, share := classOf(r.Took), 1/float64(last-first+1)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for number := max(first, last-trafficSlots+1); number <= last; number++ {
+		s := t.findSlot(number)
+		s.received, s.sent = s.received+share*float64(r.Received), s.sent+share*float64(r.Sent)
+	}
+	s := t.findSlot(last)
+	s.requests++
+	s.latencies[class]++
+	if r.Status >= http.StatusInternalServerError || r.Cut == s3.CutByFault {
+		s.failed++
+	}
+}
+
+func (t *Traffic) findSlot(number int64) *slot {
+	s := &t.slots[uint64(number)%trafficSlots]
+	if s.number != number {
+		*s = slot{number: number}
+	}
+	return s
+}
+
+func classOf(latency time.Duration) int {
+	return min(int(math.Ceil(classesPerDoubling*math.Log2(float64(max(latency, leastLatency))/float64(leastLatency)))), latencyClasses-1)
+}
+
+// quantile returns the end of the class with this share of the requests, in seconds. It is NaN without requests.
+func (s *slot) quantile(share float64) float64 {
+	seen := 0.0
+	for class, n := range s.latencies {
+		if seen += n; n > 0 && seen >= share*s.requests {
+			return leastLatency.Seconds() * math.Exp2(float64(class)/classesPerDoubling)
+		}
+	}
+	return math.NaN()
+}
+
+func (s *slot) add(other *slot) {
+	s.requests, s.failed, s.received, s.sent = s.requests+other.requests, s.failed+other.failed, s.received+other.received, s.sent+other.sent
+	for class, n := range other.latencies {
+		s.latencies[class] += n
+	}
+}
+
+// readHour returns the slots up to now, and how many seconds of each were counted. That is NaN before the start.
+func (t *Traffic) readHour(now time.Time) (slots []slot, seconds []float64) {
+	// A slot that has just begun would turn one request into a peak.
+	const shortest = 10 * time.Second
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for number := slotNumber(now) - trafficSlots + 1; number <= slotNumber(now); number++ {
+		s := t.slots[uint64(number)%trafficSlots]
+		if s.number != number {
+			s = slot{number: number}
+		}
+		counted := min(max(now.Sub(startOf(number)), shortest), slotTime).Seconds()
+		if number < slotNumber(t.began) {
+			counted = math.NaN()
+		}
+		slots, seconds = append(slots, s), append(seconds, counted)
+	}
+	return slots, seconds
+}
+
+func startOf(number int64) time.Time { return time.Unix(number*int64(slotTime/time.Second), 0) }

@@ -1,0 +1,13 @@
+package console
+
+import (
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+)
+
+// Sections lists the pages of the console.
+func Sections(history *overview.History) []web.Section {
+	return []web.Section{
+		overview.Section(history),
+	}
+}

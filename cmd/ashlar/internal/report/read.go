@@ -1,0 +1,81 @@
+package report
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/metaserver/api/findings"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// AllIsWellText describes a cluster without problems.
+func (s *Status) AllIsWellText() string {
+	answer := uint64(0)
+	for _, b := range s.Blockservers {
+		if b.Reachable {
+			answer++
+		}
+	}
+	return fmt.Sprintf("%s and %s answer, and every block has its copies", CountText(uint64(len(s.Metaservers)), "metaserver"), CountText(answer, "blockserver"))
+}
+
+// ReadStatus asks for the status, the findings, the nodes and the jobs. With stale, any metaserver may answer.
+func ReadStatus(ctx context.Context, c *client.Client, stale bool) (s Status, err error) {
+	var opts []client.Option
+	if stale {
+		opts = append(opts, client.WithLevel(client.Stale))
+	}
+	answer, err := c.Status(ctx, opts...)
+	if err != nil {
+		return s, err
+	}
+	s = StatusOf(answer)
+	found, err := ReadFindings(ctx, c, stale)
+	if err != nil {
+		return s, err
+	}
+	s.Found, s.Survivals = found.Findings, found.Survivals
+	operator := admin.New(c)
+	nodes, err := operator.Nodes(ctx, stale, false)
+	if err != nil {
+		return s, err
+	}
+	s.AddNodes(NodesOf(nodes))
+	if !stale {
+		jobs, err := operator.Jobs(ctx, false)
+		if err != nil {
+			return s, err
+		}
+		s.Jobs = JobsOf(jobs)
+	}
+	return s, nil
+}
+
+// ReadFindings asks for the problems of the cluster. The leader answers; with stale, any
+// metaserver may answer.
+func ReadFindings(ctx context.Context, c *client.Client, stale bool) (Doctor, error) {
+	operator := admin.New(c)
+	ans, err := operator.Findings(ctx, stale)
+	if protocol.KindOf(err) != protocol.NotFound {
+		return Doctor{Findings: FindingsOf(ans.GetFindings()), AnsweredBy: ans.GetAnsweredBy(), Survivals: SurvivalsOf(ans)}, err
+	}
+	// Older metaservers do not know the request for findings. For them, this command looks
+	// for problems in the cluster's status.
+	var opts []client.Option
+	if stale {
+		opts = append(opts, client.WithLevel(client.Stale))
+	}
+	status, err := c.Status(ctx, opts...)
+	if err != nil {
+		return Doctor{}, err
+	}
+	nodes, err := operator.Nodes(ctx, stale, false)
+	if err != nil {
+		return Doctor{}, err
+	}
+	list := findings.List(findings.Facts{Status: status, Nodes: nodes, Now: time.Now()})
+	return Doctor{Findings: FindingsOf(list), AnsweredBy: status.GetAnsweredBy()}, nil
+}
