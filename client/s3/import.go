@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/remote"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // An import keeps no list of what it has done. It lists both sides, and brings what is missing. So one piece of code
@@ -75,7 +76,7 @@ type ImportProgress struct {
 	Copied    int64 `json:"copied"`
 	Bytes     int64 `json:"bytes"`
 	Unchecked int64 `json:"unchecked"`
-	// Present were here already. Updated of them have got other tags or locks.
+	// Present were here already. Updated of them have got other tags or locks, or the table of their parts.
 	Present int64 `json:"present"`
 	Updated int64 `json:"updated"`
 	Deleted int64 `json:"deleted"`
@@ -114,6 +115,14 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	if _, err := m.Client.Cursors(ctx, StateBucket); err != nil {
 		return err
 	}
+	var registered pb.WebhookListAnswer
+	if err := m.Client.Ask(ctx, protocol.PathWebhookList, &pb.WebhookListRequest{}, &registered); err != nil {
+		return err
+	}
+	webhooks := map[string]bool{}
+	for _, w := range registered.GetWebhooks() {
+		webhooks[w.GetWebhook().GetName()] = true
+	}
 	if len(places) == 0 {
 		names, err := store.Buckets(ctx)
 		if status := remote.StatusOf(err); status == http.StatusForbidden || status == http.StatusUnauthorized {
@@ -127,7 +136,7 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	}
 	for _, place := range places {
 		place.Into = cmp.Or(place.Into, place.Bucket)
-		b := &bucketImport{Import: m, place: place, store: store, progress: ImportProgress{Bucket: place.Into}, warned: map[string]bool{}}
+		b := &bucketImport{Import: m, place: place, store: store, webhooks: webhooks, progress: ImportProgress{Bucket: place.Into}, warned: map[string]bool{}}
 		if err := b.run(ctx); ctx.Err() != nil {
 			return context.Cause(ctx)
 		} else if err != nil {
@@ -143,6 +152,8 @@ type bucketImport struct {
 	Import
 	place ImportPlace
 	store *remote.Store
+	// webhooks has the names that are registered in this cluster.
+	webhooks map[string]bool
 	// These describe the source's bucket. They are set before the first object is copied.
 	versioning     client.Versioning
 	locks, hasACLs bool
@@ -169,7 +180,7 @@ func (b *bucketImport) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// A policy must guard the first object. Lifecycle rules must not meet half a history.
+	// A policy must guard the first object.
 	if err := b.bringSettings(ctx, settings, false); err != nil {
 		return err
 	}

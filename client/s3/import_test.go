@@ -41,6 +41,7 @@ func TestImport(t *testing.T) {
 	from.run(map[string]func(*testing.T, *world){
 		"Everything": with(testImportEverything), "Conflicts": with(testImportConflicts), "Faults": with(testImportFaults),
 		"FailedVersion": with(testImportFailedVersion), "ShortListing": with(testImportShortListing), "Rules": with(testImportRules), "Stopped": with(testImportStopped),
+		"Notifications": with(testImportNotifications), "PartTable": with(testImportPartTable),
 	})
 }
 
@@ -281,14 +282,60 @@ func testImportRules(t *testing.T, w *importWorld) {
 			return answerWith(out, "<LifecycleConfiguration>"+fmt.Sprintf(rule, "cold", "", "<Transition><Days>1</Days></Transition>")+
 				fmt.Sprintf(rule, "strange", "<Suffix>.tmp</Suffix>", "")+"<ExpiryUpdatedAt>2025-01-01T00:00:00Z</ExpiryUpdatedAt></LifecycleConfiguration>")
 		case "notification=":
-			return answerWith(out, "<NotificationConfiguration><QueueConfiguration/></NotificationConfiguration>")
+			return answerWith(out, "<NotificationConfiguration><TopicConfiguration/><QueueConfiguration><Queue>arn:minio:sqs::1:kafka</Queue></QueueConfiguration></NotificationConfiguration>")
 		}
 		return false
 	})
-	w.run(s3.Import{}, s3.ImportProgress{}, "transitions of lifecycle rule", "Suffix", "notifications")
+	w.run(s3.Import{}, s3.ImportProgress{}, "transitions of lifecycle rule", "Suffix", "TopicConfiguration", `kafka" is not brought: only webhooks`)
 	if got := w.to.must(200, "GET", "/"+w.bucket+"?lifecycle", "").body; !strings.Contains(got, "cold") || strings.Contains(got, "strange") {
 		t.Errorf("the rules are %s", got)
 	}
+}
+
+func testImportNotifications(t *testing.T, w *importWorld) {
+	w.put("old", "content")
+	w.setFault(func(out http.ResponseWriter, r *http.Request, _ *httptest.ResponseRecorder) bool {
+		return r.URL.RawQuery == "notification=" && answerWith(out, "<NotificationConfiguration><QueueConfiguration><Id>rule</Id><Queue>arn:minio:sqs::_:webhook</Queue>"+
+			"<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectAccessed:*</Event></QueueConfiguration></NotificationConfiguration>")
+	})
+	w.run(s3.Import{}, s3.ImportProgress{Copied: 1}, "ashlar webhook set _ URL")
+	await := registerWebhook(t, w.to, "_")
+	w.put("last", "content")
+	w.run(s3.Import{}, s3.ImportProgress{Copied: 1, Present: 1}, "s3:ObjectAccessed:*")
+	_, subscribed, err := w.to.c.Notifications(t.Context(), w.bucket)
+	if last := w.to.check(w.to.c.Stat(t.Context(), w.bucket, "last")); err != nil || !last.Version.Less(subscribed) {
+		t.Errorf("the rules are of version %s (%v), so the object of %s was announced again", subscribed, err, last.Version)
+	}
+	w.run(s3.Import{Verify: true}, s3.ImportProgress{Present: 2}, "s3:ObjectAccessed:*")
+	w.to.must(200, "PUT", "/"+w.bucket+"/new", "content")
+	await("s3:ObjectCreated:Put|" + w.bucket + "/new|rule|new")
+}
+
+// testImportPartTable leaves the state of a run that was killed between an object and the long table of its parts.
+func testImportPartTable(t *testing.T, w *importWorld) {
+	const count = 14
+	u, path := unevenParts{strings.Repeat("x", partSize)}, "/"+w.bucket+"/many"
+	w.from.must(200, "PUT", "/parts", "")
+	w.from.must(200, "PUT", "/parts/source0", u[0], "X-Amz-Checksum-Sha256", sha256Of(u[0]))
+	u.upload(w.from, path, count, "X-Amz-Checksum-Algorithm", "SHA256")
+	w.run(s3.Import{}, s3.ImportProgress{Copied: 1})
+	u.check(w.to, path, count, true)
+	for e, err := range w.to.c.List(t.Context(), s3.StateBucket, client.WithPrefix("part-table/")) {
+		if err == nil {
+			err = w.to.c.Delete(t.Context(), s3.StateBucket, e.Name)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.run(s3.Import{Verify: true}, s3.ImportProgress{Present: 1}, "its parts are missing")
+	w.run(s3.Import{DryRun: true}, s3.ImportProgress{Present: 1, Updated: 1})
+	w.run(s3.Import{Quick: true}, s3.ImportProgress{Present: 1, Updated: 1})
+	w.run(s3.Import{}, s3.ImportProgress{Present: 1})
+	if left := w.to.sweepTables(); left != 1 {
+		t.Errorf("%d tables are left", left)
+	}
+	u.check(w.to, path, count, true)
 }
 
 func testImportStopped(t *testing.T, w *importWorld) {

@@ -24,6 +24,8 @@ const maxImportOutages = 32
 type ownVersion struct {
 	remote.Version
 	imported bool
+	// partTable is the value of keyPartTable.
+	partTable string
 }
 
 func importedID(v remote.Version) string { return cmp.Or(v.ID, protocol.NullVersionID) }
@@ -38,6 +40,8 @@ func (o ownVersion) is(v remote.Version) bool {
 // namePlan says what an import does about one name. Each list has the oldest version first.
 type namePlan struct {
 	present, missing []remote.Version
+	// partTables has, by version id, the long tables of parts that imported versions in present name.
+	partTables map[string]string
 	// late are missing too, but newer versions are here already. An import can only add the newest.
 	late []remote.Version
 	// surplus were imported, and the source does not list them.
@@ -51,10 +55,14 @@ func planName(theirs []remote.Version, ours []ownVersion) (p namePlan) {
 	for _, o := range ours {
 		here[o.ID] = o
 	}
+	p.partTables = map[string]string{}
 	null, hasNull := here[protocol.NullVersionID]
 	for _, v := range theirs {
 		if o, found := here[importedID(v)]; found && o.is(v) {
 			p.present, p.late, p.missing = append(p.present, v), append(p.late, p.missing...), nil
+			if o.imported && strings.HasPrefix(o.partTable, storedTable) {
+				p.partTables[v.ID] = o.partTable
+			}
 		} else {
 			p.missing = append(p.missing, v)
 		}
@@ -92,7 +100,7 @@ func (b *bucketImport) ownNames(ctx context.Context, prefix string) iter.Seq2[[]
 			if len(ofName) > 0 && ofName[0].Name != e.Name && !pass() {
 				return
 			}
-			ofName = append(ofName, ownVersion{imported: e.Imported, Version: remote.Version{
+			ofName = append(ofName, ownVersion{imported: e.Imported, partTable: e.UserMetadata[keyPartTable], Version: remote.Version{
 				Bucket: b.place.Bucket, Name: e.Name, ID: e.VersionID, ETag: strings.Trim(etagOf(e.Object), `"`), Size: e.Size, Modified: e.Modified, Marker: e.DeleteMarker,
 			}})
 		}
@@ -196,7 +204,7 @@ func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
 	}
 	for _, v := range p.present {
 		b.count(func(p *ImportProgress) { p.Present++ })
-		if err := check(v, b.compareVersion(ctx, v)); err != nil {
+		if err := check(v, cmp.Or(b.completePartTable(ctx, v, p.partTables[v.ID]), b.compareVersion(ctx, v))); err != nil {
 			return err
 		}
 	}

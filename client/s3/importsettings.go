@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/remote"
+	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
@@ -33,6 +35,15 @@ var importedKinds = []struct {
 	{"CORS rules", "cors", bucketCORS.kind, bucketCORS.convert},
 	{"tags", "tagging", bucketTags.kind, bucketTags.convert},
 	{"lifecycle rules", "lifecycle", kindLifecycle, (*bucketImport).convertLifecycle},
+	{"notification rules", "notification", kindNotifications, (*bucketImport).convertNotifications},
+}
+
+const kindNotifications = pb.SettingKind_SETTING_KIND_NOTIFICATIONS
+
+// followsObjects reports whether a setting is brought after the objects. Lifecycle rules must not meet half a history,
+// and the source has sent the events for these objects already.
+func followsObjects(kind pb.SettingKind) bool {
+	return kind == kindLifecycle || kind == kindNotifications
 }
 
 // leftBehind is what an import does not bring. The source has it if its document has an element whose name ends in child.
@@ -40,8 +51,7 @@ var leftBehind = []struct {
 	subresource, child, what string
 	isWarning                bool
 }{
-	{"notification", "Configuration", "its notifications are not brought; register the webhooks here, and set them again", false},
-	{"replication", "Rule", "its replication rules are not brought", false},
+	{"replication", "Rule", "its replication rules are not brought; `ashlar replicate` keeps a second site", false},
 	{"website", "", "its website configuration is not brought", false},
 	{"logging", "LoggingEnabled", "its access logging is not brought", false},
 	{"encryption", "Rule", encryptedWarning, true},
@@ -199,6 +209,44 @@ func (b *bucketImport) convertLifecycle(text []byte) ([]byte, error) {
 	return lifecycle.Encode(kept, time.Time{})
 }
 
+// convertNotifications keeps the rules whose webhook an operator has registered here. The source does not tell addresses.
+func (b *bucketImport) convertNotifications(text []byte) ([]byte, error) {
+	var document notificationDocument
+	if err := decodeXML(bytes.NewReader(text), &document); err != nil {
+		return nil, asInvalid(err)
+	}
+	for _, e := range document.Other {
+		b.fail(remote.Version{}, "its notification rule of the kind %s is not brought: only webhooks get events here", protocol.Quote(e.name()))
+	}
+	var kept []client.NotificationRule
+	for _, queue := range document.Queues {
+		r, err := queue.toRule()
+		switch {
+		case err != nil:
+			err = asInvalid(err)
+		case strings.HasPrefix(r.ARN, "arn:minio:") && !strings.HasSuffix(r.ARN, ":webhook"):
+			err = errors.New("only webhooks get events here")
+		case !b.webhooks[r.Webhook]:
+			err = fmt.Errorf("run `ashlar webhook set %s URL` before the last import", r.Webhook)
+		}
+		if err != nil {
+			b.fail(remote.Version{}, "its notification rule for %s is not brought: %s", protocol.Quote(queue.Queue), explainImport(err))
+			continue
+		}
+		r.Events = slices.DeleteFunc(r.Events, func(event string) bool {
+			never := !s3event.IsKnown(event)
+			if never {
+				b.fail(remote.Version{}, "its webhook %s gets no events %s here", r.Webhook, protocol.Quote(event))
+			}
+			return never
+		})
+		if len(r.Events) > 0 {
+			kept = append(kept, r)
+		}
+	}
+	return client.NotificationSetting(kept).Value, nil
+}
+
 // redate returns stored lifecycle rules with another time of sending.
 func redate(value []byte, sent time.Time) ([]byte, error) {
 	rules, _, err := lifecycle.Decode(value)
@@ -223,10 +271,10 @@ func hashOfSetting(value []byte) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// bringSettings brings either the lifecycle rules or all other settings.
-func (b *bucketImport) bringSettings(ctx context.Context, settings []importedSetting, rules bool) error {
+// bringSettings brings either the settings that follow the objects or all others.
+func (b *bucketImport) bringSettings(ctx context.Context, settings []importedSetting, afterObjects bool) error {
 	for _, s := range settings {
-		if (s.kind == kindLifecycle) != rules {
+		if followsObjects(s.kind) != afterObjects {
 			continue
 		}
 		if err := b.bringSetting(ctx, s); isImportOutage(ctx, err) {

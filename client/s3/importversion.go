@@ -10,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -101,10 +102,39 @@ func (b *bucketImport) putVersion(ctx context.Context, v remote.Version, parts *
 	if proof.fails() && src.Header.Get(encryptionHeader) == "" {
 		b.warn(v, "its content does not match its ETag or checksum; it was copied as the source sends it, and may be damaged there")
 	}
-	if table != nil { // Before its object is there, a gateway would take it for abandoned.
+	// Before its object is there, a gateway would take the table for abandoned. After a kill, completePartTable brings it.
+	if table != nil {
 		err = storePartTable(ctx, b.Client, b.place.Into, v.Name, table, metadata)
 	}
 	return proof, err
+}
+
+// completePartTable brings the long table of parts that a version names, if that is missing. table may be empty.
+func (b *bucketImport) completePartTable(ctx context.Context, v remote.Version, table string) error {
+	if table == "" {
+		return nil
+	}
+	_, err := b.Client.Stat(ctx, StateBucket, partTableName(b.place.Into, v.Name, strings.TrimPrefix(table, storedTable)))
+	if !errors.Is(err, client.ErrNotFound) {
+		return err
+	}
+	if b.Verify {
+		return errors.New("the sizes and checksums of its parts are missing here; import again")
+	}
+	parts, err := b.readParts(ctx, v)
+	if err != nil {
+		return err
+	}
+	if parts == nil || nameStoredTable("", parts.encode()) != table {
+		return errors.New("the source describes its parts differently now, so reads by partNumber may get it as one part")
+	}
+	if b.writes() {
+		err = storePartTable(ctx, b.Client, b.place.Into, v.Name, parts.encode(), map[string]string{keyPartTable: table})
+	}
+	if err == nil {
+		b.count(func(p *ImportProgress) { p.Updated++ })
+	}
+	return err
 }
 
 const encryptionHeader = "X-Amz-Server-Side-Encryption"

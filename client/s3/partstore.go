@@ -24,7 +24,8 @@ import (
 //	part-table/BUCKET/SHA-256 OF THE NAME/ID
 //
 // The id is a hash of the upload's id and the table, so no object finds a table of other content. The table is stored
-// before its object, and deleted by EndAbandonedUploads when neither the upload nor the object is there.
+// before its object, and deleted by EndAbandonedUploads when neither the upload nor the object is there. An import has
+// no upload, so it stores the table after the object, and every later run looks for it.
 const (
 	keyPartTable    = own + "part-table"
 	storedTable     = "@"
@@ -63,9 +64,14 @@ func noteParts(t *partTable, metadata map[string]string) (long []byte) {
 	if len(metadata[keyPartTable]) <= maxShortTable && size.FitsLevel1() {
 		return nil
 	}
-	sum := sha256.Sum256(append([]byte(metadata[keyUpload]), encoded...))
-	metadata[keyPartTable] = storedTable + hex.EncodeToString(sum[:16])
+	metadata[keyPartTable] = nameStoredTable(metadata[keyUpload], encoded)
 	return encoded
+}
+
+// nameStoredTable returns the value of keyPartTable for a long table. An imported object has no upload.
+func nameStoredTable(upload string, encoded []byte) string {
+	sum := sha256.Sum256(append([]byte(upload), encoded...))
+	return storedTable + hex.EncodeToString(sum[:16])
 }
 
 // storePartTable stores what noteParts has returned.
