@@ -41,7 +41,7 @@ func TestImport(t *testing.T) {
 	from.run(map[string]func(*testing.T, *world){
 		"Everything": with(testImportEverything), "Conflicts": with(testImportConflicts), "Faults": with(testImportFaults),
 		"FailedVersion": with(testImportFailedVersion), "ShortListing": with(testImportShortListing), "Rules": with(testImportRules), "Stopped": with(testImportStopped),
-		"Notifications": with(testImportNotifications), "PartTable": with(testImportPartTable),
+		"PolicyOrder": with(testImportPolicyOrder), "Notifications": with(testImportNotifications), "PartTable": with(testImportPartTable),
 	})
 }
 
@@ -292,13 +292,25 @@ func testImportRules(t *testing.T, w *importWorld) {
 	}
 }
 
+func testImportPolicyOrder(_ *testing.T, w *importWorld) {
+	deny := func(actions string) {
+		w.from.must(204, "PUT", "/"+w.bucket+"?policy", `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":[`+actions+`],"Resource":"arn:aws:s3:::`+w.bucket+`/*"}]}`)
+	}
+	deny(`"s3:PutObject","s3:DeleteObject"`)
+	w.run(s3.Import{}, s3.ImportProgress{})
+	deny(`"s3:DeleteObject","s3:PutObject"`)
+	w.run(s3.Import{Verify: true}, s3.ImportProgress{})
+	deny(`"s3:DeleteObject"`)
+	w.run(s3.Import{Verify: true}, s3.ImportProgress{}, "policy: not as at the source")
+}
+
 func testImportNotifications(t *testing.T, w *importWorld) {
 	w.put("old", "content")
 	w.setFault(func(out http.ResponseWriter, r *http.Request, _ *httptest.ResponseRecorder) bool {
 		return r.URL.RawQuery == "notification=" && answerWith(out, "<NotificationConfiguration><QueueConfiguration><Id>rule</Id><Queue>arn:minio:sqs::_:webhook</Queue>"+
 			"<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectAccessed:*</Event></QueueConfiguration></NotificationConfiguration>")
 	})
-	w.run(s3.Import{}, s3.ImportProgress{Copied: 1}, "ashlar webhook set _ URL")
+	w.run(s3.Import{}, s3.ImportProgress{Copied: 1}, "s3:ObjectAccessed:*", "ashlar webhook set _ URL")
 	await := registerWebhook(t, w.to, "_")
 	w.put("last", "content")
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 1, Present: 1}, "s3:ObjectAccessed:*")

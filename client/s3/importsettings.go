@@ -5,8 +5,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"encoding/xml"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -65,7 +65,7 @@ type importedSetting struct {
 	name string
 	// kind is zero for the default retention.
 	kind pb.SettingKind
-	// value is empty if the source has none. Equal settings have equal values.
+	// value is empty if the source has none.
 	value     []byte
 	retention client.DefaultRetention
 }
@@ -83,8 +83,11 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 			b.versioning = state
 		}
 	}
-	if versioning.Other != nil || versioning.MfaDelete == "Enabled" {
-		b.fail(remote.Version{}, "MFA delete, and exceptions from versioning, are not brought")
+	if versioning.MfaDelete == "Enabled" {
+		b.fail(remote.Version{}, "its MFA delete is not brought; object lock protects versions here")
+	}
+	if versioning.Other != nil {
+		b.fail(remote.Version{}, "its exceptions from versioning are not brought, so every name gets versions here; a lifecycle rule can expire them")
 	}
 	if b.versioning == client.VersioningEnabled {
 		if err := b.readDocument(ctx, whole, "object-lock", &lock); err != nil {
@@ -221,16 +224,11 @@ func (b *bucketImport) convertNotifications(text []byte) ([]byte, error) {
 	var kept []client.NotificationRule
 	for _, queue := range document.Queues {
 		r, err := queue.toRule()
-		switch {
-		case err != nil:
-			err = asInvalid(err)
-		case strings.HasPrefix(r.ARN, "arn:minio:") && !strings.HasSuffix(r.ARN, ":webhook"):
-			err = errors.New("only webhooks get events here")
-		case !b.webhooks[r.Webhook]:
-			err = fmt.Errorf("run `ashlar webhook set %s URL` before the last import", r.Webhook)
+		if err == nil && strings.HasPrefix(r.ARN, "arn:minio:") && !strings.HasSuffix(r.ARN, ":webhook") {
+			err = protocol.Errorf(protocol.Unsupported, "only webhooks get events here")
 		}
 		if err != nil {
-			b.fail(remote.Version{}, "its notification rule for %s is not brought: %s", protocol.Quote(queue.Queue), explainImport(err))
+			b.fail(remote.Version{}, "its notification rule for %s is not brought: %s", protocol.Quote(queue.Queue), explainImport(asInvalid(err)))
 			continue
 		}
 		r.Events = slices.DeleteFunc(r.Events, func(event string) bool {
@@ -240,8 +238,12 @@ func (b *bucketImport) convertNotifications(text []byte) ([]byte, error) {
 			}
 			return never
 		})
-		if len(r.Events) > 0 {
+		switch {
+		case len(r.Events) == 0:
+		case b.webhooks[r.Webhook]:
 			kept = append(kept, r)
+		default:
+			b.fail(remote.Version{}, "its notification rule is not brought yet; run `ashlar webhook set %s URL` before the last import", r.Webhook)
 		}
 	}
 	return client.NotificationSetting(kept).Value, nil
@@ -263,12 +265,33 @@ func retentionValue(d client.DefaultRetention) []byte {
 	return []byte(d.String())
 }
 
-func hashOfSetting(value []byte) string {
+// hash ignores the order within a policy, because MinIO sends its lists in another order each time.
+func (s importedSetting) hash(value []byte) string {
 	if len(value) == 0 {
 		return ""
 	}
+	var policy any
+	if s.kind == policySetting && json.Unmarshal(value, &policy) == nil {
+		sortLists(policy)
+		value, _ = json.Marshal(policy) // It was JSON.
+	}
 	sum := sha256.Sum256(value)
 	return hex.EncodeToString(sum[:16])
+}
+
+// sortLists sorts every list in decoded JSON.
+func sortLists(value any) {
+	switch v := value.(type) {
+	case map[string]any:
+		for _, field := range v {
+			sortLists(field)
+		}
+	case []any:
+		for _, item := range v {
+			sortLists(item)
+		}
+		slices.SortFunc(v, func(x, y any) int { return strings.Compare(fmt.Sprint(x), fmt.Sprint(y)) })
+	}
 }
 
 // bringSettings brings either the settings that follow the objects or all others.
@@ -295,7 +318,7 @@ func (b *bucketImport) bringSetting(ctx context.Context, s importedSetting) erro
 	if err != nil {
 		return err
 	}
-	there, here, last := hashOfSetting(s.value), hashOfSetting(value), b.memory.Brought[s.name]
+	there, here, last := s.hash(s.value), s.hash(value), b.memory.Brought[s.name]
 	switch {
 	case there == here:
 	case there == "" && last == "": // It was added here.

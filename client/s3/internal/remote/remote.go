@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -95,7 +96,7 @@ type Refusal struct {
 func (r *Refusal) Error() string {
 	text := fmt.Sprintf("the source answers %d %s", r.Status, cmp.Or(r.Code, http.StatusText(r.Status)))
 	if r.Message != "" {
-		text += ": " + r.Message
+		text += ": " + strings.TrimSuffix(r.Message, ".")
 	}
 	if r.Status/100 == 3 && r.Region != "" {
 		text += "; use the endpoint of the region " + r.Region
@@ -167,6 +168,9 @@ func (s *Store) sendIn(ctx context.Context, c call, region string) (*http.Respon
 	response, err := s.http.Do(s.sign(ctx, c, region))
 	if err != nil {
 		cancel(nil)
+		if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+			err = fmt.Errorf("%w; --source-ca names the file with the source's certificate authority (CA)", err)
+		}
 		return nil, err
 	}
 	body.ReadCloser, response.Body = response.Body, body
@@ -178,7 +182,11 @@ func (s *Store) sendIn(ctx context.Context, c call, region string) (*http.Respon
 	}
 	defer body.Close()
 	refusal := &Refusal{Status: response.StatusCode, Region: response.Header.Get("X-Amz-Bucket-Region")}
-	_ = xml.NewDecoder(io.LimitReader(body, maxErrorText)).Decode(refusal) // HEAD and proxies send no XML.
+	text, _ := io.ReadAll(io.LimitReader(body, maxErrorText)) // The status says enough.
+	// HEAD and proxies send no XML. A server that wants HTTPS says so in plain text.
+	if plain := strings.TrimSpace(string(text)); xml.Unmarshal(text, refusal) != nil && plain != "" && plain[0] != '<' {
+		refusal.Message = protocol.Quote(plain)
+	}
 	return nil, refusal
 }
 

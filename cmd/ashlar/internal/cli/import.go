@@ -35,7 +35,8 @@ func importCommand(a *app.App) *cobra.Command {
 		Short: "Copy buckets from MinIO or another S3 store, with all their versions",
 		Long: "import copies buckets from the S3 store at URL, or all of its buckets. Every version keeps its id, date,\n" +
 			"ETag, metadata, tags and lock. Each bucket keeps its versioning, object lock, policy, lifecycle rules,\n" +
-			"CORS rules and tags. import only reads the source, and checks the content against its ETag or checksum.\n\n" +
+			"CORS rules, tags, and the notification rules of webhooks that are registered here. import only reads\n" +
+			"the source, and checks the content against its ETag or checksum.\n\n" +
 			"You can stop import at any time. The same command resumes it, and later brings what has changed. It\n" +
 			"ends with a list of what it could not bring, and then exits with 10.\n\n" +
 			"--source-key names a file with the source's key, in any form that `ashlar key import` reads. With\n" +

@@ -74,6 +74,10 @@ func TestImportCommand(plain *testing.T) {
 	if said := t.expect(app.ExitUsage, "without a key", "import", "http://id:hidden@127.0.0.1", "--source-key", t.keyFile); strings.Contains(said, "hidden") {
 		t.Error("the error shows a secret")
 	}
+	secure := httptest.NewTLSServer(t.gateway.Config.Handler)
+	defer secure.Close()
+	t.expect(app.ExitFailed, "--source-ca", "import", secure.URL, "--source-key", t.keyFile)
+	t.expect(app.ExitFailed, "HTTPS server", "import", "http://"+secure.Listener.Addr().String(), "--source-key", t.keyFile)
 	t.expect(0, "cursor import ", "audit", "--kind", "import")
 	t.expect(0, "has forgotten", "import", "--forget", "copy")
 }
@@ -89,17 +93,21 @@ func findTool(name string) string {
 	return path
 }
 
-func startMinIO(t *testing.T) (address string) {
+// startMinIO starts a server whose webhook PRIMARY has this URL. Where .ci/tools can install MinIO, its absence is a failure.
+func startMinIO(t *testing.T, webhook string) (address string) {
 	program, home := findTool("minio"), t.TempDir()
 	if program == "" && findTool("micromamba") == "" {
 		t.Skip("MinIO comes from conda-forge, and this machine has no micromamba")
+	} else if program == "" {
+		t.Fatal("there is no minio; set ASHLAR_S3_CLIENTS=$(.ci/tools full)")
 	}
 	address = freeAddress(t)
 	server := exec.Command(program, "server", "--quiet", "--address", address, filepath.Join(home, "data"))
 	server.Env = []string{"HOME=" + home, "MINIO_ROOT_USER=" + sourceKey.ID, "MINIO_ROOT_PASSWORD=" + sourceKey.Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off"}
+	server.Env = append(server.Env, "MINIO_NOTIFY_WEBHOOK_ENABLE_PRIMARY=on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_PRIMARY="+webhook)
 	server.Stdout, server.Stderr = t.Output(), t.Output()
 	if err := server.Start(); err != nil {
-		t.Fatalf("%v; `.ci/tools full` installs MinIO", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = server.Process.Kill(), server.Wait() })
 	wait.Until(t, "MinIO is ready", func() bool {
@@ -129,7 +137,9 @@ func TestImportFromMinIO(plain *testing.T) {
 		plain.Skip("TestImport of package s3 runs the same code")
 	}
 	tier.Need(plain, tier.Full)
-	minio, t := startMinIO(plain), newImportTest(plain)
+	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	plain.Cleanup(receiver.Close)
+	minio, t := startMinIO(plain, receiver.URL), newImportTest(plain)
 	t.boto3("fill", "http://"+minio)
 
 	var reads atomic.Int32
@@ -158,6 +168,8 @@ func TestImportFromMinIO(plain *testing.T) {
 		t.expect(0, "compared", from("--verify")...)
 	}
 
+	t.expect(app.ExitPartial, "ashlar webhook set PRIMARY URL", from("plain", "--dry-run")...)
+	t.expect(0, "", "webhook", "set", "PRIMARY", receiver.URL)
 	t.expect(0, "would copy", from("--dry-run")...)
 	first := command(plain, from(t.flags...)...)
 	first.Stdout, first.Stderr = t.Output(), t.Output()

@@ -78,7 +78,11 @@ def fill():
 
     s3.put_bucket_tagging(Bucket="plain", Tagging={"TagSet": [{"Key": "team", "Value": "storage"}]})
     s3.put_bucket_policy(Bucket="plain", Policy=json.dumps({"Version": "2012-10-17", "Statement": [
-        {"Effect": "Allow", "Principal": {"AWS": ["*"]}, "Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::plain/public/*"]}]}))
+        {"Effect": "Allow", "Principal": {"AWS": ["*"]}, "Action": ["s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload"],
+         "Resource": ["arn:aws:s3:::plain/public/*", "arn:aws:s3:::plain/shared/*"]}]}))
+    s3.put_bucket_notification_configuration(Bucket="plain", NotificationConfiguration={"QueueConfigurations": [
+        {"Id": "pictures", "QueueArn": "arn:minio:sqs::PRIMARY:webhook", "Events": ["s3:ObjectCreated:*"],
+         "Filter": {"Key": {"FilterRules": [{"Name": "suffix", "Value": ".jpg"}]}}}]})
     s3.put_bucket_lifecycle_configuration(Bucket="history", LifecycleConfiguration={"Rules": [
         {"ID": "old", "Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "NoncurrentVersionExpiration": {"NoncurrentDays": 30}}]})
 
@@ -101,6 +105,11 @@ def say(*words):
     print(json.dumps(words, default=str, sort_keys=True))
 
 
+def in_order(policy):
+    """MinIO sends the lists of a policy in another order each time."""
+    return json.loads(policy, object_hook=lambda o: {k: sorted(v, key=str) if isinstance(v, list) else v for k, v in o.items()})
+
+
 def show_version(bucket, version):
     at = {"Bucket": bucket, "Key": version["Key"], "VersionId": version["VersionId"]}
     got = s3.get_object(**at, ChecksumMode="ENABLED")
@@ -115,9 +124,11 @@ def show():
     for bucket in [b["Name"] for b in s3.list_buckets()["Buckets"]]:
         status = s3.get_bucket_versioning(Bucket=bucket).get("Status")
         for get, field in [(s3.get_object_lock_configuration, "ObjectLockConfiguration"), (s3.get_bucket_policy, "Policy"),
-                           (s3.get_bucket_lifecycle_configuration, "Rules"), (s3.get_bucket_tagging, "TagSet")]:
+                           (s3.get_bucket_lifecycle_configuration, "Rules"), (s3.get_bucket_tagging, "TagSet"),
+                           (s3.get_bucket_notification_configuration, "QueueConfigurations")]:
             try:
-                say(bucket, status, field, get(Bucket=bucket)[field])
+                value = get(Bucket=bucket).get(field)
+                say(bucket, status, field, in_order(value) if field == "Policy" else value)
             except ClientError as e:
                 if e.response["ResponseMetadata"]["HTTPStatusCode"] != 404:
                     raise
