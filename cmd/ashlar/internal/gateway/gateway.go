@@ -117,7 +117,6 @@ func newServer(handler *front, cfg Config) *http.Server {
 		server.Handler = &proxiedLimit{next: handler, proxies: proxies, most: cfg.Limits.ConnsPerAddress, running: map[netip.Addr]int{}}
 	}
 	conns.Apply(server, handler.Refuse)
-	gatherResponses(server)
 	if cfg.Metrics != nil {
 		cfg.Metrics.watchConns(conns)
 	}

@@ -18,7 +18,7 @@ func (l slowListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	limitUnsent(c)
-	return &gatheringConn{slowConn: &slowConn{Conn: c}}, nil
+	return &slowConn{Conn: c}, nil
 }
 
 // slowConn renews its write deadline if the client has taken some bytes since it was set. A slow client needs longer
