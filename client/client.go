@@ -73,8 +73,9 @@ type Config struct {
 	ReadAhead int
 	// MaxSessions bounds the sessions of this client; 0 means 4.
 	MaxSessions int
-	// AttemptTimeout bounds one request to a metaserver (0 means 5 s). ExchangeTimeout is
-	// how long a request to a blockserver may make no progress (0 means 10 s).
+	// AttemptTimeout bounds one request to a metaserver (0 means 5 s). If there are several
+	// metaservers, a first attempt gets at most 2 s. ExchangeTimeout is how long a request to a
+	// blockserver may make no progress (0 means 10 s).
 	AttemptTimeout, ExchangeTimeout time.Duration
 	// CloseTimeout bounds how long Close waits for transfers that are still running; 0
 	// means DefaultCloseTimeout.

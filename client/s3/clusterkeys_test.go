@@ -52,7 +52,8 @@ func startSecureCluster(t *testing.T) (open func(trust.Roles, access.Key) *clien
 		t.Fatal(err)
 	}
 	return func(role trust.Roles, key access.Key) *client.Client {
-		opened, err := client.Open(t.Context(), client.Config{Endpoints: c.Endpoints(), TLS: a.Issue(role), Key: key})
+		// After an attempt that a stalled machine lets time out, a refused change has an unknown outcome.
+		opened, err := client.Open(t.Context(), client.Config{Endpoints: c.Endpoints(), TLS: a.Issue(role), Key: key, AttemptTimeout: time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}

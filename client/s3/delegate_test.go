@@ -38,7 +38,7 @@ const everything = "all,purge,retain,bypass,configure:*"
 
 func newGranted(t *testing.T) *granted {
 	open := startSecureCluster(t)
-	g := &granted{world: &world{t: t, c: open(trust.Admin, access.Key{}), repeats: true}, open: open}
+	g := &granted{world: &world{t: t, c: open(trust.Admin, access.Key{})}, open: open}
 	g.key, g.own = g.newKey("", everything), g.connect(g.newKey("", "gateway"))
 	g.server = g.listen(g.gateway(s3.Config{AllowPublic: true}))
 	return g
@@ -354,7 +354,6 @@ func testEndOfSecret(t *testing.T, g *granted) {
 		return copy(p, "x"), ops.RevokeKey(t.Context(), old.key.ID)
 	}))
 	r.Body = io.NopCloser(io.LimitReader(r.Body, 1))
-	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("x")), nil }
 	sign(r, third.key, time.Now(), "")
 	g.answers(third.send(r), 403, "InvalidAccessKeyId")
 	g.must(404, "GET", "/ending/late", "")

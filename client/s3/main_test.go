@@ -30,9 +30,6 @@ type world struct {
 	key     s3.OneKey
 	// oldWay means that gateways keep new buckets as objects of s3.StateBucket.
 	oldWay bool
-	// repeats means that send repeats a request after InternalError, as S3 clients do. A refused change gets that
-	// answer if its first attempt at the metaserver has timed out.
-	repeats bool
 }
 
 func newWorld(t *testing.T) *world {
@@ -169,22 +166,7 @@ func escapePath(path string) string {
 	return out
 }
 
-// maxRepeats bounds the repetitions of one request.
-const maxRepeats = 3
-
 func (w *world) send(r *http.Request) reply {
-	w.t.Helper()
-	got := w.sendOnce(r)
-	for n := 0; w.repeats && got.status == http.StatusInternalServerError && r.GetBody != nil && n < maxRepeats; n++ {
-		w.t.Logf("%s %s: %s", r.Method, r.URL, got.body)
-		r = r.Clone(r.Context())
-		r.Body, _ = r.GetBody()
-		got = w.sendOnce(r)
-	}
-	return got
-}
-
-func (w *world) sendOnce(r *http.Request) reply {
 	w.t.Helper()
 	ans, err := w.server.Client().Do(r)
 	if err != nil {

@@ -43,9 +43,6 @@ func errorOf[T any](_ T, err error) error { return err }
 
 func wantKind(t *testing.T, what string, err error, kind protocol.Kind) {
 	t.Helper()
-	if kind == protocol.Unauthorized && OutcomeOf(err) == Denied {
-		return
-	}
 	if protocol.KindOf(err) != kind || (err == nil) != (kind == 0) {
 		t.Errorf("%s: %v, want %s", what, err, kind)
 	}

@@ -3,7 +3,6 @@
 package policycases
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -178,9 +177,6 @@ func (w *World) NameOf(s Step) string { return w.fill(s.Name) }
 func OutcomeOf(err error) Outcome {
 	if err == nil {
 		return Allowed
-	}
-	if protocol.KindOf(err) == protocol.UnknownOutcome && errors.Is(err, client.ErrUnauthorized) {
-		return Denied // after a first attempt that has timed out
 	}
 	known := map[protocol.Kind]Outcome{protocol.Unauthorized: Denied, protocol.NotFound: Missing, protocol.ACLsDisabled: NoACLs, protocol.MalformedPolicy: Malformed}
 	if outcome, ok := known[protocol.KindOf(err)]; ok {

@@ -36,7 +36,7 @@ const (
 	DefaultAttemptTimeout = 5 * time.Second
 
 	// firstTimeout bounds the first attempt of a request, because the last known leader
-	// may be the server that hangs.
+	// may be the server that hangs. With a single endpoint, giving up early gains nothing.
 	firstTimeout = 2 * time.Second
 
 	// WaitingNotice is how long a request is retried before Config.Waiting is called. Most

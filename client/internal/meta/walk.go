@@ -46,7 +46,7 @@ func (w *walk) timeout(attempts int) time.Duration {
 		w.probes++
 		return min(full, probeTimeout<<min(w.probes-1, maxProbeDoublings))
 	}
-	if attempts == 0 {
+	if attempts == 0 && w.group.hasAlternative() {
 		return min(full, firstTimeout)
 	}
 	return full
@@ -142,6 +142,13 @@ func (g *Group) markAnswering(addr string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.silent, addr)
+}
+
+// hasAlternative reports whether there is another endpoint to fail over to.
+func (g *Group) hasAlternative() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.endpoints) > 1
 }
 
 func (g *Group) isSilent(addr string) bool {

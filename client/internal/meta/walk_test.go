@@ -141,6 +141,22 @@ func TestCancelIsNotSilence(t *testing.T) {
 	})
 }
 
+// TestFirstAttempt: it ends early only if another server could answer instead.
+func TestFirstAttempt(t *testing.T) {
+	g, err := NewGroup(Config{Caller: &servers{}, Endpoints: []string{"a"}, AttemptTimeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer g.Close(t.Context())
+	if got := g.newWalk().timeout(0); got != time.Minute {
+		t.Errorf("with one endpoint, it may take %v", got)
+	}
+	g.AddEndpoints([]string{"b"})
+	if got := g.newWalk().timeout(0); got != firstTimeout {
+		t.Errorf("with two endpoints, it may take %v", got)
+	}
+}
+
 // TestAllSilent: all servers are tried in turn, each time with a longer limit, until the
 // time of the request is used up.
 func TestAllSilent(t *testing.T) {
