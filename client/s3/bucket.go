@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/internal/tagset"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -20,7 +21,7 @@ func (q *request) readBucketConfiguration() (tags client.Tags, err error) {
 	var wanted struct {
 		XMLName            xml.Name `xml:"CreateBucketConfiguration"`
 		LocationConstraint string
-		Tags               struct{ Tag []tag }
+		Tags               tagset.Set
 		Other              *struct{ XMLName xml.Name } `xml:",any"`
 	}
 	body, err := q.openBody()

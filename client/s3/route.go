@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3/internal/sigv2"
 	"github.com/ashlar/ashlar/client/s3/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -152,10 +152,4 @@ func (g *Gateway) bucketInHost(host string) string {
 }
 
 // hostOf returns the host name of a request, in small letters and without the port.
-func hostOf(r *http.Request) string {
-	host := strings.ToLower(r.Host)
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		return name
-	}
-	return host
-}
+func hostOf(r *http.Request) string { return strings.ToLower(hostport.Host(r.Host)) }

@@ -7,9 +7,9 @@ import (
 	"strconv"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/internal/tagset"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 const (
@@ -17,32 +17,22 @@ const (
 	taggingDirective = "X-Amz-Tagging-Directive"
 )
 
-type tag struct{ Key, Value string }
-
 type tagging struct {
 	XMLName xml.Name `xml:"Tagging"`
-	TagSet  struct{ Tag []tag }
+	TagSet  tagset.Set
 }
 
 // toTags refuses what S3 refuses.
 func (t tagging) toTags(limit int) (client.Tags, error) {
-	var list pb.Tags
-	for _, one := range t.TagSet.Tag {
-		list.Tags = append(list.Tags, &pb.Meta{Key: one.Key, Value: one.Value})
-	}
+	list := t.TagSet.ToWire()
 	if err := protocol.CheckTags(list.GetTags(), limit); err != nil {
 		return nil, refuse("InvalidTag", protocol.AsError(err).Detail)
 	}
-	return client.TagsFromWire(&list), nil
+	return client.TagsFromWire(list), nil
 }
 
 // toTagging sorts the tags by their keys.
-func toTagging(tags client.Tags) (out tagging) {
-	for _, one := range tags.ToWire().GetTags() {
-		out.TagSet.Tag = append(out.TagSet.Tag, tag{one.GetKey(), one.GetValue()})
-	}
-	return out
-}
+func toTagging(tags client.Tags) tagging { return tagging{TagSet: tagset.FromWire(tags.ToWire())} }
 
 // parseTags reads the header x-amz-tagging, which has the form of a query.
 func parseTags(header string) (client.Tags, error) {
@@ -56,7 +46,7 @@ func parseTags(header string) (client.Tags, error) {
 	var t tagging
 	for key, all := range values {
 		for _, value := range all {
-			t.TagSet.Tag = append(t.TagSet.Tag, tag{key, value})
+			t.TagSet.Tag = append(t.TagSet.Tag, tagset.Tag{Key: key, Value: value})
 		}
 	}
 	return t.toTags(protocol.MaxObjectTags)

@@ -5,12 +5,12 @@ import (
 	"crypto"
 	"crypto/x509"
 	"log/slog"
-	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -209,10 +209,6 @@ func (s *Source) CheckID(id string) error {
 
 // hostOf returns the host of host:port as certificates have it.
 func hostOf(addr string) string {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		host = addr
-	}
-	host, _, _ = strings.Cut(host, "%")
+	host, _, _ := strings.Cut(hostport.Host(addr), "%")
 	return host
 }

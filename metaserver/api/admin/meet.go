@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -32,7 +33,7 @@ func (s *server) meet(ctx context.Context, m Member) (Meeting, error) {
 // checkReachable refuses a member that advertises a loopback address while other members
 // are on other machines. A member is accepted if the log already has it at that address.
 func (s *server) checkReachable(ctx context.Context, m Member) error {
-	if !isLoopback(m.RaftAddress) {
+	if !hostport.IsLoopback(m.RaftAddress) {
 		return nil
 	}
 	members, err := s.memberRows(ctx)
@@ -52,12 +53,6 @@ func (s *server) checkReachable(ctx context.Context, m Member) error {
 		return nil
 	}
 	return protocol.Errorf(protocol.InvalidArgument, "metaserver %s says that others reach it at %s, which is each machine's own, and %s is on another machine: start it with --raft-advertise, --admin-advertise and --client-advertise", m.ID, m.RaftAddress, elsewhere)
-}
-
-func isLoopback(address string) bool {
-	host, _, err := net.SplitHostPort(address)
-	ip := net.ParseIP(host)
-	return err == nil && (host == "localhost" || ip != nil && ip.IsLoopback())
 }
 
 // isElsewhere reports whether address certainly belongs to another machine. For a host name

@@ -14,11 +14,11 @@
 package survival
 
 import (
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -65,10 +65,7 @@ type Table struct {
 
 // HostOf returns the machine of an address. All loopback addresses are one machine.
 func HostOf(address string) string {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		host = address
-	}
+	host := hostport.Host(address)
 	if ip, err := netip.ParseAddr(host); err == nil && ip.IsLoopback() {
 		return "localhost"
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/internal/tagset"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -15,30 +16,14 @@ const (
 )
 
 type (
-	tagging   struct{ TagSet struct{ Tag []tag } }
-	tag       struct{ Key, Value string }
+	tagging   struct{ TagSet tagset.Set }
 	grant     struct{ To, Permission string }
 	block     struct{ BlockPublicAcls, IgnorePublicAcls, BlockPublicPolicy, RestrictPublicBuckets bool }
 	ownership struct{ Rule []rule }
 	rule      struct{ ObjectOwnership string }
 )
 
-func toTagging(tags *pb.Tags) (out tagging) {
-	for _, t := range tags.GetTags() {
-		out.TagSet.Tag = append(out.TagSet.Tag, tag{t.GetKey(), t.GetValue()})
-	}
-	return out
-}
-
-func (t tagging) toTags() (out client.Tags) {
-	for _, one := range t.TagSet.Tag {
-		if out == nil {
-			out = client.Tags{}
-		}
-		out[one.Key] = one.Value
-	}
-	return out
-}
+func (t tagging) toTags() client.Tags { return client.TagsFromWire(t.TagSet.ToWire()) }
 
 func toGrants(acl client.ACL) []grant {
 	out := []grant{}
@@ -91,7 +76,7 @@ var forms = []form{
 		func(value []byte) (tagging, error) {
 			var tags pb.Tags
 			err := tags.UnmarshalVT(value)
-			return toTagging(&tags), err
+			return tagging{tagset.FromWire(&tags)}, err
 		}),
 	newForm(pb.SettingKind_SETTING_KIND_ACL, kindACL,
 		func(grants []grant) ([]byte, error) { return toACL(grants).ToWire().MarshalVT() },

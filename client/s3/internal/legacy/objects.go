@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/internal/tagset"
 )
 
 // Label returns the options that store tags and an ACL with a new object. It puts owner into metadata, or removes
@@ -19,7 +20,7 @@ func Label(tags client.Tags, acl client.ACL, owner string, metadata map[string]s
 	}
 	kinds := map[string]any{}
 	if len(tags) > 0 {
-		kinds[kindTags] = toTagging(tags.ToWire())
+		kinds[kindTags] = tagging{tagset.FromWire(tags.ToWire())}
 	}
 	if acl != nil {
 		kinds[kindACL] = toGrants(acl)
@@ -88,7 +89,7 @@ func (s *Store) SetAttributes(ctx context.Context, o client.Object, change clien
 	switch {
 	case !change.ReplaceTags:
 	case len(change.Tags) > 0:
-		err = s.save(ctx, of, kindTags, toTagging(change.Tags.ToWire()))
+		err = s.save(ctx, of, kindTags, tagging{tagset.FromWire(change.Tags.ToWire())})
 	case len(o.Tags) > 0: // Those of the SDK would hold again.
 		err = s.save(ctx, of, kindTags, nil)
 	default:

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -124,7 +125,7 @@ func checkScheme(s *http.Server, cfg Config, refuse func(http.ResponseWriter, *h
 		case secured != nil:
 			r = r.WithContext(r.Context())
 			r.TLS = &secured.state
-		case cfg.AllowHTTP, cfg.AllowLocalHTTP && isLoopback(c.LocalAddr()):
+		case cfg.AllowHTTP, cfg.AllowLocalHTTP && hostport.IsLoopback(c.LocalAddr().String()):
 		default:
 			w.Header().Set("Connection", "close")
 			refuse(w, r, protocol.Errorf(protocol.InvalidArgument, "this port speaks HTTPS, and the request is plain HTTP; begin the endpoint with https://, or start the server with --allow-http"))
@@ -132,9 +133,4 @@ func checkScheme(s *http.Server, cfg Config, refuse func(http.ResponseWriter, *h
 		}
 		next.ServeHTTP(w, r)
 	})
-}
-
-func isLoopback(addr net.Addr) bool {
-	at, ok := addr.(*net.TCPAddr)
-	return ok && at.IP.IsLoopback()
 }

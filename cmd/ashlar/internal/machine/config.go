@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -109,8 +110,6 @@ func refuse(format string, args ...any) error {
 	return protocol.Errorf(protocol.InvalidArgument, format, args...)
 }
 
-func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
-
 // listenAddress and address return where a port listens, and where others dial it. With free
 // ports, the second is known only when the port is open.
 func (c *Config) listenAddress(port int) string {
@@ -152,7 +151,7 @@ func (c *Config) joinAddresses() (all []string) {
 // often have the same host name.
 func (c *Config) defaultName() string {
 	name := c.Advertise
-	if isLoopback(name) {
+	if hostport.IsLoopback(name) {
 		name, _ = os.Hostname()
 	}
 	return cmp.Or(cleanName(name), "machine")

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
@@ -48,7 +49,9 @@ func (m *Machine) findLogin() (newest string, saved join.Saved) {
 // loadServers reads the addresses that are saved with the login, apart from those that this machine has left.
 func (m *Machine) loadServers() {
 	_, saved := m.findLogin()
-	hasMoved := func(address string) bool { return hostOf(address) == m.formerHost && m.formerHost != m.cfg.Advertise }
+	hasMoved := func(address string) bool {
+		return hostport.Host(address) == m.formerHost && m.formerHost != m.cfg.Advertise
+	}
 	m.setServers(join.Servers{Client: slices.DeleteFunc(saved.Servers.Client, hasMoved), Admin: slices.DeleteFunc(saved.Servers.Admin, hasMoved)})
 }
 
@@ -99,13 +102,13 @@ func (m *Machine) checkJoin() error {
 		}
 	}
 	login, _ := m.findLogin()
-	switch isFar := func(address string) bool { return !isLoopback(hostOf(address)) }; {
+	switch isFar := func(address string) bool { return !hostport.IsLoopback(address) }; {
 	case !m.IsNew():
 	case (len(m.cfg.Join) > 0) != (m.cfg.Token != ""):
 		return refuse("a new machine needs both --join and --token; `ashlar token create --machine` prints the whole line on a machine of the cluster")
 	case login != "" && len(m.cfg.Join)+len(m.cfg.Peers) == 0:
 		return refuse("this machine has begun to join a cluster, so it founds no second one; add --join and --token again. For a new cluster, empty its folders")
-	case isLoopback(m.cfg.Advertise) && slices.ContainsFunc(m.cfg.Join, isFar):
+	case hostport.IsLoopback(m.cfg.Advertise) && slices.ContainsFunc(m.cfg.Join, isFar):
 		return refuse("--join needs --listen, the name or address at which the other machines reach this one")
 	}
 	return nil
@@ -181,7 +184,7 @@ func (m *Machine) chooseName(ctx context.Context) (string, error) {
 	defer c.Close()
 	status, err := c.Status(ctx)
 	isElsewhere := func(n *pb.BlockNode) bool {
-		return isLoopback(m.cfg.Advertise) || hostOf(n.GetAddress()) != m.cfg.Advertise
+		return hostport.IsLoopback(m.cfg.Advertise) || hostport.Host(n.GetAddress()) != m.cfg.Advertise
 	}
 	if err != nil || !slices.ContainsFunc(nodesIn(status, r.Name), isElsewhere) {
 		return r.Name, err

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -114,7 +114,7 @@ func (m *Machine) Name() string { return m.snapshot().Name }
 
 // Host returns the host that other machines dial; "" on loopback.
 func (m *Machine) Host() string {
-	if isLoopback(m.cfg.Advertise) {
+	if hostport.IsLoopback(m.cfg.Advertise) {
 		return ""
 	}
 	return m.cfg.Advertise
@@ -240,13 +240,6 @@ func union(lists ...[]string) (all []string) {
 		}
 	}
 	return all
-}
-
-func hostOf(address string) string {
-	if host, _, err := net.SplitHostPort(address); err == nil {
-		return host
-	}
-	return address
 }
 
 // retry calls try until it succeeds, fails for a reason that waiting does not mend, or ctx ends.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -80,7 +81,7 @@ func (m *Machine) open() error {
 	m.warnOfSharedFileSystems()
 	return m.save(true, func(r *record) {
 		r.Name = cmp.Or(m.cfg.Zone, r.Name)
-		r.OwesInvitation = !isLoopback(m.cfg.Advertise) && (r.OwesInvitation || isLoopback(r.Host))
+		r.OwesInvitation = !hostport.IsLoopback(m.cfg.Advertise) && (r.OwesInvitation || hostport.IsLoopback(r.Host))
 		r.Host = m.cfg.Advertise
 		r.LostMachines = slices.DeleteFunc(r.LostMachines, func(name string) bool { return !slices.Contains(m.cfg.Lost, name) })
 		for _, f := range p.known {
@@ -123,7 +124,7 @@ func (m *Machine) inspectAndLock() (folders []folder, locked map[string]*disk, e
 
 // checkStart refuses a command line that does not fit the record.
 func (m *Machine) checkStart() error {
-	if former := m.record.Host; m.cfg.Listen == "" && !m.record.Cluster.IsZero() && !isLoopback(former) {
+	if former := m.record.Host; m.cfg.Listen == "" && !m.record.Cluster.IsZero() && !hostport.IsLoopback(former) {
 		return refuse("other machines know this one as %s, and without --listen they could not reach it; add --listen %s, or --listen %s for this machine only", former, former, loopback)
 	}
 	if err := cmp.Or(m.checkJoin(), m.checkRestore()); err != nil {
@@ -224,7 +225,7 @@ func (m *Machine) onEachDisk(write func(*disk) error) error {
 // refuseWiped refuses to found a cluster where servers of another one call. They call the Raft
 // ports and the blockservers. Machines that join use neither before they have a certificate.
 func (m *Machine) refuseWiped(ctx context.Context) error {
-	if isLoopback(m.cfg.Advertise) {
+	if hostport.IsLoopback(m.cfg.Advertise) {
 		return nil
 	}
 	// The note keeps the refusal in force: at a later start, the others may be silent.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/peers"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -20,7 +21,7 @@ func (c *Config) peerConfig() (cfg peers.Config, err error) {
 		}
 	}
 	cfg.Self, cfg.Peers = all[0], all[1:]
-	if isLoopback(c.Advertise) && slices.ContainsFunc(cfg.Peers, func(peer string) bool { return !isLoopback(hostOf(peer)) }) {
+	if hostport.IsLoopback(c.Advertise) && slices.ContainsFunc(cfg.Peers, func(peer string) bool { return !hostport.IsLoopback(peer) }) {
 		return cfg, refuse("--peers needs --listen, the name of this machine as the list has it")
 	}
 	return cfg, cfg.Check()

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/backup"
+	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -224,7 +225,9 @@ func (m *Machine) foundCluster(ctx context.Context) error {
 		return err
 	}
 	// Before its metaserver has a cluster, the record must not say that the machine has one.
-	err = m.update(func(r *record) { r.Cluster, r.OwesKey, r.OwesInvitation = s.Cluster(), true, !isLoopback(r.Host) })
+	err = m.update(func(r *record) {
+		r.Cluster, r.OwesKey, r.OwesInvitation = s.Cluster(), true, !hostport.IsLoopback(r.Host)
+	})
 	m.keepMetaserver(d, s)
 	return err
 }
