@@ -25,7 +25,7 @@ func TestKeepAlive(t *testing.T) {
 			sent := httptest.NewRecorder()
 			q := &request{answer: &answer{ResponseWriter: sent, control: http.NewResponseController(sent)}}
 			stop := q.keepAlive(c.size)
-			<-time.After(c.takes)
+			time.Sleep(c.takes)
 			stop()
 			if got := sent.Body.String(); got != c.want || sent.Flushed != (got != "") || q.answer.written != (got != "") {
 				t.Errorf("%d bytes in %s: %q, flushed %t", c.size, c.takes, got, sent.Flushed)

@@ -201,7 +201,7 @@ func TestSleeps(t *testing.T) {
 }
 
 func TestSleepsReportsBadSource(t *testing.T) {
-	checkReports(t, CheckSleeps(loadBad(t, "sleeps")), "bad_test.go:5", "bad_test.go:8", "bad_test.go:16")
+	checkReports(t, CheckSleeps(loadBad(t, "sleeps")), "bad_test.go:5", "bad_test.go:8", "bad_test.go:16", "bubble_test.go:15", "bubble_test.go:23", "bubble_test.go:25")
 }
 
 func TestWords(t *testing.T) {

@@ -14,24 +14,26 @@ var pollers = []string{"eventually", "waitfor", "poll", "until"}
 // sleep is the slowness.
 var slowParts = []string{"Read", "Write"}
 
-// CheckSleeps finds time.Sleep and sleep.For in tests, except in the loop of a polling helper
-// (eventually..., waitFor..., poll..., until...) and in the methods of slowParts.
+// CheckSleeps finds time.Sleep, sleep.For and a bare <-time.After in tests. It allows them in the loop of a
+// polling helper (eventually..., waitFor..., poll..., until...), in the methods of slowParts, and in the fake
+// time of testing/synctest.
 func CheckSleeps(t *Tree) []Finding {
 	var out []Finding
 	for _, p := range t.Packages {
+		fakeTime := findFakeTime(p)
 		for _, f := range p.Files {
 			if !f.Test {
 				continue
 			}
 			for _, d := range f.Syntax.Decls {
-				out = append(out, findSleeps(t, f, d)...)
+				out = append(out, findSleeps(t, f, d, fakeTime)...)
 			}
 		}
 	}
 	return out
 }
 
-func findSleeps(t *Tree, f *File, d ast.Decl) []Finding {
+func findSleeps(t *Tree, f *File, d ast.Decl, fakeTime map[ast.Node]bool) []Finding {
 	var out []Finding
 	polls := false
 	if fn, ok := d.(*ast.FuncDecl); ok {
@@ -40,25 +42,37 @@ func findSleeps(t *Tree, f *File, d ast.Decl) []Finding {
 		}
 		polls = isPoller(fn.Name.Name)
 	}
-	loops := map[ast.Node]bool{}
+	allowed := map[ast.Node]bool{}
 	ast.Inspect(d, func(n ast.Node) bool {
 		if loop, ok := n.(*ast.ForStmt); ok && polls {
-			ast.Inspect(loop, func(m ast.Node) bool { loops[m] = true; return true })
+			ast.Inspect(loop, func(m ast.Node) bool { allowed[m] = true; return true })
 		}
-		call, ok := n.(*ast.CallExpr)
-		if !ok {
-			return true
+		if clause, ok := n.(*ast.CommClause); ok {
+			allowed[clause.Comm] = true // a timeout
 		}
-		if pkg, name := qualifiedName(f, call.Fun); isSleep(pkg, name) && !loops[call] {
-			out = append(out, Finding{t.position(call.Pos()), "a test waits for a state, never for a while; use integration/wait, or poll in a helper called waitFor..."})
+		if isSleep(f, n) && !allowed[n] {
+			out = append(out, Finding{t.position(n.Pos()), "a test waits for a state, never for a while; use integration/wait, or poll in a helper called waitFor..."})
 		}
-		return true
+		return !fakeTime[n]
 	})
 	return out
 }
 
-func isSleep(pkg, name string) bool {
-	return pkg == "time" && name == "Sleep" || pkg == Module+"/internal/sleep" && name == "For"
+func isSleep(f *File, n ast.Node) bool {
+	if statement, ok := n.(*ast.ExprStmt); ok {
+		receive, ok := statement.X.(*ast.UnaryExpr)
+		return ok && isCallOf(f, receive.X, "time", "After")
+	}
+	return isCallOf(f, n, "time", "Sleep") || isCallOf(f, n, Module+"/internal/sleep", "For")
+}
+
+func isCallOf(f *File, n ast.Node, pkg, name string) bool {
+	call, ok := n.(*ast.CallExpr)
+	if !ok {
+		return false
+	}
+	calledPkg, called := qualifiedName(f, call.Fun)
+	return calledPkg == pkg && called == name
 }
 
 func isPoller(name string) bool {

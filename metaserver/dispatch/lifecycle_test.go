@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -34,12 +35,8 @@ type slowLog struct {
 }
 
 func (s slowLog) View(ctx context.Context, level pb.Level, min protocol.Version) (state.View, error) {
-	if s.delay > 0 {
-		select {
-		case <-time.After(s.delay):
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+	if s.delay > 0 && !sleep.For(ctx, s.delay) {
+		return nil, ctx.Err()
 	}
 	return s.bed.View(ctx, level, min)
 }
@@ -94,7 +91,7 @@ func (b expiryBed) pause(classes uint32) {
 // after lets time pass, and expects so many objects then.
 func (b expiryBed) after(d time.Duration, objects uint64) {
 	b.t.Helper()
-	<-time.After(d)
+	time.Sleep(d)
 	synctest.Wait()
 	if got := b.clusterRow().Counters.Objects; got != objects {
 		b.t.Fatalf("at %v there are %d objects, not %d", time.Now(), got, objects)
@@ -211,7 +208,7 @@ func TestALongWalkEnds(t *testing.T) {
 			for _, left := range []uint64{objects + 1, objects + 1, objects} {
 				before := b.examined()
 				for seen := before; seen < min(before+2000, objects); seen = b.examined() {
-					<-time.After(step / 4)
+					time.Sleep(step / 4)
 					if synctest.Wait(); b.examined() > seen+1000 {
 						t.Fatalf("one step has examined %v rows", b.examined()-seen)
 					}

@@ -92,7 +92,7 @@ func newWorld(t *testing.T, count int) *world {
 	}
 	w := &world{t: t, codec: codec, link: &link{}, reports: map[string]int{}, live: map[protocol.Hash]bool{}}
 	// fasthttp checks only every ten seconds whether its server has stopped.
-	t.Cleanup(func() { <-time.After(time.Minute) })
+	t.Cleanup(func() { time.Sleep(time.Minute) })
 	w.layout = &pb.Layout{LayoutVersion: 1, Redundancy: uint32(min(count, 3)), Quorum: 2, Width: uint32(min(count, 3)), Version: &pb.Version{Generation: 1, Counter: 9}}
 	for i := range count {
 		w.nodes = append(w.nodes, w.startNode(protocol.NodeID(i+1)))

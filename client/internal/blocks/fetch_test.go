@@ -138,7 +138,7 @@ func TestLosersOfARace(t *testing.T) {
 				w, plain := newWorld(t, 2), []byte("the block")
 				for i, takes := range []time.Duration{c.first, c.second} {
 					w.nodes[i].setGet(func(ctx *fasthttp.RequestCtx) error {
-						<-time.After(takes)
+						time.Sleep(takes)
 						return answerWith(plain, false)(ctx)
 					})
 				}
@@ -159,7 +159,7 @@ func TestLosersOfARace(t *testing.T) {
 				if overtaken := c.second == 0; overtaken != (asksFirst() == 2) {
 					t.Errorf("right after the race, node %d is asked first", asksFirst())
 				}
-				<-time.After(DefaultExchangeTimeout)
+				time.Sleep(DefaultExchangeTimeout)
 				if r.hangs(1) != c.firstFails || r.isOvertaken(1) || r.hangs(2) || !c.firstFails && asksFirst() != 1 {
 					t.Errorf("in the end: %+v and %+v", r.nodes[1], r.nodes[2])
 				}

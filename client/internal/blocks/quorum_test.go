@@ -32,7 +32,7 @@ func TestQuorumWaitsForAnotherZone(t *testing.T) {
 		w := newZonedWorld(t, "a", "b", "c", "a")
 		w.nodes[2].setPut(refuseAsFull)
 		w.nodes[1].setPut(func(ctx *fasthttp.RequestCtx) error {
-			<-time.After(100 * time.Millisecond)
+			time.Sleep(100 * time.Millisecond)
 			return w.nodes[1].storeAndAck(ctx)
 		})
 		if nodes := w.storeBlock(0); !slices.Equal(nodes, []protocol.NodeID{1, 2, 4}) {

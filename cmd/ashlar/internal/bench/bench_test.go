@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -118,14 +119,16 @@ func TestLimitsRun(t *testing.T) {
 
 // On a busy machine the time may be over before a worker begins. A result without operations would have no ratio.
 func TestEachWorkerRunsOnce(t *testing.T) {
-	const workers = 1000
-	r, err := Drive(t.Context(), Work{Concurrency: workers, Do: func(context.Context, int, int) error {
-		<-time.After(time.Millisecond)
-		return nil
-	}}, &Processors{})
-	if err != nil || r.Operations < workers {
-		t.Errorf("%d operations, %v", r.Operations, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const workers = 1000
+		r, err := Drive(t.Context(), Work{Concurrency: workers, Do: func(context.Context, int, int) error {
+			time.Sleep(time.Millisecond)
+			return nil
+		}}, &Processors{})
+		if err != nil || r.Operations < workers {
+			t.Errorf("%d operations, %v", r.Operations, err)
+		}
+	})
 }
 
 func TestRatiosCompareWhatBelongsTogether(t *testing.T) {
