@@ -59,6 +59,7 @@ func TestWhatS3HasNot(t *testing.T) {
 	t.Run("a released key adopts no new setting", c.testAdoption)
 	t.Run("digests", c.testDigests)
 	t.Run("searches", c.testSearches)
+	t.Run("file systems", c.testFileSystems)
 	t.Run("copies", c.testCopies)
 	t.Run("inherited attributes", c.testInheritedAttributes)
 	t.Run("the trash of a deleted bucket", c.testTrashOfDeletedBucket)
