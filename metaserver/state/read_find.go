@@ -39,9 +39,7 @@ func FindObjects(r Reader, q *pb.FindRequest) (*pb.ListAnswer, error) {
 		s.from = q.After + "\x00"
 	}
 	if len(q.Tags) > 0 {
-		// Tags that a gateway keeps outside the log would make the answer wrong.
-		_, refusal := a.createdBucket(q.Bucket)
-		if err := cmp.Or(a.err, refusal); err != nil && protocol.KindOf(err) != protocol.NoSuchBucket {
+		if err := a.guardTagsInLog(q.Bucket); err != nil {
 			return nil, err
 		}
 		if cluster.UsageCounted { // until then, the index lacks older objects
@@ -49,6 +47,16 @@ func FindObjects(r Reader, q *pb.FindRequest) (*pb.ListAnswer, error) {
 		}
 	}
 	return s.answer, s.walkObjects()
+}
+
+// guardTagsInLog refuses a bucket whose tags the index may lack, such as those that a gateway keeps outside the log.
+// A bucket that is missing, or that has the trash of a former owner, has no such tags.
+func (a *applier) guardTagsInLog(bucket string) error {
+	_, refusal := a.createdBucket(bucket)
+	if kind := protocol.KindOf(refusal); kind == protocol.NoSuchBucket || kind == protocol.PreconditionFailed {
+		refusal = nil
+	}
+	return cmp.Or(a.err, refusal)
 }
 
 // search collects one page.

@@ -197,6 +197,22 @@ func TestFindByTagsNeedsTheAdoption(t *testing.T) {
 	}
 }
 
+// TestFindInBucketOfFormerOwner: the trash of another owner prevents an adoption, but no search.
+func TestFindInBucketOfFormerOwner(t *testing.T) {
+	b := newBucketTest(t)
+	b.mustApply(createBucketCommand("docs", &pb.BucketChange{Owner: new("eve")}))
+	b.setTrash("docs", 1000)
+	for _, c := range []*record.Command{taggedCommit("old", 0, "k=v"), removeObjectCommand("docs", "old"), deleteBucketCommand("docs"), commitCommand(sizedRequest("docs", "new", 0))} {
+		b.mustApply(c)
+	}
+	if r := b.applyOne(updateBucketCommand("docs", nil)); protocol.Kind(r.Kind) != protocol.PreconditionFailed {
+		t.Fatalf("the adoption: %v", r)
+	}
+	if found := findNames(t, b.table, findByTags("k=v")); len(found) > 0 {
+		t.Errorf("found %s", found)
+	}
+}
+
 // TestTaggedDeletesStayWithinAnEntry: the estimate of a delete has no rows for tags.
 func TestTaggedDeletesStayWithinAnEntry(t *testing.T) {
 	for count, wantBusy := range map[int]bool{0: false, protocol.MaxObjectTags: true} {
