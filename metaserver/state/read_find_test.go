@@ -213,6 +213,32 @@ func TestFindInBucketOfFormerOwner(t *testing.T) {
 	}
 }
 
+// TestCountIndexesOlderTags: the objects of feature level 2 have more tags than one entry can index.
+func TestCountIndexesOlderTags(t *testing.T) {
+	const objects = 2 * protocol.MaxEntryRows / protocol.MaxObjectTags
+	traffic := &trafficTable{Table: table.NewMemory()}
+	b := bucketTest{newMachineOn(t, traffic)}
+	b.unchecked = true
+	b.bootstrapAt(2, 0)
+	var tags []string
+	for i := range protocol.MaxObjectTags {
+		tags = append(tags, fmt.Sprintf(`{"Key":"key%d","Value":"v"}`, i))
+	}
+	labels := &pb.Labels{Data: []byte(`{"tags":{"TagSet":{"Tag":[` + strings.Join(tags, ",") + `]}}}`)}
+	for i := range objects {
+		b.mustApply(commitCommand(&pb.CommitRequest{Bucket: "docs", Name: numberedName("", i), Labels: labels}))
+	}
+	b.upgradeToUsage()
+	b.unchecked = false
+	for step := 0; b.isCounting(); step++ {
+		traffic.written = 0
+		b.mustApply(countUsageCommand(state.MaxCountStep))
+		if found := findNames(t, traffic, findByTags("key0=v", "key9=v")); len(found) != objects || traffic.written > protocol.MaxEntryRows || step > 3 {
+			t.Fatalf("step %d has %d rows; then a search finds %d of %d objects", step, traffic.written, len(found), objects)
+		}
+	}
+}
+
 // TestTaggedDeletesStayWithinAnEntry: the estimate of a delete has no rows for tags.
 func TestTaggedDeletesStayWithinAnEntry(t *testing.T) {
 	for count, wantBusy := range map[int]bool{0: false, protocol.MaxObjectTags: true} {

@@ -123,7 +123,7 @@ func TestCountStaysWithinAnEntry(t *testing.T) {
 	m := newMachine(t)
 	m.unchecked = true
 	m.bootstrapAt(2, 0)
-	const first = state.MaxCountStep / 2
+	const first = state.MaxCountStep / 4 // leaves room for the estimate of the second step
 	for i := range first + state.MaxCountStep {
 		m.mustApply(sizedCommit(protocol.GatewayBucket, multipartRecord(fmt.Sprint("bucket", i), "a", i), 0))
 	}
