@@ -1,5 +1,5 @@
 # docker build -t ashlar .
-# docker run -d --read-only -v ashlar:/data -p 127.0.0.1:7480:7480 -e ASHLAR_SERVER_ALLOW_HTTP=true ashlar
+# docker run -d --read-only -v ashlar:/data -p 127.0.0.1:7480:7480 -p 127.0.0.1:7490:7490 -e ASHLAR_SERVER_ALLOW_HTTP=true ashlar
 
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 WORKDIR /src
@@ -20,9 +20,9 @@ COPY --from=build --chown=65532:65532 /volumes/ /
 USER 65532:65532
 # The server leaves a login for `docker exec NAME ashlar status` in the configuration folder.
 # /dev/shm is writable in every container, also with a read-only root.
-ENV PATH=/usr/bin XDG_CONFIG_HOME=/dev/shm ASHLAR_SERVER_S3_LISTEN=:7480
+ENV PATH=/usr/bin XDG_CONFIG_HOME=/dev/shm ASHLAR_SERVER_S3_LISTEN=:7480 ASHLAR_SERVER_CONSOLE_LISTEN=:7490
 VOLUME /data
-EXPOSE 7480
+EXPOSE 7480 7490
 HEALTHCHECK --interval=10s --timeout=5s --start-period=1m CMD ["ashlar", "health"]
 ENTRYPOINT ["ashlar"]
 CMD ["server", "/data"]

@@ -80,7 +80,7 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 			t.Errorf("ashlartest: closing the cluster: %v", err)
 		}
 	})
-	c.client = c.Open(client.Config{})
+	c.client = c.Open(client.Config{TLS: cfg.MetaTLS}) // an Option may have set it
 	return c
 }
 

@@ -154,7 +154,7 @@ func freeBase() (int, error) {
 }
 
 func areAllFree(base int) bool {
-	for _, offset := range []int{0, 1, 2, 9, 10, 11, 12, 20, 21, 22, 30, 31, 32} {
+	for _, offset := range []int{0, 1, 2, 8, 9, 10, 11, 12, 20, 21, 22, 30, 31, 32} {
 		ln, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(base+offset))
 		if err != nil {
 			return false

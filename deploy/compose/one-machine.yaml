@@ -1,4 +1,4 @@
-# One server with one volume. S3 is at http://127.0.0.1:7480.
+# One server with one volume. S3 is at http://127.0.0.1:7480, and the console at http://127.0.0.1:7490.
 #
 #   docker build -t ashlar .
 #   export ASHLAR_SERVER_ACCESS_KEY=admin ASHLAR_SERVER_SECRET_KEY=$(openssl rand -hex 20)
@@ -20,7 +20,7 @@ services:
       ASHLAR_SERVER_SECRET_KEY: ${ASHLAR_SERVER_SECRET_KEY:?give the first S3 key a secret}
       ASHLAR_SERVER_BUCKETS: ${ASHLAR_SERVER_BUCKETS:-}
       ASHLAR_SERVER_ALLOW_HTTP: "true"
-    ports: ["127.0.0.1:7480:7480"]
+    ports: ["127.0.0.1:7480:7480", "127.0.0.1:7490:7490"]
     volumes: ["data:/data"]
     restart: unless-stopped
     stop_grace_period: 30s

@@ -1,4 +1,5 @@
 # A cluster of three servers, each in a container. S3 is at http://127.0.0.1:7480, 7481 and 7482.
+# The console is at http://127.0.0.1:7490, 7491 and 7492.
 # It survives the loss of any one container with its volume. On one host it does not survive that host.
 #
 #   docker build -t ashlar .
@@ -32,19 +33,19 @@ services:
     <<: *server
     hostname: ashlar1
     command: [server, /data, --listen, ashlar1]
-    ports: ["127.0.0.1:7480:7480"]
+    ports: ["127.0.0.1:7480:7480", "127.0.0.1:7490:7490"]
     volumes: ["data1:/data"]
   ashlar2:
     <<: *server
     hostname: ashlar2
     command: [server, /data, --listen, ashlar2]
-    ports: ["127.0.0.1:7481:7480"]
+    ports: ["127.0.0.1:7481:7480", "127.0.0.1:7491:7490"]
     volumes: ["data2:/data"]
   ashlar3:
     <<: *server
     hostname: ashlar3
     command: [server, /data, --listen, ashlar3]
-    ports: ["127.0.0.1:7482:7480"]
+    ports: ["127.0.0.1:7482:7480", "127.0.0.1:7492:7490"]
     volumes: ["data3:/data"]
 
 volumes:

@@ -45,6 +45,7 @@ type Machine struct {
 // Started is what a server prints when it serves.
 type Started struct {
 	Endpoint  string   `json:"endpoint"`
+	Console   string   `json:"console"`
 	Cluster   string   `json:"cluster"`
 	Machine   string   `json:"machine"`
 	Disks     []string `json:"disks"`

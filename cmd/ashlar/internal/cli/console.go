@@ -19,6 +19,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/machine"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 const consoleURLUsage = "`URL` at which browsers reach the console, if a proxy or another DNS name leads to it"
@@ -75,14 +77,21 @@ func (f *consoleFlags) run(ctx context.Context, a *app.App) error {
 	if err != nil {
 		return err
 	}
-	defer port.close()
 	cfg, err := f.connect(ctx, a)
 	if err != nil {
+		port.close()
 		return err
 	}
 	defer cfg.Client.Close()
 	defer port.close()
-	c, err := port.start(ctx, cfg, overview.NewHistory(a.GrowthFile(cfg.Client.Cluster()), nil))
+	certificate, err := a.Trust()
+	if err != nil {
+		return err
+	}
+	nodes := rpc.NewClient(rpc.ClientConfig{Cluster: cfg.Client.Cluster(), Timeout: diskTimeout, Trust: certificate, Servers: trust.Block})
+	defer nodes.Close()
+	scraper := overview.NewScraper(cfg.Client, nodes)
+	c, err := port.start(ctx, cfg, overview.NewHistory(a.GrowthFile(cfg.Client.Cluster()), scraper.Traffic))
 	if err != nil {
 		return err
 	}
@@ -97,7 +106,7 @@ func (f *consoleFlags) run(ctx context.Context, a *app.App) error {
 		}()
 	}
 	if err == nil {
-		<-ctx.Done()
+		scraper.Run(ctx)
 	}
 	return err
 }

@@ -46,6 +46,8 @@ func (s *runningServer) printWelcome(w machine.Welcome) error {
 	b.WriteString("\n")
 	if s.consoleLink != "" {
 		b.WriteString(describeLink(s.consoleLink) + "\n")
+	} else if console != "" {
+		fmt.Fprintf(b, "`ashlar console link %s` signs you in to the console.\n\n", console)
 	}
 	if w.AccessKey != "" {
 		fmt.Fprintf(b, "The first key may use all buckets. Its secret is shown only now; `ashlar key create` makes more.\n\n"+

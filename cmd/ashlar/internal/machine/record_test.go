@@ -79,7 +79,7 @@ func FuzzMarker(f *testing.F) {
 
 func TestNoTwoRolesShareAPort(t *testing.T) {
 	const peersPort = 70
-	ports := []int{S3Port, peersPort}
+	ports := []int{S3Port, ConsolePort, peersPort}
 	for n := range maxMetaservers {
 		ports = append(ports, clientPorts+n, raftPorts+n, adminPorts+n)
 	}

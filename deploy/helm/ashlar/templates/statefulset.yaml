@@ -58,6 +58,7 @@ spec:
             - --listen=$(POD_NAME).{{ include "ashlar.podDomain" . }}
             - --peers={{ include "ashlar.peers" . }}
             - --s3-listen=:7480
+            - --console-listen=:7490
             - --domain={{ include "ashlar.s3Domain" . }}
             {{- if .Values.s3.allowHttp }}
             - --allow-http
@@ -90,6 +91,7 @@ spec:
             {{- end }}
           ports:
             - {name: s3, containerPort: 7480}
+            - {name: console, containerPort: 7490}
             - {name: peers, containerPort: 7470}
           # A pod is live while it waits for its peers: a restart would not bring them back.
           startupProbe:

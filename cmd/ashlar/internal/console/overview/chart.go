@@ -80,7 +80,7 @@ func drawTraffic(t *Traffic, now time.Time) []chart {
 	var requests, failed, received, sent, median, slowest []float64
 	for i := range slots {
 		s, per := &slots[i], seconds[i]
-		hour.add(s)
+		hour.add(s, 1)
 		requests, failed, received, sent = append(requests, s.requests/per), append(failed, s.failed/per), append(received, s.received/per), append(sent, s.sent/per)
 		median, slowest = append(median, s.quantile(0.5)), append(slowest, s.quantile(0.99))
 	}

@@ -23,8 +23,7 @@ const (
 // History has what the cluster does not remember: recent traffic, and how the stored bytes have grown.
 // It is safe for concurrent use.
 type History struct {
-	// Traffic is nil if nothing counts requests.
-	Traffic *Traffic
+	traffic *Traffic
 	file    string
 
 	mu    sync.Mutex
@@ -39,7 +38,7 @@ type spaceNote struct {
 
 // NewHistory continues the notes in file, unless that is "". If they are damaged, the forecast begins again.
 func NewHistory(file string, traffic *Traffic) *History {
-	h := &History{Traffic: traffic, file: file}
+	h := &History{traffic: traffic, file: file}
 	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &h.space) != nil {
 		h.space = nil
 	}

@@ -37,9 +37,8 @@ type view struct {
 	Losses       []loss
 	Space        space
 	Forecast     forecast
-	// Charts is empty without Traffic.
-	Traffic *Traffic
-	Charts  []chart
+	Traffic      *Traffic
+	Charts       []chart
 }
 
 func (h *History) show(r *web.Request) error {
@@ -59,13 +58,10 @@ func (h *History) show(r *web.Request) error {
 	now, shown := time.Now(), min(len(s.Found), maxFindings)
 	v := view{
 		Status: &s, Health: judgeHealth(&s), Findings: s.Found[:shown], MoreFindings: len(s.Found) - shown,
-		Losses: listLosses(s.SurvivesNow), Space: measureSpace(&s), Traffic: h.Traffic,
+		Losses: listLosses(s.SurvivesNow), Space: measureSpace(&s), Traffic: h.traffic, Charts: drawTraffic(h.traffic, now),
 	}
 	if v.Space.Capacity > 0 {
 		v.Forecast = h.predict(s.Counters.CopiesStoredBytes, v.Space.Free, now)
-	}
-	if h.Traffic != nil {
-		v.Charts = drawTraffic(h.Traffic, now)
 	}
 	return r.Render("overview.html", web.Page{Title: "Overview", Nav: "overview", Data: v})
 }
@@ -98,9 +94,9 @@ func listLosses(s *report.Survival) (losses []loss) {
 		switch {
 		case o == nil:
 		case o.Data == "lost":
-			losses = append(losses, loss{icon, part, "bad", "Data is lost"})
+			losses = append(losses, loss{icon, part, "bad", "Data would be lost"})
 		case o.Data != "kept":
-			losses = append(losses, loss{icon, part, "warn", "The newest changes are lost"})
+			losses = append(losses, loss{icon, part, "warn", "Loses the newest changes"})
 		case !o.KeepsRunning:
 			losses = append(losses, loss{icon, part, "warn", "Stops, but keeps the data"})
 		default:

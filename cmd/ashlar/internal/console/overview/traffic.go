@@ -80,10 +80,11 @@ func (s *slot) quantile(share float64) float64 {
 	return math.NaN()
 }
 
-func (s *slot) add(other *slot) {
-	s.requests, s.failed, s.received, s.sent = s.requests+other.requests, s.failed+other.failed, s.received+other.received, s.sent+other.sent
+func (s *slot) add(other *slot, factor float64) {
+	s.requests, s.failed = s.requests+factor*other.requests, s.failed+factor*other.failed
+	s.received, s.sent = s.received+factor*other.received, s.sent+factor*other.sent
 	for class, n := range other.latencies {
-		s.latencies[class] += n
+		s.latencies[class] += factor * n
 	}
 }
 

@@ -66,20 +66,21 @@ func (s *Server) isOwnOrigin(r *http.Request) bool {
 }
 
 // newCookie returns the cookie of a sign-in. Browsers keep cookies by host, so its name has the port.
-func (s *Server) newCookie(r *http.Request, value string) *http.Cookie {
+func newCookie(r *http.Request, value string) *http.Cookie {
 	c := &http.Cookie{Name: "ashlar-console", Value: value, Path: "/", HttpOnly: true, SameSite: http.SameSiteLaxMode}
 	if _, port, err := net.SplitHostPort(r.Host); err == nil {
 		c.Name += "-" + port
 	}
-	if isProxied := s.url.Scheme == "https" && strings.EqualFold(r.Host, s.url.Host); r.TLS != nil || isProxied {
-		c.Name, c.Secure = "__Host-"+c.Name, true
+	if r.TLS != nil {
+		c.Name = "__Host-" + c.Name
 	}
+	c.Secure = r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://") // a proxy may have ended TLS
 	return c
 }
 
 // readCookie returns "" if there are several: a page on another port can add one with a longer path.
-func (s *Server) readCookie(r *http.Request) string {
-	if found := r.CookiesNamed(s.newCookie(r, "").Name); len(found) == 1 {
+func readCookie(r *http.Request) string {
+	if found := r.CookiesNamed(newCookie(r, "").Name); len(found) == 1 {
 		return found[0].Value
 	}
 	return ""

@@ -138,6 +138,9 @@ func ParseURL(text string) (*url.URL, error) {
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	setDefenses(w.Header())
+	if r.ContentLength != 0 { // net/http waits even for a body that nobody reads
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(stallTimeout))
+	}
 	if err := s.checkSender(r); err != nil {
 		http.Error(w, protocol.AsError(err).Detail, http.StatusForbidden)
 		return
@@ -189,7 +192,7 @@ func (s *Server) serve(pages pages, route Route, handle func(*Request) error) ht
 // behindSignIn runs a route with the rights of whoever has signed in.
 func (s *Server) behindSignIn(route Route) func(*Request) error {
 	return func(r *Request) error {
-		in := s.signIns.find(s.readCookie(r.Request), s.cfg.Now())
+		in := s.signIns.find(readCookie(r.Request), s.cfg.Now())
 		if in == nil {
 			return r.askForSignIn(false)
 		}

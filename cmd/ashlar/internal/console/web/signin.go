@@ -16,13 +16,13 @@ import (
 const openTimeout = 10 * time.Second
 
 type signInView struct {
-	AcceptsKeys, HasEnded bool
-	Next                  string
+	ChecksKeys, HasOwnKey, HasEnded bool
+	Next                            string
 }
 
 func (s *Server) showSignIn(r *Request) error {
 	return r.Render("signin.html", Page{Title: "Sign in", Data: signInView{
-		AcceptsKeys: s.cfg.OpenWithKey != nil || s.cfg.OwnKey.ID != "", HasEnded: r.FormValue("ended") != "", Next: localAddress(r.FormValue("next")),
+		ChecksKeys: s.cfg.OpenWithKey != nil, HasOwnKey: s.cfg.OwnKey.ID != "", HasEnded: r.FormValue("ended") != "", Next: localAddress(r.FormValue("next")),
 	}})
 }
 
@@ -55,10 +55,10 @@ func (s *Server) signIn(r *Request) error {
 	if err != nil {
 		return err
 	}
-	if old := s.signIns.find(s.readCookie(r.Request), s.cfg.Now()); old != nil {
+	if old := s.signIns.find(readCookie(r.Request), s.cfg.Now()); old != nil {
 		s.signIns.end(old)
 	}
-	http.SetCookie(r.W, s.newCookie(r.Request, s.signIns.add(in, s.cfg.Now())))
+	http.SetCookie(r.W, newCookie(r.Request, s.signIns.add(in, s.cfg.Now())))
 	s.cfg.Logger.Info("somebody has signed in to the console", "from", s.clientAddress(r.Request), "key", in.key.ID, "operator", in.isOperator.Load())
 	return r.Done(localAddress(r.FormValue("next")), "")
 }
@@ -83,8 +83,10 @@ func (s *Server) authenticate(r *Request) (in *signIn, err error) {
 	default:
 		in, err = s.openWithKey(ctx, id, secret)
 	}
-	if protocol.KindOf(err) != protocol.Unauthorized {
+	if err == nil { // without a leader, a wrong key ends as Unavailable, and must count too
 		forgive()
+	}
+	if protocol.KindOf(err) != protocol.Unauthorized {
 		return in, err
 	}
 	s.cfg.Logger.Info("a sign-in to the console has failed", "from", from)
@@ -130,10 +132,10 @@ func hideServers(err error) error {
 }
 
 func (s *Server) signOut(r *Request) error {
-	if in := s.signIns.find(s.readCookie(r.Request), s.cfg.Now()); in != nil {
+	if in := s.signIns.find(readCookie(r.Request), s.cfg.Now()); in != nil {
 		s.signIns.end(in)
 	}
-	ended := s.newCookie(r.Request, "")
+	ended := newCookie(r.Request, "")
 	ended.MaxAge = -1
 	http.SetCookie(r.W, ended)
 	return r.Done("/signin", "")

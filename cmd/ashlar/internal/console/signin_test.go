@@ -1,0 +1,147 @@
+package console_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/integration/wait"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func isSignedIn(b *consoletest.Browser) bool {
+	return !strings.HasPrefix(b.Get("/nothing").URL, "/signin")
+}
+
+// The parts share a console, and each leaves its clock so that no failure counts for the next.
+func TestSignIn(t *testing.T) {
+	t.Parallel()
+	c := consoletest.Start(t)
+	operator := admin.New(c.Client)
+	run := func(name string, test func(t *testing.T, b *consoletest.Browser)) {
+		t.Run(name, func(t *testing.T) { test(t, consoletest.NewBrowser(t, c.URL)) })
+		c.Advance(web.FailureWindow)
+	}
+
+	run("leads back, but not to another site", func(t *testing.T, b *consoletest.Browser) {
+		if got := b.Get("/nothing?a=b").Expect(200, "Access key ID").URL; got != web.URL("/signin", "next", "/nothing?a=b") {
+			t.Errorf("a stranger is sent to %s", got)
+		}
+		for next, want := range map[string]string{"/nothing?a=b": "/nothing?a=b", "//elsewhere.invalid": "/", `/\elsewhere.invalid`: "/", "https://elsewhere.invalid": "/", "/\t/elsewhere.invalid": "/"} {
+			form := web.URL("", "link", consoletest.TokenOf(c.NewLink()), "next", next)[1:]
+			p := b.Do("POST", "/signin", strings.NewReader(form), "Content-Type", "application/x-www-form-urlencoded", "Accept", "*/*")
+			if p.Body != fmt.Sprintf(`{"location":%q}`, want) {
+				t.Errorf("%q leads to %s", next, p.Body)
+			}
+			if cookie := p.Header.Get("Set-Cookie"); !strings.Contains(cookie, "HttpOnly") || !strings.Contains(cookie, "SameSite=Lax") {
+				t.Errorf("the cookie is %s", cookie)
+			}
+		}
+	})
+
+	run("a link works once, and not for long", func(t *testing.T, b *consoletest.Browser) {
+		used, old := consoletest.TokenOf(c.NewLink()), consoletest.TokenOf(c.NewLink())
+		b.Post("/signin", "link", used).Expect(200, "Overview")
+		b.Post("/signin", "link", used).Expect(403, "used already")
+		c.Advance(web.LinkLifetime)
+		b.Post("/signin", "link", old).Expect(403, "used already")
+		c.Advance(web.SignInLifetime)
+		if isSignedIn(b) {
+			t.Error("the sign-in does not expire")
+		}
+	})
+
+	run("the link of another process works once, and leaves no key", func(t *testing.T, _ *consoletest.Browser) {
+		link, err := web.CreateLink(t.Context(), c.Client, c.URL)
+		must(t, err)
+		var tries sync.WaitGroup
+		var winners atomic.Int32
+		var winner *consoletest.Browser
+		for range 4 {
+			tries.Go(func() {
+				b := consoletest.NewBrowser(t, c.URL)
+				if b.Post("/signin", "link", consoletest.TokenOf(link), "next", "/signin").Status == 200 && winners.Add(1) == 1 {
+					winner = b
+				}
+			})
+		}
+		if tries.Wait(); winners.Load() != 1 {
+			t.Fatalf("one link has signed in %d browsers", winners.Load())
+		}
+		winner.Get("/").Expect(200, "Overview")
+		winner.Post("/signout").Expect(200, "Sign in")
+		wait.Until(t, "no key is left", func() bool {
+			for _, err := range operator.Keys(t.Context()) {
+				must(t, err)
+				return false
+			}
+			return true
+		})
+	})
+
+	run("another key is no link, and is not revoked as one", func(t *testing.T, b *consoletest.Browser) {
+		key := c.CreateKey("admin")
+		b.Post("/signin", "link", key.Text()).Expect(403)
+		b.Post("/signin", "id", key.ID, "secret", key.SecretText()).Expect(200, "Overview").ExpectNo(key.SecretText())
+	})
+
+	run("ends with its key", func(t *testing.T, _ *consoletest.Browser) {
+		revoked, rotated := c.CreateKey("admin"), c.CreateKey("all:docs")
+		one, two := c.SignIn(revoked), c.SignIn(rotated)
+		must(t, operator.RevokeKey(t.Context(), revoked.ID))
+		one.Get("/").Expect(200, "Your sign-in has ended")
+		if !isSignedIn(two) {
+			t.Fatal("the sign-in of another key has ended")
+		}
+		_, err := operator.RotateKey(t.Context(), rotated.ID, 0)
+		must(t, err)
+		two.Do("GET", "/nothing", nil, "Accept", "*/*").Expect(401)
+	})
+
+	run("a copy of the cookie ends with the sign-out", func(t *testing.T, thief *consoletest.Browser) {
+		b := c.SignInOperator()
+		r, _ := http.NewRequestWithContext(t.Context(), "GET", c.URL, nil)
+		thief.HTTP.Jar.SetCookies(r.URL, b.HTTP.Jar.Cookies(r.URL))
+		thief.Get("/").Expect(200, "Overview")
+		b.Post("/signout")
+		if isSignedIn(thief) {
+			t.Error("the cookie still works")
+		}
+	})
+
+	run("one key has a limited number", func(t *testing.T, _ *consoletest.Browser) {
+		first, other := c.SignInOperator(), c.SignIn(c.CreateKey("all:docs"))
+		for range 16 {
+			c.SignInOperator()
+		}
+		if isSignedIn(first) || !isSignedIn(other) {
+			t.Error("the wrong sign-in has ended")
+		}
+	})
+
+	run("failures are limited, and do not tell which ids exist", func(t *testing.T, b *consoletest.Browser) {
+		key, other := c.CreateKey("admin"), c.CreateKey("admin")
+		for i := range web.MaxFailures {
+			id := []string{key.ID, "ASHKAEBAGBAFAYDQQCIK", "", "<b>"}[i%4]
+			b.Post("/signin", "id", id, "secret", other.SecretText()).Expect(403, "The access key ID or the secret is wrong")
+		}
+		if p := b.Post("/signin", "id", key.ID, "secret", key.SecretText()); p.Status < 400 || !strings.Contains(p.Text(), "Too many") {
+			t.Errorf("after the limit: %d %s", p.Status, p.Text())
+		}
+		c.SignInOperator()
+		c.Advance(web.FailureWindow)
+		c.SignIn(key)
+	})
+}

@@ -1,0 +1,84 @@
+package server
+
+import (
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/integration/machines"
+)
+
+// signIn sends the form of a console's first page. It returns the status and the text of the page that follows.
+func signIn(t *testing.T, c http.Client, console string, form url.Values) string {
+	t.Helper()
+	c.Jar, _ = cookiejar.New(nil)
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, console+"/signin", strings.NewReader(form.Encode()))
+	must(t, err)
+	r.Header = http.Header{"Origin": {console}, "Accept": {"text/html"}, "Content-Type": {"application/x-www-form-urlencoded"}}
+	ans, err := c.Do(r)
+	must(t, err)
+	defer ans.Body.Close()
+	text, err := io.ReadAll(ans.Body)
+	must(t, err)
+	return ans.Status + " " + ans.Request.URL.Path + "\n" + string(text)
+}
+
+func createLink(t *testing.T, m *Machine, console string) url.Values {
+	t.Helper()
+	var printed struct{ Link string }
+	must(t, json.Unmarshal([]byte(m.Run("console", "link", console, "-o", "json")), &printed))
+	return url.Values{"link": {strings.TrimPrefix(printed.Link, console+"/signin#link=")}}
+}
+
+func TestConsole(t *testing.T) {
+	t.Parallel()
+	m := NewMachine(t, ashlar, nil)
+	first := m.Start("a")
+	NewLoad(t, m.S3(first, first.Key()))
+	expect(t, signIn(t, http.Client{}, first.Console, url.Values{"id": {first.AccessKey}, "secret": {first.SecretKey}}), " /buckets\n", first.AccessKey)
+	link := createLink(t, m, first.Console)
+	expect(t, signIn(t, http.Client{}, first.Console, link), "200 OK /\n", "S3 requests to this machine")
+	expect(t, signIn(t, http.Client{}, first.Console, link), "403 Forbidden", "used already")
+	if strings.Contains(m.Output()+m.Log(), "#link=") {
+		t.Error("the log has a link that signs in")
+	}
+	m.Stop()
+
+	address := strings.TrimPrefix(first.Console, "http://")
+	busy, err := net.Listen("tcp", address)
+	must(t, err)
+	defer busy.Close()
+	expect(t, m.Refused("a", "--console-listen", address), "is in use", "--console-listen")
+	if second := m.Start("a"); second.Console != "" {
+		t.Errorf("the port is busy, and the server prints %s", second.Console)
+	}
+	m.Stop()
+	expect(t, m.Log(), "the console is not served")
+}
+
+func TestConsoleBeyondLoopback(t *testing.T) {
+	bays := newBays(t, 1)
+	network, err := machines.New()
+	must(t, err)
+	t.Cleanup(func() { _ = network.Close() })
+	host, err := network.Add("one")
+	must(t, err)
+	m := NewMachine(t, ashlar, host)
+	first := m.Start(bays[0].dir, "--listen", m.Address)
+	if first.Console != "https://"+m.Address+":7490" {
+		t.Fatalf("the console is at %s", first.Console)
+	}
+	browser := *m.S3(first, first.Key()).HTTP
+	expect(t, signIn(t, browser, first.Console, createLink(t, m, first.Console)), "200 OK /\n", "Overview")
+	ans, err := browser.Get("http://" + m.Address + ":7490/signin")
+	must(t, err)
+	defer ans.Body.Close()
+	if at := ans.Request.URL.String(); at != first.Console+"/signin" {
+		t.Errorf("plain HTTP ends at %s", at)
+	}
+}
