@@ -3,10 +3,15 @@
 package consoletest
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http/httptest"
 	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -46,7 +51,16 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 		cfg.Metaservers, cfg.MetaTLS, cfg.BlockTLS, cfg.RequireKeys = 1, ca.Issue(trust.Meta), ca.Issue(trust.Block), true
 	}
 	operator := ca.Issue(trust.Admin)
-	cluster := ashlartest.Start(t, append([]ashlartest.Option{secure}, opts...)...)
+	// Without this file, a cluster with a foreign CA makes no keys.
+	addSecrets := func(cfg *embedded.Config) {
+		cfg.Dir = cmp.Or(cfg.Dir, t.TempDir())
+		for i := range cfg.Metaservers {
+			dir := filepath.Join(cfg.Dir, fmt.Sprint("meta-", i+1))
+			must(t, os.MkdirAll(dir, 0o700))
+			must(t, os.WriteFile(filepath.Join(dir, "ashlar-secrets.key"), []byte(strings.Repeat("s", 32)), 0o600))
+		}
+	}
+	cluster := ashlartest.Start(t, slices.Concat([]ashlartest.Option{secure}, opts, []ashlartest.Option{addSecrets})...)
 	c := &Console{Cluster: cluster, Client: cluster.Open(client.Config{TLS: operator}), t: t}
 	traffic := overview.NewTraffic("S3 requests", time.Now())
 	keys, err := s3.NewClusterKeys(t.Context(), c.Client)
@@ -61,7 +75,8 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 		OpenWithKey: func(ctx context.Context, key access.Key) (*client.Client, error) {
 			return client.Open(ctx, client.Config{Endpoints: cluster.Endpoints(), TLS: operator, Key: key})
 		},
-		Now: func() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) },
+		CheckTimeout: time.Minute, // test machines stand still
+		Now:          func() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) },
 	}, overview.NewHistory("", traffic))
 	must(t, err)
 	t.Cleanup(c.Close)

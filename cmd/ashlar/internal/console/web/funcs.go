@@ -167,8 +167,8 @@ func formatProse(text string) template.HTML {
 
 // Sentence gives a message of the command a capital letter and a period. A first word that may be a name stays as it is.
 func Sentence(text string) string {
-	if text == "" {
-		return ""
+	if text == "" || text[0] == '`' && strings.Index(text[1:], "`") == len(text)-2 { // only a command
+		return text
 	}
 	if first, _, _ := strings.Cut(text, " "); !strings.ContainsFunc(strings.TrimRight(first, ",:"), func(r rune) bool { return r < 'a' || r > 'z' }) {
 		text = strings.ToUpper(text[:1]) + text[1:]

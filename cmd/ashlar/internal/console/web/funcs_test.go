@@ -31,6 +31,7 @@ func TestWords(t *testing.T) {
 		{formatPlural(1234, "copy"), "1,234 copies"},
 		{formatPlural(uint32(2), "key"), "2 keys"},
 		{Sentence("the key has ended"), "The key has ended."},
+		{Sentence("`ashlar gc resume`"), "`ashlar gc resume`"},
 		{Sentence("docs/a is locked."), "docs/a is locked."},
 		{BucketURL("docs", "/object", "name", "a//../b?", "version", ""), "/buckets/docs/object?name=a%2F%2F..%2Fb%3F"},
 	} {

@@ -98,7 +98,11 @@ func (s *Server) redeemKey(ctx context.Context, token string) (*signIn, error) {
 	if err != nil {
 		return nil, err
 	}
-	in.endsKey = true
+	in.revokeKey = func() {
+		ctx, cancel := context.WithTimeout(context.Background(), s.cfg.CheckTimeout)
+		defer cancel()
+		_ = admin.New(in.client).RevokeKey(ctx, in.key.ID) // if the cluster does not answer, the key still expires
+	}
 	// Of two browsers with one link, only one finds the key.
 	if err := in.client.Ask(ctx, protocol.PathKeyRevoke, &pb.KeyRevokeRequest{Id: id}, &pb.KeyRevokeAnswer{}); err != nil {
 		in.release()

@@ -23,6 +23,8 @@ const (
 	maxForm = 1 << 20
 	// pageTimeout bounds a request that is no stream.
 	pageTimeout = 30 * time.Second
+	// defaultCheckTimeout is short, because the overview must still appear on a bad day.
+	defaultCheckTimeout = 2 * time.Second
 )
 
 // Section is a group of pages.
@@ -74,6 +76,8 @@ type Config struct {
 	// ProxiedClient returns the address for which a trusted proxy has sent a request. It may be nil.
 	ProxiedClient func(*http.Request) (netip.Addr, bool)
 	Logger        *slog.Logger
+	// CheckTimeout bounds the check of a sign-in before each page; 0 means defaultCheckTimeout.
+	CheckTimeout time.Duration
 	// Now replaces time.Now in tests.
 	Now func() time.Time
 }
@@ -95,6 +99,7 @@ func New(cfg Config, sections ...Section) (s *Server, err error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	cfg.CheckTimeout = cmp.Or(cfg.CheckTimeout, defaultCheckTimeout)
 	cfg.S3.Region = cmp.Or(cfg.S3.Region, s3.DefaultRegion)
 	s = &Server{cfg: cfg, mux: http.NewServeMux(), assets: assets{}}
 	if s.url, err = ParseURL(cfg.URL); err != nil {
@@ -196,7 +201,7 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 		if in == nil {
 			return r.askForSignIn(false)
 		}
-		err := in.check(r.Context())
+		err := in.check(r.Context(), s.cfg.CheckTimeout)
 		if protocol.KindOf(err) == protocol.Unauthorized {
 			s.signIns.end(in)
 			return r.askForSignIn(true)

@@ -99,8 +99,8 @@ func (s *Server) authenticate(r *Request) (in *signIn, err error) {
 
 func (s *Server) signInAsOwner(ctx context.Context) *signIn {
 	in := &signIn{client: s.cfg.Client, key: s.cfg.Key}
-	in.isOperator.Store(in.key.ID == "") // for the bad day on which check gets no answer
-	_ = in.check(ctx)                    // every page checks again
+	in.isOperator.Store(in.key.ID == "")  // for the bad day on which check gets no answer
+	_ = in.check(ctx, s.cfg.CheckTimeout) // every page checks again
 	return in
 }
 
@@ -116,7 +116,7 @@ func (s *Server) openWithKey(ctx context.Context, id, secret string) (*signIn, e
 		return nil, hideServers(err)
 	}
 	in := &signIn{client: c, key: key, ownsClient: true}
-	if err := in.check(ctx); err != nil {
+	if err := in.check(ctx, openTimeout); err != nil {
 		in.release()
 		return nil, hideServers(err)
 	}

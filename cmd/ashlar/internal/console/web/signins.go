@@ -21,8 +21,6 @@ const (
 	SignInLifetime = 12 * time.Hour
 	// maxSignIns bounds all sign-ins, and maxSignInsPerKey those of one key or of links. A new one ends the oldest.
 	maxSignIns, maxSignInsPerKey = 256, 16
-	// checkTimeout bounds the check of a key.
-	checkTimeout = 2 * time.Second
 )
 
 // digest stands for a secret token, so that the time of a lookup tells nothing about it.
@@ -36,10 +34,10 @@ type signIn struct {
 	key    access.Key
 	// ownsClient is false if client is Config.Client.
 	ownsClient bool
-	// endsKey is set if the key was made for this sign-in alone.
-	endsKey bool
-	token   digest
-	began   time.Time
+	// revokeKey is set if the key was made for this sign-in alone.
+	revokeKey func()
+	token     digest
+	began     time.Time
 
 	isOperator atomic.Bool
 	// toast is shown on the next page.
@@ -49,8 +47,8 @@ type signIn struct {
 func (in *signIn) hasExpired(now time.Time) bool { return now.Sub(in.began) >= SignInLifetime }
 
 // check asks the cluster about the rights of the sign-in. Unauthorized means that its key has ended.
-func (in *signIn) check(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+func (in *signIn) check(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	operator := admin.New(in.client)
 	ans, err := operator.Ticket(ctx, &pb.KeyTicketRequest{})
@@ -121,12 +119,10 @@ func (s *signIns) endLocked(in *signIn) {
 	s.closing.Go(in.release)
 }
 
-// release ends what the sign-in is doing. If the cluster does not answer, a key of its own still expires.
+// release ends what the sign-in is doing.
 func (in *signIn) release() {
-	if in.endsKey {
-		ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
-		defer cancel()
-		_ = admin.New(in.client).RevokeKey(ctx, in.key.ID)
+	if in.revokeKey != nil {
+		in.revokeKey()
 	}
 	if in.ownsClient {
 		_ = in.client.Close()

@@ -1,6 +1,6 @@
 // Shows the values of a chart under the pointer.
 const hour = 3600_000;
-const [tip, cursor] = ["chart-tip", "chart-cursor"].map((className) => Object.assign(document.createElement("div"), { className, hidden: true }));
+const [tip, cursor] = ["chart-tip", "chart-cursor"].map((className) => Object.assign(document.createElement("div"), { className, hidden: true, ariaHidden: "true" }));
 document.body.append(tip, cursor);
 
 function follow({ target, clientX }) {
