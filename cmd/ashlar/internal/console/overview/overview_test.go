@@ -5,8 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/tier"
 )
 
 func TestOverview(t *testing.T) {
@@ -39,4 +41,24 @@ func TestOverview(t *testing.T) {
 	if p := c.SignIn(c.CreateKey("all:docs")).Get("/"); p.URL != "/buckets" {
 		t.Errorf("a key without admin is at %s", p.URL)
 	}
+}
+
+func TestOverviewWithoutAQuorum(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	c := consoletest.Start(t, ashlartest.WithMetaservers(3))
+	leader := c.Cluster.Leader()
+	for _, i := range []int{(leader + 1) % 3, leader} {
+		if err := c.Cluster.KillMetaserver(i); err != nil {
+			t.Fatal(err)
+		}
+	}
+	operator := c.SignInOperator()
+	var p *consoletest.Page
+	wait.For(func() bool {
+		p = operator.Get("/").Expect(200).ExpectNo("All is well")
+		return strings.Contains(p.Text(), "needs you now")
+	})
+	p.Expect(200, "needs you now", "Only the leader knows")
+	t.Log(p.Text())
 }

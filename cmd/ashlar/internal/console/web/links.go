@@ -71,7 +71,7 @@ func CreateLink(ctx context.Context, c *client.Client, console string) (string, 
 }
 
 func refuseLink() error {
-	return protocol.RefusedToken.Errorf("this link was used already, or is older than %.0f minutes. `ashlar console link` prints a new one", LinkLifetime.Minutes())
+	return protocol.RefusedToken.Errorf("this link was used already, or is older than %.0f minutes", LinkLifetime.Minutes())
 }
 
 // redeemKey exchanges the key in a link of CreateLink for one that lasts as long as a sign-in.
