@@ -32,7 +32,10 @@ type SnapshotSchedule struct {
 }
 
 // Check returns ErrInvalidArgument unless a bucket can have the schedule.
-func (s SnapshotSchedule) Check() error { return protocol.CheckSnapshotSchedule(s.toWire()) }
+func (s SnapshotSchedule) Check() error {
+	w := s.toWire()
+	return protocol.CheckSnapshotSchedule(w.GetEveryMs(), w.GetLast(), w.GetHourly(), w.GetDaily(), w.GetWeekly())
+}
 
 // toWire turns what is out of range into numbers that the check refuses.
 func (s *SnapshotSchedule) toWire() *pb.SnapshotSchedule {

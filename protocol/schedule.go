@@ -1,10 +1,6 @@
 package protocol
 
-import (
-	"time"
-
-	"github.com/ashlar/ashlar/protocol/pb"
-)
+import "time"
 
 const (
 	// MinSnapshotEvery and MaxSnapshotEvery bound the interval of a snapshot schedule.
@@ -15,11 +11,15 @@ const (
 )
 
 // CheckSnapshotSchedule accepts a schedule with an interval and a keep rule, or an empty one, which means none.
-func CheckSnapshotSchedule(s *pb.SnapshotSchedule) error {
-	every, kept := s.GetEveryMs(), uint64(s.GetLast())+uint64(s.GetHourly())+uint64(s.GetDaily())+uint64(s.GetWeekly())
+// keeps has the count of each keep rule.
+func CheckSnapshotSchedule(everyMs uint64, keeps ...uint32) error {
+	var kept uint64
+	for _, count := range keeps {
+		kept += uint64(count)
+	}
 	switch {
-	case every == 0 && kept == 0:
-	case every < uint64(MinSnapshotEvery.Milliseconds()) || every > uint64(MaxSnapshotEvery.Milliseconds()):
+	case everyMs == 0 && kept == 0:
+	case everyMs < uint64(MinSnapshotEvery.Milliseconds()) || everyMs > uint64(MaxSnapshotEvery.Milliseconds()):
 		return Errorf(InvalidArgument, "the interval of a snapshot schedule is from 1 minute to 365 days")
 	case kept == 0 || kept > MaxKeptSnapshots:
 		return Errorf(InvalidArgument, "the keep rules of a snapshot schedule keep 1 to %d snapshots together, not %d", MaxKeptSnapshots, kept)

@@ -21,7 +21,7 @@ const rowsOfRunSchedule = fewRows + (1+maxPruned)*(rowsOfSnapshot+1)
 
 // scheduleField is the entry of bucketFields for the schedule.
 var scheduleField = bucketField{
-	validate: func(_ string, c *pb.BucketChange) error { return protocol.CheckSnapshotSchedule(c.SnapshotSchedule) },
+	validate: func(_ string, c *pb.BucketChange) error { return validateSchedule(c.SnapshotSchedule) },
 	describe: func(f *request, c *pb.BucketChange) {
 		if s := c.SnapshotSchedule; s != nil {
 			f.addNumber(86).addText(describeSchedule(s))
@@ -30,6 +30,10 @@ var scheduleField = bucketField{
 	change: changeSchedule,
 	reset:  func(row *record.Bucket) { row.SnapshotSchedule, row.ScheduledSinceMs = nil, 0 },
 	show:   func(row *record.Bucket, info *pb.BucketInfo) { info.SnapshotSchedule = row.SnapshotSchedule },
+}
+
+func validateSchedule(s *pb.SnapshotSchedule) error {
+	return protocol.CheckSnapshotSchedule(s.GetEveryMs(), s.GetLast(), s.GetHourly(), s.GetDaily(), s.GetWeekly())
 }
 
 func describeSchedule(s *pb.SnapshotSchedule) string {

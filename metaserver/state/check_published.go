@@ -3,7 +3,6 @@ package state
 import (
 	"slices"
 
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -13,7 +12,7 @@ func checkPublished(w *world) error {
 	var published, scheduled uint32
 	for _, b := range w.buckets {
 		if s := b.row.SnapshotSchedule; s != nil {
-			if scheduled++; !IsCreated(b.row) || s.EveryMs == 0 || protocol.CheckSnapshotSchedule(s) != nil || b.row.Shows != nil {
+			if scheduled++; !IsCreated(b.row) || s.EveryMs == 0 || validateSchedule(s) != nil || b.row.Shows != nil {
 				return brokenInvariant("published", "bucket %s has the schedule %v", b.key, s)
 			}
 		}
