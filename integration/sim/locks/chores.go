@@ -9,7 +9,7 @@ import (
 
 // doChore sends commands that seldom succeed with random fields, because they need an earlier one. It returns the last.
 func (w *world) doChore() any {
-	switch w.rng.IntN(8) {
+	switch w.rng.IntN(9) {
 	case 0:
 		w.apply(&pb.BucketCreateRequest{Bucket: "spare"})
 		return &pb.BucketDeleteRequest{Bucket: pick(w, "spare", buckets[0])}
@@ -32,6 +32,10 @@ func (w *world) doChore() any {
 	case 6:
 		w.apply(&pb.SnapshotCreateRequest{Bucket: buckets[0], Name: pick(w, "first", "second")})
 		return &pb.SnapshotDeleteRequest{Bucket: buckets[0], Name: pick(w, "first", "second")}
+	case 7:
+		w.apply(&pb.BucketUpdateRequest{Bucket: buckets[0], Change: &pb.BucketChange{FeedKeepMs: new(uint64(day))}})
+		w.apply(&pb.FeedReaderRequest{Bucket: buckets[0], Name: "site", Step: pb.FeedReaderRequest_ADD})
+		return &pb.FeedReaderRequest{Bucket: buckets[0], Name: "site", Step: pb.FeedReaderRequest_REMOVE}
 	}
 	return w.addPage()
 }
