@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -97,6 +98,7 @@ type options struct {
 	memory       *ReadMemory
 	level        Level
 	progress     func(int64)
+	throttle     func(context.Context, int) error
 	stats        *Stats
 	prefix       string
 	delimiter    string

@@ -13,7 +13,7 @@ const maxPulling = 32
 
 // Pull stores a whole object of another cluster, which from reads. It fetches only the blocks that this cluster lacks,
 // and also finds those that an interrupted Pull has left. The new object has the same blocks, digest, content type and
-// metadata. Pull takes WithProgress and WithStats.
+// metadata. Pull takes WithProgress, WithStats and WithThrottle.
 //
 // ready, unless it is nil, is called when the content is here. It gets the source as Stat describes it, and returns the
 // options of the commit: IfAbsent, IfVersion, InBucket, Importing, WithTags, WithACL, WithOwner, WithLock or
@@ -57,6 +57,12 @@ func (c *Client) Pull(ctx context.Context, from *Client, s Source, bucket, name 
 	return obj, err
 }
 
+// WithThrottle makes Pull call wait for each n bytes that it takes from the source, counted before compression. Calls
+// may overlap. An error ends the Pull.
+func WithThrottle(wait func(ctx context.Context, n int) error) Option {
+	return Option{"WithThrottle", verbPull, func(o *options) { o.throttle = wait }}
+}
+
 // pull is one running Pull. from lists and holds the source's blocks, and reads nothing ahead.
 type pull struct {
 	*put
@@ -67,6 +73,9 @@ type pull struct {
 func (p *pull) run(ctx context.Context) (Object, error) {
 	object := p.from.object
 	if object.Inline || object.Size == 0 {
+		if err := p.throttle(ctx, int(object.Size)); err != nil {
+			return Object{}, err
+		}
 		if err := p.awaitReady(); err != nil {
 			return Object{}, err
 		}
@@ -96,6 +105,13 @@ func (p *pull) run(ctx context.Context) (Object, error) {
 		return Object{}, err
 	}
 	return u.commitLastPage(ctx, last)
+}
+
+func (p *pull) throttle(ctx context.Context, n int) error {
+	if p.options.throttle == nil {
+		return nil
+	}
+	return withCanceledKind(p.options.throttle(ctx, n))
 }
 
 // awaitReady adds the options of ready to the commit.
@@ -183,7 +199,11 @@ func (p *pull) pullBlock(ctx context.Context, pg *page, b *block, e extent) erro
 		return err
 	}
 	defer release()
-	if found, err := p.claimStored(ctx, pg, b); found || err != nil {
+	if p.claimStored(ctx, pg, b) {
+		p.skipBlock(b)
+		return nil
+	}
+	if err := p.throttle(ctx, b.size); err != nil {
 		return err
 	}
 	cost, err := c.putBudget.Acquire(ctx, b.size)
@@ -224,23 +244,16 @@ func (c *Client) reservePull(ctx context.Context, h Hash) (release func(), err e
 
 // claimStored reports whether blockservers have a block that is in no object: from another Pull, or from an object that
 // has just been deleted.
-func (p *pull) claimStored(ctx context.Context, pg *page, b *block) (found bool, err error) {
-	c := p.client
-	if c.fleet.NeedsPasses() { // only a node that gets the bytes gives a pass
-		return false, nil
+func (p *pull) claimStored(ctx context.Context, pg *page, b *block) bool {
+	fleet := p.client.fleet
+	if fleet.NeedsPasses() { // only a node that gets the bytes gives a pass
+		return false
 	}
-	need := c.fleet.Need(ctx, p.request.GetBucket())
-	claims, err := c.fleet.Touch(ctx, []Hash{b.hash}, c.meta.HighestSeen(), need)
-	if err != nil || len(claims[b.hash]) == 0 {
-		return false, err
+	claims := fleet.ClaimStored(ctx, p.request.GetBucket(), b.hash, p.client.meta.HighestSeen())
+	if claims != nil {
+		pg.replaceClaims(b, claims)
 	}
-	isQuorum, err := c.fleet.QuorumTest(ctx, need)
-	if err != nil || !isQuorum(claims[b.hash]) {
-		return false, err
-	}
-	pg.replaceClaims(b, claims[b.hash])
-	p.skipBlock(b)
-	return true, nil
+	return claims != nil
 }
 
 // pulledBytes reads the source again, for blocks that are lost here before the commit.

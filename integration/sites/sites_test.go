@@ -1,6 +1,7 @@
 package sites
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -37,7 +38,7 @@ func TestMain(m *testing.M) {
 
 const (
 	roundTrip  = 50 * time.Millisecond
-	objectSize = 16 << 10
+	objectSize = 8 << 10
 	writers    = 32
 )
 
@@ -260,13 +261,28 @@ func (w *world) testRename() {
 	for _, s := range []site{w.source, w.target} {
 		w.check(s.client.CreateBucket(w.ctx, "large", client.BucketChange{Redundancy: new(1)}))
 	}
-	w.check(w.source.client.Put(w.ctx, "large", "before", w.content(-1, tier.Pick[int64](0, 16<<20, 10<<30))))
+	// The content repeats, to spare the link. A single block that is sent again fails the test all the same.
+	const distinct = 16 << 20
+	pieces := make([]io.Reader, tier.Pick[int64](0, 2*distinct, 10<<30)/distinct)
+	piece, err := io.ReadAll(w.content(-1, distinct))
+	w.must(err)
+	for i := range pieces {
+		pieces[i] = bytes.NewReader(piece)
+	}
+	o, err := w.source.client.Put(w.ctx, "large", "before", io.MultiReader(pieces...))
+	w.must(err)
+	start := w.received(w.source.Block)
 	w.expect(0, "done", "replicate")
-	before := w.received(w.source.Block)
+	before, metadata := w.received(w.source.Block), w.received(w.source.Meta)
+	if before-start < distinct {
+		w.Errorf("the link has counted %d bytes for the first copy", before-start)
+	}
 	w.check(w.source.client.Move(w.ctx, client.Source{Bucket: "large", Name: "before"}, "large", "after"))
 	w.expect(0, "done", "replicate")
 	// Connections that have ended may still send a frame again, but no block.
-	if sent := w.received(w.source.Block) - before; sent >= 1<<20 {
+	sent := w.received(w.source.Block) - before
+	w.Logf("renaming %d bytes: the link has carried %d from blockservers and %d from metaservers", o.Size, sent, w.received(w.source.Meta)-metadata)
+	if sent >= protocol.DefaultBlockSize/2 {
 		w.Errorf("the source's blockservers have sent %d bytes", sent)
 	}
 	twins.RequireEqual(w.T, w.source.client, w.target.client, "large")

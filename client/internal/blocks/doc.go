@@ -10,6 +10,7 @@
 //   - [Fleet.Fetch] reads a block from its best copy. It sends a second request when the
 //     first is slow, and tries the next copy after any failure.
 //   - [Fleet.IsLive] asks which blocks need no upload. Many callers share one request.
+//   - [Fleet.ClaimStored] does the same for blocks that nodes have, and no object.
 //
 // A background queue sends reports to the leader: claims (acknowledgements of stored
 // blocks) that arrived after their commit, and copies that are missing or corrupt.

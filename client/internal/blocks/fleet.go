@@ -64,7 +64,8 @@ type Fleet struct {
 	pace    pace
 	// up and down limit the bytes in flight to and from the nodes.
 	up, down *flow
-	asks     liveQueries
+	asks     queries[bool]
+	touches  queries[[]protocol.Claim]
 	needs    needs
 	notifier *notifier
 

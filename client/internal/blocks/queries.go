@@ -1,0 +1,73 @@
+package blocks
+
+import (
+	"context"
+	"sync"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// maxAsk bounds the hashes of one shared request. Hashes that arrive while a request is
+// running go into the next one.
+const maxAsk = 256
+
+// queries lets callers that each ask about one block share requests. A bucket has one request at a time.
+type queries[A any] struct {
+	mu sync.Mutex
+	// waiting has an entry for each bucket with a running sendAll.
+	waiting map[string][]*query[A]
+}
+
+type query[A any] struct {
+	hash protocol.Hash
+	// version is the least that a touch gives the block.
+	version protocol.Version
+	answer  A
+	done    chan struct{}
+}
+
+// sendBatch sets the answers that it gets.
+type sendBatch[A any] func(f *Fleet, ctx context.Context, bucket string, batch []*query[A])
+
+// ask returns the zero answer if ctx ends first.
+func (s *queries[A]) ask(ctx context.Context, f *Fleet, bucket string, q *query[A], send sendBatch[A]) (none A) {
+	q.done = make(chan struct{})
+	s.mu.Lock()
+	if s.waiting == nil {
+		s.waiting = map[string][]*query[A]{}
+	}
+	list, running := s.waiting[bucket]
+	s.waiting[bucket] = append(list, q)
+	s.mu.Unlock()
+	if !running {
+		f.work.Go(func() { s.sendAll(f, bucket, send) })
+	}
+	select {
+	case <-q.done:
+		return q.answer
+	case <-ctx.Done():
+		return none
+	}
+}
+
+// sendAll sends requests for bucket until no caller waits.
+func (s *queries[A]) sendAll(f *Fleet, bucket string, send sendBatch[A]) {
+	for {
+		s.mu.Lock()
+		list := s.waiting[bucket]
+		n := min(len(list), maxAsk)
+		if n == 0 {
+			delete(s.waiting, bucket)
+			s.mu.Unlock()
+			return
+		}
+		s.waiting[bucket] = list[n:]
+		s.mu.Unlock()
+		ctx, cancel := context.WithTimeout(f.ctx, f.cfg.ExchangeTimeout)
+		send(f, ctx, bucket, list[:n:n])
+		cancel()
+		for _, q := range list[:n] {
+			close(q.done)
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package blocks
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// ClaimStored returns a quorum of claims at version u if the nodes where h belongs have it already, and otherwise nil. It is a hint
+// like IsLive, and shares requests in the same way, because a node takes only a few touches at once.
+func (f *Fleet) ClaimStored(ctx context.Context, bucket string, h protocol.Hash, u protocol.Version) []protocol.Claim {
+	return f.touches.ask(ctx, f, bucket, &query[[]protocol.Claim]{hash: h, version: u}, (*Fleet).sendTouchBatch)
+}
+
+func (f *Fleet) sendTouchBatch(ctx context.Context, bucket string, batch []*query[[]protocol.Claim]) {
+	l, err := f.currentLayout(ctx, false)
+	if err != nil {
+		return
+	}
+	need := f.Need(ctx, bucket).withDefaults(l)
+	hashes := make([]protocol.Hash, len(batch))
+	var u protocol.Version
+	for i, q := range batch {
+		hashes[i], u = q.hash, u.Max(q.version)
+	}
+	slices.SortFunc(hashes, protocol.Hash.Compare)
+	answering := func(h protocol.Hash) []protocol.NodeID {
+		return slices.DeleteFunc(l.preferredNodes(h, need.Redundancy), func(n protocol.NodeID) bool {
+			return f.roster.hangs(n) || l.nodeState(n) == pb.NodeState_NODE_STATE_DOWN
+		})
+	}
+	claims := map[protocol.Hash][]protocol.Claim{}
+	f.touchAt(ctx, l, answering, slices.Compact(hashes), u, claims)
+	for _, q := range batch {
+		if found := claims[q.hash]; len(found) > 0 && l.isQuorum(claimants(found), need.Quorum) {
+			q.answer = slices.Clone(found)
+		}
+	}
+}
