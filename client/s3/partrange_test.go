@@ -157,6 +157,7 @@ func TestReadParts(t *testing.T) {
 		t.Errorf("two objects have %d tables", left)
 	}
 	u.check(w, "/parts/many", many, true)
+	t.Run("pulled", func(t *testing.T) { testPullPartTable(t, w, u, "many", many) })
 	w.must(200, "PUT", "/parts/many", "replaced")
 	if left := w.sweepTables(); left != 1 {
 		t.Errorf("one object has %d tables", left)

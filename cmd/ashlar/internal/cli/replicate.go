@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
@@ -22,7 +23,7 @@ type replicateFlags struct {
 	replicate.Config
 	from             app.Remote
 	include, exclude []string
-	rejoin           string
+	rejoin, bwlimit  string
 }
 
 func replicateCommand(a *app.App) *cobra.Command {
@@ -54,8 +55,9 @@ func replicateCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&f.Purge, "purge", false, "also delete the versions that the source deletes by their id, or by lifecycle rules")
 	flags.BoolVar(&f.Overwrite, "overwrite", false, "resolve conflicts: replace the objects that were written here")
 	flags.BoolVar(&f.Compare, "compare", false, "compare both sides again, and bring what is missing here")
-	flags.BoolVar(&f.StartOver, "start-over", false, "go on although the source was restored from a backup, or is another one")
+	flags.BoolVar(&f.StartOver, "start-over", false, "go on although the source was restored from a backup, is another one, or the bucket was promoted")
 	flags.StringVar(&f.rejoin, "rejoin", "", "fail back: this cluster's objects up to the `version` from `ashlar replicate promote` are no conflicts")
+	flags.StringVar(&f.bwlimit, "bwlimit", "", "take at most this `rate` per second from the source, as in 10MiB")
 	flags.DurationVar(&f.Stall, "stall", replicate.DefaultStall, "begin work again that has made no progress for this `time`")
 	cmd.AddCommand(replicateStatusCommand(a), replicatePromoteCommand(a))
 	return cmd
@@ -70,8 +72,14 @@ func (f *replicateFlags) check() (err error) {
 			return protocol.Errorf(protocol.InvalidArgument, "--rejoin: %s", protocol.AsError(err).Detail)
 		}
 	}
+	if f.Every < 0 || f.Trash < 0 || f.Stall < 0 {
+		return protocol.Errorf(protocol.InvalidArgument, "--every, --trash and --stall cannot be negative")
+	}
 	if f.DryRun {
 		f.Every = 0 // A service's settings can be tried as they are.
+	}
+	if f.BytesPerSecond, err = parseBandwidth(f.bwlimit); err != nil {
+		return err
 	}
 	if f.Hold != "" {
 		return protocol.CheckFeedReader(f.Hold)
@@ -79,32 +87,69 @@ func (f *replicateFlags) check() (err error) {
 	return nil
 }
 
-func (f *replicateFlags) run(ctx context.Context, a *app.App) (err error) {
+func (f *replicateFlags) run(ctx context.Context, a *app.App) error {
 	if err := f.check(); err != nil {
-		return err
-	}
-	if f.Every > 0 {
-		a.DetachOutput()
-	}
-	if f.Logger, err = a.NewLogger(slog.LevelInfo); err != nil {
 		return err
 	}
 	from, err := a.RemoteConfig(f.from)
 	if err != nil {
 		return err
 	}
-	if f.Target, err = a.OpenClient(ctx); err != nil {
-		return err
-	}
-	defer f.Target.Close()
-	app.LimitMemory(replicatorMemory)
-	if f.Source, err = a.OpenRemote(ctx, from); err != nil {
-		return err
-	}
-	defer f.Source.Close()
 	if f.Every > 0 {
-		f.Logger.Info("replicating", "source", f.Source.Cluster(), "target", f.Target.Cluster())
+		return f.serve(ctx, a, from)
+	}
+	return f.runOnce(ctx, a, from)
+}
+
+// connect opens the clients that are not open yet.
+func (f *replicateFlags) connect(ctx context.Context, a *app.App, from client.Config) (err error) {
+	if f.Target == nil {
+		f.Target, err = a.OpenClient(ctx)
+		app.LimitMemory(replicatorMemory) // instead of the limit of a short command
+	}
+	if err == nil {
+		f.Source, err = a.OpenRemote(ctx, from)
+	}
+	return err
+}
+
+func (f *replicateFlags) disconnect() {
+	for _, c := range []*client.Client{f.Source, f.Target} {
+		if c != nil {
+			c.Close()
+		}
+	}
+}
+
+// serve waits for both clusters, because either may be down when this machine starts.
+func (f *replicateFlags) serve(ctx context.Context, a *app.App, from client.Config) error {
+	logger, service, err := startService(ctx, a)
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	f.Logger, a.ClientLogger, from.Logger = logger, logger, logger.With("cluster", "source")
+	return runServer(ctx, logger, stopTimeout, func(ctx context.Context) error {
+		defer f.disconnect()
+		const waiting = "waits for this cluster and for the source"
+		if err := awaitCluster(ctx, logger, waiting, func(ctx context.Context) error { return f.connect(ctx, a, from) }); err != nil {
+			return err
+		}
+		f.Started = func() {
+			logger.Info("replicating", "source", f.Source.Cluster(), "target", f.Target.Cluster())
+			service.Ready()
+		}
 		_, err := replicate.Run(ctx, f.Config)
+		return err
+	})
+}
+
+func (f *replicateFlags) runOnce(ctx context.Context, a *app.App, from client.Config) (err error) {
+	if f.Logger, err = a.NewLogger(slog.LevelInfo); err != nil {
+		return err
+	}
+	defer f.disconnect()
+	if err := f.connect(ctx, a, from); err != nil {
 		return err
 	}
 	done := f.showProgress(a)

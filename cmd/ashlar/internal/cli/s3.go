@@ -118,7 +118,7 @@ func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, re
 		if f.impatient {
 			err = try(ctx)
 		} else {
-			err = awaitCluster(ctx, logger, try)
+			err = awaitCluster(ctx, logger, waitingForCluster, try)
 		}
 		return c, keys, err
 	}

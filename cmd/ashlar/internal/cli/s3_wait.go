@@ -14,10 +14,13 @@ const (
 	retryPause = 250 * time.Millisecond
 	// remindEvery is the time between two lines of the log that say so.
 	remindEvery = 30 * time.Second
+
+	waitingForCluster = "waits for the cluster; check --endpoints if its metaservers run"
 )
 
 // awaitCluster calls try until it has succeeded, has failed for a reason that waiting does not mend, or ctx has ended.
-func awaitCluster(ctx context.Context, logger *slog.Logger, try func(context.Context) error) error {
+// Meanwhile it logs the message waiting.
+func awaitCluster(ctx context.Context, logger *slog.Logger, waiting string, try func(context.Context) error) error {
 	var said time.Time
 	for {
 		err := try(ctx)
@@ -28,7 +31,7 @@ func awaitCluster(ctx context.Context, logger *slog.Logger, try func(context.Con
 		}
 		if time.Since(said) >= remindEvery {
 			said = time.Now()
-			logger.Warn("waits for the cluster; check --endpoints if its metaservers run", "error", err)
+			logger.Warn(waiting, "error", err)
 		}
 		if !sleep.For(ctx, retryPause) {
 			return ctx.Err()

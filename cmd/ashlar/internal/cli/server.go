@@ -212,7 +212,7 @@ func (s *runningServer) connect(ctx context.Context) (c *client.Client, keys s3.
 	if err := s.startConsole(ctx, c); err != nil {
 		return nil, nil, err
 	}
-	err = awaitCluster(ctx, s.logger, func(ctx context.Context) (err error) {
+	err = awaitCluster(ctx, s.logger, waitingForCluster, func(ctx context.Context) (err error) {
 		if err = s.setUp(ctx, c); err == nil {
 			keys, err = openClusterKeys(ctx, c)
 		}

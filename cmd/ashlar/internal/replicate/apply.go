@@ -139,10 +139,13 @@ func (t *turn) bringObject(ctx context.Context) error {
 	var next *pb.ReplicaLane
 	var stats client.Stats
 	ready := func(o client.Object) ([]client.Option, error) {
-		if err := cmp.Or(checkReadable(o), s3.PullPartTable(ctx, t.Target, t.Source, o)); err != nil {
+		if err := checkReadable(o); err != nil {
 			return nil, err
 		}
 		m, err := t.admit(ctx, t.step.version)
+		if err == nil {
+			err = t.pullPartTable(ctx, o) // as late as possible, because gateways sweep tables that have no object
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -150,7 +153,8 @@ func (t *turn) bringObject(ctx context.Context) error {
 		m.Cursor, err = t.lane.prepareMove(next)
 		return []client.Option{client.Importing(m), client.WithTags(o.Tags), client.WithLock(o.Lock.ToChange()), keepingETag(o)}, err
 	}
-	stored, err := t.Target.Pull(ctx, t.Source, t.source(), t.name, t.step.name, ready, client.WithStats(&stats), client.WithProgress(func(int64) { t.progress() }))
+	stored, err := t.Target.Pull(ctx, t.Source, t.source(), t.name, t.step.name, ready,
+		client.WithStats(&stats), client.WithThrottle(t.awaitBandwidth), client.WithProgress(func(int64) { t.progress() }))
 	switch kind := protocol.KindOf(err); {
 	case err == nil:
 		t.lane.value, t.lane.version = next, stored.Version
@@ -163,6 +167,16 @@ func (t *turn) bringObject(ctx context.Context) error {
 			return failed
 		}
 		return atSource(err)
+	}
+	return err
+}
+
+// pullPartTable only warns if the key may not read the table. The object is whole without it.
+func (t *turn) pullPartTable(ctx context.Context, o client.Object) error {
+	err := s3.PullPartTable(ctx, t.Target, t.Source, o)
+	if errors.Is(err, client.ErrUnauthorized) {
+		t.log.Warn("S3 clients will see this multipart object as one part; allow the source's key read:"+s3.StateBucket+"/part-table/", "name", o.Name, "err", err)
+		return nil
 	}
 	return err
 }

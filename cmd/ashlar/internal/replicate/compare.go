@@ -143,7 +143,7 @@ func (b *bucket) planComparison(ctx context.Context) (batch comparison, err erro
 	if err != nil {
 		return batch, err
 	}
-	for compared := 0; compared < comparedPerBatch; {
+	for compared := 0; compared < cmp.Or(b.compared, comparedPerBatch); {
 		name := min(cmp.Or(source.ahead.Name, target.ahead.Name), cmp.Or(target.ahead.Name, source.ahead.Name))
 		if batch.last = name; name == "" {
 			break
@@ -213,7 +213,7 @@ func (b *bucket) mayDelete(v version) bool {
 	if b.Purge {
 		return v.imported || b.isRejoined(v)
 	}
-	return !b.versioned && v.id == protocol.NullVersionID && v.imported && fromWire(b.head.GetBegan()).Less(v.first)
+	return !b.versioned && v.id == protocol.NullVersionID && (b.isRejoined(v) || v.imported && fromWire(b.head.GetBegan()).Less(v.first))
 }
 
 // isRejoined reports whether a version of the target had reached the source before the two changed their roles.

@@ -72,8 +72,8 @@ func (b *bucket) loadCursors(ctx context.Context) error {
 	if b.cursors = c; c.head == nil {
 		return nil
 	}
-	if c.head.GetPromoted() && !b.rejoins() {
-		return refuse("bucket %s was promoted and is replicated no more; exclude it, or see docs/operate/second-site.md for --rejoin", b.name)
+	if c.head.GetPromoted() && !b.rejoins() && !b.mayStartOver() {
+		return refuse("bucket %s was promoted and is replicated no more; exclude it, or fail back with --rejoin (docs/operate/second-site.md)", b.name)
 	}
 	b.noteLeftOut()
 	c.head.Report = cmp.Or(c.head.Report, &pb.ReplicaReport{})
@@ -85,6 +85,9 @@ func (b *bucket) loadCursors(ctx context.Context) error {
 func (b *bucket) rejoins() bool {
 	return !b.Rejoin.IsZero() && b.Rejoin != fromWire(b.head.GetRejoined())
 }
+
+// mayStartOver is true only until the first pass has begun, so that a promotion stops a run with StartOver too.
+func (b *bucket) mayStartOver() bool { return b.StartOver && !b.restarted }
 
 // openFeed starts the source's feed and registers the reader, if they are missing and the key may do that.
 func (b *bucket) openFeed(ctx context.Context, source *client.Bucket) (client.Feed, error) {
@@ -126,7 +129,7 @@ func (b *bucket) checkSource(source client.Bucket, feed client.Feed) (startsOver
 	default:
 		err = b.checkHistory(feed.Cursor)
 	}
-	if err != nil && (b.rejoins() || b.StartOver && !b.restarted) {
+	if err != nil && (b.rejoins() || b.mayStartOver()) {
 		return true, nil
 	}
 	return false, err
@@ -136,7 +139,7 @@ func (b *bucket) checkSource(source client.Bucket, feed client.Feed) (startsOver
 func (b *bucket) checkHistory(present client.Version) error {
 	if position := fromWire(b.head.GetPosition()); present.Generation != position.Generation || present.Less(position) {
 		return refuse("the source was restored from a backup, so this copy of %s may have objects that it has lost; "+
-			"replicate them back first (docs/operate/second-site.md), or go on with --start-over", b.name)
+			"fail over and back to save them (docs/operate/second-site.md), or go on with --start-over", b.name)
 	}
 	return nil
 }
@@ -176,7 +179,7 @@ func (b *bucket) prepareTarget(ctx context.Context, source client.Bucket) error 
 func (b *bucket) needsPass(feed client.Feed) bool {
 	conflicts, _ := b.countLeftOut()
 	switch {
-	case b.rejoins(), !b.restarted && (b.Compare || b.Overwrite && conflicts > 0), !slices.Equal(b.head.GetFilter(), b.selection.hash()):
+	case b.rejoins(), b.head.GetPromoted(), !b.restarted && (b.Compare || b.Overwrite && conflicts > 0), !slices.Equal(b.head.GetFilter(), b.selection.hash()):
 		return true
 	case !b.head.GetComparing() && fromWire(b.head.GetPosition()).Less(feed.Oldest):
 		// A comparison goes on even so. Otherwise one that takes longer than the feed keeps its events would never end.

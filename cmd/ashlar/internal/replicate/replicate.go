@@ -47,7 +47,8 @@ type Config struct {
 	Overwrite bool
 	// Compare begins a new pass.
 	Compare bool
-	// StartOver goes on with a source that is another one than before, or was restored from a backup.
+	// StartOver goes on with a source that is another one than before, or was restored from a backup. It also ends
+	// a promotion.
 	StartOver bool
 	// Rejoin is what Promote has returned at the source: the target's own objects up to this version are no conflicts.
 	// A new value also ends a promotion.
@@ -56,12 +57,19 @@ type Config struct {
 	Trash time.Duration
 	// Hold names a reader of the source's feeds. Lifecycle rules there then wait for this replication.
 	Hold string
+	// BytesPerSecond limits the content that all buckets together take from the source, before compression; 0 means no limit.
+	BytesPerSecond int64
 	// Stall is DefaultStall if zero. Pause is the first pause after an error; 0 means a second.
 	Stall, Pause time.Duration
 	// Logger gets errors, and each change that is left out. nil means none.
 	Logger *slog.Logger
+	// Started is called once, when both clusters have listed their buckets. nil means no call.
+	Started func()
 	// Progress is called, from any goroutine, after each commit and each change of a phase. nil means no call.
 	Progress func(Result)
+
+	// compared replaces comparedPerBatch in tests.
+	compared int
 }
 
 // Result is what one run has done to a bucket, or a dry run would do.
@@ -90,7 +98,8 @@ func (r Result) IsComplete() bool {
 // replicator is what the buckets of a run share.
 type replicator struct {
 	Config
-	turns chan struct{}
+	turns    chan struct{}
+	throttle throttle
 }
 
 // Run replicates the chosen buckets, and returns a result for each, by name. Its error is about none of them.
@@ -102,7 +111,7 @@ func Run(ctx context.Context, cfg Config) ([]Result, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	r := &replicator{Config: cfg, turns: make(chan struct{}, maxBatches)}
+	r := &replicator{Config: cfg, turns: make(chan struct{}, maxBatches), throttle: newThrottle(cfg.BytesPerSecond)}
 	var running sync.WaitGroup
 	buckets := map[string]*bucket{}
 	err := r.watchBuckets(ctx, func(name string) {
@@ -132,6 +141,9 @@ func (r *replicator) watchBuckets(ctx context.Context, start func(name string)) 
 		pause := listPauses * r.Pause
 		switch {
 		case err == nil:
+			if !started && r.Started != nil {
+				r.Started()
+			}
 			for _, name := range names {
 				start(name)
 			}
@@ -157,10 +169,8 @@ func (r *replicator) listBuckets(ctx context.Context) ([]string, error) {
 		if err != nil {
 			return nil, atSource(err)
 		}
-		if b.Shows == (client.SnapshotRef{}) { // A published snapshot has no feed.
-			if b.Shows.Snapshot == "" {
-				names = append(names, b.Name)
-			}
+		if b.Shows.Snapshot == "" { // A published snapshot has no feed.
+			names = append(names, b.Name)
 		}
 	}
 	all, err := r.Target.Cursors(ctx, "")

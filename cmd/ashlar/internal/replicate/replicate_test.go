@@ -37,8 +37,14 @@ func TestReplicate(t *testing.T) {
 	s.with("stale run", plain, testStaleRun)
 	s.with("fail over", plain, testFailOverAndBack)
 	s.with("fail over with versions", versioned, testFailOverAndBack)
+	s.with("promoted too early", plain, testPromotedTooEarly)
+	s.with("batches", versioned, testBatches)
+	s.with("restored versions", versioned, testRestoredVersions)
+	s.with("changing versioning", plain, testChangingVersioning)
+	s.with("lifecycle", versioned, testLifecycle)
 	s.with("random", plain, testRandomHistory)
 	s.with("random with versions", versioned, testRandomHistory)
+	s.with("lost block", plain, testLostBlock)
 }
 
 func testKeepsEverything(s *sites) {
@@ -106,6 +112,18 @@ func testSendsOnlyNewBlocks(s *sites) {
 		s.Fatal(err)
 	}
 	fetched("an interrupted transfer", 0)
+
+	s.put(s.source, "d", content[:4<<10]+s.random(2<<10), client.WithBlockSize(1<<10))
+	var throttled atomic.Int64
+	count := client.WithThrottle(func(_ context.Context, n int) error { throttled.Add(int64(n)); return nil })
+	s.put(s.source, "e", "inline")
+	for _, name := range []string{"d", "e"} {
+		s.check(s.target.Pull(s.Context(), s.reader, client.Source{Bucket: s.bucket, Name: name}, "throttled", name, nil, count))
+	}
+	if throttled.Load() != 2<<10+int64(len("inline")) {
+		s.Errorf("the throttle has seen %d bytes", throttled.Load())
+	}
+	fetched("blocks of another bucket", 0)
 	s.requireEqual()
 }
 
@@ -231,6 +249,9 @@ func testSourceDestroysNoObject(s *sites) {
 	s.put(s.source, "c", "new")
 	if r := s.try(cfg); !strings.Contains(r.Error, "--start-over") || !slices.Equal(s.findings(), []string{"replica-failed"}) {
 		s.Errorf("%+v, %q", r, s.findings())
+	}
+	if got := s.metrics(); got["failed"] != 1 {
+		s.Errorf("%v", got)
 	}
 	s.replicate(Config{StartOver: true})
 	s.expect(s.target, "b", "precious")
@@ -398,6 +419,7 @@ func testFailOverAndBack(s *sites) {
 	promoted, err = Promote(ctx, first, s.bucket)
 	s.must(err)
 	s.put(first, "new", "home again")
+	s.must(first.Delete(ctx, s.bucket, "replaced")) // the second site has written it
 	s.replicate(Config{Rejoin: promoted.Complete})
 	s.requireEqual()
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/integration/twins"
+	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -34,6 +35,8 @@ type sites struct {
 	// source and target are operators. reader may only list and read the source, which has TLS.
 	source, target, reader *client.Client
 	readerKey              string
+	servers                *embedded.Cluster // of the source
+	targetAdmin            string
 	bucket                 string
 	rng                    *rand.Rand
 }
@@ -44,14 +47,16 @@ func startSites(t *testing.T) *sites {
 		seed = rand.Uint64()
 	}
 	t.Logf("ASHLAR_SEED=%d", seed)
-	s := &sites{T: t, rng: rand.New(rand.NewPCG(seed, 31)), target: ashlartest.Start(t, ashlartest.WithMetaservers(1)).Client()}
+	timing := dispatch.Timing{ExpiryRest: 50 * time.Millisecond}
+	target := ashlartest.Start(t, ashlartest.WithMetaservers(1), func(c *embedded.Config) { c.Timing.ExpiryRest = timing.ExpiryRest })
+	s := &sites{T: t, rng: rand.New(rand.NewPCG(seed, 31)), target: target.Client(), targetAdmin: target.AdminEndpoints()[0]}
 
 	ca, dir := trusttest.New(t), t.TempDir()
 	// With this file from the start, blockservers ask for passes.
 	s.must(os.Mkdir(filepath.Join(dir, "meta-1"), 0o700))
 	s.must(os.WriteFile(filepath.Join(dir, "meta-1", "ashlar-secrets.key"), bytes.Repeat([]byte("s"), 32), 0o600))
 	servers, err := embedded.Start(t.Context(), embedded.Config{
-		Dir: dir, Metaservers: 1, Replica: replica.InOneProcess(), MetaTLS: ca.Issue(trust.Meta), BlockTLS: ca.Issue(trust.Block), ReadyTimeout: 90 * time.Second,
+		Dir: dir, Metaservers: 1, Timing: timing, Replica: replica.InOneProcess(), MetaTLS: ca.Issue(trust.Meta), BlockTLS: ca.Issue(trust.Block), ReadyTimeout: 90 * time.Second,
 	})
 	s.must(err)
 	t.Cleanup(func() {
@@ -65,7 +70,7 @@ func startSites(t *testing.T) *sites {
 		t.Cleanup(func() { _ = c.Close() })
 		return c
 	}
-	s.source = open(trust.Admin, access.Key{})
+	s.servers, s.source = servers, open(trust.Admin, access.Key{})
 	made, err := admin.New(s.source).CreateKey(t.Context(), &pb.KeyCreateRequest{Grants: []*pb.Grant{{Verbs: uint32(access.Read | access.List)}}})
 	s.must(err)
 	key, err := access.NewKey(made.GetKey().GetId(), made.GetSecret())
@@ -125,6 +130,9 @@ func (s *sites) expect(c *client.Client, name, want string) {
 	}
 }
 
+// comparedInTests gives most comparisons several batches.
+const comparedInTests = 4
+
 // config fills in what a test leaves out.
 func (s *sites) config(cfg Config) Config {
 	if cfg.Filter.rules == nil {
@@ -132,6 +140,7 @@ func (s *sites) config(cfg Config) Config {
 	}
 	cfg.Source, cfg.Target = cmp.Or(cfg.Source, s.reader), cmp.Or(cfg.Target, s.target)
 	cfg.Pause, cfg.Stall, cfg.Logger = 20*time.Millisecond, DefaultStall, slog.New(slog.NewTextHandler(s.Output(), nil))
+	cfg.compared = comparedInTests
 	return cfg
 }
 

@@ -83,7 +83,7 @@ func (c *cursors) describe() Status {
 }
 
 // Promote ends the replication into a bucket. Once it has returned, no replicator can commit there, also none that is
-// running, until one has a new Config.Rejoin. It can be repeated.
+// running, until one has a new Config.Rejoin, or StartOver. It can be repeated.
 func Promote(ctx context.Context, target *client.Client, bucket string) (s Status, err error) {
 	for range maxPromoteRounds {
 		if s, err = promoteOnce(ctx, target, bucket); !errors.Is(err, client.ErrChanged) {

@@ -46,7 +46,7 @@ type File struct {
 	// was listed.
 	Options func(tree.Item) []client.Option
 
-	limit *limiter
+	limit *Limiter
 }
 
 // PutFile stores a file as it was at one moment. If the file changes while it is read,
@@ -83,7 +83,7 @@ func (f File) putOnce(ctx context.Context, c *client.Client, done func(int64), m
 		if err := file.rewind(); err != nil {
 			return err
 		}
-		object, err = c.Put(ctx, f.Bucket, f.Name, limitedFile{file, func(n int) error { return f.limit.wait(ctx, n) }}, opts...)
+		object, err = c.Put(ctx, f.Bucket, f.Name, limitedFile{file, func(n int) error { return f.limit.Wait(ctx, n) }}, opts...)
 		return err
 	}
 	if f.Once {

@@ -12,8 +12,8 @@ import (
 // maxCredit bounds how much of an idle time a limiter makes up for.
 const maxCredit = 100 * time.Millisecond
 
-// limiter bounds the average throughput of all files of a transfer together. nil sets no limit.
-type limiter struct {
+// Limiter bounds the average throughput of all files of a transfer together. nil sets no limit.
+type Limiter struct {
 	bytesPerSecond int64
 
 	mu sync.Mutex
@@ -21,15 +21,16 @@ type limiter struct {
 	due time.Time
 }
 
-func newLimiter(bytesPerSecond int64) *limiter {
+// NewLimiter returns nil for 0.
+func NewLimiter(bytesPerSecond int64) *Limiter {
 	if bytesPerSecond <= 0 {
 		return nil
 	}
-	return &limiter{bytesPerSecond: bytesPerSecond, due: time.Now()}
+	return &Limiter{bytesPerSecond: bytesPerSecond, due: time.Now()}
 }
 
-// wait returns when n more bytes may pass.
-func (l *limiter) wait(ctx context.Context, n int) error {
+// Wait returns when n more bytes may pass.
+func (l *Limiter) Wait(ctx context.Context, n int) error {
 	if l == nil || n == 0 {
 		return nil
 	}
@@ -47,12 +48,12 @@ func (l *limiter) wait(ctx context.Context, n int) error {
 }
 
 // limitWrites returns a writer that waits before it writes to w.
-func (l *limiter) limitWrites(ctx context.Context, w io.Writer) io.Writer {
+func (l *Limiter) limitWrites(ctx context.Context, w io.Writer) io.Writer {
 	if l == nil {
 		return w
 	}
 	return writerFunc(func(p []byte) (int, error) {
-		if err := l.wait(ctx, len(p)); err != nil {
+		if err := l.Wait(ctx, len(p)); err != nil {
 			return 0, err
 		}
 		return w.Write(p)

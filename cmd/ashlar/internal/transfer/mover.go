@@ -103,7 +103,7 @@ type mover struct {
 	}
 
 	files, links, folders, bytes, failed, skipped, deleted atomic.Int64
-	limit                                                  *limiter
+	limit                                                  *Limiter
 
 	// These belong to the goroutine that lists. special counts the failures that are devices, pipes or sockets.
 	// hasExtra: the target has an object to delete.
@@ -124,7 +124,7 @@ func newMover(cfg Config, direction string) (*mover, error) {
 	if cfg.DryRun {
 		cfg.Parallel = 1 // The steps come in the order of their names.
 	}
-	return &mover{Config: cfg, direction: direction, start: time.Now(), limit: newLimiter(cfg.BytesPerSecond)}, nil
+	return &mover{Config: cfg, direction: direction, start: time.Now(), limit: NewLimiter(cfg.BytesPerSecond)}, nil
 }
 
 // runWorkers calls produce and passes each item that it emits to one of the workers.

@@ -235,12 +235,12 @@ func syncWithOtherPrograms(t *testing.T, cfg Config) {
 
 func TestLimiter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLimiter(1000)
+		l := NewLimiter(1000)
 		<-time.After(time.Hour)
 		start := time.Now()
 		var group sync.WaitGroup
 		for range 10 {
-			group.Go(func() { _ = l.wait(t.Context(), 500) })
+			group.Go(func() { _ = l.Wait(t.Context(), 500) })
 		}
 		group.Wait()
 		if took := time.Since(start); took != 5*time.Second-maxCredit {
@@ -248,7 +248,7 @@ func TestLimiter(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := l.wait(ctx, 500); !errors.Is(err, context.Canceled) {
+		if err := l.Wait(ctx, 500); !errors.Is(err, context.Canceled) {
 			t.Errorf("got %v", err)
 		}
 	})

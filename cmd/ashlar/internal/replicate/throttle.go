@@ -1,0 +1,46 @@
+package replicate
+
+import (
+	"context"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+)
+
+// throttle lets the blocks of all buckets pass Config.BytesPerSecond one at a time. If they all waited in the limiter,
+// a batch that fails would leave the time of its unsent blocks to the next.
+type throttle struct {
+	limiter *transfer.Limiter
+	turn    chan struct{}
+}
+
+func newThrottle(bytesPerSecond int64) throttle {
+	return throttle{transfer.NewLimiter(bytesPerSecond), make(chan struct{}, 1)}
+}
+
+// awaitBandwidth returns when n more bytes may pass. The wait is no stall, however low the limit is.
+func (b *bucket) awaitBandwidth(ctx context.Context, n int) error {
+	if b.throttle.limiter == nil {
+		return nil
+	}
+	passed := make(chan error)
+	go func() { passed <- b.throttle.wait(ctx, n) }()
+	for {
+		select {
+		case err := <-passed:
+			return err
+		case <-time.After(b.Stall / 2):
+			b.progress()
+		}
+	}
+}
+
+func (t throttle) wait(ctx context.Context, n int) error {
+	select {
+	case t.turn <- struct{}{}:
+		defer func() { <-t.turn }()
+		return t.limiter.Wait(ctx, n)
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
