@@ -118,7 +118,7 @@ func printReplicas(a *app.App, all []replicate.Status) error {
 	}
 	for _, r := range listRejoins(all) {
 		if !r.Version.IsZero() {
-			a.Screen.Printf("to fail back, run in cluster %s: ashlar replicate --rejoin %s, with the filters of this replication\n", r.Source, r.Version)
+			a.Screen.Printf("to fail back, run this with your filters in cluster %s: ashlar replicate --rejoin %s\n", r.Source, r.Version)
 		}
 		if len(r.Incomplete) > 0 {
 			a.Screen.Printf("these buckets had never caught up, so replicate them back with --start-over instead of --rejoin: %s\n", strings.Join(r.Incomplete, ", "))

@@ -47,8 +47,10 @@ func startSites(t *testing.T) *sites {
 		seed = rand.Uint64()
 	}
 	t.Logf("ASHLAR_SEED=%d", seed)
-	timing := dispatch.Timing{ExpiryRest: 50 * time.Millisecond}
-	target := ashlartest.Start(t, ashlartest.WithMetaservers(1), func(c *embedded.Config) { c.Timing.ExpiryRest = timing.ExpiryRest })
+	timing := dispatch.Timing{TrashTick: 100 * time.Millisecond, ExpiryRest: time.Millisecond} // for lifecycle rules
+	target := ashlartest.Start(t, ashlartest.WithMetaservers(1), func(c *embedded.Config) {
+		c.Timing.TrashTick, c.Timing.ExpiryRest = timing.TrashTick, timing.ExpiryRest
+	})
 	s := &sites{T: t, rng: rand.New(rand.NewPCG(seed, 31)), target: target.Client(), targetAdmin: target.AdminEndpoints()[0]}
 
 	ca, dir := trusttest.New(t), t.TempDir()
