@@ -1,4 +1,7 @@
 // Package twins compares a bucket in two clusters, for the tests of replication. It shares no code with the replicator.
+//
+// It reads every version at both sites, so equal listings cannot hide different content. The feed of the target shows
+// whether a version has arrived twice.
 package twins
 
 import (
