@@ -12,7 +12,8 @@ import (
 
 // This file has what the grant gateway is for: to act for clients, and to look after buckets that are not adopted.
 
-// keyTicket answers every client, so that a gateway can ask whether it may act for others.
+// keyTicket answers every client, so that a gateway can ask whether it may act for others. Another client that
+// names no key learns its own grants, which every refusal tells it too.
 func (a *API) keyTicket(ctx context.Context, q *pb.KeyTicketRequest) (ans *pb.KeyTicketAnswer, err error) {
 	for _, level := range []pb.Level{pb.Level_LEVEL_STALE, pb.Level_LEVEL_LINEARIZABLE} {
 		if _, err = readAnyway(ctx, a, level, nil, struct{}{}, requireTickets); protocol.KindOf(err) != protocol.Unsupported {
@@ -24,7 +25,13 @@ func (a *API) keyTicket(ctx context.Context, q *pb.KeyTicketRequest) (ans *pb.Ke
 	case err != nil:
 		return nil, err
 	case !sender.IsGateway():
-		return &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_NOT_A_GATEWAY}, nil
+		ans = &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_NOT_A_GATEWAY}
+		if q.GetId() == "" {
+			for _, g := range sender.Grants {
+				ans.Grants = append(ans.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+			}
+		}
+		return ans, nil
 	case q.GetId() == "":
 		ans = &pb.KeyTicketAnswer{}
 	default:
