@@ -24,7 +24,7 @@ type Query struct {
 }
 
 // Find iterates over the current objects of a bucket that match a query, in name order. It takes WithPrefix,
-// StartAfter, WithPageSize and WithLevel, and needs feature level 3. An error ends the iteration. As in List, each page
+// StartAfter, WithPageSize, OnPage and WithLevel, and needs feature level 3. An error ends the iteration. As in List, each page
 // is exact at the moment at which it is requested.
 //
 // A query with Tags uses an index, so its cost depends on how many objects have the rarest of them. The objects come with
@@ -34,8 +34,9 @@ type Query struct {
 // For other queries, a metaserver examines every object below the prefix.
 func (c *Client) Find(ctx context.Context, bucket string, query Query, opts ...Option) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
-		q, err := findRequest(bucket, query, opts)
-		if err == nil {
+		o, err := applyListOptions(verbFind|verbPages, bucket, opts)
+		q, invalid := findRequest(bucket, query, &o)
+		if err = cmp.Or(err, invalid); err == nil {
 			err = c.requireLevel(ctx, 3, "searches")
 		}
 		for err == nil {
@@ -47,7 +48,7 @@ func (c *Client) Find(ctx context.Context, bucket string, query Query, opts ...O
 					return
 				}
 			}
-			if q.After = next; err == nil && next == "" {
+			if q.After = next; err == nil && (next == "" || o.onPage != nil && !o.onPage(next)) {
 				return
 			}
 		}
@@ -55,9 +56,8 @@ func (c *Client) Find(ctx context.Context, bucket string, query Query, opts ...O
 	}
 }
 
-func findRequest(bucket string, query Query, opts []Option) (*pb.FindRequest, error) {
-	o, err := applyListOptions(verbFind, bucket, opts)
-	if err == nil && min(query.MinSize, query.SizeBelow) < 0 {
+func findRequest(bucket string, query Query, o *options) (_ *pb.FindRequest, err error) {
+	if min(query.MinSize, query.SizeBelow) < 0 {
 		err = protocol.Errorf(protocol.InvalidArgument, "the sizes of a query cannot be negative")
 	}
 	q := &pb.FindRequest{

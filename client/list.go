@@ -15,7 +15,8 @@ import (
 // requested.
 func (c *Client) List(ctx context.Context, bucket string, opts ...Option) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		q, err := listRequest(bucket, opts)
+		o, err := applyListOptions(verbList|verbPages, bucket, opts)
+		q := listRequest(bucket, &o)
 		// last is where the previous page ended. The first page may end before
 		// startAfter: at the prefix that contains startAfter.
 		last := ""
@@ -42,18 +43,19 @@ func (c *Client) List(ctx context.Context, bucket string, opts ...Option) iter.S
 				break
 			}
 			last = ans.GetNext()
-			q.After = last
+			if q.After = last; o.onPage != nil && !o.onPage(last) {
+				return
+			}
 		}
 		yield(Entry{}, err)
 	}
 }
 
-func listRequest(bucket string, opts []Option) (*pb.ListRequest, error) {
-	o, err := applyListOptions(verbList, bucket, opts)
+func listRequest(bucket string, o *options) *pb.ListRequest {
 	return &pb.ListRequest{
 		Bucket: bucket, Prefix: o.prefix, Delimiter: o.delimiter, After: o.startAfter,
 		Limit: uint32(o.pageSize), Level: o.level.toWire(), At: o.at,
-	}, err
+	}
 }
 
 // applyListOptions is applyOptions for a call that lists the objects of bucket, or all buckets if it is empty. It also

@@ -57,6 +57,7 @@ const (
 	verbPull
 	verbSnapshot
 	verbFS
+	verbPages
 )
 
 // Option changes one call. Calls fail with ErrInvalidArgument for an option that does not
@@ -105,6 +106,7 @@ type options struct {
 	startAfter   string
 	startAfterID string
 	pageSize     int
+	onPage       func(after string) bool
 	// trashed is the version that Undelete brings back. replace lets it replace a live
 	// object. due receives the time when the trash will delete the object for good.
 	trashed *pb.Version
@@ -278,6 +280,18 @@ func StartAfter(name string) Option {
 // number of requests, not the result.
 func WithPageSize(n int) Option {
 	return Option{"WithPageSize", verbList | verbFind | verbListVersions | verbListDeleted, func(o *options) { o.pageSize = n }}
+}
+
+// OnPage calls fn before List or Find requests a further page. If fn returns false, the iteration ends, and
+// StartAfter(after) continues it. Pages of a search or of the past can be empty, so this is how a caller limits its time
+// without losing the work.
+func OnPage(fn func(after string) bool) Option {
+	return Option{"OnPage", verbPages, func(o *options) { o.onPage = fn }}
+}
+
+// StartAfterTrashed lets ListDeleted begin behind version v of name.
+func StartAfterTrashed(name string, v Version) Option {
+	return Option{"StartAfterTrashed", verbListDeleted, func(o *options) { o.startAfter, o.trashed = name, versionToWire(v) }}
 }
 
 // Trashed makes Undelete bring back version v instead of the newest one in the trash.

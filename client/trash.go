@@ -118,7 +118,7 @@ func (c *Client) ListDeleted(ctx context.Context, bucket string, opts ...Option)
 
 func trashListRequest(v verb, bucket string, opts []Option) (*pb.TrashListRequest, error) {
 	o, err := applyListOptions(v, bucket, opts)
-	return &pb.TrashListRequest{Bucket: bucket, Prefix: o.prefix, Limit: uint32(o.pageSize), Level: o.level.toWire()}, err
+	return &pb.TrashListRequest{Bucket: bucket, Prefix: o.prefix, After: o.startAfter, AfterVersion: o.trashed, Limit: uint32(o.pageSize), Level: o.level.toWire()}, err
 }
 
 // advanceCursor moves a cursor of the trash to the next page. The trash is sorted by name
