@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"cmp"
-	"math"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -10,8 +8,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/search"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -62,57 +60,21 @@ func searchCommand(a *app.App) *cobra.Command {
 
 // query refuses a flag with an empty value. A script whose variable is not set would otherwise get all objects.
 func (f *findFlags) query(cmd *cobra.Command, now time.Time) (q client.Query, err error) {
-	bound := func(name string, set func(text string) error) error {
+	for _, name := range search.Conditions {
 		if !settings.IsGiven(cmd, name) {
-			return nil
+			continue
 		}
-		if err := set(cmd.Flags().Lookup(name).Value.String()); err != nil {
-			return protocol.Errorf(protocol.InvalidArgument, "--%s: %s", name, protocol.AsError(err).Detail)
+		values := []string{cmd.Flags().Lookup(name).Value.String()}
+		if name == "tag" {
+			values = f.tags
 		}
-		return nil
+		for _, text := range values {
+			if err := search.Add(&q, name, text, now); err != nil {
+				return q, protocol.Errorf(protocol.InvalidArgument, "--%s: %s", name, protocol.AsError(err).Detail)
+			}
+		}
 	}
-	err = cmp.Or(
-		bound("tag", func(string) (err error) {
-			if q.Tags, err = parsePairs("a tag", f.tags); err == nil && len(q.Tags) < len(f.tags) {
-				return protocol.Errorf(protocol.InvalidArgument, "an object has one value for each key; search for each value by itself")
-			}
-			return err
-		}),
-		bound("name", func(text string) error {
-			if q.Name = text; text == "" {
-				return protocol.Errorf(protocol.InvalidArgument, "the pattern is empty; '*' matches every name")
-			}
-			return protocol.CheckPattern(text)
-		}),
-		bound("larger", func(text string) error {
-			size, err := terminal.ParseBytes(text)
-			q.MinSize = int64(min(size, math.MaxInt64-1)) + 1
-			return err
-		}),
-		bound("smaller", func(text string) error {
-			size, err := terminal.ParseBytes(text)
-			if q.SizeBelow = int64(min(size, math.MaxInt64)); err == nil && size == 0 {
-				return protocol.Errorf(protocol.InvalidArgument, "no object has fewer than 0 bytes; --smaller 1 finds the empty ones")
-			}
-			return err
-		}),
-		bound("older-than", func(text string) error { return parseAge(text, now, &q.ModifiedBefore) }),
-		bound("newer-than", func(text string) error { return parseAge(text, now, &q.ModifiedSince) }),
-	)
-	return q, err
-}
-
-// parseAge sets date to the date of what has this age now.
-func parseAge(text string, now time.Time, date *time.Time) error {
-	age, err := terminal.ParseDuration(text)
-	switch {
-	case err != nil:
-		return protocol.Errorf(protocol.InvalidArgument, "%w", err)
-	case age < 0:
-		return protocol.Errorf(protocol.InvalidArgument, "an age cannot be negative; write it as in 30d")
-	}
-	*date = now.Add(-age)
-	return nil
+	return q, nil
 }
 
 func (f *findFlags) row(o client.Object) []string {

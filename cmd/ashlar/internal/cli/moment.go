@@ -2,15 +2,14 @@ package cli
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/past"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -18,39 +17,16 @@ import (
 const momentHelp = "A moment is the name of a snapshot, a time such as \"2026-01-31 14:00\", a time ago such as 90m or 2d,\n" +
 	"or a log version such as 1.4711. Without a snapshot, the trash of the bucket must reach back that far."
 
-// dateLayouts are the forms of a date. Without a zone, it is in local time.
-var dateLayouts = []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly}
-
-// moment is a point in the past of a bucket, as a user writes it. The zero value is the present. It is the value of --at.
+// moment is the value of --at. The zero value is the present.
 type moment struct {
+	past.Moment
 	text string
-	// One of these is set.
-	snapshot string
-	version  client.Version
-	date     time.Time
-}
-
-func parseMoment(text string, now time.Time) (moment, error) {
-	if protocol.CheckSnapshotName(text) == nil {
-		return moment{text: text, snapshot: text}, nil
-	}
-	if v, err := protocol.ParseVersion(text); err == nil && !v.IsZero() {
-		return moment{text: text, version: v}, nil
-	}
-	for _, layout := range dateLayouts {
-		if date, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), now.Location()); err == nil && !date.IsZero() {
-			return moment{text: text, date: date}, nil
-		}
-	}
-	if ago, err := terminal.ParseDuration(strings.TrimSuffix(text, " ago")); err == nil && ago > 0 {
-		return moment{text: text, date: now.Add(-ago)}, nil
-	}
-	return moment{}, protocol.Errorf(protocol.InvalidArgument, "%s is no moment; give the name of a snapshot, a time such as \"2026-01-31 14:00\", a time ago such as 90m, or a log version", protocol.Quote(text))
 }
 
 // Set, String and Type implement pflag.Value.
 func (m *moment) Set(text string) (err error) {
-	*m, err = parseMoment(text, time.Now())
+	m.text = text
+	m.Moment, err = past.ParseMoment(text, time.Now())
 	return err
 }
 
@@ -70,15 +46,8 @@ func (m *moment) bind(cmd *cobra.Command, verb string, others ...string) {
 // resolve returns the log version of the moment in a bucket, or zero for the present. For a date, it says which
 // version that is, so that a later command can read exactly the same.
 func (m *moment) resolve(ctx context.Context, a *app.App, c *client.Client, bucket string) (client.Version, error) {
-	switch {
-	case m.snapshot != "":
-		s, err := c.Snapshot(ctx, bucket, m.snapshot)
-		return s.At, err
-	case m.date.IsZero():
-		return m.version, nil
-	}
-	found, err := c.VersionAt(ctx, bucket, m.date)
-	if err == nil && !a.Screen.JSON {
+	found, err := m.Resolve(ctx, c, bucket)
+	if err == nil && !m.Date.IsZero() && !a.Screen.JSON {
 		a.Screen.Notef("ashlar: %s as of %s, version %s", bucket, found.Time.Local().Format(time.DateTime), found.Version)
 	}
 	return found.Version, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/past"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
@@ -175,7 +176,7 @@ func (f *rmFlags) removeOne(ctx context.Context, a *app.App, c *client.Client, a
 		return err
 	}
 	if f.allVersions {
-		return removeVersions(ctx, c, o, versionsOf(ctx, c, o), done, bypassOptions(f.bypass)...)
+		return removeVersions(ctx, c, o, past.Versions(ctx, c, o.Bucket, o.Key), done, bypassOptions(f.bypass)...)
 	}
 	var due time.Time
 	opts := append(bypassOptions(f.bypass), client.WithTrashDue(&due), client.WithVersionID(f.versionID))

@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
-	"maps"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/past"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
@@ -42,8 +40,8 @@ func snapshotRestoreCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			m, err := parseMoment(args[1], time.Now())
-			if err != nil {
+			var m moment
+			if err := m.Set(args[1]); err != nil {
 				return err
 			}
 			return withClient(cmd, a, func(c *client.Client) error { return f.restore(cmd.Context(), a, c, o, m) })
@@ -64,16 +62,20 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	if f.dryRun {
 		return f.preview(ctx, a, c, o, at)
 	}
-	out := report.Restored{Bucket: o.Bucket, Prefix: o.Below(), Version: at.String(), Snapshot: m.snapshot}
+	out := report.Restored{Bucket: o.Bucket, Prefix: o.Below(), Version: at.String(), Snapshot: m.Snapshot}
 	if !f.noUndo {
-		if out.Undo, err = nameUndo(ctx, c, o.Bucket); err != nil {
+		if out.Undo, err = past.NameUndo(ctx, c, o.Bucket); err != nil {
 			return err
 		}
 	}
 	isSpare := false // whether the snapshot that keeps the moment can go
-	if m.snapshot == "" {
+	if m.Snapshot == "" {
 		var kept string
-		if kept, isSpare, err = keepMoment(ctx, a, c, o.Bucket, at); err != nil {
+		err := adopting(ctx, a, c, o.Bucket, func() (err error) {
+			kept, isSpare, err = past.Keep(ctx, c, o.Bucket, at)
+			return err
+		})
+		if err != nil {
 			return err
 		}
 		defer func() { releaseMoment(ctx, a, c, o.Bucket, kept, isSpare) }()
@@ -113,17 +115,7 @@ func restoredText(r report.Restored) string {
 	return fmt.Sprintf("%s restored (%s), %d deleted, %d unchanged", report.CountText(r.Restored, "object"), terminal.FormatBytes(r.Bytes), r.Deleted, r.Unchanged)
 }
 
-// keepMoment returns the name of a snapshot at a version, which it takes unless an earlier run has.
-func keepMoment(ctx context.Context, a *app.App, c *client.Client, bucket string, at client.Version) (name string, isNew bool, err error) {
-	name = "at-" + at.String()
-	if s, err := c.Snapshot(ctx, bucket, name); err == nil && s.At == at {
-		return name, false, nil
-	}
-	_, err = createSnapshot(ctx, a, c, bucket, name, at)
-	return name, true, err
-}
-
-// releaseMoment deletes the snapshot of keepMoment if it is spare, or says that it stays. A key may lack the right.
+// releaseMoment deletes the snapshot of past.Keep if it is spare, or says that it stays. A key may lack the right.
 func releaseMoment(ctx context.Context, a *app.App, c *client.Client, bucket, name string, isSpare bool) {
 	if isSpare {
 		if _, err := c.DeleteSnapshot(ctx, bucket, name); err == nil || errors.Is(err, client.ErrNotFound) {
@@ -133,81 +125,29 @@ func releaseMoment(ctx context.Context, a *app.App, c *client.Client, bucket, na
 	a.Screen.Notef("ashlar: a snapshot keeps that moment until you run `ashlar snapshot rm %s %s`", bucket, name)
 }
 
-// nameUndo returns a free name with the date, for the snapshot before a restore.
-func nameUndo(ctx context.Context, c *client.Client, bucket string) (string, error) {
-	base := protocol.DatedSnapshotName("before-restore", time.Now())
-	for n, name := 2, base; ; n, name = n+1, fmt.Sprintf("%s-%d", base, n) { // A bucket has at most protocol.MaxSnapshots.
-		if _, err := c.Snapshot(ctx, bucket, name); errors.Is(err, client.ErrNotFound) {
-			return name, nil
-		} else if err != nil {
-			return "", err
-		}
-	}
-}
-
 // preview lists what a restore would do now.
 func (f *restoreFlags) preview(ctx context.Context, a *app.App, c *client.Client, o place.Object, at client.Version) error {
 	var sum report.Restored
-	show := func(action string, object *client.Object) error {
+	err := past.PlanRestore(ctx, c, o.Bucket, o.Below(), at, func(action past.Action, object *client.Object) error {
+		switch {
+		case action == past.Unchanged:
+			sum.Unchanged++
+			return nil
+		case action == past.Restore:
+			sum.Restored, sum.Bytes = sum.Restored+1, sum.Bytes+uint64(object.Size)
+		case f.keepNew:
+			return nil
+		default:
+			sum.Deleted++
+		}
 		if a.Screen.JSON {
-			return a.Screen.PrintJSONLine(report.RestoreStep{Action: action, Name: object.Name, Size: object.Size})
+			return a.Screen.PrintJSONLine(report.RestoreStep{Action: string(action), Name: object.Name, Size: object.Size})
 		}
 		a.Screen.Printf("%-7s  %s\n", action, terminal.SafeName(object.Name))
 		return nil
-	}
-	prefix := client.WithPrefix(o.Below())
-	err := pairByName(c.List(ctx, o.Bucket, prefix, client.At(at)), c.List(ctx, o.Bucket, prefix), func(past, current *client.Object) error {
-		switch {
-		case past == nil && f.keepNew:
-			return nil
-		case past == nil:
-			sum.Deleted++
-			return show("delete", current)
-		case current != nil && looksUnchanged(past, current):
-			sum.Unchanged++
-			return nil
-		}
-		sum.Restored, sum.Bytes = sum.Restored+1, sum.Bytes+uint64(past.Size)
-		return show("restore", past)
 	})
 	if err == nil && !a.Screen.JSON {
 		a.Screen.Printf("dry run, nothing has changed; it would be: %s\n", restoredText(sum))
 	}
 	return err
-}
-
-// looksUnchanged is the comparison of the job, as far as a listing allows: it has neither blocks nor tags.
-func looksUnchanged(past, current *client.Object) bool {
-	return past.Version == current.Version ||
-		!past.Digest.IsZero() && past.Digest == current.Digest && past.ContentType == current.ContentType && maps.Equal(past.UserMetadata, current.UserMetadata)
-}
-
-// pairByName calls fn for each name of two listings. The object of a listing that lacks the name is nil.
-func pairByName(left, right iter.Seq2[client.Entry, error], fn func(left, right *client.Object) error) error {
-	pullLeft, stopLeft := iter.Pull2(left)
-	defer stopLeft()
-	pullRight, stopRight := iter.Pull2(right)
-	defer stopRight()
-	var failed error
-	next := func(pull func() (client.Entry, error, bool)) *client.Object {
-		e, err, more := pull()
-		if failed = cmp.Or(failed, err); !more {
-			return nil
-		}
-		return &e.Object
-	}
-	for l, r := next(pullLeft), next(pullRight); failed == nil && (l != nil || r != nil); {
-		switch {
-		case r == nil || l != nil && l.Name < r.Name:
-			failed = fn(l, nil)
-			l = next(pullLeft)
-		case l == nil || r.Name < l.Name:
-			failed = fn(nil, r)
-			r = next(pullRight)
-		default:
-			failed = fn(l, r)
-			l, r = next(pullLeft), next(pullRight)
-		}
-	}
-	return failed
 }

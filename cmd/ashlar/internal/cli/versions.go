@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/past"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
@@ -68,17 +69,6 @@ func versionRow(e client.VersionEntry) []string {
 	return []string{e.VersionID, age, size, localTime(e.Modified), terminal.SafeName(e.Name)}
 }
 
-// versionsOf iterates over the versions of one name, the newest first.
-func versionsOf(ctx context.Context, c *client.Client, o place.Object) iter.Seq2[client.VersionEntry, error] {
-	return func(yield func(client.VersionEntry, error) bool) {
-		for e, err := range c.ListVersions(ctx, o.Bucket, client.WithPrefix(o.Key)) {
-			if err == nil && e.Name != o.Key || !yield(e, err) {
-				return
-			}
-		}
-	}
-}
-
 // removeVersions deletes versions and markers by their ids. The newest of each name goes last, so that readers
 // never see an older one in its place.
 func removeVersions(ctx context.Context, c *client.Client, o place.Object, versions iter.Seq2[client.VersionEntry, error], done *removal, opts ...client.Option) error {
@@ -130,7 +120,7 @@ func removeVersions(ctx context.Context, c *client.Client, o place.Object, versi
 // findRestorable returns the version that undelete brings back: the one with this id, or else the newest that is
 // not current. It is zero if there is none.
 func findRestorable(ctx context.Context, c *client.Client, o place.Object, id string) (found client.Object, inTrash bool, err error) {
-	for e, err := range versionsOf(ctx, c, o) {
+	for e, err := range past.Versions(ctx, c, o.Bucket, o.Key) {
 		if err != nil {
 			return found, false, err
 		}
