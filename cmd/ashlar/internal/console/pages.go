@@ -1,6 +1,7 @@
 package console
 
 import (
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/browse"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 )
@@ -9,5 +10,6 @@ import (
 func Sections(history *overview.History) []web.Section {
 	return []web.Section{
 		overview.Section(history),
+		browse.Section(),
 	}
 }

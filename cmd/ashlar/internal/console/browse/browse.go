@@ -1,0 +1,55 @@
+// Package browse has the console's pages for buckets and their objects: listings, searches, uploads, downloads, versions,
+// the trash and snapshots. It decides no rights: every call uses the client of whoever signed in.
+//
+// Invariants, by name:
+//
+//   - Names travel in the query. A path loses "//" and "..", and a form changes line breaks.
+//   - Stored bytes are never a document. They are attachments in a sandbox, and only media keep their type (content.go).
+//   - What was shown is what goes. A delete, a rename or a replacement names the version that the page has shown.
+//   - Bounded pages. A page has at most pageRows rows, and one that must scan stops after scanTime and says where.
+package browse
+
+import (
+	"embed"
+	"html/template"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+// Section returns the pages below /buckets, without the settings of a bucket.
+func Section() web.Section {
+	uploads := newUploads()
+	return web.Section{Files: files, Funcs: template.FuncMap{"cause": causeText}, Routes: []web.Route{
+		{Pattern: "GET /buckets", Handle: listBuckets},
+		{Pattern: "POST /buckets", Handle: createBucket},
+		{Pattern: "POST /buckets/{bucket}/remove", Handle: deleteBucket},
+
+		{Pattern: "GET /buckets/{bucket}", Handle: listObjects},
+		{Pattern: "POST /buckets/{bucket}/folder", Handle: createFolder},
+		{Pattern: "PUT /buckets/{bucket}/upload", Handle: uploads.receivePart, Stream: true},
+		{Pattern: "POST /buckets/{bucket}/upload/cancel", Handle: uploads.cancel},
+		{Pattern: "POST /buckets/{bucket}/delete/review", Handle: reviewDeletion},
+		{Pattern: "POST /buckets/{bucket}/delete", Handle: deleteSelection},
+		{Pattern: "POST /buckets/{bucket}/rename", Handle: rename},
+		{Pattern: "POST /buckets/{bucket}/job/cancel", Handle: cancelJob},
+
+		{Pattern: "GET /buckets/{bucket}/object", Handle: showObject},
+		{Pattern: "GET /buckets/{bucket}/content", Handle: sendContent, Stream: true},
+		{Pattern: "POST /buckets/{bucket}/object/share", Handle: share},
+		{Pattern: "POST /buckets/{bucket}/object/restore", Handle: restoreObject},
+		{Pattern: "POST /buckets/{bucket}/object/purge", Handle: deleteVersion},
+
+		{Pattern: "GET /buckets/{bucket}/trash", Handle: listTrash},
+		{Pattern: "POST /buckets/{bucket}/trash/restore", Handle: undelete},
+		{Pattern: "POST /buckets/{bucket}/trash/empty", Handle: emptyTrash, Operator: true},
+
+		{Pattern: "GET /buckets/{bucket}/snapshots", Handle: listSnapshots},
+		{Pattern: "POST /buckets/{bucket}/snapshots", Handle: createSnapshot},
+		{Pattern: "POST /buckets/{bucket}/snapshots/delete", Handle: deleteSnapshot},
+		{Pattern: "GET /buckets/{bucket}/restore", Handle: reviewRestore},
+		{Pattern: "POST /buckets/{bucket}/restore", Handle: restorePrefix},
+	}}
+}

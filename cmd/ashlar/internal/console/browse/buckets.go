@@ -1,0 +1,108 @@
+package browse
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// offeredTrash is the trash that the form for a new bucket offers.
+const offeredTrash = 7 * 24 * time.Hour
+
+type bucketsView struct {
+	Query      string
+	Rows       []bucketRow
+	Pager      pager
+	IsOperator bool
+}
+
+type bucketRow struct {
+	client.Bucket
+	// Usage is nil if the key may not list the whole bucket.
+	Usage *client.Usage
+}
+
+func listBuckets(r *web.Request) error {
+	v := bucketsView{Query: strings.TrimSpace(param(r, "q")), IsOperator: r.Who.Operator}
+	// Metaservers remove foreign buckets from a page, so for a key, small pages would take many requests.
+	size := protocol.MaxListPage
+	if r.Who.Operator {
+		size = pageRows + 3 // one more, and the cluster's own two
+	}
+	buckets, more, err := takePage(r.Client.ListBuckets(r.Context(), client.WithPrefix(v.Query), client.StartAfter(param(r, "after")), client.WithPageSize(size)))
+	if err != nil {
+		return err
+	}
+	if v.Pager = newPager(r); more {
+		v.Pager = newPager(r, buckets[pageRows-1].Name)
+	}
+	if v.Rows, err = addUsage(r, buckets); err != nil {
+		return err
+	}
+	return r.Render("buckets.html", web.Page{Title: "Buckets", Nav: "buckets", Data: v})
+}
+
+// usageReaders bounds the requests for usage that one page has under way.
+const usageReaders = 8
+
+// addUsage asks for each bucket by itself. ListUsage would decide about all the buckets between those that a key sees.
+func addUsage(r *web.Request, buckets []client.Bucket) ([]bucketRow, error) {
+	rows := make([]bucketRow, len(buckets))
+	var group errgroup.Group
+	group.SetLimit(usageReaders)
+	for i, b := range buckets {
+		rows[i].Bucket = b
+		group.Go(func() error {
+			u, err := r.Client.Usage(r.Context(), b.Name, client.WithLevel(client.Session))
+			if err == nil {
+				rows[i].Usage = &u
+			} else if isRefusal(err) {
+				return nil
+			}
+			return err
+		})
+	}
+	return rows, group.Wait()
+}
+
+func createBucket(r *web.Request) error {
+	name := strings.TrimSpace(r.PostFormValue("name"))
+	if err := s3.CheckBucketName(name); err != nil {
+		return err
+	}
+	var settings client.BucketChange
+	if r.PostFormValue("versioning") != "" {
+		settings.Versioning = client.VersioningEnabled
+	}
+	if r.PostFormValue("trash") != "" && r.Who.Operator {
+		settings.TrashKeep = new(offeredTrash)
+	}
+	if _, err := r.Client.CreateBucket(r.Context(), name, settings); err != nil {
+		return err
+	}
+	return r.Done(web.BucketURL(name, ""), "Created the bucket "+name)
+}
+
+func deleteBucket(r *web.Request) error {
+	name := r.PathValue("bucket")
+	if err := r.Confirm(name); err != nil {
+		return err
+	}
+	b, err := r.Client.DeleteBucket(r.Context(), name)
+	if errors.Is(err, client.ErrBucketNotEmpty) {
+		return protocol.Errorf(protocol.BucketNotEmpty, "%s; `ashlar rm -r --all-versions %s/` deletes all objects with their versions", protocol.AsError(err).Detail, name)
+	}
+	if err != nil {
+		return err
+	}
+	// Most keys may not do this. Then the uploads expire, or end when a gateway makes the bucket again.
+	_ = s3.EndUploads(r.Context(), r.Client, name, b.Version)
+	return r.Done("/buckets", "Deleted the bucket "+name)
+}

@@ -1,0 +1,127 @@
+package browse
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"io"
+	"mime"
+	"net/http"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// maxPreviewText bounds the text that an object's page shows, and maxPreviewImage the images, which a browser loads whole.
+	maxPreviewText  = 64 << 10
+	maxPreviewImage = 32 << 20
+
+	previewPatience = 3 * time.Second
+
+	opaqueType = "application/octet-stream"
+)
+
+// media is how a browser can show an object without running anything. Kind is "image", "audio", "video" or empty.
+type media struct{ Kind, Type string }
+
+// mediaKinds lists the only types under which the console sends stored bytes. An SVG in an img element runs no script
+// and loads nothing. PDF is missing because browsers show it only as a document.
+var mediaKinds = map[string]string{
+	"image/png": "image", "image/jpeg": "image", "image/gif": "image", "image/webp": "image", "image/avif": "image",
+	"image/bmp": "image", "image/x-icon": "image", "image/vnd.microsoft.icon": "image", "image/svg+xml": "image",
+	"audio/mpeg": "audio", "audio/mp4": "audio", "audio/x-m4a": "audio", "audio/aac": "audio", "audio/ogg": "audio",
+	"audio/webm": "audio", "audio/flac": "audio", "audio/wav": "audio", "audio/x-wav": "audio",
+	"video/mp4": "video", "video/webm": "video", "video/ogg": "video", "video/quicktime": "video",
+}
+
+// typeOf returns the type without its parameters. If the uploader has named none, the name decides.
+func typeOf(o client.Object) string {
+	stored, _, _ := mime.ParseMediaType(o.ContentType)
+	if stored == "" || strings.HasSuffix(stored, "/octet-stream") {
+		stored, _, _ = mime.ParseMediaType(transfer.ContentType(o.Name))
+	}
+	return stored
+}
+
+func mediaOf(o client.Object) media {
+	if t := typeOf(o); mediaKinds[t] != "" {
+		return media{mediaKinds[t], t}
+	}
+	return media{Type: opaqueType}
+}
+
+func etagOf(o client.Object) string {
+	return protocol.ETag(o.UserMetadata[protocol.ETagKey], o.Digest, cmp.Or(o.First, o.Version))
+}
+
+// sendContent always sends an attachment. Images and players ignore that, and a browser that opens the address saves a file.
+func sendContent(r *web.Request) error {
+	at, err := versionParam(r, "at")
+	if err != nil {
+		return err
+	}
+	content, err := r.Client.Get(r.Context(), r.PathValue("bucket"), param(r, "name"), client.WithVersionID(param(r, "version")), client.At(at), client.OnDemand())
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	o, h := content.Object(), r.W.Header()
+	r.Sandbox()
+	h.Set("Content-Type", mediaOf(o).Type)
+	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": baseOf(o.Name)}))
+	// With this, a browser that continues a download never joins two versions.
+	h.Set("Etag", `"`+o.Version.String()+`"`)
+	http.ServeContent(r.W, r.Request, "", time.Time{}, content)
+	return nil
+}
+
+// preview is what an object's page shows of the content.
+type preview struct {
+	// Kind is that of media, "text", or empty. Then Reason says why.
+	Kind, Reason string
+	Text         string
+	IsCut        bool
+}
+
+func readPreview(r *web.Request, o client.Object, which ...client.Option) preview {
+	switch kind := mediaOf(o).Kind; {
+	case o.Size == 0:
+		return preview{Reason: "The object is empty."}
+	case kind == "image" && o.Size > maxPreviewImage:
+		return preview{Reason: "The image is too large to show here."}
+	case kind != "":
+		return preview{Kind: kind}
+	case typeOf(o) == "application/pdf":
+		return preview{Reason: "A PDF can contain scripts, so the console does not open it."}
+	}
+	head, err := readHead(r, o, which)
+	if err != nil {
+		return preview{Reason: "The content cannot be read: " + protocol.AsError(err).Detail + "."}
+	}
+	isCut := o.Size > int64(len(head))
+	for n := 1; isCut && n < utf8.UTFMax && !utf8.Valid(head); n++ {
+		head = head[:len(head)-1] // the cut may have split a character
+	}
+	if !utf8.Valid(head) || bytes.IndexByte(head, 0) >= 0 {
+		return preview{Reason: "It is no text, image, audio or video."}
+	}
+	return preview{Kind: "text", Text: string(head), IsCut: isCut}
+}
+
+func readHead(r *web.Request, o client.Object, which []client.Option) ([]byte, error) {
+	// Without blockservers, the rest of the page is still of use.
+	ctx, cancel := context.WithTimeout(r.Context(), previewPatience)
+	defer cancel()
+	content, err := r.Client.Get(ctx, o.Bucket, o.Name, append(which, client.IfVersion(o.Version), client.WithRange(0, maxPreviewText))...)
+	if err != nil {
+		return nil, err
+	}
+	defer content.Close()
+	return io.ReadAll(content)
+}

@@ -1,0 +1,89 @@
+package browse_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+)
+
+func TestVersions(t *testing.T) {
+	s := openSite(t, "docs", client.BucketChange{Versioning: client.VersioningEnabled})
+	first := s.put("a", "first")
+	s.put("a", "second")
+	object := s.url("/object", "name", "a")
+	old := s.Get(s.url("/object", "name", "a", "version", first.VersionID)).Expect(200, "first", "old version")
+	s.Get(s.link(old, "/content")).Expect(200, "first")
+	restore := s.link(old, "/object/restore")
+	s.Post(restore).Expect(200, "Restored")
+	s.expect("a", "first")
+	s.Post(restore).Expect(412, "changed after this page")
+
+	s.Post(s.link(s.Get(object), "/delete")).Expect(200, "No objects here yet")
+	s.Get(s.url("", "versions", "1")).Expect(200, "deleted")
+	deleted := s.Get(object).Expect(200, "was deleted", "delete marker")
+	s.Post(s.link(deleted, "/purge")).Expect(200)
+	s.expect("a", "first")
+	s.Post(s.url("/object/purge", "name", "a")).Expect(400)
+	for range 3 {
+		s.Post(s.link(s.Get(object), "/purge")).Expect(200)
+	}
+	s.Get(object).Expect(404)
+}
+
+func TestTrash(t *testing.T) {
+	s := openSite(t, "docs", withHistory)
+	s.Get(s.url("/trash")).Expect(200, "The trash is empty")
+	for _, name := range []string{"a", "b"} {
+		s.put(name, "first")
+		s.put(name, "second")
+	}
+	restore := s.link(s.Get(s.url("/object", "name", "a")).Expect(200, "In the trash", "overwritten"), "/trash/restore")
+	s.Post(restore).Expect(412, "tick the box")
+	s.Post(restore, "replace", "on").Expect(200, "Restored")
+	s.expect("a", "first", "b", "second")
+
+	empty := s.link(s.Get(s.url("/trash", "q", "b")), "/trash/empty")
+	s.Post(empty).Expect(400)
+	s.as("all:docs").Post(empty, "confirm", "docs").Expect(403)
+	s.Post(empty, "confirm", "docs").Expect(200, "Deleted 1 object (5 B)", "1 object, 6 B in the trash")
+}
+
+func TestSnapshots(t *testing.T) {
+	s := openSite(t, "docs", withHistory)
+	s.put("f/changed", "then")
+	s.put("f/gone", "then")
+	at := s.put("same", "then").Version.String()
+	s.Get(s.url("/snapshots")).Expect(200, "No snapshots yet")
+	s.Post(s.url("/snapshots"), "name", "1st").Expect(400)
+	s.Post(s.url("/snapshots"), "name", "monday").Expect(200, "Took the snapshot monday")
+	s.put("f/changed", "now")
+	s.put("f/new", "now")
+	must(t, s.Client.Delete(t.Context(), "docs", "f/gone"))
+
+	folder := s.Get(s.link(s.Get(s.url("", "at", "monday")), "prefix=f")).Expect(200, "as of the snapshot monday", "gone").ExpectNo("f%2Fnew", "Upload", "/delete")
+	gone := s.Get(s.link(folder, "f%2Fgone")).Expect(200, "then")
+	s.Get(s.link(gone, "/content")).Expect(200, "then")
+	s.Get(s.url("", "prefix", "f/", "at", time.Now().Add(time.Hour).Format(time.RFC3339))).Expect(200, "You see the bucket as of", "new")
+	s.Get(s.url("", "at", "tuesday")).Expect(404)
+
+	review := s.Get(s.url("/restore", "at", "monday")).Expect(200, "2 to restore 1 to delete 1 unchanged", "delete f/new")
+	s.Post(s.link(review, "/restore")).Expect(400)
+	undo := findAll(s.Post(s.link(review, "/restore"), "confirm", "docs").Expect(200), `restore the snapshot ([^"]*)"`)[0]
+	s.awaitJobs()
+	s.expect("f/changed", "then", "f/gone", "then", "same", "then")
+	s.Post(s.url("/restore", "at", undo), "confirm", "docs").Expect(200)
+	s.awaitJobs()
+	s.expect("f/changed", "now", "f/new", "now", "same", "then")
+
+	s.Post(s.link(gone, "/object/restore")).Expect(200, "Restored")
+	s.Post(s.url("/restore", "at", at, "prefix", "f/"), "confirm", "docs", "keep-new", "on").Expect(200)
+	s.awaitJobs()
+	s.expect("f/changed", "then", "f/gone", "then", "f/new", "now", "same", "then")
+
+	_, err := s.Client.CreateBucket(t.Context(), "published", client.BucketChange{Shows: client.SnapshotRef{Bucket: "docs", Snapshot: undo}})
+	must(t, err)
+	s.Get("/buckets/published").Expect(200, "read-only", "same").ExpectNo("Upload")
+	s.Get("/buckets/published/object?name=same").Expect(200, "then")
+	s.Post(s.url("/snapshots/delete", "name", "monday")).Expect(200, "published as published").ExpectNo("snapshot-monday")
+}

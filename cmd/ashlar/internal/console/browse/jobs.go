@@ -1,0 +1,86 @@
+package browse
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// jobPatience is how long a request waits for the job that it has started. After that, the listing shows the job.
+	jobPatience = 2 * time.Second
+	// troubleShown is how long a listing shows a job that has ended without doing all its work.
+	troubleShown = 10 * time.Minute
+)
+
+// jobRow is a job that deletes, moves, copies or restores a folder.
+type jobRow struct{ client.PrefixJob }
+
+// Doing is the job's verb.
+func (j jobRow) Doing() string {
+	switch {
+	case j.Copy == nil:
+		return "Deleting"
+	case j.Copy.Restore != nil:
+		return "Restoring"
+	case j.Copy.Moves:
+		return "Moving"
+	}
+	return "Copying"
+}
+
+// Failed counts the objects that the job could not copy or move.
+func (j jobRow) Failed() uint64 {
+	if j.Copy == nil {
+		return 0
+	}
+	return j.Copy.Failed
+}
+
+func (j jobRow) isComplete() bool { return j.State == "done" && j.Kept+j.Failed() == 0 }
+
+func listJobs(r *web.Request, bucket string) (rows []jobRow, err error) {
+	deletes, err := r.Client.PrefixJobs(r.Context(), true)
+	if err != nil {
+		return nil, err
+	}
+	copies, err := r.Client.CopyJobs(r.Context(), true)
+	for _, job := range slices.Concat(deletes, copies) {
+		j := jobRow{job}
+		if j.Bucket == bucket && (j.State == "running" || !j.isComplete() && time.Since(time.UnixMilli(j.EndedUnixMs)) < troubleShown) {
+			rows = append(rows, j)
+		}
+	}
+	return rows, err
+}
+
+// awaitJobs reports whether the jobs do all their work within jobPatience.
+func awaitJobs(r *web.Request, ids ...client.Version) bool {
+	ctx, cancel := context.WithTimeout(r.Context(), jobPatience)
+	defer cancel()
+	for _, id := range ids {
+		if job, err := r.Client.WaitPrefix(ctx, id, nil); err != nil || !(jobRow{job}).isComplete() {
+			return false
+		}
+	}
+	return true
+}
+
+func cancelJob(r *web.Request) error {
+	id, err := protocol.ParseVersion(param(r, "job"))
+	if err != nil {
+		return err
+	}
+	said := "Canceled the job; what it has done stays done"
+	if err := r.Client.CancelPrefix(r.Context(), id); errors.Is(err, client.ErrPreconditionFailed) {
+		said = "The job had ended already"
+	} else if err != nil {
+		return err
+	}
+	return r.Done(web.BucketURL(r.PathValue("bucket"), "", "prefix", param(r, "prefix")), said)
+}

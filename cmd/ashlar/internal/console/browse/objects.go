@@ -1,0 +1,183 @@
+package browse
+
+import (
+	"cmp"
+	"errors"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/search"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+type objectsView struct {
+	place
+	// Prefix is the folder, and Query what the names in it begin with.
+	Prefix, Query string
+	// Conditions are those of a search of the folder and all below it.
+	Conditions  map[string]string
+	AllVersions bool
+
+	Rows  []objectRow
+	Pager pager
+	// Reached is the last name that was examined, if the time for the page ended before it was full.
+	Reached string
+	// Refusal says why the key may not list this, and Mistake what is wrong with the search.
+	Refusal, Mistake string
+	OwnFolders       []string
+	Usage            *client.Usage
+	Jobs             []jobRow
+}
+
+type objectRow struct {
+	client.VersionEntry
+	// Text is the name without the folder of the page.
+	Text string
+}
+
+// Item is the row as the value of a form's field.
+func (row objectRow) Item() string {
+	return item{Name: row.Key(), IsFolder: row.IsPrefix(), Version: row.Version}.encode()
+}
+
+// Icon is the name of the row's icon.
+func (row objectRow) Icon() string {
+	switch {
+	case row.IsPrefix():
+		return "folder"
+	case mediaOf(row.Object).Kind == "image":
+		return "image"
+	}
+	return "file"
+}
+
+// Everything is the item of the page's own folder.
+func (v objectsView) Everything() string { return item{Name: v.Prefix, IsFolder: true}.encode() }
+
+// Pattern matches the names that contain the query.
+func (v objectsView) Pattern() string { return containing(v.Query) }
+
+func containing(text string) string {
+	return "*" + strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(text) + "*"
+}
+
+func listObjects(r *web.Request) error {
+	p, err := openPlace(r)
+	if err != nil {
+		return err
+	}
+	v := objectsView{place: p, Prefix: param(r, "prefix"), Query: param(r, "q"), Conditions: map[string]string{}}
+	for _, name := range search.Conditions {
+		if text := param(r, name); text != "" && !p.IsFrozen() {
+			v.Conditions[name] = text
+		}
+	}
+	v.AllVersions = param(r, "versions") != "" && !p.IsFrozen() && len(v.Conditions) == 0
+	switch err := v.readRows(r); {
+	case isRefusal(err):
+		v.Refusal, v.OwnFolders = protocol.AsError(err).Detail, listOwnFolders(r, p.Bucket)
+	case len(v.Conditions) > 0 && (errors.Is(err, client.ErrInvalidArgument) || errors.Is(err, client.ErrNotAdopted)):
+		v.Mistake = protocol.AsError(err).Detail
+	case err != nil:
+		return err
+	case len(v.Rows) == 0 && p.At == "" && p.Settings.State == client.BucketAbsent:
+		return protocol.Errorf(protocol.NoSuchBucket, "there is no bucket %s", p.Bucket)
+	}
+	if !p.IsFrozen() && v.Refusal == "" {
+		if err := v.readActivity(r); err != nil {
+			return err
+		}
+	}
+	return p.render(r, "objects.html", "objects", v)
+}
+
+func (v *objectsView) readActivity(r *web.Request) (err error) {
+	if u, err := r.Client.Usage(r.Context(), v.Bucket); err == nil {
+		v.Usage = &u
+	} else if !isOutOfReach(err) {
+		return err
+	}
+	v.Jobs, err = listJobs(r, v.Bucket)
+	return err
+}
+
+func (v *objectsView) readRows(r *web.Request) error {
+	entries, more, err := v.readEntries(r)
+	for _, e := range entries {
+		// The empty object with the folder's own name only keeps the folder in listings.
+		if e.Key() != v.Prefix || e.Size > 0 || v.AllVersions {
+			v.Rows = append(v.Rows, objectRow{e, cmp.Or(strings.TrimPrefix(e.Key(), v.Prefix), baseOf(e.Key()))})
+		}
+	}
+	switch {
+	case more && v.AllVersions:
+		v.Pager = newPager(r, entries[pageRows-1].Key(), entries[pageRows-1].Position())
+	case more:
+		v.Pager = newPager(r, entries[pageRows-1].Key())
+	case v.Reached != "":
+		v.Pager = newPager(r, v.Reached)
+	default:
+		v.Pager = newPager(r)
+	}
+	return err
+}
+
+func (v *objectsView) readEntries(r *web.Request) (entries []client.VersionEntry, more bool, err error) {
+	ctx, after := r.Context(), param(r, "after")
+	opts := []client.Option{client.WithPrefix(v.Prefix + v.Query), client.StartAfter(after), client.WithPageSize(pageRows + 1)}
+	switch {
+	case v.AllVersions:
+		return takePage(r.Client.ListVersions(ctx, v.Bucket, append(opts, client.WithDelimiter("/"), client.StartAfterVersion(after, param(r, "after-version")))...))
+	case len(v.Conditions) > 0:
+		query, err := parseConditions(r.URL.Query())
+		if err != nil {
+			return nil, false, err
+		}
+		found, more, err := takePage(r.Client.Find(ctx, v.Bucket, query, append(opts, limitScan(&v.Reached))...))
+		for _, o := range found {
+			entries = append(entries, client.VersionEntry{Entry: client.Entry{Object: o}})
+		}
+		return entries, more, err
+	}
+	listed, more, err := takePage(r.Client.List(ctx, v.Bucket, append(opts, client.WithDelimiter("/"), client.At(v.Moment.Version), limitScan(&v.Reached))...))
+	for _, e := range listed {
+		entries = append(entries, client.VersionEntry{Entry: e})
+	}
+	return entries, more, err
+}
+
+// parseConditions reads the form of a search. A name without a wildcard is a part of the name.
+func parseConditions(form url.Values) (q client.Query, err error) {
+	now := time.Now()
+	for _, condition := range search.Conditions {
+		for _, text := range form[condition] {
+			if text == "" {
+				continue
+			}
+			if condition == "name" && !strings.ContainsAny(text, "*?") {
+				text = containing(text)
+			}
+			if err := search.Add(&q, condition, text, now); err != nil {
+				return q, protocol.Errorf(protocol.InvalidArgument, "%s: %s", strings.ReplaceAll(condition, "-", " "), protocol.AsError(err).Detail)
+			}
+		}
+	}
+	return q, nil
+}
+
+// createFolder stores an empty object whose name ends in a slash, as S3 clients do.
+func createFolder(r *web.Request) error {
+	bucket, name := r.PathValue("bucket"), strings.Trim(r.PostFormValue("name"), "/")
+	if name == "" {
+		return protocol.Errorf(protocol.InvalidArgument, "give the folder a name")
+	}
+	name = param(r, "prefix") + name + "/"
+	_, err := r.Client.Put(r.Context(), bucket, name, strings.NewReader(""), client.IfAbsent(), client.InBucket(bucket, client.Version{}), withETag(newETagHash()))
+	if err != nil && !errors.Is(err, client.ErrPreconditionFailed) {
+		return err
+	}
+	return r.Done(web.BucketURL(bucket, "", "prefix", name), "Created the folder "+toastName(name))
+}

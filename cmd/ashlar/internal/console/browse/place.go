@@ -1,0 +1,133 @@
+package browse
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/past"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// place is the bucket of a request, now or at a moment of its past.
+type place struct {
+	Bucket string
+	// Settings are zero if the key may not read them, as one for a prefix.
+	Settings client.Bucket
+	// At is the moment as links carry it, and empty for the present.
+	At       string
+	Snapshot string
+	Moment   client.Moment
+}
+
+func param(r *web.Request, name string) string { return r.URL.Query().Get(name) }
+
+// versionParam returns zero for a parameter that is missing.
+func versionParam(r *web.Request, name string) (client.Version, error) {
+	if param(r, name) == "" {
+		return client.Version{}, nil
+	}
+	return protocol.ParseVersion(param(r, name))
+}
+
+func isRefusal(err error) bool { return errors.Is(err, client.ErrUnauthorized) }
+
+// isOutOfReach reports that a page must do without an answer: the key lacks the right, or the cluster the feature level.
+func isOutOfReach(err error) bool {
+	return isRefusal(err) || protocol.KindOf(err) == protocol.Unsupported
+}
+
+// listOwnFolders returns the prefixes that the grants of the key name in a bucket. They are only a help, so errors are ignored.
+func listOwnFolders(r *web.Request, bucket string) (folders []string) {
+	own, _ := r.Admin.Ticket(r.Context(), &pb.KeyTicketRequest{})
+	for _, g := range own.GetGrants() {
+		if g.GetBucket() == bucket && g.GetPrefix() != "" {
+			folders = append(folders, g.GetPrefix())
+		}
+	}
+	slices.Sort(folders)
+	return slices.Compact(folders)
+}
+
+// openPlace reads the bucket from the path, and the moment from the parameter at.
+func openPlace(r *web.Request) (p place, err error) {
+	p.Bucket = r.PathValue("bucket")
+	if p.Settings, err = r.Client.Bucket(r.Context(), p.Bucket); err != nil && !isRefusal(err) {
+		return p, err
+	}
+	if p.At = param(r, "at"); p.At == "" {
+		return p, nil
+	}
+	m, err := past.ParseMoment(p.At, time.Now())
+	if err != nil {
+		return p, err
+	}
+	p.Snapshot = m.Snapshot
+	if p.Moment, err = m.Resolve(r.Context(), r.Client, p.Bucket); !m.Date.IsZero() {
+		p.At = p.Moment.Time.UTC().Format(time.RFC3339) // "2h ago" would move on with every click
+	}
+	return p, err
+}
+
+// IsFrozen reports that nothing can be changed here.
+func (p place) IsFrozen() bool { return p.At != "" || p.Settings.Shows.Snapshot != "" }
+
+// IsVersioned reports that the bucket is known to keep versions.
+func (p place) IsVersioned() bool { return p.Settings.Versioning != client.VersioningOff }
+
+// URL returns the address of a page of the bucket at the same moment.
+func (p place) URL(suffix string, query ...string) string {
+	return web.BucketURL(p.Bucket, suffix, append(query, "at", p.At)...)
+}
+
+// ContentURL returns the address of an object's bytes.
+func (p place) ContentURL(name, versionID string) string {
+	return web.BucketURL(p.Bucket, "/content", "name", name, "version", versionID, "at", versionText(p.Moment.Version))
+}
+
+// Fate says what becomes of an object that is deleted or replaced.
+func (p place) Fate() string {
+	switch b := p.Settings; {
+	case b.Name == "":
+		return "Unless the bucket has versioning or a trash, you cannot undo this."
+	case b.Versioning == client.VersioningEnabled:
+		return "The bucket keeps old versions, so you can undo this."
+	case b.TrashKeep > 0:
+		return "You can undo this from the trash for " + terminal.FormatDuration(b.TrashKeep) + "."
+	case b.Versioning == client.VersioningSuspended:
+		return "Versioning is suspended, so you cannot undo this for objects that were stored since."
+	}
+	return "The bucket has no trash and keeps no versions, so you cannot undo this."
+}
+
+// Path returns links to the bucket and to each folder of a prefix.
+func (p place) Path(prefix string) []web.Link {
+	links, end := []web.Link{{Text: p.Bucket, URL: p.URL("")}}, 0
+	for part := range strings.SplitAfterSeq(prefix, "/") {
+		if end += len(part); part != "" {
+			links = append(links, web.Link{Text: strings.TrimSuffix(part, "/"), URL: p.URL("", "prefix", prefix[:end])})
+		}
+	}
+	return links
+}
+
+func (p place) render(r *web.Request, file, tab string, view any) error {
+	page := r.BucketPage(p.Bucket, tab)
+	page.Data = view
+	return r.Render(file, page)
+}
+
+// folderOf returns the folder that contains an object or a folder, with its slash.
+func folderOf(name string) string {
+	return name[:strings.LastIndexByte(strings.TrimSuffix(name, "/"), '/')+1]
+}
+
+func baseOf(name string) string { return name[len(folderOf(name)):] }
+
+// toastName is a name for a toast, which has little room.
+func toastName(name string) string { return protocol.Quote(baseOf(name)) }

@@ -1,0 +1,111 @@
+package browse
+
+import (
+	"errors"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/past"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+type restoreView struct {
+	place
+	Prefix string
+	// Steps are the first changes, and the numbers count all that were found.
+	Steps                        []restoreStep
+	Restored, Deleted, Unchanged int
+	// IsPartial means that the comparison did not reach the end in time.
+	IsPartial bool
+}
+
+type restoreStep struct {
+	Deletes bool
+	Object  client.Object
+}
+
+// Unlisted counts the changes that were found and are not among the steps.
+func (v restoreView) Unlisted() int { return v.Restored + v.Deleted - len(v.Steps) }
+
+func openPast(r *web.Request) (place, error) {
+	p, err := openPlace(r)
+	if err == nil && p.At == "" {
+		err = protocol.Errorf(protocol.InvalidArgument, "choose the snapshot or the time to restore")
+	}
+	return p, err
+}
+
+func reviewRestore(r *web.Request) error {
+	p, err := openPast(r)
+	if err != nil {
+		return err
+	}
+	v := restoreView{place: p, Prefix: param(r, "prefix")}
+	var reached string
+	err = past.PlanRestore(r.Context(), r.Client, p.Bucket, v.Prefix, p.Moment.Version, func(action past.Action, o *client.Object) error {
+		// When one listing has ended early, the rest of the other would look like changes.
+		if reached != "" {
+			return errOutOfTime
+		}
+		switch action {
+		case past.Unchanged:
+			v.Unchanged++
+			return nil
+		case past.Delete:
+			v.Deleted++
+		case past.Restore:
+			v.Restored++
+		}
+		if len(v.Steps) < pageRows {
+			v.Steps = append(v.Steps, restoreStep{action == past.Delete, *o})
+		}
+		return nil
+	}, limitScan(&reached))
+	if v.IsPartial = reached != ""; err != nil && !errors.Is(err, errOutOfTime) {
+		return err
+	}
+	return p.render(r, "restore.html", "snapshots", v)
+}
+
+var errOutOfTime = errors.New("the time for the page has ended")
+
+// restorePrefix does what `ashlar snapshot restore` does, and always takes the snapshot that undoes it.
+func restorePrefix(r *web.Request) error {
+	ctx, prefix := r.Context(), param(r, "prefix")
+	p, err := openPast(r)
+	if err == nil {
+		err = r.Confirm(p.Bucket)
+	}
+	if err != nil {
+		return err
+	}
+	undo, err := past.NameUndo(ctx, r.Client, p.Bucket)
+	if err != nil {
+		return err
+	}
+	var kept string
+	var isSpare bool
+	if p.Snapshot == "" {
+		err := s3.Adoption{Client: r.Client}.ForChange(ctx, p.Bucket, func() (err error) {
+			kept, isSpare, err = past.Keep(ctx, r.Client, p.Bucket, p.Moment.Version)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	job, err := r.Client.RestorePrefix(ctx, p.Bucket, prefix, p.Moment.Version, client.Restore{KeepNew: r.PostFormValue("keep-new") != "", Undo: undo})
+	isDone := err == nil && awaitJobs(r, job)
+	if isSpare && (isDone || err != nil) {
+		_, _ = r.Client.DeleteSnapshot(ctx, p.Bucket, kept) // otherwise it stays in the list of snapshots
+	}
+	if err != nil {
+		return err
+	}
+	said := "Began to restore"
+	if isDone {
+		said = "Restored"
+	}
+	return r.Done(web.BucketURL(p.Bucket, "", "prefix", prefix), said+". To undo it, restore the snapshot "+undo)
+}

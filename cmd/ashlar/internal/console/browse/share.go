@@ -1,0 +1,77 @@
+package browse
+
+import (
+	"context"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// shareKeyName is the name of the keys that sign one URL each.
+const shareKeyName = "shared-from-console"
+
+type sharedURL struct {
+	URL   string
+	Until time.Time
+	KeyID string
+}
+
+func explainNoSharing(r *web.Request) string {
+	switch {
+	case r.S3.Endpoint == "":
+		return "A presigned URL leads to an S3 gateway, and this console knows none. `ashlar share --gateway URL` makes one for any gateway."
+	case r.S3.Key.ID == "" && !r.Who.Operator:
+		return "A presigned URL is signed with a key. Sign in with one that may read this object."
+	}
+	return ""
+}
+
+func share(r *web.Request) error {
+	v, err := readObject(r)
+	if err != nil {
+		return err
+	}
+	if v.CannotShare != "" {
+		return protocol.Errorf(protocol.Unsupported, "%s", v.CannotShare)
+	}
+	valid, err := terminal.ParseDuration(r.PostFormValue("for"))
+	if err != nil {
+		return protocol.Errorf(protocol.InvalidArgument, "%w", err)
+	}
+	key := r.S3.Key
+	if key.ID == "" {
+		if key, err = createShareKey(r, v, valid); err != nil {
+			return err
+		}
+	}
+	url, err := s3.Share(r.Context(), r.S3.HTTP, r.S3.Endpoint, key, v.Bucket, v.Name, valid)
+	if err != nil {
+		if key != r.S3.Key {
+			_ = r.Admin.RevokeKey(context.WithoutCancel(r.Context()), key.ID) // otherwise it expires
+		}
+		return err
+	}
+	v.Shared = &sharedURL{URL: url, Until: time.Now().Add(valid), KeyID: key.ID}
+	return v.render(r)
+}
+
+// createShareKey is for an operator who has signed in without a key. The new key ends with the URL. Nobody learns its
+// secret, so it opens only this object, although its grant is for a prefix.
+func createShareKey(r *web.Request, v objectView, valid time.Duration) (s3.OneKey, error) {
+	prefix := v.Name
+	if at := strings.IndexFunc(prefix, unicode.IsControl); at >= 0 { // no grant has these
+		prefix = prefix[:at]
+	}
+	made, err := r.Admin.CreateKey(r.Context(), &pb.KeyCreateRequest{
+		Name: shareKeyName, Owner: v.Settings.Owner, KeepMs: uint64(min(max(valid, time.Second), s3.MaxShare).Milliseconds()),
+		Grants: []*pb.Grant{{Verbs: uint32(access.Read), Bucket: v.Bucket, Prefix: prefix}},
+	})
+	return s3.OneKey{ID: made.GetKey().GetId(), Secret: made.GetSecret()}, err
+}

@@ -1,0 +1,73 @@
+package browse
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+type snapshotsView struct {
+	place
+	// Rows has the newest first.
+	Rows  []client.Snapshot
+	Pager pager
+	// Horizon is the earliest time that the trash covers, or zero.
+	Horizon  time.Time
+	Schedule string
+	// Kept is what only snapshots keep.
+	Kept client.Amount
+}
+
+func listSnapshots(r *web.Request) error {
+	p, err := openPlace(r)
+	if err != nil {
+		return err
+	}
+	past, err := r.Client.Past(r.Context(), p.Bucket)
+	if err != nil {
+		return err
+	}
+	v := snapshotsView{place: p, Rows: past.Snapshots, Horizon: past.HorizonTime, Pager: newPager(r)}
+	slices.Reverse(v.Rows)
+	v.Rows = v.Rows[slices.IndexFunc(v.Rows, func(s client.Snapshot) bool { return s.Name == param(r, "after") })+1:]
+	if len(v.Rows) > pageRows {
+		v.Rows, v.Pager = v.Rows[:pageRows], newPager(r, v.Rows[pageRows-1].Name)
+	}
+	if s := p.Settings.SnapshotSchedule; s.Every > 0 {
+		v.Schedule = setup.ScheduleText(s)
+	}
+	u, err := r.Client.Usage(r.Context(), p.Bucket)
+	if v.Kept = u.Snapshots; err != nil && !isRefusal(err) {
+		return err
+	}
+	return p.render(r, "snapshots.html", "snapshots", v)
+}
+
+func createSnapshot(r *web.Request) error {
+	bucket := r.PathValue("bucket")
+	name := cmp.Or(strings.TrimSpace(r.PostFormValue("name")), protocol.DatedSnapshotName("manual", time.Now()))
+	err := s3.Adoption{Client: r.Client}.ForChange(r.Context(), bucket, func() error {
+		_, err := r.Client.CreateSnapshot(r.Context(), bucket, name)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return r.Done(web.BucketURL(bucket, "/snapshots"), "Took the snapshot "+name)
+}
+
+func deleteSnapshot(r *web.Request) error {
+	bucket := r.PathValue("bucket")
+	s, err := r.Client.DeleteSnapshot(r.Context(), bucket, param(r, "name"))
+	if err != nil {
+		return err
+	}
+	return r.Done(web.BucketURL(bucket, "/snapshots"), "Deleted the snapshot "+s.Name)
+}

@@ -1,0 +1,99 @@
+package browse
+
+import (
+	"errors"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+type trashView struct {
+	place
+	Query      string
+	Rows       []client.DeletedObject
+	Pager      pager
+	Refusal    string
+	OwnFolders []string
+	IsOperator bool
+	// Amount is that of the whole trash, or zero if the key may not know it.
+	Amount client.Amount
+}
+
+func listTrash(r *web.Request) error {
+	p, err := openPlace(r)
+	if err != nil {
+		return err
+	}
+	after, err := versionParam(r, "after-version")
+	if err != nil {
+		return err
+	}
+	v := trashView{place: p, Query: param(r, "q"), IsOperator: r.Who.Operator, Pager: newPager(r)}
+	rows, more, err := takePage(r.Client.ListDeleted(r.Context(), p.Bucket, client.WithPrefix(v.Query), client.StartAfterTrashed(param(r, "after"), after), client.WithPageSize(pageRows+1)))
+	if isRefusal(err) {
+		v.Refusal, v.OwnFolders = protocol.AsError(err).Detail, listOwnFolders(r, p.Bucket)
+	} else if err != nil {
+		return err
+	}
+	if v.Rows = rows; more {
+		v.Pager = newPager(r, rows[pageRows-1].Name, rows[pageRows-1].Version.String())
+	}
+	u, err := r.Client.Usage(r.Context(), p.Bucket)
+	if v.Amount = u.Trash; err != nil && !isOutOfReach(err) {
+		return err
+	}
+	return p.render(r, "trash.html", "trash", v)
+}
+
+// causeText words client.DeletedObject.Cause.
+func causeText(cause string) string {
+	switch cause {
+	case "prefix":
+		return "deleted with its folder"
+	case "expired":
+		return "expired by a lifecycle rule"
+	case "version":
+		return "version deleted"
+	}
+	return cause
+}
+
+func undelete(r *web.Request) error {
+	bucket, name := r.PathValue("bucket"), param(r, "name")
+	version, err := protocol.ParseVersion(param(r, "trashed"))
+	if err != nil {
+		return err
+	}
+	opts := []client.Option{client.Trashed(version)}
+	if r.PostFormValue("replace") != "" {
+		opts = append(opts, client.Replacing())
+	}
+	if _, err = r.Client.Undelete(r.Context(), bucket, name, opts...); errors.Is(err, client.ErrPreconditionFailed) {
+		return protocol.Errorf(protocol.PreconditionFailed, "there is an object with this name now; tick the box to replace it, or rename it first")
+	} else if err != nil {
+		return err
+	}
+	next := web.BucketURL(bucket, "/object", "name", name)
+	if param(r, "from") == "trash" {
+		next = web.BucketURL(bucket, "/trash", "q", param(r, "q"))
+	}
+	return r.Done(next, "Restored "+toastName(name))
+}
+
+func emptyTrash(r *web.Request) error {
+	bucket := r.PathValue("bucket")
+	if err := r.Confirm(bucket); err != nil {
+		return err
+	}
+	done, err := r.Client.EmptyTrash(r.Context(), bucket, client.WithPrefix(param(r, "q")))
+	what := report.CountText(uint64(done.Objects), "object") + " (" + terminal.FormatBytes(uint64(done.Bytes)) + ")"
+	if err != nil && done.Objects > 0 {
+		return protocol.Errorf(protocol.KindOf(err), "stopped after %s; empty the trash again for the rest: %w", what, err)
+	} else if err != nil {
+		return err
+	}
+	return r.Done(web.BucketURL(bucket, "/trash"), "Deleted "+what+" for good")
+}

@@ -1,0 +1,93 @@
+package browse
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// maxUploads bounds the running uploads of the console, each of which has a block in memory. maxClientUploads bounds
+	// those of one client.
+	maxUploads       = 256
+	maxClientUploads = 32
+	// maxUploadPause is how long an upload waits for its next bytes.
+	maxUploadPause = 10 * time.Minute
+	// maxFinishedUploads bounds the uploads that are remembered in case their last answer was lost.
+	maxFinishedUploads = 1024
+	maxUploadID        = 64
+)
+
+// uploadKey names an upload. With the client in it, nobody can add to an upload that runs with the rights of another.
+type uploadKey struct {
+	client                 *client.Client
+	bucket, name, size, id string
+}
+
+func keyOfUpload(r *web.Request) uploadKey {
+	return uploadKey{r.Client, r.PathValue("bucket"), param(r, "name"), param(r, "size"), param(r, "id")}
+}
+
+// uploads are the uploads of one console.
+type uploads struct {
+	mu       sync.Mutex
+	running  map[uploadKey]*upload
+	finished []uploadKey
+}
+
+func newUploads() *uploads { return &uploads{running: map[uploadKey]*upload{}} }
+
+func (all *uploads) find(key uploadKey) (u *upload, isDone bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	u = all.running[key]
+	return u, u == nil && slices.Contains(all.finished, key)
+}
+
+// add returns the upload that has the key afterwards. If that is not u, it aborts u.
+func (all *uploads) add(key uploadKey, u *upload) (*upload, error) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if earlier := all.running[key]; earlier != nil {
+		u.abort()
+		return earlier, nil
+	}
+	own := 0
+	for other := range all.running {
+		if other.client == key.client {
+			own++
+		}
+	}
+	if own >= maxClientUploads || len(all.running) >= maxUploads {
+		u.abort()
+		return nil, protocol.Errorf(protocol.Busy, "too many uploads are running: %d of yours, and %d in all; try again when some have ended", own, len(all.running))
+	}
+	all.running[key] = u
+	u.idle = time.AfterFunc(maxUploadPause, func() { all.end(key, u, false) })
+	return u, nil
+}
+
+func (all *uploads) end(key uploadKey, u *upload, isDone bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	u.idle.Stop()
+	if u.abort(); all.running[key] != u {
+		return
+	}
+	if delete(all.running, key); isDone {
+		all.finished = append(all.finished[max(0, len(all.finished)+1-maxFinishedUploads):], key)
+	}
+}
+
+func (all *uploads) cancel(r *web.Request) error {
+	key := keyOfUpload(r)
+	u, isDone := all.find(key)
+	if u != nil {
+		all.end(key, u, false)
+	}
+	return r.JSON(uploadState{Done: isDone})
+}
