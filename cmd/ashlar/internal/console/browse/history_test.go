@@ -8,6 +8,7 @@ import (
 )
 
 func TestVersions(t *testing.T) {
+	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{Versioning: client.VersioningEnabled})
 	first := s.put("a", "first")
 	s.put("a", "second")
@@ -32,6 +33,7 @@ func TestVersions(t *testing.T) {
 }
 
 func TestTrash(t *testing.T) {
+	t.Parallel()
 	s := openSite(t, "docs", withHistory)
 	s.Get(s.url("/trash")).Expect(200, "The trash is empty")
 	for _, name := range []string{"a", "b"} {
@@ -50,6 +52,7 @@ func TestTrash(t *testing.T) {
 }
 
 func TestSnapshots(t *testing.T) {
+	t.Parallel()
 	s := openSite(t, "docs", withHistory)
 	s.put("f/changed", "then")
 	s.put("f/gone", "then")

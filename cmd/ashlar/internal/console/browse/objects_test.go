@@ -18,6 +18,7 @@ import (
 var withHistory = client.BucketChange{TrashKeep: new(time.Hour)}
 
 func TestBuckets(t *testing.T) {
+	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{})
 	s.put("a", strings.Repeat("a", 2048))
 	s.Post("/buckets", "name", "Not_S3").Expect(400)
@@ -35,6 +36,7 @@ func TestBuckets(t *testing.T) {
 
 // TestOddNames takes each name through its life by the addresses that the pages have.
 func TestOddNames(t *testing.T) {
+	t.Parallel()
 	s := openSite(t, "docs", withHistory)
 	for i, name := range []string{
 		"<script>alert(1)</script>", `"><img src=x onerror=alert(1)>`, strings.Repeat("é", 512), "مرحبا/שלום.txt", "a\u202etxt.exe",
@@ -65,6 +67,7 @@ func TestOddNames(t *testing.T) {
 }
 
 func TestStoredContentNeverRuns(t *testing.T) {
+	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{})
 	const page = "<script>alert(1)</script>"
 	for stored, sent := range map[string]string{
@@ -85,6 +88,7 @@ func TestStoredContentNeverRuns(t *testing.T) {
 }
 
 func TestRangesAndPreviews(t *testing.T) {
+	t.Parallel()
 	s, content := openSite(t, "docs", client.BucketChange{}), randomText(3<<20)
 	s.put("big", content)
 	address := s.url("/content", "name", "big")
@@ -101,6 +105,7 @@ func TestRangesAndPreviews(t *testing.T) {
 }
 
 func TestSearch(t *testing.T) {
+	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{})
 	s.put("a/report[1].pdf", "12345", client.WithTags(client.Tags{"project": "apollo"}))
 	s.put("a/b/photo.jpg", "123")
@@ -128,6 +133,7 @@ func inParallel(t testing.TB, n int, fn func(i int) error) {
 }
 
 func TestPagesLeaveOutNothing(t *testing.T) {
+	t.Parallel()
 	const n = 105
 	s, ctx := openSite(t, "docs", withHistory), t.Context()
 	put := func(name string) error {
@@ -174,6 +180,7 @@ func TestPagesLeaveOutNothing(t *testing.T) {
 }
 
 func TestDeleteAndRename(t *testing.T) {
+	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{})
 	s.put("a", "old")
 	s.put("b", "b")
@@ -215,6 +222,7 @@ func (s *site) awaitJobs() {
 }
 
 func TestShare(t *testing.T) {
+	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{})
 	const name = "a b/two\nlines?.txt"
 	s.put(name, "shared")
@@ -233,6 +241,7 @@ func TestShare(t *testing.T) {
 }
 
 func TestKeyForOnePrefix(t *testing.T) {
+	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{TrashKeep: new(time.Hour), Versioning: client.VersioningEnabled})
 	_, err := s.Client.Put(t.Context(), "secret-bucket", "a", strings.NewReader("a"))
 	must(t, err)
@@ -243,7 +252,7 @@ func TestKeyForOnePrefix(t *testing.T) {
 	must(t, err)
 
 	key := s.as("all,history:docs/inbox/")
-	root := key.Get(key.link(key.Get("/buckets").Expect(200, "docs – –"), "/buckets/docs")).Expect(200, "Choose a folder")
+	root := key.Get(key.link(key.Get("/buckets").Expect(200, "docs versioning trash – –"), "/buckets/docs")).Expect(200, "Choose a folder")
 	key.Get(key.link(root, "prefix=inbox")).Expect(200, "own").ExpectNo("in the bucket")
 	key.Get(s.url("/object", "name", "inbox/own")).Expect(200, "Versions")
 	key.Get(key.link(key.Get(s.url("/trash")), "q=inbox")).Expect(200)

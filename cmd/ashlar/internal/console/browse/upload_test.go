@@ -32,6 +32,7 @@ func fetch(t *testing.T, address string) (*http.Response, string) {
 }
 
 func TestUploadInParts(t *testing.T) {
+	t.Parallel()
 	const part = 1<<20 + 7
 	s, content := openSite(t, "docs", client.BucketChange{}), randomText(3*part)
 	for _, step := range []struct {
@@ -69,6 +70,7 @@ func TestUploadInParts(t *testing.T) {
 }
 
 func TestUploadReplacesOnlyWhatWasShown(t *testing.T) {
+	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{})
 	first := s.put("a", "first")
 	for _, part := range []string{"new", "n"} {
@@ -88,6 +90,7 @@ func TestUploadReplacesOnlyWhatWasShown(t *testing.T) {
 }
 
 func TestUploadGuards(t *testing.T) {
+	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{QuotaBytes: new(int64(100))})
 	s.tryPart("id", "a", 2, 0, "abc").Expect(400)
 	s.tryPart("id", "a", -1, 0, "").Expect(400)
