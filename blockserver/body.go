@@ -6,6 +6,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
@@ -27,6 +28,7 @@ func (s *Server) readBody(ctx *fasthttp.RequestCtx, limit int) (*body, error) {
 	if declared > limit {
 		return nil, tooLarge(limit)
 	}
+	defer rpc.BeginSpan(ctx, trace.Client).End()
 	from := rpc.Body(ctx)
 	want, first := declared, min(declared, leaseSizes[1])
 	if declared < 0 {

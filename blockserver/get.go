@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -18,6 +19,7 @@ func (s *Server) getBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 	if err := s.checkPass(ctx, access.Read, h); err != nil {
 		return err
 	}
+	defer rpc.BeginSpan(ctx, trace.Disk).End()
 	block, err := s.store.Get(rpc.Context(ctx), h)
 	if err != nil {
 		return err
@@ -52,6 +54,7 @@ func (s *Server) headBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 	if err := s.checkPass(ctx, access.Read, h); err != nil {
 		return err
 	}
+	defer rpc.BeginSpan(ctx, trace.Disk).End()
 	block, err := s.store.Get(rpc.Context(ctx), h)
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -172,7 +173,9 @@ func (s *Server) storeAndReply(ctx *fasthttp.RequestCtx, r store.PutRequest, bod
 		}
 	}
 	s.metrics.received.Add(float64(len(r.Body)))
+	writing := rpc.BeginSpan(ctx, trace.Disk)
 	claim, err := s.store.Put(rpc.Context(ctx), r)
+	writing.End()
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ const (
 var Roles = trust.Table{
 	protocol.PathBlocks:       trust.Anybody,
 	protocol.PathBlocks + "/": trust.Anybody,
+	protocol.PathFailure:      trust.Anybody,
 	protocol.PathTouch:        trust.Anybody,
 
 	protocol.PathOrders:    trust.Meta,
@@ -32,5 +33,5 @@ var Roles = trust.Table{
 	// Health checks usually have no certificate.
 	pathHealth:  trust.Open,
 	pathReady:   trust.Open,
-	pathMetrics: trust.Anybody,
+	pathMetrics: trust.Anybody | trust.Metrics,
 }

@@ -319,6 +319,7 @@ func (s *Server) addRoutes() {
 	raw(pathHealth, "healthz", s.healthz)
 	raw(pathReady, "readyz", s.readyz)
 	raw(pathMetrics, "metrics", s.metrics.serve)
+	s.rpc.HandleFailureReports()
 	rpc.Handle(s.rpc, protocol.PathTouch, func(ctx context.Context, q *pb.TouchRequest) (answer *pb.TouchAnswer, err error) {
 		err = s.runMeasured("touch", func() error {
 			answer, err = s.touchBlocks(ctx, q)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -20,6 +21,7 @@ type touched struct {
 // (ENOENT, no other error), and as failed, with the error's kind, those with any other
 // error. If the request names no version, it is the highest one that the node has seen.
 func (s *Server) touchBlocks(ctx context.Context, q *pb.TouchRequest) (*pb.TouchAnswer, error) {
+	defer trace.Begin(ctx, trace.Disk).End()
 	if _, err := s.requireRegistration(); err != nil {
 		return nil, err
 	}

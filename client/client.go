@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/client/internal/cut"
 	"github.com/ashlar/ashlar/client/internal/meta"
+	"github.com/ashlar/ashlar/internal/repeats"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -121,6 +122,9 @@ type Client struct {
 	// room, it fetches nothing ahead.
 	putBudget *cut.Budget
 	getBudget *readBudget
+
+	// failures limits the reports of failed operations to the servers.
+	failures repeats.Limiter[protocol.Kind]
 
 	// pulling has a channel for each hash that a Pull is storing. It is closed at the end.
 	pulling sync.Map

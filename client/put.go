@@ -62,11 +62,12 @@ func (c *Client) applyPutOptions(bucket, name string, opts []Option) (options, e
 func (c *Client) runPut(ctx context.Context, bucket, name string, r io.Reader, o options) (Object, error) {
 	p := c.newPut(bucket, name, o, newSource(r))
 	defer p.uploaded()
+	ctx, own := follow(ctx)
 	obj, err := p.putContent(ctx, r)
 	if o.stats != nil {
 		*o.stats = p.counters.snapshot()
 	}
-	return obj, err
+	return obj, c.reportFailure(own, err)
 }
 
 // newPut begins to store an object. The caller ends that with uploaded.

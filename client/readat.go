@@ -38,6 +38,7 @@ func (r *Reader) ReadAt(p []byte, offset int64) (n int, err error) {
 		n = copy(want, r.inline[from:])
 	} else {
 		n, err = r.copyBlocks(want, from)
+		err = r.client.reportFailure(r.trace, err)
 	}
 	if err == nil && n < len(p) {
 		err = io.EOF

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/ashlar/ashlar/client/internal/blocks"
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -18,7 +19,9 @@ import (
 // meanwhile, the cluster keeps the old content until Close. Where it cannot, such as below feature
 // level 3, the Reader continues as long as the old blocks exist and then fails with ErrChanged.
 type Reader struct {
-	client   *Client
+	client *Client
+	// trace is nil if the read is part of a larger operation.
+	trace    *trace.Trace
 	bucket   string
 	name     string
 	options  options
@@ -81,13 +84,14 @@ func (c *Client) Get(ctx context.Context, bucket, name string, opts ...Option) (
 		return nil, err
 	}
 	r := &Reader{client: c, bucket: bucket, name: name, options: o, counters: counters{parent: &c.stats}}
+	ctx, r.trace = follow(ctx)
 	if r.ctx, r.cancel, err = c.openCall(ctx); err != nil {
 		return nil, err
 	}
 	defer c.calls.Done()
 	if err = r.openAndHold(); err != nil {
 		r.cancel(err)
-		return nil, err
+		return nil, c.reportFailure(r.trace, err)
 	}
 	r.share = c.getBudget.newShare(r)
 	r.mu.Lock()
@@ -319,14 +323,14 @@ func (r *Reader) loadCurrent() error {
 	f, err := r.awaitNextBlock()
 	if err != nil {
 		r.releaseBlock()
-		r.err = err
-		return err
+		r.err = r.client.reportFailure(r.trace, err)
+		return r.err
 	}
 	r.fetches = r.fetches[1:]
 	r.releaseBudget(f)
 	if f.err != nil {
 		r.releaseBlock()
-		r.err = f.err
+		r.err = r.client.reportFailure(r.trace, f.err)
 		return r.err
 	}
 	if !again {

@@ -62,7 +62,7 @@ func (r *Reader) followSeek() error {
 		r.memory.dropped = false
 		if i := slices.IndexFunc(r.fetches, func(f *fetch) bool { return f.extent.contains(r.at) }); i >= 0 {
 			r.discardFetches(i)
-		} else if r.err = r.jump(); r.err != nil {
+		} else if r.err = r.client.reportFailure(r.trace, r.jump()); r.err != nil {
 			return r.err
 		}
 	}

@@ -42,6 +42,10 @@ const (
 // MaxRequestID bounds a request id, in bytes.
 const MaxRequestID = 64
 
+// PathFailure is a path of metaservers and blockservers; POST. With it a client has the server log that the operation in
+// HeaderRequest has failed, with the error in HeaderKind.
+const PathFailure = "/v1/failure"
+
 // Paths of a blockserver. A block's own path is PathBlocks + "/" + 64 digits.
 const (
 	PathBlocks    = "/v1/blocks"

@@ -244,21 +244,11 @@ var cacheHeaders = []string{"Etag", "Last-Modified", "Cache-Control", "Expires"}
 // statusOf returns the status of an answer with this error.
 func statusOf(e *sigv4.Error) int { return cmp.Or(statuses[e.Code], http.StatusInternalServerError) }
 
-// logFault logs err, which the client gets as e, if it is a fault of the cluster or the gateway.
-func (q *request) logFault(e *sigv4.Error, err error) (logged bool) {
-	status := statusOf(e)
-	if status < http.StatusInternalServerError || status == http.StatusNotImplemented {
-		return false
-	}
-	q.gateway.cfg.Logger.Warn("an S3 request failed", "request", q.id, "operation", q.operation.name, "path", q.http.URL.Path, "code", e.Code, "err", err)
-	return true
-}
-
 // fail answers with an error.
 func (q *request) fail(err error) {
 	e := asS3(err)
 	status := statusOf(e)
-	q.logFault(e, err)
+	q.logFailure(e, err)
 	if q.keptAlive {
 		q.writeXML(status, q.describeError(e, err))
 		return

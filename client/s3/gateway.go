@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"runtime/debug"
@@ -16,6 +15,8 @@ import (
 	"github.com/ashlar/ashlar/client/s3/internal/legacy"
 	"github.com/ashlar/ashlar/client/s3/internal/recent"
 	"github.com/ashlar/ashlar/client/s3/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/repeats"
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -56,7 +57,7 @@ type Config struct {
 	// OnlyTrustedProxies ignores these headers of all others, even if TrustedProxies is empty. Without both, anybody may
 	// say that the scheme was https, which changes only the Location in their own response.
 	OnlyTrustedProxies bool
-	// Logger receives requests at Debug and faults of the cluster at Warn; nil means none.
+	// Logger receives requests at Debug, refusals at Info, and slow requests and faults of the cluster at Warn; nil means none.
 	Logger *slog.Logger
 	// Served is called after each request, if it is set. It must be safe for concurrent use.
 	Served func(Served)
@@ -84,6 +85,7 @@ type Gateway struct {
 	// watches ends with EndWatches.
 	watches    context.Context
 	endWatches context.CancelFunc
+	repeats    repeats.Limiter[incident]
 }
 
 // New returns a gateway to the cluster of cfg.Client, which must stay open.
@@ -136,6 +138,7 @@ type request struct {
 	http      *http.Request
 	answer    *answer
 	id        string
+	trace     trace.Trace
 	query     url.Values
 	bucket    string
 	name      string
@@ -198,9 +201,12 @@ func (g *Gateway) Refuse(w http.ResponseWriter, r *http.Request, err error) { g.
 // serve answers with refusal, unless it is nil.
 func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, refusal error) {
 	answer := g.beginAnswer(w, r)
+	q := &request{gateway: g, answer: answer}
+	q.trace.Start(r.Context())
 	// A handler must not change its request.
-	own := r.WithContext(r.Context())
-	q := &request{gateway: g, http: own, answer: answer, id: newRequestID()}
+	own := r.WithContext(&q.trace)
+	q.http, q.id = own, q.trace.ID()
+	answer.watch, q.body.watch = &q.trace.Stopwatch, &q.trace.Stopwatch
 	q.followProxy()
 	if r.ContentLength != 0 {
 		q.body.ReadCloser, own.Body = own.Body, &q.body
@@ -219,11 +225,13 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, refusal error) {
 		q.fail(err)
 	}
 	cut := q.finishAnswer(err, abort)
+	took := g.cfg.Now().Sub(begin)
+	q.logIfSlow(took)
 	if g.cfg.Served != nil {
-		g.cfg.Served(q.summarize(begin, err, cut))
+		g.cfg.Served(q.summarize(begin, took, err, cut))
 	}
 	if g.cfg.Logger.Enabled(r.Context(), slog.LevelDebug) {
-		g.cfg.Logger.Debug("request", "request", q.id, "operation", q.operation.name, "path", r.URL.Path, "took", g.cfg.Now().Sub(begin), "err", err)
+		g.cfg.Logger.Debug("request", "request", q.id, "operation", q.operation.name, "path", r.URL.Path, "took", took, "err", err)
 	}
 	if abort {
 		// A response without a length would otherwise look complete.
@@ -252,16 +260,6 @@ func (q *request) admitAndRun(refusal error) (err error) {
 		return err
 	}
 	return q.run()
-}
-
-// newRequestID returns 16 hexadecimal digits.
-func newRequestID() string {
-	var id [16]byte
-	bits := rand.Uint64()
-	for i := range id {
-		id[i] = "0123456789ABCDEF"[bits>>(4*i)&15]
-	}
-	return string(id[:])
 }
 
 func (q *request) run() error {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/s3/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/trace"
 )
 
 // A connection that is closed while a body arrives is reset. The client, or its proxy, then loses the response too
@@ -26,12 +27,14 @@ const (
 // countedBody counts the bytes of a body.
 type countedBody struct {
 	io.ReadCloser
+	watch *trace.Stopwatch
 	count int64
 	// ended: the body is complete, or its client has stalled.
 	ended bool
 }
 
 func (b *countedBody) Read(p []byte) (int, error) {
+	defer b.watch.Begin(trace.Client).End()
 	n, err := b.ReadCloser.Read(p)
 	b.count += int64(n)
 	b.ended = errors.Is(err, io.EOF) || errors.Is(err, os.ErrDeadlineExceeded)

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ashlar/ashlar/internal/trace"
 )
 
 const (
@@ -45,6 +47,7 @@ func (g *Gateway) beginAnswer(w http.ResponseWriter, r *http.Request) *answer {
 type answer struct {
 	http.ResponseWriter
 	control  *http.ResponseController
+	watch    *trace.Stopwatch
 	patience time.Duration
 	status   int
 	written  bool
@@ -83,6 +86,7 @@ func (a *answer) Write(p []byte) (int, error) {
 	if !a.written {
 		a.WriteHeader(cmp.Or(a.status, http.StatusOK))
 	}
+	defer a.watch.Begin(trace.Client).End()
 	sent := 0
 	for piece := range slices.Chunk(p, maxWrite) {
 		a.extendDeadline()
@@ -111,9 +115,11 @@ func (a *answer) isShort(method string) bool {
 func (q *request) finishAnswer(err error, abort bool) Cut {
 	a := q.answer
 	if a.failed == nil && a.sent > flushFrom {
+		span := a.watch.Begin(trace.Client)
 		if err := a.control.Flush(); !errors.Is(err, http.ErrNotSupported) {
 			a.failed = err
 		}
+		span.End()
 	}
 	incomplete := a.failed != nil || abort || a.isShort(q.http.Method) || q.keptAlive && q.ctx().Err() != nil
 	if !a.written || !incomplete {
@@ -131,7 +137,7 @@ func (q *request) finishAnswer(err error, abort bool) Cut {
 		// Players do this whenever somebody seeks.
 		cut, level = CutByClient, slog.LevelInfo
 	}
-	q.gateway.cfg.Logger.Log(context.Background(), level, "a response was cut short", "request", q.id, "cause", string(cut), "operation", q.operation.name, "path", clip(q.http.URL.Path),
+	q.gateway.repeats.Log(q.gateway.cfg.Logger, incident{q.operation.name, string(cut)}, level, "a response was cut short", "request", q.id, "cause", string(cut), "operation", q.operation.name, "path", clip(q.http.URL.Path),
 		"remote", q.http.RemoteAddr, "sent", a.sent, "length", first(a.Header(), "Content-Length"), "err", cmp.Or(a.failed, err))
 	return cut
 }

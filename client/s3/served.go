@@ -48,9 +48,9 @@ const maxText = 2 << 10
 func clip(text string) string { return text[:min(len(text), maxText)] }
 
 // summarize returns what the gateway has done. err is how the request ended.
-func (q *request) summarize(began time.Time, err error, cut Cut) Served {
+func (q *request) summarize(began time.Time, took time.Duration, err error, cut Cut) Served {
 	s := Served{
-		At: began, Took: q.gateway.cfg.Now().Sub(began), ID: q.id, Operation: q.operation.name, Bucket: clip(q.bucket), Status: q.answer.status, KeyID: q.keyID, Cut: cut, Received: q.body.count, Sent: q.answer.sent,
+		At: began, Took: took, ID: q.id, Operation: q.operation.name, Bucket: clip(q.bucket), Status: q.answer.status, KeyID: q.keyID, Cut: cut, Received: q.body.count, Sent: q.answer.sent,
 		Method: clip(q.http.Method), Path: clip(q.http.URL.Path), Remote: q.http.RemoteAddr, Agent: clip(q.http.UserAgent()),
 	}
 	if err != nil {

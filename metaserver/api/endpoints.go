@@ -5,6 +5,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
@@ -25,6 +26,7 @@ var endpoints = []endpoint{
 	forOperators(protocol.PathCursorList, (*API).cursorList),
 	// Each request of a batch is checked by itself. The line comes after those of its requests.
 	{path: protocol.PathBatch, roles: trust.Anybody, action: access.Connect, mount: (*API).mountBatch},
+	{path: protocol.PathFailure, roles: trust.Anybody, action: access.Connect, mount: func(_ *API, s *rpc.Server) { s.HandleFailureReports() }},
 
 	// Buckets and their trash.
 	forReaders(protocol.PathBucketGet, (*API).bucketGet, access.ListBucket, needsOfBucketGet),

@@ -138,6 +138,7 @@ func (a *API) Mount(s *rpc.Server) {
 	for _, e := range endpoints {
 		e.mount(a, s)
 	}
+	s.AllowWaiting(protocol.PathFeedRead)
 }
 
 func (a *API) mountBatch(s *rpc.Server) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -43,8 +44,9 @@ func (a *API) propose(ctx context.Context, cmd *record.Command) (*record.Result,
 	if err := a.cfg.WhyBehind(ctx, cmd); err != nil {
 		return nil, err
 	}
-	begun := time.Now()
+	begun, span := time.Now(), trace.Begin(ctx, trace.Raft)
 	res, err := a.cfg.Log.Propose(ctx, cmd)
+	span.End()
 	a.cfg.Metrics.proposal.Observe(time.Since(begun).Seconds())
 	if err != nil {
 		return nil, err
@@ -67,7 +69,9 @@ func resultError(res *record.Result) error {
 // view returns a view of the state at a consistency level, unless the client's key has ended or that state
 // does not allow its request. The caller closes it.
 func (a *API) view(ctx context.Context, level pb.Level, min *pb.Version) (state.View, error) {
+	span := trace.Begin(ctx, trace.Raft)
 	v, err := a.openView(ctx, level, min)
+	span.End()
 	if err != nil {
 		return nil, err
 	}

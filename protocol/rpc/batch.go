@@ -118,13 +118,13 @@ func (s *Server) answerOne(ctx context.Context, to *route, path string, body []b
 		return to.answer(ctx, body)
 	}()
 	if err != nil {
-		return s.failedOutcome(ctx, path, err)
+		return s.failedOutcome(ctx, to, path, err)
 	}
 	return &pb.BatchOutcome{Answer: answer}
 }
 
-func (s *Server) failedOutcome(ctx context.Context, path string, err error) *pb.BatchOutcome {
-	e := reportFailure(s, RequestID(ctx), path, err)
+func (s *Server) failedOutcome(ctx context.Context, to *route, path string, err error) *pb.BatchOutcome {
+	e := reportFailure(s, to, RequestID(ctx), path, err)
 	o := &pb.BatchOutcome{Kind: uint32(e.Kind), Detail: e.Detail, Leader: e.Leader, RequestId: RequestID(ctx)}
 	for _, h := range e.Refused {
 		o.Refused = append(o.Refused, h[:]...)

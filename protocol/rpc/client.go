@@ -131,6 +131,11 @@ func (c *Client) Call(ctx context.Context, addr, path string, req, ans Message) 
 // resp may be used only if the error is nil. Bodies are buffered whole, up to
 // ClientConfig.MaxAnswer.
 func (c *Client) Do(ctx context.Context, addr, path string, req *fasthttp.Request, resp *fasthttp.Response) error {
+	return c.send(ctx, addr, path, c.nextID(ctx, addr), req, resp)
+}
+
+// send is Do with the id of the request.
+func (c *Client) send(ctx context.Context, addr, path string, id []byte, req *fasthttp.Request, resp *fasthttp.Response) error {
 	if _, _, err := splitTarget([]byte(path)); err != nil {
 		return err
 	}
@@ -141,7 +146,6 @@ func (c *Client) Do(ctx context.Context, addr, path string, req *fasthttp.Reques
 	if err != nil {
 		return err
 	}
-	id := c.ids.next()
 	req.Header.SetHost(addr)
 	req.Header.SetRequestURI(path)
 	req.Header.SetBytesV(protocol.HeaderRequest, id)

@@ -32,6 +32,9 @@ const (
 	MinBodyRate = 64 << 10
 	// lingerBytes bounds how much of a refused request is read and discarded.
 	lingerBytes = 64 << 20
+	// reportBurst is how many reports of the same failure a server logs before it skips some. It is high because clients
+	// skip repeated failures already, and an id that they log should be in the server's log too.
+	reportBurst = 100
 	// maxProblem bounds the error body that the client reads.
 	maxProblem = 256 << 10
 )

@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -46,13 +47,14 @@ func checkRequestID(id []byte) error {
 }
 
 // requestContext adds to the server's context the request id, whether the body was JSON,
-// the connection that the request came from, and the client's key.
+// the connection that the request came from, the client's key, and the request's stopwatch.
 type requestContext struct {
 	context.Context
-	id   string
-	json bool
-	conn net.Conn
-	key  any
+	id    string
+	json  bool
+	conn  net.Conn
+	key   any
+	watch *trace.Stopwatch
 }
 
 type (
@@ -73,6 +75,8 @@ func (c *requestContext) Value(key any) any {
 		return c.conn
 	case keyKey:
 		return c.key
+	case trace.StopwatchKey:
+		return c.watch
 	}
 	return c.Context.Value(key)
 }
@@ -88,7 +92,7 @@ func (x *exchange) context() context.Context {
 		} else {
 			x.end = end
 		}
-		x.ctx, x.timed = &requestContext{timed, x.id, x.json, x.http.Conn(), x.key}, arrived
+		x.ctx, x.timed = &requestContext{timed, x.id, x.json, x.http.Conn(), x.key, &x.watch}, arrived
 	}
 	return x.ctx
 }

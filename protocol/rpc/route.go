@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -23,6 +24,8 @@ type route struct {
 	answer func(ctx context.Context, body []byte) ([]byte, error)
 	// roles has the roles that may use the route, if the server has TLS.
 	roles trust.Roles
+	// waits: see AllowWaiting.
+	waits bool
 }
 
 // routes finds the route of a raw path: an exact match, else the longest prefix.
@@ -92,7 +95,7 @@ func Handle[Q any, PQ interface {
 		}
 		req, f := PQ(new(Q)), bodyForm(h.ContentType(), len(body))
 		x.json = f == formJSON
-		end, err := s.decoding.begin(x.context(), x.sender, len(body))
+		end, err := x.beginDecoding(len(body))
 		if err != nil {
 			s.busy.Add(1)
 			return err
@@ -129,6 +132,14 @@ func Handle[Q any, PQ interface {
 		return encodeProtobuf(nil, answer)
 	}
 	s.routes.add(path, r)
+}
+
+// beginDecoding waits until the server has memory for the message in a body of this size.
+func (x *exchange) beginDecoding(size int) (end func(), err error) {
+	if size > smallBody {
+		defer x.watch.Begin(trace.Queue).End()
+	}
+	return x.server.decoding.begin(x.context(), x.sender, size)
 }
 
 // HandleRaw registers fn for every method on path, and for all paths below it if path

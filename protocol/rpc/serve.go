@@ -9,6 +9,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -41,6 +42,9 @@ type exchange struct {
 	sender Sender
 	// counted: the request counts as open for its sender.
 	counted bool
+	// route is nil until it is found.
+	route *route
+	watch trace.Stopwatch
 }
 
 type exchangeKey struct{}
@@ -65,6 +69,7 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 func (x *exchange) endRequest() {
 	x.server.inFlight.Add(-1)
 	x.uncount()
+	x.logIfSlow()
 	if x.server.conns.Stopping() {
 		x.http.SetConnectionClose() // the client must not use it for its next request
 	}
@@ -127,6 +132,7 @@ func (x *exchange) checkRequest() (*route, error) {
 	}
 	x.path, x.query = path, query
 	r := s.routes.find(path)
+	x.route = r
 	if err := x.checkPage(r); err != nil {
 		return nil, err
 	}
@@ -251,19 +257,16 @@ func (s *Server) checkCluster(claimed []byte) error {
 
 // writeError answers with err.
 func (x *exchange) writeError(err error) {
-	e := reportFailure(x.server, x.id, x.path, err)
+	e := reportFailure(x.server, x.route, x.id, x.path, err)
 	writeProblem(x.http, e, statusOf(err, e), x.id)
 	x.refused = true
 }
 
-// reportFailure returns the error that the client gets for err. It logs what the client must not get, and counts
-// refusals.
-func reportFailure[P string | []byte](s *Server, id string, path P, err error) *protocol.Error {
+// reportFailure returns the error that the client gets for err. It logs the failure, and counts refusals.
+func reportFailure[P string | []byte](s *Server, r *route, id string, path P, err error) *protocol.Error {
 	s.cfg.Refused.Count(err)
 	e := errorForClient(err)
-	if e.Kind == protocol.Internal {
-		s.cfg.Logger.Error("request failed", "request", id, "path", string(path), "error", err)
-	}
+	logFailure(s, r, id, path, e, err)
 	return e
 }
 

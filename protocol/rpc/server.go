@@ -15,6 +15,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/repeats"
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -86,6 +88,12 @@ type Server struct {
 	base context.Context
 	cut  context.CancelFunc
 
+	// repeats limits the log's lines about requests, and reports those about the reports of clients.
+	repeats repeats.Limiter[incident]
+	reports repeats.Limiter[string]
+	// slow is trace.Slow, except in tests.
+	slow time.Duration
+
 	requests, busy, panics, malformed atomic.Uint64
 	inFlight                          atomic.Int64
 
@@ -96,7 +104,8 @@ type Server struct {
 
 // NewServer returns a server that does not listen yet.
 func NewServer(cfg ServerConfig) *Server {
-	s := &Server{cfg: cfg.withDefaults(), ids: newRequestIDs(), arriving: NewShare("bytes of large requests", maxArriving), decoding: newDecoding()}
+	s := &Server{cfg: cfg.withDefaults(), ids: newRequestIDs(), arriving: NewShare("bytes of large requests", maxArriving), decoding: newDecoding(), slow: trace.Slow}
+	s.reports.Burst = reportBurst
 	s.open = NewShare("requests in progress", int64(s.cfg.Concurrency))
 	s.base, s.cut = context.WithCancel(context.Background())
 	s.routes.exact, s.routes.roles = map[string]*route{}, s.cfg.Roles

@@ -62,7 +62,7 @@ func (x *exchange) findSender(r *route) Sender {
 	}
 	if secured, ok := carrierOf(x.http.Conn()).(*trust.Conn); ok {
 		switch secured.Name().Role {
-		case trust.Client:
+		case trust.Client, trust.Metrics:
 			return Sender{certificate: secured.ID()}
 		case trust.Meta, trust.Block, trust.Admin:
 			return Sender{}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -97,6 +98,7 @@ func (x *exchange) wholeBody(r *route) (body []byte, reserved int64, err error) 
 		x.server.busy.Add(1)
 		return nil, 0, err
 	}
+	defer x.watch.Begin(trace.Client).End()
 	n := 0
 	if declared >= 0 {
 		body = make([]byte, declared)

@@ -62,7 +62,7 @@ func (c *Conn) Has(roles Roles) bool {
 
 // checkCertificate returns Unauthorized unless the client has sent a valid certificate.
 func (c *Conn) checkCertificate() error {
-	if used := c.source.used.Load(); !c.judged || c.judgedBy != used && c.source.endsLogins.Load() && c.peer.Role&(Client|Admin) != 0 {
+	if used := c.source.used.Load(); !c.judged || c.judgedBy != used && c.source.endsLogins.Load() && c.peer.Role&(Client|Admin|Metrics) != 0 {
 		c.judgedBy = used
 		c.peer, c.stranger = c.source.judge(c.ConnectionState().PeerCertificates)
 		if c.judged = true; c.stranger == nil {

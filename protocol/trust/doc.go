@@ -8,8 +8,8 @@
 //
 // This is the form of SPIFFE, so cert-manager, Vault's PKI and openssl can all issue it, and an
 // authority can restrict who gets which name. CLUSTER is a name that the user chooses. Both sides
-// must have the same one, so clusters can share an authority. ROLE is one of [Meta], [Block], [Admin]
-// and [Client]. With ID, a server's certificate is for the one server that has this id.
+// must have the same one, so clusters can share an authority. ROLE is one of [Meta], [Block], [Admin],
+// [Client] and [Metrics]. With ID, a server's certificate is for the one server that has this id.
 //
 // A [Source] reads the files, and reads them again when they have changed. It has a method for
 // each side of a connection:

@@ -21,8 +21,10 @@ const (
 	Admin
 	// Client is a program that reads and writes objects.
 	Client
+	// Metrics is a monitoring system. It may only read metrics.
+	Metrics
 
-	// Anybody means that a certificate of this cluster is enough, with any role.
+	// Anybody means that a certificate of this cluster is enough, with any role but Metrics.
 	Anybody = Meta | Block | Admin | Client
 	// Open means that no certificate is needed.
 	Open Roles = 1 << 7
@@ -32,7 +34,7 @@ const (
 var words = []struct {
 	role Roles
 	word string
-}{{Meta, "meta"}, {Block, "block"}, {Admin, "admin"}, {Client, "client"}}
+}{{Meta, "meta"}, {Block, "block"}, {Admin, "admin"}, {Client, "client"}, {Metrics, "metrics"}}
 
 // String returns the roles in words, for example "meta or admin".
 func (r Roles) String() string {
@@ -67,7 +69,7 @@ const (
 	// folder is the beginning of the path in our names.
 	folder = "/ashlar/"
 	// form is the form of a name, for people.
-	form = "URI:spiffe://CLUSTER/ashlar/ROLE or URI:spiffe://CLUSTER/ashlar/ROLE/ID, with the role meta, block, admin or client"
+	form = "URI:spiffe://CLUSTER/ashlar/ROLE or URI:spiffe://CLUSTER/ashlar/ROLE/ID, with the role meta, block, admin, client or metrics"
 )
 
 // nameOf returns the name in cert. It returns Unauthorized if there is none, or more than one.
@@ -107,7 +109,7 @@ func ParseRole(name string) (Roles, error) {
 			return w.role, nil
 		}
 	}
-	return 0, protocol.Errorf(protocol.InvalidArgument, "there is no role %s; the roles are meta, block, admin and client", protocol.Quote(name))
+	return 0, protocol.Errorf(protocol.InvalidArgument, "there is no role %s; the roles are meta, block, admin, client and metrics", protocol.Quote(name))
 }
 
 // URI returns the name as certificates have it.

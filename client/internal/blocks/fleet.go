@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/client/internal/meta"
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -142,6 +143,9 @@ func (f *Fleet) sendRequest(ctx context.Context, l *layout, n protocol.NodeID, p
 	node, ok := l.nodes[n]
 	if !ok {
 		return protocol.Errorf(protocol.Unavailable, "node %d is not in the layout", n)
+	}
+	if !req.Header.IsPut() { // Store counts only the time until a quorum has answered
+		defer trace.Begin(ctx, trace.Blockservers).End()
 	}
 	size = max(size, 0)
 	timed, cancel := context.WithTimeout(ctx, f.cfg.ExchangeTimeout+time.Duration(size/rpc.MinBodyRate)*time.Second)

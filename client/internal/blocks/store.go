@@ -14,6 +14,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/internal/meta"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -81,7 +82,8 @@ type delivery struct {
 // must hold p.
 func (f *Fleet) Store(ctx context.Context, p *Parcel, u protocol.Version, need Need, late func(protocol.Claim)) ([]protocol.Claim, error) {
 	d := &delivery{fleet: f, parcel: p, version: u, need: need}
-	d.ctx, d.cancel = context.WithCancel(f.ctx)
+	d.ctx, d.cancel = context.WithCancel(trace.Carry(f.ctx, ctx))
+	defer trace.Begin(ctx, trace.Blockservers).End()
 	unlink := context.AfterFunc(ctx, d.cancel)
 	begun := time.Now()
 	for round := range maxRounds {

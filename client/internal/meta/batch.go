@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -99,7 +101,7 @@ func (b *batcher) call(ctx context.Context, to target, req, ans rpc.Message) err
 	if b.calls.Add(1) == 1 || !mayBatch(to.path, req) {
 		return to.callAlone(ctx, b.next, req, ans)
 	}
-	mine := &batched{req: req, done: make(chan struct{})}
+	mine := &batched{req: req, done: make(chan struct{}), traced: b.touch(ctx, to.addr)}
 	switch b.addToBatch(to, mine) {
 	case sendAlone:
 		return to.callAlone(ctx, b.next, req, ans)
@@ -117,6 +119,18 @@ func (b *batcher) call(ctx context.Context, to target, req, ans rpc.Message) err
 		return protocol.Errorf(protocol.UnknownOutcome, "the answer cannot be decoded: %w", err)
 	}
 	return nil
+}
+
+// touch tells the operation of ctx that it uses the server at addr, because a batch has an id of its own. It reports
+// whether there is such an operation.
+func (b *batcher) touch(ctx context.Context, addr string) bool {
+	t := trace.Of(ctx)
+	via, reports := b.next.(trace.Reporter)
+	if t == nil || !reports {
+		return false
+	}
+	t.Touch(addr, via)
+	return true
 }
 
 // decodeOwn decodes data into ans. Nobody else may use data, because the content of a small object stays there: it
@@ -251,7 +265,14 @@ func (b *batcher) exchange(e *batch) {
 		return
 	}
 	var ans pb.BatchAnswer
-	err := b.next.Call(e.ctx, e.to.addr, protocol.PathBatch, &e.request, &ans)
+	ctx := e.ctx
+	if !slices.ContainsFunc(e.members, func(r *batched) bool { return !r.traced }) {
+		// Each member reports its own failure, so the server need not log refusals.
+		var all trace.Trace
+		all.Start(ctx)
+		ctx = &all
+	}
+	err := b.next.Call(ctx, e.to.addr, protocol.PathBatch, &e.request, &ans)
 	switch {
 	case protocol.KindOf(err) == protocol.NotFound:
 		b.mu.Lock()
@@ -304,6 +325,8 @@ func (e *batch) stopWaiting() {
 // batched is one request of a batch.
 type batched struct {
 	req rpc.Message
+	// traced: it is part of a trace.Trace.
+	traced bool
 	// done is closed when answer and err are set.
 	done   chan struct{}
 	answer []byte

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -222,6 +223,7 @@ func (g *Group) Read(ctx context.Context, path string, req, ans rpc.Message) err
 // callUntilAnswered sends req until a server answers it. With an error, unknown reports
 // that some attempt may have been executed or may still be.
 func (g *Group) callUntilAnswered(ctx context.Context, path string, req, ans rpc.Message) (err error, unknown bool) {
+	defer trace.Begin(ctx, trace.Metaservers).End()
 	w := g.newWalk()
 	p := g.newPatience()
 	var last error

@@ -1,0 +1,49 @@
+package s3
+
+import (
+	"log/slog"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client/s3/internal/sigv4"
+	"github.com/ashlar/ashlar/internal/trace"
+)
+
+// slowRate is the throughput below which the transfer of a large body counts as slow, in bytes per second.
+const slowRate = 10 << 20
+
+// incident is what lines of the log have in common if they repeat each other.
+type incident struct{ operation, what string }
+
+// logFailure logs err, which the client gets as e, and has the servers that the request has used log its id too. It
+// reports whether err is a fault of the cluster or the gateway.
+func (q *request) logFailure(e *sigv4.Error, err error) (isFault bool) {
+	status, level, message := statusOf(e), slog.LevelInfo, "an S3 request was refused"
+	switch {
+	case status >= http.StatusInternalServerError && status != http.StatusNotImplemented:
+		isFault, level, message = true, slog.LevelWarn, "an S3 request failed"
+	case status == http.StatusNotModified, status == http.StatusNotFound && q.http.Method == http.MethodHead:
+		return false // these are the answers that the client has asked for
+	}
+	g := q.gateway
+	if g.repeats.Log(g.cfg.Logger, incident{q.operation.name, e.Code}, level, message,
+		"request", q.id, "operation", q.operation.name, "path", clip(q.http.URL.Path), "code", e.Code, "servers", strings.Join(q.trace.Servers(), ","), "err", err) {
+		go q.trace.Report(e.Code)
+	}
+	return isFault
+}
+
+// logIfSlow logs a slow request with where its time went. A slow client or a large body alone does not make it slow.
+func (q *request) logIfSlow(took time.Duration) {
+	if took < trace.Slow || q.streams {
+		return
+	}
+	size := q.body.count + q.answer.sent
+	if took-q.trace.Spent(trace.Client) < trace.Slow+time.Duration(size/slowRate)*time.Second {
+		return
+	}
+	q.gateway.repeats.Log(q.gateway.cfg.Logger, incident{q.operation.name, "slow"}, slog.LevelWarn, "slow S3 request",
+		"request", q.id, "operation", q.operation.name, "path", clip(q.http.URL.Path), "bytes", size, "servers", strings.Join(q.trace.Servers(), ","),
+		"took", took.Round(time.Millisecond), q.trace.Explain(took))
+}

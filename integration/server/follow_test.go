@@ -1,0 +1,146 @@
+package server
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"math/bits"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/repeats"
+	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust/join"
+)
+
+// Each put here fails only at its end, when three blockservers have done their part without an error.
+func TestARequestCanBeFollowed(t *testing.T) {
+	tier.Need(t, tier.Full)
+	m := NewMachine(t, ashlar, nil)
+	started := m.Start("one", "two", "three", "--log-format", "json")
+	awaitStatus(m, "three copies", func(s status) bool { return s.hasCopies(3) })
+	gateway := m.S3(started, started.Key())
+	m.Run("put", "start1.out", "docs/taken")
+	var delayed atomic.Bool
+	sdk, err := client.Open(t.Context(), client.Config{
+		Endpoints: started.Endpoints, TLS: join.Names(filepath.Join(m.Dir, "one", "login.pem")),
+		WrapConn: func(c net.Conn) net.Conn { return &delayedConn{c, t, &delayed} },
+	})
+	must(t, err)
+	t.Cleanup(func() { _ = sdk.Close() })
+
+	t.Run("S3", func(t *testing.T) {
+		wrongDigest := http.Header{"Content-Md5": {"1B2M2Y8AsgTpgAmY7PhCfg=="}}
+		a, err := gateway.Do(t.Context(), s3test.Request{Method: http.MethodPut, Path: "/docs/new", Header: wrongDigest, Body: randomBytes(24 << 20)})
+		must(t, err)
+		id := findMatch(t, string(a.Body), `BadDigest.*<RequestId>(\w+)<`)
+		awaitLogged(t, m, id, map[string]int{"": 1, "blockserver": 3})
+	})
+	t.Run("SDK", func(t *testing.T) {
+		_, err := sdk.Put(t.Context(), "docs", "taken", bytes.NewReader(randomBytes(1<<20)), client.IfAbsent())
+		awaitLogged(t, m, protocol.AsError(err).RequestID, map[string]int{"metaserver": 1, "blockserver": 3})
+	})
+	t.Run("command", func(t *testing.T) {
+		must(t, os.WriteFile(filepath.Join(m.Dir, "file"), randomBytes(1<<20), 0o600))
+		_, err := m.Try("put", "file", "docs/taken", "--if-absent")
+		awaitLogged(t, m, findMatch(t, fmt.Sprint(err), `\(request (\S+)\)`), map[string]int{"metaserver": 1, "blockserver": 3})
+		_, err = m.Try("stat", "docs/missing")
+		awaitLogged(t, m, findMatch(t, fmt.Sprint(err), `\(request (\S+)\)`), map[string]int{"metaserver": 1})
+	})
+	t.Run("repeated", func(t *testing.T) {
+		begun := time.Now()
+		for i := range 200 {
+			_, err := gateway.Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: fmt.Sprint("/docs/missing", i)})
+			must(t, err)
+		}
+		most := repeats.DefaultBurst + bits.Len(uint(time.Since(begun)/time.Second))
+		count := func() int { return strings.Count(m.Log(), `"path":"/docs/missing`) }
+		wait.Until(t, "the first failures are logged", func() bool { return count() >= repeats.DefaultBurst })
+		if count() > most {
+			t.Errorf("200 failures have %d lines", count())
+		}
+	})
+	t.Run("slow", func(t *testing.T) {
+		var log bytes.Buffer
+		key := s3.OneKey{ID: "id", Secret: "secret"}
+		handler, err := s3.New(s3.Config{Client: sdk, Keys: key, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		must(t, err)
+		own := httptest.NewServer(handler)
+		c, get := &s3test.Client{Endpoint: own.URL, Key: key}, s3test.Request{Method: http.MethodGet, Path: "/docs/taken"}
+		_, err = c.Do(t.Context(), get) // a handshake has too many writes to delay each
+		must(t, err)
+		delayed.Store(true)
+		a, err := c.Do(t.Context(), get)
+		delayed.Store(false)
+		own.Close()
+		must(t, err)
+		spent, err := time.ParseDuration(findMatch(t, log.String(), `slow S3 request" request=`+a.Header.Get("X-Amz-Request-Id")+` .* in\.metaservers=(\S+)`))
+		if err != nil || spent < trace.Slow {
+			t.Errorf("%v in %s", err, &log)
+		}
+		t.Log(&log)
+	})
+}
+
+// delayedConn is a network on which each request is slow while delayed is set.
+type delayedConn struct {
+	net.Conn
+	t       *testing.T
+	delayed *atomic.Bool
+}
+
+func (c *delayedConn) Write(p []byte) (int, error) {
+	if c.delayed.Load() {
+		sleep.For(c.t.Context(), trace.Slow)
+	}
+	return c.Conn.Write(p)
+}
+
+func randomBytes(n int) []byte {
+	content := make([]byte, n)
+	_, _ = rand.Read(content)
+	return content
+}
+
+func findMatch(t *testing.T, text, pattern string) string {
+	t.Helper()
+	found := regexp.MustCompile(pattern).FindStringSubmatch(text)
+	if found == nil {
+		t.Fatalf("%s is not in:\n%s", pattern, text)
+	}
+	return found[1]
+}
+
+// awaitLogged waits until so many servers of each role have logged id. The role of the gateway is "".
+func awaitLogged(t *testing.T, m *Machine, id string, least map[string]int) {
+	t.Helper()
+	for role, n := range least {
+		wait.Until(t, fmt.Sprintf("%d servers of the role %q log %s", n, role, id), func() bool {
+			disks := map[string]bool{}
+			for text := range strings.Lines(m.Log()) {
+				var line struct{ Request, Server, Disk string }
+				if json.Unmarshal([]byte(text), &line) == nil && line.Request == id && id != "" && line.Server == role {
+					disks[line.Disk] = true
+				}
+			}
+			return len(disks) >= n
+		})
+	}
+}

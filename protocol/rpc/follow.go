@@ -1,0 +1,103 @@
+package rpc
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust"
+)
+
+// incident is what lines of the log have in common if they repeat each other.
+type incident struct {
+	route *route
+	// what is the kind of an error, the code of a report, or "" for a slow request.
+	what string
+}
+
+// logFailure logs that a request to r, which may be nil, was answered with e because of err.
+func logFailure[P string | []byte](s *Server, r *route, id string, path P, e *protocol.Error, err error) {
+	level := levelOf(e.Kind, trace.IsPart(id))
+	if r != nil && r.roles == trust.Open && e.Kind != protocol.Internal {
+		level = slog.LevelDebug // health checks ask all the time
+	}
+	if s.cfg.Logger.Enabled(s.base, level) {
+		s.repeats.Log(s.cfg.Logger, incident{r, e.Kind.String()}, level, "request failed", "request", id, "path", string(path), "error", err)
+	}
+}
+
+// levelOf returns the level of a failure in the log. reported means that the client will say so if the failure reaches
+// its user. Many refusals do not, such as that of a lookup before a put.
+func levelOf(kind protocol.Kind, reported bool) slog.Level {
+	switch kind {
+	case protocol.Internal:
+		return slog.LevelError
+	case protocol.Disk, protocol.Corrupt, protocol.Full:
+		return slog.LevelWarn
+	case protocol.NotLeader, protocol.TicketRefused, protocol.ClaimsRefused:
+		return slog.LevelDebug // clients go on by themselves
+	}
+	if status := kind.HTTPStatus(); reported && status < http.StatusInternalServerError && status != http.StatusTooManyRequests {
+		return slog.LevelDebug
+	}
+	return slog.LevelInfo
+}
+
+// logIfSlow logs a slow request with where its time went. Requests of servers and operators may take long by design.
+func (x *exchange) logIfSlow() {
+	took, r := time.Since(x.http.Time()), x.route
+	if took < x.server.slow || r == nil || r.waits || r.roles&trust.Client == 0 {
+		return
+	}
+	x.server.repeats.Log(x.server.cfg.Logger, incident{route: r}, slog.LevelWarn, "slow request",
+		"request", x.id, "path", string(x.path), "from", x.http.RemoteAddr().String(), "took", took.Round(time.Millisecond), x.watch.Explain(took))
+}
+
+// AllowWaiting declares that requests to a registered path wait on purpose, so they are not logged as slow.
+func (s *Server) AllowWaiting(path string) { s.routes.getRegistered(path).waits = true }
+
+// HandleFailureReports registers protocol.PathFailure.
+func (s *Server) HandleFailureReports() {
+	s.routes.add(protocol.PathFailure, &route{post: true, maxBody: 1, serve: func(x *exchange) error {
+		code := x.http.Request.Header.Peek(protocol.HeaderKind)
+		if len(code) == 0 || checkRequestID(code) != nil {
+			return protocol.Errorf(protocol.InvalidArgument, "%s names the error in one word of up to %d bytes", protocol.HeaderKind, protocol.MaxRequestID)
+		}
+		s.reports.Log(s.cfg.Logger, string(code), slog.LevelInfo, "a client reports that its request failed",
+			"request", x.id, "code", string(code), "from", x.http.RemoteAddr().String())
+		x.http.SetStatusCode(fasthttp.StatusNoContent)
+		return nil
+	}})
+}
+
+// ReportFailure makes the server at addr log that the operation with this id has failed. code names the error in one
+// word. Nothing depends on it, and a server of an earlier release refuses it, so there is no error.
+func (c *Client) ReportFailure(ctx context.Context, addr, id, code string) {
+	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
+	defer fasthttp.ReleaseRequest(req)
+	defer fasthttp.ReleaseResponse(resp)
+	req.Header.SetMethod(fasthttp.MethodPost)
+	req.Header.Set(protocol.HeaderKind, code)
+	_ = c.send(ctx, addr, protocol.PathFailure, []byte(id), req, resp)
+}
+
+// nextID returns the id of a request to addr.
+func (c *Client) nextID(ctx context.Context, addr string) []byte {
+	if t := trace.Of(ctx); t != nil {
+		return t.NextRequest(addr, c)
+	}
+	return c.ids.next()
+}
+
+// BeginSpan begins a span in the time of a HandleRaw request.
+func BeginSpan(ctx *fasthttp.RequestCtx, p trace.Phase) trace.Span {
+	if x, ok := ctx.UserValue(exchangeKey{}).(*exchange); ok {
+		return x.watch.Begin(p)
+	}
+	return trace.Span{}
+}

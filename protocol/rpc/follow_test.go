@@ -1,0 +1,103 @@
+package rpc
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/trace"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/trust"
+)
+
+// sharedLog is a log that a test reads while a server writes it.
+type sharedLog struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *sharedLog) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+// take returns the lines since the last call.
+func (l *sharedLog) take() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	defer l.text.Reset()
+	return l.text.String()
+}
+
+func newLoggingServer(roles trust.Table) (*Server, *sharedLog) {
+	log := &sharedLog{}
+	return NewServer(ServerConfig{Roles: roles, Logger: slog.New(slog.NewTextHandler(log, nil))}), log
+}
+
+func TestFailuresAreLoggedWithTheirID(t *testing.T) {
+	s, log := newLoggingServer(nil)
+	handleError(s, "/missing", protocol.Errorf(protocol.NotFound, "no such object"))
+	handleError(s, "/full", protocol.Errorf(protocol.Full, "no space"))
+	s.HandleFailureReports()
+	// A server of an earlier release has no path for reports.
+	earlier, _ := newLoggingServer(nil)
+	Handle(earlier, "/echo", echo)
+	addr, earlierAddr, c := startServer(t, s), startServer(t, earlier), newTestClient(t, ClientConfig{})
+	call := func(ctx context.Context, addr, path string) error {
+		return c.Call(ctx, addr, path, &pb.PrepareRequest{}, &pb.PrepareAnswer{})
+	}
+
+	e := wantKind(t, call(t.Context(), addr, "/missing"), protocol.NotFound)
+	if got := log.take(); !strings.Contains(got, "request="+e.RequestID+" ") {
+		t.Errorf("%v is logged as %q", e, got)
+	}
+
+	var op trace.Trace
+	op.Start(t.Context())
+	if err := call(&op, earlierAddr, "/echo"); err != nil {
+		t.Fatal(err)
+	}
+	wantKind(t, call(&op, addr, "/missing"), protocol.NotFound)
+	if got := log.take(); got != "" {
+		t.Errorf("a refusal that may reach no user is logged: %s", got)
+	}
+	wantKind(t, call(&op, addr, "/full"), protocol.Full)
+	if got := log.take(); !strings.Contains(got, `WARN msg="request failed" request=`+op.ID()+".3 ") {
+		t.Errorf("a fault is logged as %q", got)
+	}
+	op.Report("NoSuchKey")
+	if got := log.take(); strings.Count(got, "request="+op.ID()+" code=NoSuchKey") != 1 {
+		t.Errorf("a report is logged as %q", got)
+	}
+	op.Report("two words")
+	if got := log.take(); strings.Contains(got, "two words") {
+		t.Errorf("a client writes its own text to the log: %s", got)
+	}
+}
+
+func TestSlowRequestsAreLogged(t *testing.T) {
+	s, log := newLoggingServer(trust.Table{"/commit": trust.Anybody, "/poll": trust.Anybody, "/orders": trust.Meta})
+	s.slow = staleAfter
+	for path := range s.cfg.Roles {
+		Handle(s, path, func(ctx context.Context, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
+			defer trace.Begin(ctx, trace.Raft).End()
+			sleep.For(ctx, s.slow)
+			return echo(ctx, q)
+		})
+	}
+	s.AllowWaiting("/poll")
+	addr, c := startServer(t, s), newTestClient(t, ClientConfig{})
+	for path := range s.cfg.Roles {
+		if err := c.Call(t.Context(), addr, path, &pb.PrepareRequest{}, &pb.PrepareAnswer{}); err != nil {
+			t.Fatal(err)
+		}
+		if got := log.take(); (path == "/commit") != strings.Contains(got, " in.raft=") {
+			t.Errorf("%s is logged as %q", path, got)
+		}
+	}
+}
