@@ -6,6 +6,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/protocol"
@@ -80,6 +82,9 @@ type Config struct {
 	ScrubWithin time.Duration
 	// Logger may be nil.
 	Logger *slog.Logger
+	// OtherMetrics, if it is set, returns metrics to serve with those of the node, or nil. Their names must differ from
+	// the node's.
+	OtherMetrics func() prometheus.Gatherer
 	// OnReady, if it is set, is called by [Run] when [Server.Ready] is closed.
 	OnReady func()
 	// TLS names the files of a certificate with the role block. Without them, the node does

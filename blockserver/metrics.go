@@ -14,7 +14,9 @@ import (
 
 // metrics are the node's counters, in a registry of their own.
 type metrics struct {
-	registry  *prometheus.Registry
+	registry *prometheus.Registry
+	// beside is Config.OtherMetrics.
+	beside    func() prometheus.Gatherer
 	requests  *prometheus.CounterVec
 	duration  *prometheus.HistogramVec
 	received  prometheus.Counter
@@ -31,7 +33,7 @@ func newMetrics(s *Server) *metrics {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 	}
 	m := &metrics{
-		registry: prometheus.NewRegistry(),
+		registry: prometheus.NewRegistry(), beside: s.cfg.OtherMetrics,
 		requests: counters("ashlar_blockserver_requests_total", "Requests by request (label verb) and outcome (ok or the kind of error).", "verb", "outcome"),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "ashlar_blockserver_request_duration_seconds", Help: "Time from receiving a request's headers until the answer is ready to be sent.",
@@ -60,12 +62,21 @@ func outcome(err error) string {
 	return protocol.KindOf(err).String()
 }
 
+func (m *metrics) gatherer() prometheus.Gatherer {
+	if m.beside != nil {
+		if others := m.beside(); others != nil {
+			return prometheus.Gatherers{m.registry, others}
+		}
+	}
+	return m.registry
+}
+
 // serve answers GET /metrics in the text format of Prometheus.
 func (m *metrics) serve(ctx *fasthttp.RequestCtx) error {
 	if err := checkMethod(ctx, "GET", fasthttp.MethodGet); err != nil {
 		return err
 	}
-	families, err := m.registry.Gather()
+	families, err := m.gatherer().Gather()
 	if err != nil {
 		return protocol.Errorf(protocol.Internal, "gather metrics: %w", err)
 	}
@@ -101,6 +112,8 @@ var (
 	quarantinedDesc  = newGauge("ashlar_blockserver_disk_quarantined_blocks", "Bad block files that the blockserver has moved aside on the disk.", "disk")
 	acksDesc         = newGauge("ashlar_blockserver_disk_acknowledgements_total", "Acknowledgements that the disk has made since it was formatted.", "disk")
 	lostLinesDesc    = newGauge("ashlar_blockserver_log_lines_lost", "Lines of this server's log that could not be written, since it started.")
+	lostTotalDesc    = newGauge("ashlar_blockserver_log_lines_lost_total", "Lines of this server's log that could not be written.")
+	expiryDesc       = newGauge("ashlar_blockserver_certificate_expiry_timestamp_seconds", "When a certificate ends, in Unix seconds: that of the server, or of its ca.", "certificate")
 	fullDesc         = newGauge("ashlar_blockserver_disk_full", "1 while the disk accepts no new blocks from clients, else 0. This begins at the high watermark, or without free inodes, and ends below the low watermark.", "disk")
 	verifiedDesc     = newGauge("ashlar_blockserver_scrub_files_total", "Block files that the scrub has verified since the disk was formatted.", "disk")
 	badDesc          = newGauge("ashlar_blockserver_scrub_bad_total", "Copies found to be bad since the disk was formatted, by the scrub or when they were read.", "disk")
@@ -136,6 +149,10 @@ func (c state) Collect(out chan<- prometheus.Metric) {
 		lost = h.Lost()
 	}
 	send(lostLinesDesc, prometheus.GaugeValue, float64(lost))
+	send(lostTotalDesc, prometheus.CounterValue, float64(lost))
+	for which, end := range c.s.cfg.trust.Expiries() {
+		send(expiryDesc, prometheus.GaugeValue, float64(end.Unix()), which)
+	}
 	send(missingDesc, prometheus.GaugeValue, float64(len(c.s.store.MissingDisks())))
 	scrubbed := c.s.scrub.Status()
 	for i, d := range c.s.store.Disks() {

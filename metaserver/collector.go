@@ -3,6 +3,7 @@ package metaserver
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -24,6 +25,16 @@ type gauge struct {
 	value      float64
 }
 
+// releasedAsGauges only grow. Each has a twin that is a counter, with _total after its name.
+var releasedAsGauges = []string{"ashlar_meta_connections_refused", "ashlar_meta_requests_refused", "ashlar_meta_leadership_handed_over", "ashlar_meta_log_lines_lost"}
+
+func (g gauge) send(out chan<- prometheus.Metric) {
+	out <- prometheus.MustNewConstMetric(prometheus.NewDesc(g.name, g.help, nil, nil), prometheus.GaugeValue, g.value)
+	if slices.Contains(releasedAsGauges, g.name) {
+		out <- prometheus.MustNewConstMetric(prometheus.NewDesc(g.name+"_total", g.help, nil, nil), prometheus.CounterValue, g.value)
+	}
+}
+
 // lostLinesGauge returns how many lines of this server's log could not be written; 0 if the
 // log's handler does not count them.
 func (c collector) lostLinesGauge() gauge {
@@ -40,9 +51,12 @@ func (c collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect sends the current values.
 func (c collector) Collect(out chan<- prometheus.Metric) {
-	for _, g := range slices.Concat(c.groupGauges(), c.clients(), c.fitnessGauges(), []gauge{c.lostLinesGauge()}, c.findingGauges(), c.counterGauges()) {
-		desc := prometheus.NewDesc(g.name, g.help, nil, nil)
-		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, g.value)
+	for _, g := range slices.Concat(c.groupGauges(), c.clients(), c.fitnessGauges(), []gauge{c.lostLinesGauge()}, c.counterGauges()) {
+		g.send(out)
+	}
+	c.collectFindings(out)
+	for which, end := range c.s.cfg.trust.Expiries() {
+		out <- prometheus.MustNewConstMetric(expiryDesc, prometheus.GaugeValue, float64(end.Unix()), which)
 	}
 	c.collectRefusals(out)
 	c.collectBuckets(out)
@@ -50,6 +64,11 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	c.collectFeeds(out)
 	c.collectWebhooks(out)
 }
+
+var (
+	expiryDesc   = prometheus.NewDesc("ashlar_meta_certificate_expiry_timestamp_seconds", "When a certificate ends, in Unix seconds: that of the server, or of its ca.", []string{"certificate"}, nil)
+	findingsDesc = prometheus.NewDesc("ashlar_meta_findings", "Findings of the leader, by severity and code.", []string{"severity", "code"}, nil)
+)
 
 var unauthorizedDesc = prometheus.NewDesc("ashlar_meta_unauthorized_total", "Connections and requests refused because of the client's certificate, key or pass, by port and reason.", []string{"port", "reason"}, nil)
 
@@ -103,14 +122,20 @@ func (c collector) fitnessGauges() []gauge {
 	}...)
 }
 
-// findingGauges returns how many findings `ashlar doctor` shows.
-func (c collector) findingGauges() []gauge {
+// collectFindings sends how many findings `ashlar doctor` shows.
+func (c collector) collectFindings(out chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	critical, warnings := c.s.api.CountFindings(ctx)
-	return []gauge{
-		{"ashlar_meta_critical_findings", "Critical problems that `ashlar doctor` shows. Only the leader counts them; other metaservers report 0.", float64(critical)},
-		{"ashlar_meta_warning_findings", "Warnings that `ashlar doctor` shows. Only the leader counts them; other metaservers report 0.", float64(warnings)},
+	all := c.s.api.OwnFindings(ctx)
+	critical, warnings := api.CountSeverities(all)
+	gauge{"ashlar_meta_critical_findings", "Critical problems that `ashlar doctor` shows. Only the leader counts them; other metaservers report 0.", float64(critical)}.send(out)
+	gauge{"ashlar_meta_warning_findings", "Warnings that `ashlar doctor` shows. Only the leader counts them; other metaservers report 0.", float64(warnings)}.send(out)
+	counts := map[[2]string]float64{}
+	for _, f := range all {
+		counts[[2]string{strings.ToLower(f.GetSeverity().String()), f.GetCode()}]++
+	}
+	for labels, n := range counts {
+		out <- prometheus.MustNewConstMetric(findingsDesc, prometheus.GaugeValue, n, labels[:]...)
 	}
 }
 

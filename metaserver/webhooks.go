@@ -23,7 +23,7 @@ func (s *Server) openToken(w *record.Webhook) (string, error) {
 var (
 	webhookEventsDesc = prometheus.NewDesc("ashlar_meta_webhook_lag_events", "Events that wait for a webhook, also those that no rule selects.", []string{"webhook"}, nil)
 	webhookAgeDesc    = prometheus.NewDesc("ashlar_meta_webhook_lag_seconds", "Age of the oldest of these events.", []string{"webhook"}, nil)
-	webhookGapsDesc   = prometheus.NewDesc("ashlar_meta_webhook_gaps", "How often a feed has deleted events before a webhook had them.", []string{"webhook"}, nil)
+	webhookGapsDesc   = prometheus.NewDesc("ashlar_meta_webhook_gaps_total", "How often a feed has deleted events before a webhook had them.", []string{"webhook"}, nil)
 )
 
 // collectWebhooks sends the sums over the buckets of each webhook.
@@ -50,6 +50,6 @@ func (c collector) collectWebhooks(out chan<- prometheus.Metric) {
 		name := w.GetWebhook().GetName()
 		out <- prometheus.MustNewConstMetric(webhookEventsDesc, prometheus.GaugeValue, float64(events), name)
 		out <- prometheus.MustNewConstMetric(webhookAgeDesc, prometheus.GaugeValue, age.Seconds(), name)
-		out <- prometheus.MustNewConstMetric(webhookGapsDesc, prometheus.GaugeValue, float64(gaps), name)
+		out <- prometheus.MustNewConstMetric(webhookGapsDesc, prometheus.CounterValue, float64(gaps), name)
 	}
 }

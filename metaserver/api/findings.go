@@ -109,16 +109,23 @@ func (a *API) unguardedNodes(nodes []*pb.NodeInfo) (out []string) {
 	return out
 }
 
-// CountFindings counts the findings by severity, for the metrics. Only the leader has any.
-func (a *API) CountFindings(ctx context.Context) (critical, warnings int) {
+// OwnFindings returns the findings for the metrics. Only the leader has any.
+func (a *API) OwnFindings(ctx context.Context) []*pb.Finding {
 	if a.cfg.Group().Leader != a.cfg.Self {
-		return 0, 0
+		return nil
 	}
-	ans, err := a.listFindings(ctx, &pb.FindingsRequest{Level: pb.Level_LEVEL_STALE})
-	if err != nil {
-		return 0, 0
-	}
-	for _, f := range ans.GetFindings() {
+	ans, _ := a.listFindings(ctx, &pb.FindingsRequest{Level: pb.Level_LEVEL_STALE})
+	return ans.GetFindings()
+}
+
+// CountFindings counts OwnFindings by severity.
+func (a *API) CountFindings(ctx context.Context) (critical, warnings int) {
+	return CountSeverities(a.OwnFindings(ctx))
+}
+
+// CountSeverities counts the critical findings and the warnings.
+func CountSeverities(all []*pb.Finding) (critical, warnings int) {
+	for _, f := range all {
 		switch f.GetSeverity() {
 		case pb.Finding_CRITICAL:
 			critical++

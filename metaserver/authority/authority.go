@@ -28,6 +28,8 @@ import (
 const (
 	// DefaultLifetime is how long a certificate is valid.
 	DefaultLifetime = 30 * 24 * time.Hour
+	// metricsLifetime is that of a certificate with the role metrics. Prometheus cannot renew one.
+	metricsLifetime = 10 * 365 * 24 * time.Hour
 	// tolerance is how far the clocks of two machines may differ without any effect. It is less for a
 	// certificate that is valid for less than four hours.
 	tolerance = time.Hour
@@ -186,6 +188,9 @@ func (a *Authority) Issue(key crypto.PublicKey, role trust.Roles, id string, hos
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 	}
 	addHosts(template, hosts)
+	if role == trust.Metrics {
+		template.NotAfter = now.Add(metricsLifetime)
+	}
 	return a.issue(template, key, now)
 }
 
@@ -201,7 +206,10 @@ func addHosts(template *x509.Certificate, hosts []string) {
 
 func (a *Authority) issue(template *x509.Certificate, key crypto.PublicKey, now time.Time) ([]byte, error) {
 	template.SerialNumber, template.BasicConstraintsValid = newSerial(), true
-	template.NotBefore, template.NotAfter = now.Add(-min(tolerance, a.Lifetime/4)), now.Add(a.Lifetime)
+	template.NotBefore = now.Add(-min(tolerance, a.Lifetime/4))
+	if template.NotAfter.IsZero() {
+		template.NotAfter = now.Add(a.Lifetime)
+	}
 	cert, err := sign(template, a.certs[0], key, a.key)
 	if err != nil {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "certificate: %w", err)

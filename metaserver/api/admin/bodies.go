@@ -7,8 +7,8 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// Paths of the admin port. PathHello, PathBackup, PathTokenList, PathHealth, PathReady, PathMetrics and
-// PathProfiles take GET, the others take POST.
+// Paths of the admin port. PathHello, PathBackup, PathTokenList, PathHealth, PathReady, PathMetrics,
+// PathTargets and PathProfiles take GET, the others take POST.
 const (
 	PathHello         = "/v1/admin/hello"
 	PathJoin          = "/v1/admin/join"
@@ -29,6 +29,7 @@ const (
 	PathHealth        = "/healthz"
 	PathReady         = "/readyz"
 	PathMetrics       = "/metrics"
+	PathTargets       = "/metrics/targets"
 	PathProfiles      = "/debug/pprof/"
 )
 

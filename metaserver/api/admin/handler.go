@@ -156,6 +156,7 @@ func (s *server) routes() *http.ServeMux {
 	handle(mux, "GET "+PathHealth, func(w http.ResponseWriter, _ *http.Request) { writePlain(w, http.StatusOK, "ok\n") })
 	handle(mux, "GET "+PathReady, s.ready)
 	handle(mux, "GET "+PathMetrics, promhttp.HandlerFor(s.cfg.Gatherer, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: s.cfg.Timeout}).ServeHTTP)
+	handleVerb(s, mux, "GET "+PathTargets, s.listTargets)
 	handle(mux, "GET "+PathProfiles, pprof.Index)
 	handle(mux, "GET "+PathProfiles+"cmdline", pprof.Cmdline)
 	handle(mux, "GET "+PathProfiles+"profile", pprof.Profile)

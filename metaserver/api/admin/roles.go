@@ -46,7 +46,8 @@ var Roles = trust.Table{
 	// Health checks usually have no certificate.
 	PathHealth:  trust.Open,
 	PathReady:   trust.Open,
-	PathMetrics: trust.Anybody,
+	PathMetrics: trust.Anybody | trust.Metrics,
+	PathTargets: trust.Meta | trust.Admin | trust.Metrics,
 
 	PathProfiles:             trust.Meta | trust.Admin,
 	PathProfiles + "cmdline": trust.Meta | trust.Admin,

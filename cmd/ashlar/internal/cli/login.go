@@ -33,6 +33,8 @@ func loginCommand(a *app.App) *cobra.Command {
 			switch {
 			case token == "" && dir == "":
 				return protocol.Errorf(protocol.InvalidArgument, "name a join token with --token, or with --dir the folder of a metaserver on this machine")
+			case role == trust.Metrics.String() && save == "":
+				return protocol.Errorf(protocol.InvalidArgument, "no command works with the role metrics; name a file for Prometheus with --save")
 			case cmd.Flags().Changed("token"):
 				dir = "" // the environment may have it
 			}
@@ -55,9 +57,9 @@ func loginCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&token, "token", "", "join `token` of the role in --role")
-	cmd.Flags().StringVar(&role, "role", trust.Admin.String(), "`role` in the certificate: admin or client; a token has to be for the same one")
+	cmd.Flags().StringVar(&role, "role", trust.Admin.String(), "`role` in the certificate: admin, client or metrics; a token has to be for the same one")
 	cmd.Flags().StringVar(&dir, "dir", "", "`folder` of a metaserver on this machine, instead of a token")
-	cmd.Flags().StringVar(&save, "save", "", "store the certificate in this `file` instead, for `ashlar replicate --from-login`")
+	cmd.Flags().StringVar(&save, "save", "", "store the certificate in this `file` instead, for Prometheus or `ashlar replicate --from-login`")
 	cmd.MarkFlagsMutuallyExclusive("token", "dir")
 	return cmd
 }

@@ -223,7 +223,7 @@ func TestRolesReferenceIsFresh(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("# Roles\n\nIn a cluster with [TLS](../operate/tls.md), the certificate of a client or server has a role. This table lists every path of every port, and the roles that may use it.\n" +
 		"A path that ends in `/` stands for all paths that begin with it. [HTTP API](http-api.md) says what each path does.\n\n" +
-		"A request with another role, or without a certificate, gets an error of the kind `unauthorized`. Without TLS, everybody who reaches a port may use all its paths.\n\n" +
+		"`any role` is meta, block, admin or client. A request with another role, or without a certificate, gets an error of the kind `unauthorized`. Without TLS, everybody who reaches a port may use all its paths.\n\n" +
 		"The last column says what a [key](../use/keys.md) must allow. With `anywhere`, one object on which it allows this is enough.\n\n" +
 		"| port | path | roles | key |\n| --- | --- | --- | --- |\n")
 	for _, port := range []struct {
@@ -235,6 +235,8 @@ func TestRolesReferenceIsFresh(t *testing.T) {
 			switch port.roles[path] {
 			case trust.Anybody:
 				roles = "any role"
+			case trust.Anybody | trust.Metrics:
+				roles = "any role, or metrics"
 			case trust.Open:
 				roles = "no certificate needed"
 			}

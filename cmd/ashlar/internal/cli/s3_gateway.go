@@ -29,6 +29,8 @@ type gatewayMachine struct {
 	host string
 	// certificateFile keeps the certificate of the cluster's CA for the next start, unless it is "".
 	certificateFile string
+	// metrics count the requests, also without --metrics-listen.
+	metrics *gateway.Metrics
 }
 
 // openGateway is a gateway whose ports and files are open.
@@ -53,6 +55,9 @@ func (f *gatewayFlags) open(place gatewayPlace, logger *slog.Logger) (*openGatew
 	}}
 	if f.certificate != nil {
 		g.cfg.Certificate = f.certificate
+	}
+	if place.machine != nil {
+		g.cfg.Metrics = place.machine.metrics
 	}
 	err := g.listen(place)
 	if err == nil {
@@ -129,9 +134,14 @@ func (g *openGateway) startObserving(accessLog, metricsListen string) error {
 		if err != nil {
 			return err
 		}
-		g.cfg.Metrics = gateway.NewMetrics()
+		if g.cfg.Metrics == nil {
+			g.cfg.Metrics = gateway.NewMetrics()
+		}
 		go g.cfg.Metrics.Serve(listener)
-		observers, g.closers = append(observers, g.cfg.Metrics.Count), append(g.closers, listener)
+		g.closers = append(g.closers, listener)
+	}
+	if g.cfg.Metrics != nil {
+		observers = append(observers, g.cfg.Metrics.Count)
 	}
 	g.cfg.S3.Served = func(r s3.Served) {
 		for _, observe := range observers {

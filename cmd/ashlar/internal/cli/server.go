@@ -22,6 +22,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
@@ -158,12 +159,14 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	if err := s.checkListen(ctx); err != nil {
 		return err
 	}
+	metrics := gateway.NewMetrics()
+	s.flags.cfg.GatewayMetrics = metrics.Gatherer()
 	if s.machine, err = machine.Open(s.flags.cfg); err != nil {
 		return err
 	}
 	defer s.machine.Close()
 	address := cmp.Or(s.flags.s3Listen, net.JoinHostPort(cmp.Or(s.flags.cfg.Listen, "127.0.0.1"), strconv.Itoa(s.flags.cfg.BasePort+machine.S3Port)))
-	place := gatewayPlace{address: address, flag: "s3-listen", machine: &gatewayMachine{host: s.machine.Host(), certificateFile: s.machine.HTTPSFile()}}
+	place := gatewayPlace{address: address, flag: "s3-listen", machine: &gatewayMachine{host: s.machine.Host(), certificateFile: s.machine.HTTPSFile(), metrics: metrics}}
 	if s.gateway, err = s.flags.gateway.open(place, s.logger); err != nil {
 		return err
 	}

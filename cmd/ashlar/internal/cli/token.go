@@ -37,10 +37,11 @@ func tokenCreateCommand(a *app.App) *cobra.Command {
 		Use: "create", Short: "Create a join token", Args: cobra.NoArgs,
 		Long: "create prints a new join token. The cluster does not store its text, so copy it now. Give it only to\n" +
 			"those who may have the role:\n\n" +
-			"  block   blockservers\n" +
-			"  meta    metaservers; they get the key of the cluster's CA\n" +
-			"  admin   operators, who may change the cluster\n" +
-			"  client  programs and people that read and write objects",
+			"  block    blockservers\n" +
+			"  meta     metaservers; they get the key of the cluster's CA\n" +
+			"  admin    operators, who may change the cluster\n" +
+			"  client   programs and people that read and write objects\n" +
+			"  metrics  Prometheus, which may only read metrics",
 		Example: "  ashlar token create --machine\n  ashlar token create --role block --uses 3 --valid 1h",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			q.KeepMs = uint64(max(valid, 0).Milliseconds())
@@ -67,7 +68,7 @@ func tokenCreateCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&q.Role, "role", trust.Block.String(), "`role` in the certificates: block, meta, admin or client")
+	cmd.Flags().StringVar(&q.Role, "role", trust.Block.String(), "`role` in the certificates: block, meta, admin, client or metrics")
 	cmd.Flags().BoolVar(&forMachine, "machine", false, "print the command that adds a machine; its token has the role admin")
 	cmd.MarkFlagsMutuallyExclusive("role", "machine")
 	cmd.Flags().Uint32Var(&q.Uses, "uses", 1, "`number` of certificates that it gives")

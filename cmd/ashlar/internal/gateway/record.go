@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"os"
@@ -82,8 +83,24 @@ func NewMetrics() *Metrics {
 	for _, cause := range []s3.Cut{s3.CutByClient, s3.CutByStall, s3.CutByFault, s3.CutByShutdown} {
 		m.cut.WithLabelValues(string(cause))
 	}
-	m.registry.MustRegister(m.requests, m.duration, m.cut, m.received, m.sent, m.bucketRequests, m.bucketReceived, m.bucketSent, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m.registry.MustRegister(m.requests, m.duration, m.cut, m.received, m.sent, m.bucketRequests, m.bucketReceived, m.bucketSent)
 	return m
+}
+
+// Gatherer returns the metrics of the gateway, without those of its process.
+func (m *Metrics) Gatherer() prometheus.Gatherer { return m.registry }
+
+// watchCertificate adds when the certificate for S3 clients ends.
+func (m *Metrics) watchCertificate(source CertificateSource) {
+	opts := prometheus.GaugeOpts{
+		Name: "ashlar_s3_certificate_expiry_timestamp_seconds", Help: "When the certificate for S3 clients ends, in Unix seconds.", ConstLabels: prometheus.Labels{"certificate": "https"},
+	}
+	m.registry.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 {
+		if c, err := source.Get(nil); err == nil && c.Leaf != nil {
+			return float64(c.Leaf.NotAfter.Unix())
+		}
+		return math.NaN()
+	}))
 }
 
 // watchCache adds what the cache of c does.
@@ -167,7 +184,9 @@ func (m *Metrics) Count(r s3.Served) {
 // Serve answers GET /metrics on listener until the listener is closed.
 func (m *Metrics) Serve(listener net.Listener) {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
+	process := prometheus.NewRegistry()
+	process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.Gatherers{m.registry, process}, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
 	server := &http.Server{Handler: mux, ReadTimeout: 20 * time.Second, WriteTimeout: 20 * time.Second, MaxHeaderBytes: maxHeader}
 	_ = server.Serve(listener)
 }

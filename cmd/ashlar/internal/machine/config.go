@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/hostport"
@@ -38,6 +40,8 @@ const loopback = "127.0.0.1"
 
 // Config has the settings of a machine.
 type Config struct {
+	// GatewayMetrics are served with those of a blockserver, unless it is nil.
+	GatewayMetrics prometheus.Gatherer
 	// Disks has a folder on each disk.
 	Disks []store.Dir
 	// Listen is the host to listen on; "" means loopback. Advertise is the host that other

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/backup"
@@ -157,6 +159,17 @@ func (m *Machine) setBlockserver(d *disk, s *blockserver.Server) {
 	m.blocks[d] = s
 }
 
+// gatewayMetrics returns Config.GatewayMetrics if d has the first blockserver that runs, and else nil. So they have TLS,
+// and need no port and no scrape target of their own.
+func (m *Machine) gatewayMetrics(d *disk) prometheus.Gatherer {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if first := slices.IndexFunc(m.disks, func(d *disk) bool { return m.blocks[d] != nil }); first < 0 || m.disks[first] != d {
+		return nil
+	}
+	return m.cfg.GatewayMetrics
+}
+
 // tellBlockservers gives them the addresses of the metaservers. The only one that a blockserver
 // knows may have moved, or be on the disk that fails next.
 func (m *Machine) tellBlockservers() {
@@ -183,7 +196,7 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disk) (*blockserver.S
 			Join: m.adminAddresses(), Token: token,
 			Data:      []store.Dir{{Path: dir, Capacity: d.capacity}},
 			MaxMemory: min(max(blockMemory/int64(len(m.disks)), blockserver.MinMaxMemory), blockserver.DefaultMaxMemory),
-			Logger:    m.roleLogger(d),
+			Logger:    m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },
 		})
 	}
 	if _, err := join.Load(filepath.Join(dir, join.FileName)); err == nil && !m.hasOtherCA(d) {
