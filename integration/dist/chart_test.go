@@ -34,6 +34,7 @@ nodeSelector: {disks: fast}
 tolerations: [{key: storage, operator: Exists}]
 podAnnotations: {a: b}
 priorityClassName: high
+monitoring: {dashboard: true}
 `
 )
 

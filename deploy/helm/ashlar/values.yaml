@@ -46,6 +46,15 @@ s3:
     port: 7480
     annotations: {}
 
+monitoring:
+  # For the Prometheus Operator: a Secret whose key ashlar.pem is from `ashlar login --role metrics --save`.
+  # With it, the chart makes a ScrapeConfig and a PrometheusRule.
+  loginSecret: ""
+  # Labels by which your Prometheus selects these two.
+  labels: {}
+  # A ConfigMap with the dashboard, which Grafana's sidecar loads.
+  dashboard: false
+
 # required: no two pods on one Kubernetes node. preferred: they may share one, and then fail together.
 antiAffinity: required
 topologyKey: kubernetes.io/hostname

@@ -1,0 +1,195 @@
+# Alert rules for Prometheus. Each cluster is one job. docs/operate/monitor.md has the scrape configuration.
+# critical: objects cannot be read or written now. warning: this can wait until the morning.
+groups:
+  - name: ashlar
+    rules:
+      - alert: AshlarNotScraped
+        expr: absent(up{ashlar_role="metaserver"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus knows no metaserver, so no other alert of Ashlar can fire.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/operate/monitor.md#scrape-the-metrics
+      - alert: AshlarAllMetaserversDown
+        expr: max by (job) (up{ashlar_role="metaserver"}) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: No metaserver answers Prometheus. Start them, or restore the metadata if their folders are lost.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/restore.md
+      - alert: AshlarQuorumLost
+        expr: max by (job) (ashlar_meta_raft_has_leader) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The metaservers have no leader, so nothing can be read or written.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/quorum.md
+      - alert: AshlarNotServing
+        expr: max by (job) (ashlar_meta_findings{code="not-serving"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The metadata was rolled back, and the cluster does not serve it.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/restore.md#after-a-restore-from-vm-snapshots
+      - alert: AshlarMetaserverDown
+        expr: up{ashlar_role="metaserver"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Metaserver {{ $labels.instance }} does not answer.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/machine.md#replace-a-metaserver
+      - alert: AshlarBlockserverDown
+        expr: up{ashlar_role="blockserver"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.ashlar_node }} at {{ $labels.instance }} does not answer. Its machine or its disk may have failed.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/machine.md#see-what-is-missing
+      - alert: AshlarServerUnreachable
+        expr: |-
+          max by (job) (ashlar_meta_findings{code=~"metaserver-silent|blockserver-silent"}) > 0
+          unless on (job) up{ashlar_role!=""} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A server answers Prometheus, but not the leader. Check the network and the addresses.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/machine.md#change-the-ip-addresses
+      - alert: AshlarCannotWrite
+        expr: max by (job) (ashlar_meta_findings{code="no-write-quorum"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Too few blockservers take new blocks.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/machine.md#see-what-is-missing
+      - alert: AshlarObjectsUnreadable
+        expr: max by (job) (ashlar_meta_findings{code=~"blocks-lost|blocks-unreadable"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Some blocks have no good copy that answers.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#find-and-repair-bit-rot
+      - alert: AshlarRedundancyLow
+        expr: max by (job) (ashlar_meta_at_risk_blocks) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} blocks have had too few copies for an hour."
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/machine.md#remove-a-lost-node
+      - alert: AshlarDiskFailed
+        expr: ashlar_blockserver_disk_failed == 1 or ashlar_blockserver_missing_disks > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A disk of node {{ $labels.ashlar_node }} at {{ $labels.instance }} has failed or is missing.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#replace-a-disk-of-a-blockserver
+      - alert: AshlarDiskFull
+        expr: ashlar_blockserver_disk_full == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A disk of node {{ $labels.ashlar_node }} takes no new blocks.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#a-disk-is-full
+      - alert: AshlarSpaceLow
+        expr: sum by (job) (ashlar_blockserver_disk_free_bytes) / sum by (job) (ashlar_blockserver_disk_capacity_bytes) < 0.15
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Only {{ $value | humanizePercentage }} of the space is free.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/operate/scale.md#add-a-disk-or-a-machine
+      - alert: AshlarBitRot
+        expr: increase(ashlar_blockserver_scrub_bad_total[6h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.ashlar_node }} has found corrupt copies. Its disk, cable or memory may be failing.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#find-and-repair-bit-rot
+      - alert: AshlarScrubLate
+        expr: max by (job) (ashlar_meta_findings{code=~"scrub-late|scrub-stuck"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: A node does not verify its blocks in time.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#find-and-repair-bit-rot
+      - alert: AshlarMetadataDiskFull
+        expr: ashlar_meta_disk_short == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Metaserver {{ $labels.instance }} has no space, so new objects are refused.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#a-metaservers-disk-is-full
+      - alert: AshlarMetadataDiskLow
+        expr: ashlar_meta_disk_free_bytes < 2 * 2^30 unless ashlar_meta_disk_short == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Metaserver {{ $labels.instance }} has only {{ $value | humanize1024 }}B of free space.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#move-a-metaserver-to-a-larger-disk
+      - alert: AshlarBackupLate
+        expr: max by (job) (ashlar_meta_findings{code=~"backup-old|backup-missing|backup-holds-garbage"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The metadata is not backed up in time.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/restore.md#back-up-the-metadata
+      - alert: AshlarNoRecoveryKey
+        expr: max by (job) (ashlar_meta_findings{code=~"no-recovery-key|backup-without-secrets"}) > 0
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: A restore would not bring back the certificates and access keys.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/restore.md#keep-the-recovery-key
+      - alert: AshlarWorkPaused
+        expr: max by (job) (ashlar_meta_findings{code="paused"}) > 0
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: Garbage collection or repair has been paused for a day, as after a restore.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/restore.md#check-then-resume-garbage-collection
+      - alert: AshlarCertificateExpires
+        expr: |-
+          (
+            ashlar_meta_certificate_expiry_timestamp_seconds
+            or ashlar_blockserver_certificate_expiry_timestamp_seconds
+            or ashlar_s3_certificate_expiry_timestamp_seconds
+          ) - time() < 7 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.certificate }} certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/operate/tls.md#certificate-renewal
+      - alert: AshlarS3Errors
+        expr: |-
+          sum by (job) (rate(ashlar_s3_requests_total{code=~"InternalError|ServiceUnavailable|InsufficientStorage"}[5m]))
+          / sum by (job) (rate(ashlar_s3_requests_total[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the S3 requests fail."
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/operate/monitor.md#follow-a-request
+      - alert: AshlarBucketNearlyFull
+        expr: max by (job, bucket) (ashlar_meta_bucket_quota_used_ratio) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Bucket {{ $labels.bucket }} uses {{ $value | humanizePercentage }} of its quota.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/use/buckets.md#set-a-quota
+      - alert: AshlarReplicationLag
+        expr: time() - (max by (job, bucket) (ashlar_meta_second_site_current_timestamp_seconds) > 0) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Bucket {{ $labels.bucket }} is {{ $value | humanizeDuration }} behind its source.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/operate/second-site.md#watch-the-lag
+      - alert: AshlarReplicationFailed
+        expr: max by (job, bucket) (ashlar_meta_second_site_failed) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The replication of bucket {{ $labels.bucket }} needs an operator.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/operate/second-site.md#watch-the-lag
+      - alert: AshlarWebhookBehind
+        expr: max by (job, webhook) (ashlar_meta_webhook_lag_seconds) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Events have waited {{ $value | humanizeDuration }} for webhook {{ $labels.webhook }}.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/use/webhooks.md#when-a-receiver-fails

@@ -1,0 +1,229 @@
+package server
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/blockserver"
+	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/metaserver/api"
+	"github.com/ashlar/ashlar/metaserver/api/admin"
+	"github.com/ashlar/ashlar/protocol/trust"
+)
+
+const (
+	monitoringPage = "../../docs/operate/monitor.md"
+	alertsFile     = "../../deploy/monitoring/alerts.yaml"
+	dashboardFile  = "../../deploy/monitoring/dashboard.json"
+)
+
+var metricName = regexp.MustCompile(`\bashlar_(meta|blockserver|s3)_\w+`)
+
+// A real Prometheus watches three machines, with the commands and the configuration of the manual.
+func TestPrometheus(t *testing.T) {
+	all := newMachines(t, "host1", "host2", "host3", "source")
+	t.Setenv("PATH", os.Getenv("ASHLAR_S3_CLIENTS")+":"+os.Getenv("PATH"))
+	tier.NeedProgram(t, "prometheus")
+	tier.NeedProgram(t, "promtool")
+	one, source := all[0], all[3]
+	source.Launch("disk", "--listen", source.Address)
+	first := one.Start("disk", "--listen", one.Address, "--zone", "host1")
+	for i, m := range all[1:3] {
+		m.Start(slices.Concat([]string{"disk", "--listen", m.Address, "--zone", fmt.Sprint("host", i+2)}, joinWords(one))...)
+	}
+	awaitStatus(one, "three voters and copies", func(s status) bool { return s.voters() == 3 && s.hasCopies(3) })
+	p := startPrometheus(t, all[:3])
+	gateway := one.S3(first, first.Key())
+	NewLoad(t, gateway).Start(gateway)
+	useEveryFeature(one, source)
+	p.await("count(up == 1) == 6 and count(up) == 6")
+
+	t.Run("every metric exists and is documented", func(t *testing.T) {
+		reference := readFile(t, "../../docs/reference/metrics.md")
+		p.await(`count(ashlar_s3_connections) == 3`)
+		for _, name := range metricName.FindAllString(readFile(t, alertsFile)+readFile(t, dashboardFile), -1) {
+			p.await(name)
+		}
+		for _, s := range p.query(`count by (__name__) ({__name__=~"ashlar_.+"})`) {
+			name := s.Metric["__name__"]
+			if family := regexp.MustCompile(`_seconds_(bucket|sum|count)$`).ReplaceAllString(name, "_seconds"); !strings.Contains(reference, "`"+family+"`") {
+				t.Errorf("%s is not in the reference", name)
+			}
+		}
+	})
+	t.Run("every query of the dashboard returns data", func(t *testing.T) {
+		var dashboard struct {
+			Panels []struct{ Targets []struct{ Expr string } }
+		}
+		must(t, json.Unmarshal([]byte(readFile(t, dashboardFile)), &dashboard))
+		_, err := gateway.Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: "/load/missing"})
+		must(t, err)
+		queries := 0
+		for _, panel := range dashboard.Panels {
+			for _, target := range panel.Targets {
+				queries++
+				// NaN is no data either.
+				p.await("(" + strings.NewReplacer("$job", "ashlar", "$__rate_interval", "5m").Replace(target.Expr) + ") > -Inf")
+			}
+		}
+		if t.Logf("%d queries", queries); queries == 0 {
+			t.Error("the dashboard has no queries")
+		}
+	})
+	t.Run("bad days", func(t *testing.T) {
+		var scraped []sample
+		wait.Until(t, "the cluster is well", func() bool {
+			scraped = p.query(`{__name__=~"up|` + strings.Join(metricName.FindAllString(readFile(t, alertsFile), -1), "|") + `"}`)
+			return isGoodDay(scraped)
+		})
+		checkDays(t, scraped)
+	})
+	t.Run("the login reads only metrics", func(t *testing.T) { checkMetricsRole(t, one, filepath.Join(one.Dir, "ashlar.pem")) })
+
+	// The alerts wait for minutes before they fire. Until then they are pending.
+	all[2].Kill()
+	p.await(`ALERTS{alertname="AshlarMetaserverDown",instance="` + all[2].Address + `:7430"}`)
+	p.await(`ALERTS{alertname="AshlarBlockserverDown",ashlar_zone="host3"}`)
+	p.await(`ALERTS{alertname="AshlarRedundancyLow"}`)
+	all[1].Kill()
+	p.await(`ALERTS{alertname="AshlarQuorumLost"}`)
+	one.Kill()
+	p.await(`ALERTS{alertname="AshlarAllMetaserversDown"}`)
+}
+
+// useEveryFeature gives the cluster of m what has metrics only while it is in use.
+func useEveryFeature(m, source *Machine) {
+	m.Run("bucket", "set", loadBucket, "--quota", "1GiB")
+	m.Run("webhook", "set", "idle", "http://127.0.0.1:9/events") // no bucket subscribes
+	m.Run("cluster", "recovery-key")
+	m.Run("cluster", "backup", "--into-blocks")
+	source.Await()
+	source.Run("put", "start1.out", "photos/one")
+	source.Run("bucket", "set", "photos", "--feed", "7d")
+	source.Run("key", "create", "--name", "site", "--allow", "read,list:*", "--save", filepath.Join(m.Dir, "source.key"))
+	token := strings.TrimSpace(source.Run("token", "create", "--role", "client"))
+	m.Run("login", source.Address+":7430", "--role", "client", "--token", token, "--save", "source.pem")
+	m.Run("replicate", "--from-login", "source.pem", "--from-key", "source.key")
+}
+
+// checkMetricsRole tries every path of every port with the login in file, and then revokes it.
+func checkMetricsRole(t *testing.T, m *Machine, file string) {
+	pair, err := tls.LoadX509KeyPair(file, file)
+	must(t, err)
+	cfg := &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
+	cfg.RootCAs.AppendCertsFromPEM([]byte(readFile(t, file)))
+	c := &http.Client{Transport: &http.Transport{TLSClientConfig: cfg}}
+	defer c.CloseIdleConnections()
+	isRefused := func(port, path string) bool {
+		for _, method := range []string{http.MethodGet, http.MethodPost} {
+			r, err := http.NewRequestWithContext(t.Context(), method, "https://"+m.Address+port+path, nil)
+			must(t, err)
+			a, err := c.Do(r)
+			must(t, err)
+			if _ = a.Body.Close(); a.StatusCode != http.StatusMethodNotAllowed {
+				return a.StatusCode == http.StatusUnauthorized
+			}
+		}
+		return false
+	}
+	for port, paths := range map[string]trust.Table{":7400": api.Roles, ":7420": blockserver.Roles, ":7430": admin.Roles} {
+		for path, roles := range paths {
+			if want := roles != trust.Open && !strings.HasPrefix(path, "/metrics"); isRefused(port, path) != want {
+				t.Errorf("%s%s: refused is not %v", port, path, want)
+			}
+		}
+	}
+	other := filepath.Join(m.Dir, "other.pem")
+	m.Run("login", m.Address+":7430", "--role", "metrics", "--token", strings.TrimSpace(m.Run("token", "create", "--role", "metrics")), "--save", other)
+	cfg.Certificates[0], err = tls.LoadX509KeyPair(other, other)
+	must(t, err)
+	c.CloseIdleConnections()
+	m.Run("certificate", "revoke", other)
+	wait.Until(t, "a revoked login is refused", func() bool { return isRefused(":7420", "/metrics") && isRefused(":7430", "/metrics") })
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	must(t, err)
+	return string(text)
+}
+
+type prometheus struct {
+	t       *testing.T
+	address string
+}
+
+// startPrometheus follows the manual on the first machine. It only puts in the addresses and the token, and scrapes more often.
+func startPrometheus(t *testing.T, hosts []*Machine) *prometheus {
+	m := hosts[0]
+	_, section, _ := strings.Cut(readFile(t, monitoringPage), "\n## Scrape the metrics\n")
+	for i, host := range hosts {
+		section = strings.ReplaceAll(section, fmt.Sprint("host", i+1), host.Address)
+	}
+	printed := ""
+	for line := range strings.Lines(findMatch(t, section, "(?s)```sh\n(.*?)```")) {
+		printed = strings.TrimSpace(m.Run(strings.Fields(strings.Replace(line, "TOKEN", printed, 1))[1:]...))
+	}
+	config := "global: {scrape_interval: 2s, evaluation_interval: 2s}\n" + findMatch(t, section, "(?s)```yaml\n(.*?)```")
+	must(t, os.WriteFile(filepath.Join(m.Dir, "prometheus.yml"), []byte(config), 0o600))
+	must(t, os.WriteFile(filepath.Join(m.Dir, "alerts.yaml"), []byte(readFile(t, alertsFile)), 0o600))
+	p := &prometheus{t, fmt.Sprint("127.0.0.1:", findBasePort(t))}
+	var log strings.Builder
+	cmd := exec.CommandContext(t.Context(), "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=series", "--web.listen-address="+p.address)
+	cmd.Dir, cmd.Env, cmd.Stderr = m.Dir, m.Env, &log
+	cluster.EndWithTest(cmd)
+	must(t, cmd.Start())
+	t.Cleanup(func() {
+		if _ = cmd.Wait(); t.Failed() {
+			t.Log(&log)
+		}
+	})
+	return p
+}
+
+// sample is one series in the answer to a query.
+type sample struct {
+	Metric map[string]string
+	// Value has the time, and the value as a string.
+	Value [2]any
+}
+
+// query returns nothing while Prometheus starts.
+func (p *prometheus) query(expression string) []sample {
+	a, err := http.PostForm("http://"+p.address+"/api/v1/query", url.Values{"query": {expression}})
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = a.Body.Close() }()
+	var answer struct {
+		Error string
+		Data  struct{ Result []sample }
+	}
+	if _ = json.NewDecoder(a.Body).Decode(&answer); answer.Error != "" {
+		p.t.Errorf("%s: %s", expression, answer.Error)
+	}
+	return answer.Data.Result
+}
+
+// await waits until a query returns data.
+func (p *prometheus) await(expression string) {
+	p.t.Helper()
+	if !wait.For(func() bool { return p.t.Failed() || len(p.query(expression)) > 0 }) {
+		p.t.Errorf("no data for %s; targets: %v", expression, p.query("up"))
+	}
+}
