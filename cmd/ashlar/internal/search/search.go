@@ -1,4 +1,5 @@
 // Package search reads the conditions of a search as users write them, for `ashlar find` and the console.
+// So both accept the same sizes, ages, patterns and tags, and refuse the same mistakes.
 package search
 
 import (

@@ -194,12 +194,16 @@ async function readDrop(dataTransfer) {
 
 const dropArea = (event) => (event.dataTransfer?.types.includes("Files") ? document.getElementById("drop") : null);
 
-document.addEventListener("dragover", (event) => {
+function acceptDrag(event) {
   const area = dropArea(event);
   if (!area) return;
   event.preventDefault();
   area.hidden = false;
-});
+}
+
+// The area appears below the pointer, so a drop can follow its dragenter without a dragover.
+document.addEventListener("dragenter", acceptDrag);
+document.addEventListener("dragover", acceptDrag);
 
 document.addEventListener("dragleave", (event) => {
   if (event.target.id === "drop") event.target.hidden = true;
