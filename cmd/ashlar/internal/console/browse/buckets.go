@@ -2,6 +2,8 @@ package browse
 
 import (
 	"errors"
+	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,12 +33,7 @@ type bucketRow struct {
 
 func listBuckets(r *web.Request) error {
 	v := bucketsView{Query: strings.TrimSpace(param(r, "q")), IsOperator: r.Who.Operator}
-	// Metaservers remove foreign buckets from a page, so for a key, small pages would take many requests.
-	size := protocol.MaxListPage
-	if r.Who.Operator {
-		size = pageRows + 3 // one more, and the cluster's own two
-	}
-	buckets, more, err := takePage(r.Client.ListBuckets(r.Context(), client.WithPrefix(v.Query), client.StartAfter(param(r, "after")), client.WithPageSize(size)))
+	buckets, more, err := takePage(findBuckets(r, v.Query, param(r, "after")))
 	if err != nil {
 		return err
 	}
@@ -47,6 +44,36 @@ func listBuckets(r *web.Request) error {
 		return err
 	}
 	return r.Render("buckets.html", web.Page{Title: "Buckets", Nav: "buckets", Data: v})
+}
+
+// findBuckets asks only for the buckets that the grants of a key name, if they all name one. Metaservers remove foreign
+// buckets from each page, so a whole listing would walk all of them.
+func findBuckets(r *web.Request, prefix, after string) iter.Seq2[client.Bucket, error] {
+	var names []string
+	for _, g := range readOwnGrants(r) {
+		names = append(names, g.GetBucket())
+	}
+	if len(names) == 0 || slices.Contains(names, "") {
+		size := protocol.MaxListPage
+		if r.Who.Operator {
+			size = pageRows + 3 // one more, and the cluster's own two
+		}
+		return r.Client.ListBuckets(r.Context(), client.WithPrefix(prefix), client.StartAfter(after), client.WithPageSize(size))
+	}
+	slices.Sort(names)
+	return func(yield func(client.Bucket, error) bool) {
+		for _, name := range slices.Compact(names) {
+			if name <= after || !strings.HasPrefix(name, prefix) {
+				continue
+			}
+			for b, err := range r.Client.ListBuckets(r.Context(), client.WithPrefix(name)) {
+				if (err != nil || b.Name == name) && !yield(b, err) {
+					return
+				}
+				break
+			}
+		}
+	}
 }
 
 // usageReaders bounds the requests for usage that one page has under way.

@@ -26,6 +26,8 @@ func TestBuckets(t *testing.T) {
 	s.Post("/buckets", "name", "photos", "versioning", "on", "trash", "on").Expect(200, "Created the bucket photos", "No objects here yet")
 	s.Get("/buckets").Expect(200, "docs 1 2.0 KiB", "photos versioning trash 0")
 	s.Get("/buckets?q=ph").Expect(200, "photos").ExpectNo("docs")
+	s.as("list:doc", "list:photos", "read:photos/a").Get("/buckets").Expect(200, "Actions photos").ExpectNo("docs")
+	s.as("list:*").Get("/buckets").Expect(200, "docs", "photos")
 	s.Get("/buckets/missing").Expect(404, "no bucket missing")
 
 	s.Post(s.url("/remove"), "confirm", "docs").Expect(409, "ashlar rm -r")

@@ -42,10 +42,18 @@ func isOutOfReach(err error) bool {
 	return isRefusal(err) || protocol.KindOf(err) == protocol.Unsupported
 }
 
-// listOwnFolders returns the prefixes that the grants of the key name in a bucket. They are only a help, so errors are ignored.
-func listOwnFolders(r *web.Request, bucket string) (folders []string) {
+// readOwnGrants returns nil for an operator, for a key with a policy, and after an error: pages can do without.
+func readOwnGrants(r *web.Request) []*pb.Grant {
+	if r.Who.Operator {
+		return nil
+	}
 	own, _ := r.Admin.Ticket(r.Context(), &pb.KeyTicketRequest{})
-	for _, g := range own.GetGrants() {
+	return own.GetGrants()
+}
+
+// listOwnFolders returns the prefixes that the grants of the key name in a bucket.
+func listOwnFolders(r *web.Request, bucket string) (folders []string) {
+	for _, g := range readOwnGrants(r) {
 		if g.GetBucket() == bucket && g.GetPrefix() != "" {
 			folders = append(folders, g.GetPrefix())
 		}
