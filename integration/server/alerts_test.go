@@ -170,7 +170,7 @@ func checkDays(t *testing.T, scraped []sample) {
 	rules, err := filepath.Abs(alertsFile)
 	must(t, err)
 	for _, d := range listDays(hosts[0], hosts[1], hosts[2]) {
-		text, err := json.Marshal(map[string]any{"rule_files": []string{rules}, "tests": []any{d.describe(t, scraped)}})
+		text, err := json.Marshal(map[string]any{"rule_files": []string{rules}, "evaluation_interval": fmt.Sprint(min(1+int(d.lasts.Hours()), 10), "m"), "tests": []any{d.describe(t, scraped)}})
 		must(t, err)
 		file := filepath.Join(t.TempDir(), "day.yaml")
 		must(t, os.WriteFile(file, text, 0o600))

@@ -142,7 +142,7 @@ func checkMetricsRole(t *testing.T, m *Machine, file string) {
 	}
 	for port, paths := range map[string]trust.Table{":7400": api.Roles, ":7420": blockserver.Roles, ":7430": admin.Roles} {
 		for path, roles := range paths {
-			if want := roles != trust.Open && !strings.HasPrefix(path, "/metrics"); isRefused(port, path) != want {
+			if want := !strings.HasPrefix(path, "/metrics"); roles != trust.Open && isRefused(port, path) != want {
 				t.Errorf("%s%s: refused is not %v", port, path, want)
 			}
 		}
