@@ -150,7 +150,10 @@ type deleteResult struct {
 // addError answers that an object could not be deleted.
 func (r *deleteResult) addError(q *request, o wantedObject, err error) {
 	e := asS3(err)
-	r.logged = r.logged || q.logFailure(e, err)
+	if !r.logged && isFault(e) {
+		r.logged = true
+		q.logFailure(e, err)
+	}
 	r.Error = append(r.Error, deleteError{deletedObject{Key: o.Key, VersionID: o.VersionId}, e.Code, e.Message})
 }
 

@@ -16,22 +16,26 @@ const slowRate = 10 << 20
 // incident is what lines of the log have in common if they repeat each other.
 type incident struct{ operation, what string }
 
-// logFailure logs err, which the client gets as e, and has the servers that the request has used log its id too. It
-// reports whether err is a fault of the cluster or the gateway.
-func (q *request) logFailure(e *sigv4.Error, err error) (isFault bool) {
+// isFault reports whether e is a fault of the cluster or the gateway.
+func isFault(e *sigv4.Error) bool {
+	status := statusOf(e)
+	return status >= http.StatusInternalServerError && status != http.StatusNotImplemented
+}
+
+// logFailure logs err, which the client gets as e, and has the servers that the request has used log its id too.
+func (q *request) logFailure(e *sigv4.Error, err error) {
 	status, level, message := statusOf(e), slog.LevelInfo, "an S3 request was refused"
 	switch {
-	case status >= http.StatusInternalServerError && status != http.StatusNotImplemented:
-		isFault, level, message = true, slog.LevelWarn, "an S3 request failed"
+	case isFault(e):
+		level, message = slog.LevelWarn, "an S3 request failed"
 	case status == http.StatusNotModified, status == http.StatusNotFound && q.http.Method == http.MethodHead:
-		return false // these are the answers that the client has asked for
+		return // these are the answers that the client has asked for
 	}
 	g := q.gateway
 	if g.repeats.Log(g.cfg.Logger, incident{q.operation.name, e.Code}, level, message,
 		"request", q.id, "operation", q.operation.name, "path", clip(q.http.URL.Path), "code", e.Code, "servers", strings.Join(q.trace.Servers(), ","), "err", err) {
 		go q.trace.Report(e.Code)
 	}
-	return isFault
 }
 
 // logIfSlow logs a slow request with where its time went. A slow client or a large body alone does not make it slow.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -86,7 +86,8 @@ func TestSlowRequestsAreLogged(t *testing.T) {
 	for path := range s.cfg.Roles {
 		Handle(s, path, func(ctx context.Context, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
 			defer trace.Begin(ctx, trace.Raft).End()
-			sleep.For(ctx, s.slow)
+			watch := ctx.Value(trace.StopwatchKey{}).(*trace.Stopwatch)
+			wait.For(func() bool { return watch.Spent(trace.Raft) >= s.slow })
 			return echo(ctx, q)
 		})
 	}
