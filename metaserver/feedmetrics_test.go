@@ -34,7 +34,7 @@ func TestFeedAndWebhookMetrics(t *testing.T) {
 	g.mustCall(protocol.PathCommit, s.inlineCommit("a", []byte("four")), &pb.CommitAnswer{})
 	for _, line := range []string{
 		`ashlar_meta_feed_reader_lag_events{bucket="bucket",reader="site"} 1`, `ashlar_meta_feed_reader_lag_bytes{bucket="bucket",reader="site"} 4`,
-		`ashlar_meta_webhook_events_total{webhook="up"} `, `ashlar_meta_webhook_lag_events{webhook="up"} 0`, `ashlar_meta_webhook_gaps{webhook="down"} 0`,
+		`ashlar_meta_webhook_events_total{webhook="up"} `, `ashlar_meta_webhook_lag_events{webhook="up"} 0`, `ashlar_meta_webhook_gaps_total{webhook="down"} 0`,
 		`ashlar_meta_webhook_failures_total{webhook="down"} `, `ashlar_meta_webhook_lag_events{webhook="down"} 1`,
 	} {
 		wait.Until(t, "the metrics have "+line, func() bool {
