@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +14,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 )
 
 var withHistory = client.BucketChange{TrashKeep: new(time.Hour)}
@@ -240,6 +244,22 @@ func TestShare(t *testing.T) {
 		who.Post(s.url("/object/share", "name", name), "for", "8d").Expect(400, "7 days")
 	}
 	s.as("list:docs").Post(s.url("/object/share", "name", name), "for", "1h").Expect(403)
+
+	// The key of this sign-in ends with it, and the URL must not.
+	link, err := web.CreateLink(t.Context(), s.Client, s.Console.URL)
+	must(t, err)
+	b := consoletest.NewBrowser(t, s.Console.URL)
+	b.Post("/signin", "link", consoletest.TokenOf(link), "next", "/signin").Expect(200)
+	link = findAll(b.Post(s.url("/object/share", "name", name), "for", "7d").Expect(200), `<pre>(http[^<]*)`)[0]
+	s.Console.Close()
+	keys, err := s3.NewClusterKeys(t.Context(), s.Client) // the first gateway remembers keys for a while
+	must(t, err)
+	gateway, err := s3.New(s3.Config{Client: s.Client, Keys: keys})
+	must(t, err)
+	ans := httptest.NewRecorder()
+	if gateway.ServeHTTP(ans, httptest.NewRequest("GET", link, nil)); ans.Body.String() != "shared" {
+		t.Errorf("after the sign-in has ended, the URL gives %q", ans.Body)
+	}
 }
 
 func TestKeyForOnePrefix(t *testing.T) {

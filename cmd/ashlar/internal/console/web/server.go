@@ -53,7 +53,7 @@ type Gateway struct {
 	Endpoint, Region string
 	// HTTP trusts the gateway's certificate; nil means http.DefaultClient.
 	HTTP *http.Client
-	// Key is the key of whoever signed in. It may be zero.
+	// Key is the key of whoever signed in. It is zero if they have none that outlasts the sign-in.
 	Key s3.OneKey
 }
 
@@ -209,10 +209,11 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 		// After other errors the page is tried, because it may need no leader. The metaservers check the key anyway.
 		r.signIn, r.Client, r.Admin = in, in.client, admin.New(in.client)
 		r.Who = Identity{Key: in.key, Operator: in.isOperator.Load()}
-		if r.S3 = s.cfg.S3; in.key.ID != "" {
-			r.S3.Key = s3.OneKey{ID: in.key.ID, Secret: in.key.SecretText()}
-		} else {
+		switch r.S3 = s.cfg.S3; {
+		case in.key.ID == "":
 			r.S3.Key = s.cfg.OwnKey
+		case in.revokeKey == nil:
+			r.S3.Key = s3.OneKey{ID: in.key.ID, Secret: in.key.SecretText()}
 		}
 		if r.Who.Operator && err == nil { // Invite has the machine's rights, and shows no key
 			r.Invite = s.cfg.Invite
