@@ -108,12 +108,15 @@ func TestUploadGuards(t *testing.T) {
 		t.Fatalf("a canceled upload continues: %+v", a)
 	}
 
+	key := s.CreateKey("all:docs")
+	first, second := &site{s.Console, s.SignIn(key), t, s.bucket}, &site{s.Console, s.SignIn(key), t, s.bucket}
 	for i := range 32 {
-		s.sendPart(strconv.Itoa(i), "a", 2, 0, "a")
+		first.sendPart(strconv.Itoa(i), "a", 2, 0, "a")
 	}
-	if p := s.tryPart("one more", "a", 2, 0, "a"); p.Status == 200 {
-		t.Fatal("uploads have no limit")
+	if p := second.tryPart("one more", "a", 2, 0, "a"); p.Status == 200 {
+		t.Fatal("the uploads of a key have no limit")
 	}
+	s.sendPart("0", "a", 2, 0, "a")
 	s.Post(s.url("/remove"), "confirm", "docs").Expect(200)
 	s.tryPart("0", "a", 2, 1, "b").Expect(404)
 	s.expect()

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// maxUploads bounds the running uploads of the console, each of which has a block in memory. maxClientUploads bounds
-	// those of one client.
-	maxUploads       = 256
-	maxClientUploads = 32
+	// maxUploads bounds the running uploads of the console, each of which has a block in memory. maxKeyUploads bounds
+	// those of one key, however often it has signed in.
+	maxUploads    = 256
+	maxKeyUploads = 32
 	// maxUploadPause is how long an upload waits for its next bytes.
 	maxUploadPause = 10 * time.Minute
 	// maxFinishedUploads bounds the uploads that are remembered in case their last answer was lost.
@@ -24,12 +24,12 @@ const (
 
 // uploadKey names an upload. With the client in it, nobody can add to an upload that runs with the rights of another.
 type uploadKey struct {
-	client                 *client.Client
-	bucket, name, size, id string
+	client                        *client.Client
+	keyID, bucket, name, size, id string
 }
 
 func keyOfUpload(r *web.Request) uploadKey {
-	return uploadKey{r.Client, r.PathValue("bucket"), param(r, "name"), param(r, "size"), param(r, "id")}
+	return uploadKey{r.Client, r.Who.Key.ID, r.PathValue("bucket"), param(r, "name"), param(r, "size"), param(r, "id")}
 }
 
 // uploads are the uploads of one console.
@@ -58,11 +58,11 @@ func (all *uploads) add(key uploadKey, u *upload) (*upload, error) {
 	}
 	own := 0
 	for other := range all.running {
-		if other.client == key.client {
+		if other.keyID == key.keyID {
 			own++
 		}
 	}
-	if own >= maxClientUploads || len(all.running) >= maxUploads {
+	if own >= maxKeyUploads || len(all.running) >= maxUploads {
 		u.abort()
 		return nil, protocol.Errorf(protocol.Busy, "too many uploads are running: %d of yours, and %d in all; try again when some have ended", own, len(all.running))
 	}
