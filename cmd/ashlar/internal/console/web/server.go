@@ -215,8 +215,11 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 		case in.revokeKey == nil:
 			r.S3.Key = s3.OneKey{ID: in.key.ID, Secret: in.key.SecretText()}
 		}
-		if r.Who.Operator && err == nil { // Invite has the machine's rights, and shows no key
-			r.Invite = s.cfg.Invite
+		if r.Who.Operator && err == nil && s.cfg.Invite != nil { // Invite has the machine's rights, and shows no key
+			r.Invite = func(ctx context.Context) (string, error) {
+				s.cfg.Logger.Info("somebody asks the console for a join token", "from", s.clientAddress(r.Request), "key", in.key.ID)
+				return s.cfg.Invite(ctx)
+			}
 		}
 		if route.Operator && !r.Who.Operator {
 			return protocol.Errorf(protocol.Unauthorized, "this page is for operators. Sign in with a key that has the permission `admin`, or with a link from `ashlar console link`")
