@@ -81,4 +81,8 @@ func TestConsoleBeyondLoopback(t *testing.T) {
 	if at := ans.Request.URL.String(); at != first.Console+"/signin" {
 		t.Errorf("plain HTTP ends at %s", at)
 	}
+	m.Stop()
+	if second := m.Start(bays[0].dir, "--listen", m.Address, "--s3-listen", "127.0.0.1:7480", "--allow-http"); second.Console != "http://127.0.0.1:7490" {
+		t.Errorf("S3 is on loopback, and the console at %s", second.Console)
+	}
 }

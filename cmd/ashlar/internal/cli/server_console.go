@@ -39,7 +39,11 @@ func (s *runningServer) openConsole() (err error) {
 	if f.off {
 		return nil
 	}
-	address := cmp.Or(f.listen, net.JoinHostPort(cmp.Or(s.flags.cfg.Listen, "127.0.0.1"), strconv.Itoa(s.flags.cfg.BasePort+machine.ConsolePort)))
+	host := s.flags.cfg.Listen
+	if host == "" || s.gateway.listener.Addr().(*net.TCPAddr).IP.IsLoopback() {
+		host = "127.0.0.1" // who keeps S3 behind a proxy expects no other port that takes keys
+	}
+	address := cmp.Or(f.listen, net.JoinHostPort(host, strconv.Itoa(s.flags.cfg.BasePort+machine.ConsolePort)))
 	if scheme := s.gateway.cfg; scheme.Certificate == nil && !scheme.AllowHTTP && gateway.CheckAddress(address, "") != nil {
 		err = protocol.Errorf(protocol.InvalidArgument, "the console uses the S3 gateway's certificate, and that has none; put --console-listen on loopback, or add --https-cert or --allow-http")
 	} else {
