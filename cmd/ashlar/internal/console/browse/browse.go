@@ -6,7 +6,7 @@
 //   - Names travel in the query. A path loses "//" and "..", and a form changes line breaks.
 //   - Stored bytes are never a document. They are attachments in a sandbox, and only media keep their type (content.go).
 //   - What was shown is what goes. A delete, a rename or a replacement names the version that the page has shown.
-//   - Bounded pages. A page has at most pageRows rows, and one that must scan stops after scanTime and says where.
+//   - Bounded pages. A page has at most web.PageRows rows, and one that must scan stops after scanTime and says where.
 package browse
 
 import (

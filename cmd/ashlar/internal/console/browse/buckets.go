@@ -21,7 +21,7 @@ const offeredTrash = 7 * 24 * time.Hour
 type bucketsView struct {
 	Query      string
 	Rows       []bucketRow
-	Pager      pager
+	Pager      web.Pager
 	IsOperator bool
 }
 
@@ -33,12 +33,12 @@ type bucketRow struct {
 
 func listBuckets(r *web.Request) error {
 	v := bucketsView{Query: strings.TrimSpace(param(r, "q")), IsOperator: r.Who.Operator}
-	buckets, more, err := takePage(findBuckets(r, v.Query, param(r, "after")))
+	buckets, more, err := web.TakePage(findBuckets(r, v.Query, param(r, "after")))
 	if err != nil {
 		return err
 	}
-	if v.Pager = newPager(r); more {
-		v.Pager = newPager(r, buckets[pageRows-1].Name)
+	if v.Pager = r.Pager(); more {
+		v.Pager = r.Pager(buckets[web.PageRows-1].Name)
 	}
 	if v.Rows, err = addUsage(r, buckets); err != nil {
 		return err
@@ -56,7 +56,7 @@ func findBuckets(r *web.Request, prefix, after string) iter.Seq2[client.Bucket, 
 	if len(names) == 0 || slices.Contains(names, "") {
 		size := protocol.MaxListPage
 		if r.Who.Operator {
-			size = pageRows + 3 // one more, and the cluster's own two
+			size = web.PageRows + 3 // one more, and the cluster's own two
 		}
 		return r.Client.ListBuckets(r.Context(), client.WithPrefix(prefix), client.StartAfter(after), client.WithPageSize(size))
 	}

@@ -57,8 +57,8 @@ type deletion struct {
 }
 
 func readDeletion(r *web.Request) (d deletion, err error) {
-	if n := len(r.Form["item"]); n == 0 || n > pageRows {
-		return d, protocol.Errorf(protocol.InvalidArgument, "select 1 to %d objects or folders", pageRows)
+	if n := len(r.Form["item"]); n == 0 || n > web.PageRows {
+		return d, protocol.Errorf(protocol.InvalidArgument, "select 1 to %d objects or folders", web.PageRows)
 	}
 	for _, text := range r.Form["item"] {
 		it, err := parseItem(text)

@@ -20,7 +20,7 @@ type objectView struct {
 	Preview preview
 
 	Versions []client.VersionEntry
-	Pager    pager
+	Pager    web.Pager
 	Trash    []client.DeletedObject
 
 	IsOperator bool
@@ -111,13 +111,13 @@ func readObject(r *web.Request) (v objectView, err error) {
 
 // readHistory reads the versions of the name, and what the trash has of it.
 func (v *objectView) readHistory(r *web.Request) error {
-	size := client.WithPageSize(pageRows + 1)
-	versions, more, err := takePage(past.Versions(r.Context(), r.Client, v.Bucket, v.Name, size, client.StartAfterVersion(param(r, "after"), param(r, "after-version"))))
+	size := client.WithPageSize(web.PageRows + 1)
+	versions, more, err := web.TakePage(past.Versions(r.Context(), r.Client, v.Bucket, v.Name, size, client.StartAfterVersion(param(r, "after"), param(r, "after-version"))))
 	if err != nil && !isOutOfReach(err) {
 		return err
 	}
-	if v.Pager = newPager(r); more {
-		v.Pager = newPager(r, v.Name, versions[pageRows-1].Position())
+	if v.Pager = r.Pager(); more {
+		v.Pager = r.Pager(v.Name, versions[web.PageRows-1].Position())
 	}
 	if v.IsVersioned() || len(versions) > 1 || len(versions) == 1 && versions[0].VersionID != protocol.NullVersionID {
 		v.Versions = versions
@@ -126,7 +126,7 @@ func (v *objectView) readHistory(r *web.Request) error {
 		if err != nil && !isRefusal(err) {
 			return err
 		}
-		if d.Name != v.Name || len(v.Trash) == pageRows {
+		if d.Name != v.Name || len(v.Trash) == web.PageRows {
 			break
 		}
 		v.Trash = append(v.Trash, d)

@@ -22,7 +22,7 @@ type objectsView struct {
 	AllVersions bool
 
 	Rows  []objectRow
-	Pager pager
+	Pager web.Pager
 	// Reached is the last name that was examined, if the time for the page ended before it was full.
 	Reached string
 	// Refusal says why the key may not list this, and Mistake what is wrong with the search.
@@ -114,35 +114,35 @@ func (v *objectsView) readRows(r *web.Request) error {
 	}
 	switch {
 	case more && v.AllVersions:
-		v.Pager = newPager(r, entries[pageRows-1].Key(), entries[pageRows-1].Position())
+		v.Pager = r.Pager(entries[web.PageRows-1].Key(), entries[web.PageRows-1].Position())
 	case more:
-		v.Pager = newPager(r, entries[pageRows-1].Key())
+		v.Pager = r.Pager(entries[web.PageRows-1].Key())
 	case v.Reached != "":
-		v.Pager = newPager(r, v.Reached)
+		v.Pager = r.Pager(v.Reached)
 	default:
-		v.Pager = newPager(r)
+		v.Pager = r.Pager()
 	}
 	return err
 }
 
 func (v *objectsView) readEntries(r *web.Request) (entries []client.VersionEntry, more bool, err error) {
 	ctx, after := r.Context(), param(r, "after")
-	opts := []client.Option{client.WithPrefix(v.Prefix + v.Query), client.StartAfter(after), client.WithPageSize(pageRows + 1)}
+	opts := []client.Option{client.WithPrefix(v.Prefix + v.Query), client.StartAfter(after), client.WithPageSize(web.PageRows + 1)}
 	switch {
 	case v.AllVersions:
-		return takePage(r.Client.ListVersions(ctx, v.Bucket, append(opts, client.WithDelimiter("/"), client.StartAfterVersion(after, param(r, "after-version")))...))
+		return web.TakePage(r.Client.ListVersions(ctx, v.Bucket, append(opts, client.WithDelimiter("/"), client.StartAfterVersion(after, param(r, "after-version")))...))
 	case len(v.Conditions) > 0:
 		query, err := parseConditions(r.URL.Query())
 		if err != nil {
 			return nil, false, err
 		}
-		found, more, err := takePage(r.Client.Find(ctx, v.Bucket, query, append(opts, limitScan(&v.Reached))...))
+		found, more, err := web.TakePage(r.Client.Find(ctx, v.Bucket, query, append(opts, limitScan(&v.Reached))...))
 		for _, o := range found {
 			entries = append(entries, client.VersionEntry{Entry: client.Entry{Object: o}})
 		}
 		return entries, more, err
 	}
-	listed, more, err := takePage(r.Client.List(ctx, v.Bucket, append(opts, client.WithDelimiter("/"), client.At(v.Moment.Version), limitScan(&v.Reached))...))
+	listed, more, err := web.TakePage(r.Client.List(ctx, v.Bucket, append(opts, client.WithDelimiter("/"), client.At(v.Moment.Version), limitScan(&v.Reached))...))
 	for _, e := range listed {
 		entries = append(entries, client.VersionEntry{Entry: e})
 	}

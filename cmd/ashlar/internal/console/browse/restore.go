@@ -57,7 +57,7 @@ func reviewRestore(r *web.Request) error {
 		case past.Restore:
 			v.Restored++
 		}
-		if len(v.Steps) < pageRows {
+		if len(v.Steps) < web.PageRows {
 			v.Steps = append(v.Steps, restoreStep{action == past.Delete, *o})
 		}
 		return nil

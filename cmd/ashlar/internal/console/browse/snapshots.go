@@ -17,7 +17,7 @@ type snapshotsView struct {
 	place
 	// Rows has the newest first.
 	Rows  []client.Snapshot
-	Pager pager
+	Pager web.Pager
 	// Horizon is the earliest time that the trash covers, or zero.
 	Horizon  time.Time
 	Schedule string
@@ -34,11 +34,11 @@ func listSnapshots(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	v := snapshotsView{place: p, Rows: past.Snapshots, Horizon: past.HorizonTime, Pager: newPager(r)}
+	v := snapshotsView{place: p, Rows: past.Snapshots, Horizon: past.HorizonTime, Pager: r.Pager()}
 	slices.Reverse(v.Rows)
 	v.Rows = v.Rows[slices.IndexFunc(v.Rows, func(s client.Snapshot) bool { return s.Name == param(r, "after") })+1:]
-	if len(v.Rows) > pageRows {
-		v.Rows, v.Pager = v.Rows[:pageRows], newPager(r, v.Rows[pageRows-1].Name)
+	if len(v.Rows) > web.PageRows {
+		v.Rows, v.Pager = v.Rows[:web.PageRows], r.Pager(v.Rows[web.PageRows-1].Name)
 	}
 	if s := p.Settings.SnapshotSchedule; s.Every > 0 {
 		v.Schedule = setup.ScheduleText(s)

@@ -14,7 +14,7 @@ type trashView struct {
 	place
 	Query      string
 	Rows       []client.DeletedObject
-	Pager      pager
+	Pager      web.Pager
 	Refusal    string
 	OwnFolders []string
 	IsOperator bool
@@ -31,15 +31,15 @@ func listTrash(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	v := trashView{place: p, Query: param(r, "q"), IsOperator: r.Who.Operator, Pager: newPager(r)}
-	rows, more, err := takePage(r.Client.ListDeleted(r.Context(), p.Bucket, client.WithPrefix(v.Query), client.StartAfterTrashed(param(r, "after"), after), client.WithPageSize(pageRows+1)))
+	v := trashView{place: p, Query: param(r, "q"), IsOperator: r.Who.Operator, Pager: r.Pager()}
+	rows, more, err := web.TakePage(r.Client.ListDeleted(r.Context(), p.Bucket, client.WithPrefix(v.Query), client.StartAfterTrashed(param(r, "after"), after), client.WithPageSize(web.PageRows+1)))
 	if isRefusal(err) {
 		v.Refusal, v.OwnFolders = protocol.AsError(err).Detail, listOwnFolders(r, p.Bucket)
 	} else if err != nil {
 		return err
 	}
 	if v.Rows = rows; more {
-		v.Pager = newPager(r, rows[pageRows-1].Name, rows[pageRows-1].Version.String())
+		v.Pager = r.Pager(rows[web.PageRows-1].Name, rows[web.PageRows-1].Version.String())
 	}
 	u, err := r.Client.Usage(r.Context(), p.Bucket)
 	if v.Amount = u.Trash; err != nil && !isOutOfReach(err) {
