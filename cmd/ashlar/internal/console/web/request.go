@@ -56,6 +56,9 @@ func (r *Request) wantsPage() bool { return strings.Contains(r.Header.Get("Accep
 // IsRefresh reports whether the request updates the live parts of a page.
 func (r *Request) IsRefresh() bool { return r.Header.Get("Ashlar-Refresh") != "" }
 
+// HasKeys is false if the cluster has no TLS, and so asks nobody for a key.
+func (r *Request) HasKeys() bool { return r.server.cfg.OpenWithKey != nil }
+
 // Confirm fails unless the user has typed text into the form's field confirm.
 func (r *Request) Confirm(text string) error {
 	if strings.TrimSpace(r.PostFormValue("confirm")) != strings.TrimSpace(text) {

@@ -1,0 +1,139 @@
+package keys
+
+import (
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+func createKey(r *web.Request) (err error) {
+	q := &pb.KeyCreateRequest{Name: readTrimmed(r, "name")}
+	// The form also sends the fields that it hides. They must give the key no rights.
+	switch r.PostFormValue("access") {
+	case "admin":
+		q.Grants, err = parseGrants("admin")
+	case "custom":
+		q.Owner, q.Policy = readTrimmed(r, "owner"), readPolicy(r)
+		q.Grants, err = parseGrants(r.PostFormValue("allow"))
+	default:
+		q.Grants, err = readChosenGrant(r)
+	}
+	if err != nil {
+		return err
+	}
+	if q.Grants == nil && q.Owner == "" && q.Policy == "" {
+		return protocol.Errorf(protocol.InvalidArgument, "say what the key may do, for example `read,list:docs`")
+	}
+	if q.KeepMs, err = readTime(r, "expires"); err != nil {
+		return err
+	}
+	made, err := r.Admin.CreateKey(r.Context(), q)
+	if err != nil {
+		return err
+	}
+	return showSecret(r, made.GetKey(), made.GetSecret())
+}
+
+func editKey(r *web.Request) error {
+	k, err := readKey(r)
+	if err != nil {
+		return err
+	}
+	if r.PostFormValue("version") != k.Version { // an old form would give back what somebody has taken away
+		return protocol.Errorf(protocol.Changed, "the key has changed since this page was loaded; reload it, and edit again")
+	}
+	q := &pb.KeyImportRequest{Id: k.ID, Update: true, Name: readTrimmed(r, "name"), Owner: new(string)}
+	if q.Grants, err = parseGrants(r.PostFormValue("allow")); err != nil {
+		return err
+	}
+	if *q.Owner, err = setup.ParseOwner(readTrimmed(r, "owner")); err != nil {
+		return protocol.Errorf(protocol.InvalidArgument, "the owner is %w", err)
+	}
+	// Another text would cancel the key's jobs, even if only its white space differs.
+	if policy := readPolicy(r); setup.PolicyText(policy) != setup.PolicyText(k.Policy) {
+		q.Policy = &policy
+	}
+	ans, err := r.Admin.ImportKey(r.Context(), q)
+	if err != nil {
+		return err
+	}
+	return r.Done(k.URL(), "Saved the key "+describeKey(r, ans.GetKey()).Title())
+}
+
+func rotateKey(r *web.Request) error {
+	k, err := readKey(r)
+	if err != nil {
+		return err
+	}
+	keepMs, err := readTime(r, "keep-old")
+	if err != nil {
+		return err
+	}
+	rotated, err := r.Admin.RotateKey(r.Context(), k.ID, time.Duration(keepMs)*time.Millisecond)
+	if err != nil {
+		return err
+	}
+	return showSecret(r, rotated.GetKey(), rotated.GetSecret())
+}
+
+func revokeKey(r *web.Request) error {
+	k, err := readKey(r)
+	if err != nil {
+		return err
+	}
+	if err := r.Admin.RevokeKey(r.Context(), k.ID); err != nil {
+		return err
+	}
+	return r.Done("/keys", "Revoked the key "+k.Title())
+}
+
+func readTrimmed(r *web.Request, field string) string {
+	return strings.TrimSpace(r.PostFormValue(field))
+}
+
+func readPolicy(r *web.Request) string {
+	return strings.ReplaceAll(readTrimmed(r, "policy"), "\r\n", "\n")
+}
+
+// readTime returns milliseconds; 0 for an empty field.
+func readTime(r *web.Request, field string) (ms uint64, err error) {
+	if text := r.PostFormValue(field); text != "" {
+		if ms, err = setup.ParseKeyTime(text); err != nil {
+			return 0, protocol.Errorf(protocol.InvalidArgument, "%s is %w", field, err)
+		}
+	}
+	return ms, nil
+}
+
+// readChosenGrant reads the checkboxes, the bucket and the prefix.
+func readChosenGrant(r *web.Request) ([]*pb.Grant, error) {
+	if len(r.PostForm["verb"]) == 0 {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "choose at least one permission")
+	}
+	g, err := access.ParseGrant(strings.Join(r.PostForm["verb"], ",") + ":*")
+	if err != nil {
+		return nil, err
+	}
+	g.Bucket, g.Prefix = readTrimmed(r, "bucket"), r.PostFormValue("prefix")
+	return []*pb.Grant{{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix}}, g.Check()
+}
+
+// parseGrants reads one grant from each line. Spaces at the end stay: without them, a prefix would allow more.
+func parseGrants(text string) (grants []*pb.Grant, err error) {
+	for line := range strings.Lines(text) {
+		if line = strings.TrimLeft(strings.TrimRight(line, "\r\n"), " \t"); line == "" {
+			continue
+		}
+		g, err := setup.ParseGrant(line)
+		if err != nil {
+			return nil, err
+		}
+		grants = append(grants, g)
+	}
+	return grants, nil
+}

@@ -1,0 +1,27 @@
+// Package keys has the console's pages for access keys: the list, one key, and the forms that create, edit, rotate and
+// revoke a key. They are for operators, and do what `ashlar key` does.
+//
+// A secret is shown once. It is only in the answer to the POST that made it: the console keeps no copy, no address
+// has it, and the page removes it when the browser leaves, so that the Back button cannot show it again.
+package keys
+
+import (
+	"embed"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+// Section returns the pages. An id is in the query, because an imported one may have slashes.
+func Section() web.Section {
+	return web.Section{Files: files, Routes: []web.Route{
+		{Pattern: "GET /keys", Handle: listKeys, Operator: true},
+		{Pattern: "POST /keys", Handle: createKey, Operator: true},
+		{Pattern: "GET /keys/view", Handle: showKey, Operator: true},
+		{Pattern: "POST /keys/edit", Handle: editKey, Operator: true},
+		{Pattern: "POST /keys/rotate", Handle: rotateKey, Operator: true},
+		{Pattern: "POST /keys/revoke", Handle: revokeKey, Operator: true},
+	}}
+}

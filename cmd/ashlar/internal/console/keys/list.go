@@ -1,0 +1,62 @@
+package keys
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+type listView struct {
+	HasKeys bool
+	Query   string
+	Rows    []key
+	Pager   web.Pager
+}
+
+func listKeys(r *web.Request) error {
+	v := listView{HasKeys: r.HasKeys(), Query: strings.TrimSpace(r.FormValue("q")), Pager: r.Pager()}
+	if v.HasKeys {
+		rows, more, err := web.TakePage(findKeys(r, v.Query, r.FormValue("after")))
+		if err != nil {
+			return err
+		}
+		if v.Rows = rows; more {
+			v.Pager = r.Pager(rows[len(rows)-1].ID)
+		}
+	}
+	if v.Pager == (web.Pager{}) { // several pages must follow the order of the ids
+		slices.SortStableFunc(v.Rows, func(a, b key) int { return cmp.Compare(strings.ToLower(a.Title()), strings.ToLower(b.Title())) })
+	}
+	return r.Render("keys.html", web.Page{Title: "Keys", Nav: "keys", Lead: "Give each program a key of its own, with only the permissions that it needs.", Data: v})
+}
+
+// findKeys iterates over the keys that match a text. It reads at most protocol.MaxKeys.
+func findKeys(r *web.Request, text, after string) iter.Seq2[key, error] {
+	return func(yield func(key, error) bool) {
+		for q := (&pb.KeyListRequest{After: after}); ; {
+			ans := &pb.KeyListAnswer{}
+			if err := r.Client.Ask(r.Context(), protocol.PathKeyList, q, ans); err != nil {
+				yield(key{}, err)
+				return
+			}
+			for _, info := range ans.GetKeys() {
+				q.After = info.GetId()
+				if k := describeKey(r, info); k.matches(text) && !yield(k, nil) {
+					return
+				}
+			}
+			if !ans.GetMore() {
+				return
+			}
+		}
+	}
+}
+
+func (k key) matches(text string) bool {
+	return strings.Contains(strings.ToLower(strings.Join(append([]string{k.ID, k.Name, k.Owner}, k.Allow...), "\n")), strings.ToLower(text))
+}

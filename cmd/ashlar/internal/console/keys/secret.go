@@ -1,0 +1,63 @@
+package keys
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// unknownEndpoint stands in the lines if the console knows no gateway.
+const unknownEndpoint = "https://GATEWAY"
+
+type secretView struct {
+	Key    key
+	Secret string
+	// AWS, Rclone and Restic are lines for a POSIX shell.
+	AWS, Rclone, Restic     string
+	KnowsGateway, UsesHTTPS bool
+	// Notes name the statements of the key's policy that have no effect.
+	Notes []string
+}
+
+func showSecret(r *web.Request, info *pb.KeyInfo, secret string) error {
+	endpoint := cmp.Or(strings.TrimSuffix(r.S3.Endpoint, "/"), unknownEndpoint)
+	v := secretView{Key: describeKey(r, info), Secret: secret, KnowsGateway: r.S3.Endpoint != "", UsesHTTPS: strings.HasPrefix(endpoint, "https:")}
+	if policy, err := access.ParseKeyPolicy([]byte(info.GetPolicy())); err == nil {
+		v.Notes = policy.Notes()
+	}
+	id, region, place := quoteForShell(info.GetId()), quoteForShell(r.S3.Region), choosePlace(info.GetGrants())
+	exports := fmt.Sprintf("export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s", id, quoteForShell(secret))
+	v.AWS = fmt.Sprintf("export AWS_ENDPOINT_URL=%s AWS_REGION=%s\n%s", quoteForShell(endpoint), region, exports)
+	// Without no_check_bucket, rclone creates the bucket before it writes, which a key for a prefix may not.
+	v.Rclone = fmt.Sprintf("rclone config create ashlar s3 provider=Other endpoint=%s region=%s no_check_bucket=%t \\\n  access_key_id=%s secret_access_key=%s",
+		quoteForShell(endpoint), region, place.GetPrefix() != "", id, quoteForShell(secret))
+	repository := "s3:" + endpoint + "/" + cmp.Or(place.GetBucket(), "backups") + strings.TrimSuffix("/"+place.GetPrefix(), "/")
+	v.Restic = fmt.Sprintf("export RESTIC_REPOSITORY=%s\n%s", quoteForShell(repository), exports)
+	return r.Render("secret.html", web.Page{Title: "Copy the secret now", Nav: "keys", Crumbs: []web.Link{{Text: "Keys", URL: "/keys"}}, Data: v})
+}
+
+// choosePlace returns the first grant that writes, or else the first one, or nil.
+func choosePlace(grants []*pb.Grant) (chosen *pb.Grant) {
+	for _, g := range grants {
+		if access.Verbs(g.GetVerbs())&access.Write != 0 {
+			return g
+		}
+		chosen = cmp.Or(chosen, g)
+	}
+	return chosen
+}
+
+var plainWord = regexp.MustCompile(`^[\w./:@+-]+$`)
+
+// quoteForShell makes text one word. Imported ids and prefixes may have characters that a shell would obey.
+func quoteForShell(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
