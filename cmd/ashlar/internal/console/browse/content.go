@@ -22,8 +22,6 @@ const (
 	maxPreviewText  = 64 << 10
 	maxPreviewImage = 32 << 20
 
-	previewPatience = 3 * time.Second
-
 	opaqueType = "application/octet-stream"
 )
 
@@ -116,7 +114,7 @@ func readPreview(r *web.Request, o client.Object, which ...client.Option) previe
 
 func readHead(r *web.Request, o client.Object, which []client.Option) ([]byte, error) {
 	// Without blockservers, the rest of the page is still of use.
-	ctx, cancel := context.WithTimeout(r.Context(), previewPatience)
+	ctx, cancel := context.WithTimeout(r.Context(), r.Patience())
 	defer cancel()
 	content, err := r.Client.Get(ctx, o.Bucket, o.Name, append(which, client.IfVersion(o.Version), client.WithRange(0, maxPreviewText))...)
 	if err != nil {

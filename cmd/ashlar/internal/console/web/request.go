@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
@@ -58,6 +59,9 @@ func (r *Request) IsRefresh() bool { return r.Header.Get("Ashlar-Refresh") != ""
 
 // HasKeys is false if the cluster has no TLS, and so asks nobody for a key.
 func (r *Request) HasKeys() bool { return r.server.cfg.OpenWithKey != nil }
+
+// Patience is how long a page waits for a part that it can do without.
+func (r *Request) Patience() time.Duration { return r.server.cfg.CheckTimeout }
 
 // Confirm fails unless the user has typed text into the form's field confirm.
 func (r *Request) Confirm(text string) error {

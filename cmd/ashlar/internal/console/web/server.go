@@ -76,7 +76,7 @@ type Config struct {
 	// ProxiedClient returns the address for which a trusted proxy has sent a request. It may be nil.
 	ProxiedClient func(*http.Request) (netip.Addr, bool)
 	Logger        *slog.Logger
-	// CheckTimeout bounds the check of a sign-in before each page; 0 means defaultCheckTimeout.
+	// CheckTimeout bounds the check of a sign-in before each page, and is Request.Patience; 0 means defaultCheckTimeout.
 	CheckTimeout time.Duration
 	// Now replaces time.Now in tests.
 	Now func() time.Time
