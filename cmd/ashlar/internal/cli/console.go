@@ -90,6 +90,7 @@ func (f *consoleFlags) run(ctx context.Context, a *app.App) error {
 	}
 	nodes := rpc.NewClient(rpc.ClientConfig{Cluster: cfg.Client.Cluster(), Timeout: diskTimeout, Trust: certificate, Servers: trust.Block})
 	defer nodes.Close()
+	cfg.Blockservers = nodes
 	scraper := overview.NewScraper(cfg.Client, nodes)
 	c, err := port.start(ctx, cfg, overview.NewHistory(a.GrowthFile(cfg.Client.Cluster()), scraper.Traffic))
 	if err != nil {

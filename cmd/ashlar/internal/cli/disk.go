@@ -3,12 +3,10 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/client"
@@ -49,7 +47,7 @@ func diskListCommand(a *app.App) *cobra.Command {
 				}
 				all := []report.Disk{}
 				for _, n := range nodes {
-					some, err := d.listDisks(ctx, n.GetNode())
+					some, err := report.ReadDisks(ctx, d.rpc, n.GetNode())
 					if err != nil {
 						a.Screen.Notef("node %d does not list its disks: %v", n.GetNode().GetNode(), err)
 						continue
@@ -96,7 +94,7 @@ func diskForgetCommand(a *app.App) *cobra.Command {
 			"in again, the node uses it again, with the blocks on it that are still wanted.",
 		Example: "  ashlar disk list\n  ashlar disk forget 3 5ad1",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			node, err := parseNode(args[0])
+			node, err := report.ParseNode(args[0])
 			if err != nil {
 				return err
 			}
@@ -136,32 +134,12 @@ func withDiskClient(ctx context.Context, a *app.App, fn func(context.Context, di
 	return fn(ctx, diskClient{client: c, admin: admin.New(c), rpc: nodes})
 }
 
-// listDisks asks a node for its disks.
-func (d diskClient) listDisks(ctx context.Context, n *pb.BlockNode) ([]report.Disk, error) {
-	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
-	defer fasthttp.ReleaseRequest(req)
-	defer fasthttp.ReleaseResponse(resp)
-	req.Header.SetMethod(http.MethodGet)
-	req.Header.Set(fasthttp.HeaderAccept, protocol.TypeProtobuf)
-	if err := d.rpc.Do(ctx, n.GetAddress(), protocol.PathStatus, req, resp); err != nil {
-		return nil, err
-	}
-	status := &pb.BlockserverStatus{}
-	if err := status.UnmarshalVT(resp.Body()); err != nil {
-		return nil, protocol.Errorf(protocol.Internal, "the status of %s cannot be read: %w", n.GetAddress(), err)
-	}
-	if status.GetRegistered() && status.GetNode() != n.GetNode() {
-		return nil, protocol.Errorf(protocol.Unavailable, "another node, %d, answers at %s; start the right one there", status.GetNode(), n.GetAddress())
-	}
-	return report.DisksOf(n.GetNode(), status), nil
-}
-
 func (d diskClient) forgetDisk(ctx context.Context, a *app.App, number uint32, name string, loss bool) error {
 	n, err := d.findBlockNode(ctx, number)
 	if err != nil {
 		return err
 	}
-	all, err := d.listDisks(ctx, n)
+	all, err := report.ReadDisks(ctx, d.rpc, n)
 	if err != nil {
 		return err
 	}

@@ -2,15 +2,12 @@ package cli
 
 import (
 	"context"
-	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -56,8 +53,8 @@ func jobRows(jobs []report.Job) [][]string {
 	rows := [][]string{{"JOB", "KIND", "ABOUT", "STATE", "PROGRESS", "WAITS FOR"}}
 	for _, j := range jobs {
 		progress := "-"
-		if j.State == "running" && movesBlocks(j) {
-			progress = jobProgress(j)
+		if j.State == "running" && j.MovesBlocks() {
+			progress = j.ProgressText()
 		}
 		rows = append(rows, []string{j.ID, j.Kind, textOrDash(j.About), j.State, progress, textOrDash(j.WaitsFor)})
 	}
@@ -94,7 +91,7 @@ func printJob(a *app.App, j report.Job) error {
 		{"started", timeText(j.StartedUnixMs)},
 	}
 	if j.State == "running" {
-		rows = append(rows, []string{"progress", jobProgress(j)}, []string{"waits for", textOrDash(j.WaitsFor)})
+		rows = append(rows, []string{"progress", j.ProgressText()}, []string{"waits for", textOrDash(j.WaitsFor)})
 	} else {
 		rows = append(rows, []string{"ended", timeText(j.EndedUnixMs)})
 	}
@@ -120,55 +117,6 @@ func jobCancelCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
-}
-
-// jobProgress returns how far a job is: blocks, bytes, speed, time left. For a job on
-// objects, the job's description already says that.
-func jobProgress(j report.Job) string {
-	if !movesBlocks(j) {
-		return textOrDash(j.About)
-	}
-	text := fmt.Sprintf("%d blocks left", j.BlocksLeft)
-	if j.BlocksTotal > 0 {
-		text = fmt.Sprintf("%d of %d blocks, %d left", j.BlocksDone, j.BlocksTotal, j.BlocksLeft)
-	}
-	if j.BytesLeft > 0 {
-		text += ", " + terminal.FormatBytes(j.BytesLeft) + " to move"
-	}
-	if j.BytesPerSecond > 0 {
-		text += ", " + terminal.FormatBytes(j.BytesPerSecond) + "/s"
-	}
-	if j.ETASeconds > 0 {
-		text += ", about " + (time.Duration(j.ETASeconds) * time.Second).String()
-	}
-	return text
-}
-
-func movesBlocks(j report.Job) bool {
-	return !protocol.IsPrefixJob(j.Kind) && j.Kind != protocol.JobLifecycle
-}
-
-// jobSentence describes a job in one sentence: what it does, how far it is, and what it
-// waits for.
-func jobSentence(j report.Job) string {
-	what := map[string]string{
-		"layout": "moves blocks to where the layout has them", "rebalance": "moves blocks to where the layout has them",
-		"rebuild": "makes copies again, because " + j.About, "return": "removes copies that are not needed any more, because " + j.About,
-		"drain":            "moves all copies off " + j.About,
-		protocol.JobDelete: "deletes " + j.About, protocol.JobCopy: "copies " + j.About, protocol.JobMove: "moves " + j.About, protocol.JobRestore: "restores " + j.About,
-		protocol.JobLifecycle: "applies the rules of " + j.About,
-	}[j.Kind]
-	if what == "" {
-		what = j.Kind + " " + j.About
-	}
-	text := j.ID + " " + what
-	if movesBlocks(j) {
-		text += ": " + jobProgress(j)
-	}
-	if j.WaitsFor != "" {
-		text += "; waits for " + j.WaitsFor
-	}
-	return text
 }
 
 // printBackgroundJob prints the id of a job that a command does not wait for.

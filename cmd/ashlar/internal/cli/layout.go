@@ -73,7 +73,7 @@ func printLayout(a *app.App, layouts []report.Layout, nodes []report.Node) error
 			weight = fmt.Sprint(n.Weight)
 		}
 		rows = append(rows, []string{
-			fmt.Sprint(n.Node), textOrDash(n.Zone), nodeStateText(n), weight, fmt.Sprint(n.Places), fmt.Sprint(n.Copies),
+			fmt.Sprint(n.Node), textOrDash(n.Zone), n.StateText(), weight, fmt.Sprint(n.Places), fmt.Sprint(n.Copies),
 			terminal.FormatBytes(n.CommittedBytes), terminal.FormatBytes(n.CapacityBytes),
 		})
 	}

@@ -53,7 +53,7 @@ func (c *layoutChanges) parseChanges() (out []*pb.NodeChange, err error) {
 			if valued != (part.parse != nil) {
 				return nil, protocol.Errorf(protocol.InvalidArgument, "--add, --drain and --cancel-drain take NODE, --weight and --zone NODE=VALUE; not %s", protocol.Quote(text))
 			}
-			if ch.Node, err = parseNode(node); err != nil {
+			if ch.Node, err = report.ParseNode(node); err != nil {
 				return nil, err
 			}
 			if valued {

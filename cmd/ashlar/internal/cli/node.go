@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -68,43 +67,15 @@ func printNodes(a *app.App, nodes []report.Node) error {
 	rows := [][]string{{"NODE", "ADDRESS", "ZONE", "STATE", "ANSWERS", "COPIES", "COMMITTED", "USED", "FREE", "CAPACITY", "WAITS FOR"}}
 	for _, n := range nodes {
 		rows = append(rows, []string{
-			fmt.Sprint(n.Node), n.Address, textOrDash(n.Zone), nodeStateText(n), answersText(n.Answers, n.SilentSinceUnixMs), fmt.Sprint(n.Copies), terminal.FormatBytes(n.CommittedBytes),
+			fmt.Sprint(n.Node), n.Address, textOrDash(n.Zone), n.StateText(), answersText(n.Answers, n.SilentSinceUnixMs), fmt.Sprint(n.Copies), terminal.FormatBytes(n.CommittedBytes),
 			terminal.FormatBytes(n.UsedBytes), terminal.FormatBytes(n.FreeBytes), terminal.FormatBytes(n.CapacityBytes), textOrDash(n.WaitsFor),
 		})
 	}
 	return a.Screen.PrintTable(rows)
 }
 
-// nodeStateText returns a node's state, with "away", "full" and the like where they
-// apply.
-func nodeStateText(n report.Node) string {
-	switch {
-	case n.Away:
-		return n.State + " (away)"
-	case n.Full:
-		return n.State + " (full)"
-	case n.Suspect:
-		return n.State + " (suspect)"
-	}
-	return n.State
-}
-
-// findNode returns one node's description.
-func findNode(ctx context.Context, c *admin.Client, node uint32) (report.Node, error) {
-	list, err := c.Nodes(ctx, false, true)
-	if err != nil {
-		return report.Node{}, err
-	}
-	for _, n := range report.NodesOf(list) {
-		if n.Node == node {
-			return n, nil
-		}
-	}
-	return report.Node{}, protocol.Errorf(protocol.NotFound, "there is no node %d; `ashlar node list` shows all nodes", node)
-}
-
 func printNode(ctx context.Context, a *app.App, c *admin.Client, node uint32) error {
-	n, err := findNode(ctx, c, node)
+	n, err := report.FindNode(ctx, c, node)
 	if err != nil {
 		return err
 	}
@@ -118,7 +89,7 @@ func printNode(ctx context.Context, a *app.App, c *admin.Client, node uint32) er
 	rows := [][]string{
 		{"node", fmt.Sprintf("%d at %s", n.Node, n.Address)},
 		{"zone", textOrDash(n.Zone)},
-		{"state", fmt.Sprintf("%s since %s", nodeStateText(n), timeText(n.StateSinceUnixMs))},
+		{"state", fmt.Sprintf("%s since %s", n.StateText(), timeText(n.StateSinceUnixMs))},
 		{"answers", answersText(n.Answers, n.SilentSinceUnixMs)},
 		{"weight", weight},
 		{"places", fmt.Sprintf("%d of %d partitions", n.Places, protocol.Partitions)},
@@ -138,21 +109,13 @@ func nodeVerbCommand(a *app.App, use, short string, fn func(context.Context, *ad
 	return &cobra.Command{
 		Use: use, Short: short, Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			node, err := parseNode(args[0])
+			node, err := report.ParseNode(args[0])
 			if err != nil {
 				return err
 			}
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error { return fn(ctx, c, node) })
 		},
 	}
-}
-
-func parseNode(text string) (uint32, error) {
-	n, err := strconv.ParseUint(text, 10, 32)
-	if err != nil || n == 0 {
-		return 0, protocol.Errorf(protocol.InvalidArgument, "%s is not the number of a node; `ashlar node list` shows the numbers", protocol.Quote(text))
-	}
-	return uint32(n), nil
 }
 
 // answersText says whether a server answers and, if not, since when.

@@ -18,7 +18,7 @@ import (
 func nodeDrainCommand(a *app.App) *cobra.Command {
 	var wait bool
 	cmd := nodeVerbCommand(a, "drain N", "Move all copies off a node", func(ctx context.Context, c *admin.Client, n uint32) error {
-		if now, err := findNode(ctx, c, n); err != nil {
+		if now, err := report.FindNode(ctx, c, n); err != nil {
 			return err
 		} else if wait && (now.State == "draining" || now.State == "drained") {
 			a.Screen.Notef("node %d is %s already", n, now.State)
@@ -53,7 +53,7 @@ func cancelDrain(ctx context.Context, a *app.App, c *admin.Client, n uint32) err
 func waitDrained(ctx context.Context, a *app.App, c *admin.Client, node uint32) error {
 	last := ""
 	for {
-		n, err := findNode(ctx, c, node)
+		n, err := report.FindNode(ctx, c, node)
 		if err != nil {
 			return err
 		}
@@ -68,7 +68,7 @@ func waitDrained(ctx context.Context, a *app.App, c *admin.Client, node uint32) 
 		if jobs, err := c.Jobs(ctx, false); err == nil {
 			for _, j := range report.JobsOf(jobs) {
 				if j.Kind == "drain" && j.About == fmt.Sprintf("node %d", node) {
-					line = jobProgress(j)
+					line = j.ProgressText()
 				}
 			}
 		}

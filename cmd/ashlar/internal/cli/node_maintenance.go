@@ -30,7 +30,7 @@ func nodeMaintenanceCommand(a *app.App) *cobra.Command {
 }
 
 func printOneNode(ctx context.Context, a *app.App, c *admin.Client, n uint32) error {
-	node, err := findNode(ctx, c, n)
+	node, err := report.FindNode(ctx, c, n)
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 func nodeRemoveCommand(a *app.App) *cobra.Command {
 	var loss bool
 	cmd := nodeVerbCommand(a, "remove N", "Remove a node that will not return", func(ctx context.Context, c *admin.Client, n uint32) error {
-		before, _ := findNode(ctx, c, n) // Remove says what is wrong with the number
+		before, _ := report.FindNode(ctx, c, n) // Remove says what is wrong with the number
 		noteRedundancy := watchRedundancy(ctx, a, c)
 		err := c.Remove(ctx, n, loss)
 		if protocol.KindOf(err) == protocol.PreconditionFailed {
@@ -45,7 +45,7 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 // printRemoved prints a node that was removed while it had so many copies, and what its
 // removal has left to do.
 func printRemoved(ctx context.Context, a *app.App, c *admin.Client, n uint32, copies uint64) error {
-	node, err := findNode(ctx, c, n)
+	node, err := report.FindNode(ctx, c, n)
 	if err != nil {
 		return err
 	}

@@ -149,7 +149,7 @@ func statusLine(s report.Status) string {
 		}
 	}
 	for _, j := range s.Jobs {
-		line += "; " + j.ID + ": " + jobProgress(j)
+		line += "; " + j.ID + ": " + j.ProgressText()
 		if j.WaitsFor != "" {
 			line += ", waits for " + j.WaitsFor
 		}
@@ -222,7 +222,7 @@ func printFindings(a *app.App, s report.Status) {
 		}
 	}
 	for _, j := range s.Jobs {
-		a.Screen.Printf("doing   %s\n", jobSentence(j))
+		a.Screen.Printf("doing   %s\n", j.Sentence())
 	}
 	a.Screen.Printf("\n")
 }

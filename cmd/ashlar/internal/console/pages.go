@@ -2,6 +2,7 @@ package console
 
 import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/browse"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/cluster"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/keys"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
@@ -13,5 +14,6 @@ func Sections(history *overview.History) []web.Section {
 		overview.Section(history),
 		browse.Section(),
 		keys.Section(),
+		cluster.Section(),
 	}
 }

@@ -1,9 +1,15 @@
 package report
 
 import (
+	"context"
 	"encoding/hex"
+	"net/http"
 
+	"github.com/valyala/fasthttp"
+
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 // Disk describes one disk of a blockserver; `ashlar disk list` prints it.
@@ -23,6 +29,26 @@ type Disk struct {
 	FreeInodes  uint64 `json:"free_inodes"`
 	Blocks      uint64 `json:"blocks"`
 	Quarantined uint64 `json:"quarantined"`
+}
+
+// ReadDisks asks a node for its disks.
+func ReadDisks(ctx context.Context, nodes *rpc.Client, n *pb.BlockNode) ([]Disk, error) {
+	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
+	defer fasthttp.ReleaseRequest(req)
+	defer fasthttp.ReleaseResponse(resp)
+	req.Header.SetMethod(http.MethodGet)
+	req.Header.Set(fasthttp.HeaderAccept, protocol.TypeProtobuf)
+	if err := nodes.Do(ctx, n.GetAddress(), protocol.PathStatus, req, resp); err != nil {
+		return nil, err
+	}
+	status := &pb.BlockserverStatus{}
+	if err := status.UnmarshalVT(resp.Body()); err != nil {
+		return nil, protocol.Errorf(protocol.Internal, "the status of %s cannot be read: %w", n.GetAddress(), err)
+	}
+	if status.GetRegistered() && status.GetNode() != n.GetNode() {
+		return nil, protocol.Errorf(protocol.Unavailable, "another node, %d, answers at %s; start the right one there", status.GetNode(), n.GetAddress())
+	}
+	return DisksOf(n.GetNode(), status), nil
 }
 
 // DisksOf converts the disks of a node from the wire format.

@@ -1,8 +1,11 @@
 package report
 
 import (
+	"context"
 	"encoding/hex"
+	"strconv"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -42,6 +45,47 @@ type Node struct {
 	LeftBlocks uint64 `json:"left_blocks"`
 	LeftBytes  uint64 `json:"left_bytes"`
 	WaitsFor   string `json:"waits_for,omitempty"`
+}
+
+// StateText returns the state, with "away", "full" and the like where they apply.
+func (n Node) StateText() string {
+	switch {
+	case n.Away:
+		return n.State + " (away)"
+	case n.Full:
+		return n.State + " (full)"
+	case n.Suspect:
+		return n.State + " (suspect)"
+	}
+	return n.State
+}
+
+// ParseNode reads the number of a node.
+func ParseNode(text string) (uint32, error) {
+	n, err := strconv.ParseUint(text, 10, 32)
+	if err != nil || n == 0 {
+		return 0, protocol.Errorf(protocol.InvalidArgument, "%s is not the number of a node; `ashlar node list` shows the numbers", protocol.Quote(text))
+	}
+	return uint32(n), nil
+}
+
+// FindNode asks the leader for one node, which may have been removed.
+func FindNode(ctx context.Context, c *admin.Client, node uint32) (Node, error) {
+	list, err := c.Nodes(ctx, false, true)
+	if err != nil {
+		return Node{}, err
+	}
+	for _, n := range NodesOf(list) {
+		if n.Node == node {
+			return n, nil
+		}
+	}
+	return Node{}, NoSuchNode(node)
+}
+
+// NoSuchNode is the error for a number that no node has.
+func NoSuchNode(node uint32) error {
+	return protocol.Errorf(protocol.NotFound, "there is no node %d; `ashlar node list` shows all nodes", node)
 }
 
 // NodesOf converts nodes from the wire format.
@@ -166,40 +210,6 @@ func LayoutsOf(list []*pb.LayoutEvent) []Layout {
 			l.Retired = versionText(e.GetRetired())
 		}
 		out = append(out, l)
-	}
-	return out
-}
-
-// Job describes a job; `ashlar job list` and `ashlar job show` print it.
-type Job struct {
-	ID string `json:"id"`
-	// Kind is "layout", "rebuild", "return", "rebalance", "drain", "delete", "copy" or "move";
-	// State is "running", "done", "canceled" or "superseded".
-	Kind          string `json:"kind"`
-	State         string `json:"state"`
-	About         string `json:"about"`
-	BlocksDone    uint64 `json:"blocks_done"`
-	BlocksTotal   uint64 `json:"blocks_total"`
-	BlocksLeft    uint64 `json:"blocks_left"`
-	BytesLeft     uint64 `json:"bytes_left"`
-	StartedUnixMs int64  `json:"started_unix_ms"`
-	EndedUnixMs   int64  `json:"ended_unix_ms,omitempty"`
-	// The leader measures the speeds and the remaining time; 0 means not known.
-	BlocksPerSecond uint64 `json:"blocks_per_second"`
-	BytesPerSecond  uint64 `json:"bytes_per_second"`
-	ETASeconds      uint64 `json:"eta_seconds"`
-	WaitsFor        string `json:"waits_for,omitempty"`
-}
-
-// JobsOf converts jobs from the wire format.
-func JobsOf(list []*pb.JobInfo) []Job {
-	out := make([]Job, 0, len(list))
-	for _, j := range list {
-		out = append(out, Job{
-			ID: j.GetId(), Kind: j.GetKind(), State: j.GetState(), About: j.GetAbout(), BlocksDone: j.GetBlocksDone(), BlocksTotal: j.GetBlocksTotal(),
-			BlocksLeft: j.GetBlocksLeft(), BytesLeft: j.GetBytesLeft(), StartedUnixMs: j.GetStartedUnixMs(), EndedUnixMs: j.GetEndedUnixMs(),
-			BlocksPerSecond: j.GetBlocksPerSecond(), BytesPerSecond: j.GetBytesPerSecond(), ETASeconds: j.GetEtaSeconds(), WaitsFor: j.GetWaitsFor(),
-		})
 	}
 	return out
 }

@@ -192,15 +192,7 @@ func (s *Status) AddNodes(nodes []Node) {
 // StateText returns a blockserver's state, with "away", "full" and the like where they
 // apply.
 func (b *Blockserver) StateText() string {
-	switch {
-	case b.Away:
-		return b.State + " (away)"
-	case b.Full:
-		return b.State + " (full)"
-	case b.Suspect:
-		return b.State + " (suspect)"
-	}
-	return b.State
+	return Node{State: b.State, Away: b.Away, Full: b.Full, Suspect: b.Suspect}.StateText()
 }
 
 // StatusOf converts a status from the wire format.

@@ -27,6 +27,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/trusttest"
 )
@@ -70,8 +71,11 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 	s3Server, server := httptest.NewServer(gateway), httptest.NewUnstartedServer(nil)
 	t.Cleanup(s3Server.Close)
 	c.URL, c.S3 = "http://"+server.Listener.Addr().String(), s3Server.URL
+	nodes := rpc.NewClient(rpc.ClientConfig{Cluster: c.Client.Cluster(), Timeout: time.Minute, Trust: trusttest.Open(t, operator), Servers: trust.Block})
+	t.Cleanup(nodes.Close)
 	c.Console, err = console.New(web.Config{
-		Client: c.Client, URL: c.URL, S3: web.Gateway{Endpoint: c.S3}, Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Blockservers: nodes,
+		Client:       c.Client, URL: c.URL, S3: web.Gateway{Endpoint: c.S3}, Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		OpenWithKey: func(ctx context.Context, key access.Key) (*client.Client, error) {
 			return client.Open(ctx, client.Config{Endpoints: cluster.Endpoints(), TLS: operator, Key: key})
 		},

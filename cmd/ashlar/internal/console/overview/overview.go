@@ -16,12 +16,8 @@ import (
 //go:embed templates assets
 var files embed.FS
 
-const (
-	// leaderWait is how long the page waits for a leader. Then it shows what one metaserver knows.
-	leaderWait = 2 * time.Second
-	// maxFindings bounds the findings on the page.
-	maxFindings = 50
-)
+// maxFindings bounds the findings on the page.
+const maxFindings = 50
 
 // Section returns the page.
 func Section(h *History) web.Section {
@@ -46,12 +42,9 @@ func (h *History) show(r *web.Request) error {
 		http.Redirect(r.W, r.Request, "/buckets", http.StatusSeeOther)
 		return nil
 	}
-	waiting, cancel := context.WithTimeout(r.Context(), leaderWait)
-	defer cancel()
-	s, err := report.ReadStatus(waiting, r.Client, false)
-	if err != nil {
-		s, err = report.ReadStatus(r.Context(), r.Client, true)
-	}
+	s, err := web.PreferLeader(r, func(ctx context.Context, stale bool) (report.Status, error) {
+		return report.ReadStatus(ctx, r.Client, stale)
+	})
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 // Identity says who has signed in.
@@ -31,8 +32,9 @@ type Request struct {
 	Admin  *admin.Client
 	Who    Identity
 	S3     Gateway
-	// Invite is Config.Invite for operators, and nil for others.
-	Invite func(context.Context) (string, error)
+	// Invite and Blockservers are those of Config for operators, and nil for others.
+	Invite       func(context.Context) (string, error)
+	Blockservers *rpc.Client
 
 	server *Server
 	pages  pages

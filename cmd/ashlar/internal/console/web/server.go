@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 const (
@@ -70,6 +71,8 @@ type Config struct {
 	S3 Gateway
 	// Invite returns the command line that adds a machine. It may be nil.
 	Invite func(context.Context) (string, error)
+	// Blockservers connects to them as an operator, to list their disks. It may be nil.
+	Blockservers *rpc.Client
 	// URL is where browsers reach the console, such as https://host1:7490. Without TLS, its host is the only DNS name
 	// that is served beside localhost.
 	URL string
@@ -214,6 +217,9 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 			r.S3.Key = s.cfg.OwnKey
 		case in.revokeKey == nil:
 			r.S3.Key = s3.OneKey{ID: in.key.ID, Secret: in.key.SecretText()}
+		}
+		if r.Who.Operator && err == nil {
+			r.Blockservers = s.cfg.Blockservers
 		}
 		if r.Who.Operator && err == nil && s.cfg.Invite != nil { // Invite has the machine's rights, and shows no key
 			r.Invite = func(ctx context.Context) (string, error) {

@@ -1,0 +1,42 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/metaserver"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+type addView struct {
+	CanInvite bool
+	// Line has a token, so it is shown only once.
+	Line  string
+	Valid time.Duration
+	// Joining has the nodes that wait for an operator, and AddURL their plan.
+	Joining page[node]
+	AddURL  string
+}
+
+func isJoining(n node) bool { return n.State == "joining" }
+
+func showAdding(r *web.Request) error {
+	f, err := readFacts(r, false)
+	if err != nil {
+		return err
+	}
+	joining := slices.DeleteFunc(f.Nodes, func(n node) bool { return !isJoining(n) })
+	return r.Render("add.html", newPage("Add a machine", addView{CanInvite: r.Invite != nil, Joining: takeFirst(joining), AddURL: planURL("add", joining, isJoining)}))
+}
+
+func invite(r *web.Request) error {
+	if r.Invite == nil {
+		return protocol.Errorf(protocol.PreconditionFailed, "only the console of `ashlar server` makes join tokens; run `ashlar token create`")
+	}
+	line, err := r.Invite(r.Context())
+	if err != nil {
+		return err
+	}
+	return r.Render("add.html", newPage("Add a machine", addView{Line: line, Valid: metaserver.InvitationTime}))
+}

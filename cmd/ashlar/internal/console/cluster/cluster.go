@@ -1,0 +1,109 @@
+// Package cluster has the console's pages on servers: a picture of zones, machines and nodes, the work in the background,
+// and the steps that add or drain a machine. Its facts and sentences are those of `ashlar node`, `job` and `layout`.
+//
+// A change of the layout is shown as a plan first. The form carries the plan's version and digest, so what was shown is
+// done, or nothing is.
+package cluster
+
+import (
+	"context"
+	"embed"
+	"html/template"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+// maxRows bounds each list of a page. The picture has all nodes, which protocol.MaxNodes bounds.
+const maxRows = 50
+
+// Section returns the pages.
+func Section() web.Section {
+	return web.Section{Files: files, Funcs: template.FuncMap{"capital": capitalize}, Routes: []web.Route{
+		{Pattern: "GET /cluster", Handle: showCluster, Operator: true},
+		{Pattern: "GET /cluster/nodes/{node}", Handle: showNode, Operator: true},
+		{Pattern: "POST /cluster/nodes/{node}/remove", Handle: removeNode, Operator: true},
+		{Pattern: "GET /cluster/plan", Handle: showPlan, Operator: true},
+		{Pattern: "POST /cluster/plan", Handle: applyPlan, Operator: true},
+		{Pattern: "GET /cluster/add", Handle: showAdding, Operator: true},
+		{Pattern: "POST /cluster/add", Handle: invite, Operator: true},
+	}}
+}
+
+func newPage(title string, data any) web.Page {
+	return web.Page{Title: title, Nav: "cluster", Crumbs: []web.Link{{Text: "Cluster", URL: "/cluster"}}, Data: data}
+}
+
+// facts is what the metaservers say. Without a leader it has no jobs, and nothing that only the leader observes.
+type facts struct {
+	report.Status
+	Nodes    []node
+	IsLeader bool
+}
+
+// readFacts leaves out the findings, which cost the most and are on the Overview.
+func readFacts(r *web.Request, removed bool) (*facts, error) {
+	return web.PreferLeader(r, func(ctx context.Context, stale bool) (*facts, error) {
+		var opts []client.Option
+		if stale {
+			opts = append(opts, client.WithLevel(client.Stale))
+		}
+		status, err := r.Client.Status(ctx, opts...)
+		if err != nil {
+			return nil, err
+		}
+		nodes, err := r.Admin.Nodes(ctx, stale, removed)
+		if err != nil {
+			return nil, err
+		}
+		f := &facts{Status: report.StatusOf(status), IsLeader: !stale}
+		for i, n := range report.NodesOf(nodes) {
+			f.Nodes = append(f.Nodes, describeNode(n, nodes[i].GetNode(), f.IsLeader))
+		}
+		if stale {
+			return f, nil
+		}
+		jobs, err := r.Admin.Jobs(ctx, false)
+		f.Jobs = report.JobsOf(jobs)
+		return f, err
+	})
+}
+
+// page is the first rows of a list.
+type page[T any] struct {
+	Rows []T
+	More int
+}
+
+func takeFirst[T any](all []T) page[T] {
+	shown := min(len(all), maxRows)
+	return page[T]{all[:shown], len(all) - shown}
+}
+
+type clusterView struct {
+	*facts
+	Picture picture
+	// Unusual has the nodes that are not simply up, the worst first.
+	Unusual      page[node]
+	Work         page[task]
+	Replications page[task]
+}
+
+func showCluster(r *web.Request) error {
+	f, err := readFacts(r, false)
+	if err != nil {
+		return err
+	}
+	v := clusterView{facts: f, Picture: drawPicture(f), Unusual: takeFirst(listUnusual(f.Nodes))}
+	if f.IsLeader {
+		v.Work = takeFirst(listWork(&f.Status, time.Now()))
+		v.Replications = takeFirst(listReplications(replicate.ReadStatus(r.Context(), r.Client)))
+	}
+	return r.Render("cluster.html", web.Page{Title: "Cluster", Nav: "cluster", Data: v})
+}

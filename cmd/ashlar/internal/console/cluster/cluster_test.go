@@ -1,0 +1,114 @@
+package cluster_test
+
+import (
+	"bytes"
+	"fmt"
+	"html"
+	"math/rand/v2"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/integration/wait"
+)
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// await returns the page once its source has a text.
+func await(t testing.TB, b *consoletest.Browser, address, text string) (p *consoletest.Page) {
+	t.Helper()
+	wait.For(func() bool {
+		p = b.Get(address)
+		return strings.Contains(p.Body, text)
+	})
+	if !strings.Contains(p.Body, text) {
+		t.Fatalf("%s never had %s: %s", address, text, p.Text())
+	}
+	return p
+}
+
+var stampField = regexp.MustCompile(`name="plan" value="([^"]+)"`)
+
+func stampOf(t testing.TB, plan *consoletest.Page) string {
+	t.Helper()
+	found := stampField.FindStringSubmatch(plan.Body)
+	if found == nil {
+		t.Fatalf("no plan: %s", plan.Text())
+	}
+	return html.UnescapeString(found[1])
+}
+
+func TestPages(t *testing.T) {
+	t.Parallel()
+	c := consoletest.Start(t, ashlartest.WithBlockservers(4))
+	operator, ctx := c.SignInOperator(), t.Context()
+	contents := make([][]byte, 8)
+	for i := range contents {
+		contents[i] = make([]byte, 256<<10)
+		_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(contents[i])
+		_, err := c.Client.Put(ctx, "docs", fmt.Sprint(i), bytes.NewReader(contents[i]))
+		must(t, err)
+	}
+	stateOf := func(id uint32) string {
+		n, err := report.FindNode(ctx, admin.New(c.Client), id)
+		must(t, err)
+		return n.State
+	}
+	first, killed := uint32(c.Cluster.NodeOf(0)), uint32(c.Cluster.NodeOf(1))
+	page, drain := fmt.Sprint("/cluster/nodes/", first), fmt.Sprint("/cluster/plan?drain=", first)
+
+	t.Run("picture", func(t *testing.T) {
+		await(t, operator, "/cluster", "Every block has its copies").
+			Expect(200, "4 nodes on 1 machine, in 4 zones", "Metaserver: leader", "Node 4", "zone-4", "No bucket follows another cluster")
+		await(t, operator, page, "Disks").Expect(200, c.Cluster.BlockEndpoints()[0], c.Cluster.BlockDir(0), "Works")
+		operator.Get("/cluster/add").Expect(200, "ashlar token create --machine", "No node waits")
+	})
+
+	t.Run("bad input", func(t *testing.T) {
+		operator.Get("/cluster/nodes/99").Expect(404, "no node 99")
+		for _, address := range []string{"/cluster/nodes/x", "/cluster/plan", "/cluster/plan?drain=0", "/cluster/plan?drain=1&add=2"} {
+			operator.Get(address).Expect(400)
+		}
+		operator.Get("/cluster/plan?add=1").Expect(200, "only a node that is joining").ExpectNo("Add to the layout")
+		operator.Get("/cluster/plan?drain=1&drain=2&drain=3&drain=4").Expect(200, "Drain nodes 1, 2, 3 and 4").ExpectNo("Start the drain")
+		if p := operator.Post(page + "/remove"); p.Status < 400 || stateOf(first) != "up" {
+			t.Errorf("a node with copies was removed: %s", p.Text())
+		}
+	})
+
+	t.Run("only the plan that was shown is applied", func(t *testing.T) {
+		old := stampOf(t, operator.Get(drain).Expect(200, "Nothing has changed yet", "Start the drain"))
+		for _, verb := range []string{"drain", "cancel-drain"} {
+			address := fmt.Sprintf("/cluster/plan?%s=%d", verb, killed)
+			operator.Post(address, "plan", stampOf(t, operator.Get(address))).Expect(200)
+		}
+		if p := operator.Post(drain, "plan", old); !strings.Contains(p.Text(), "Nothing was done") || stateOf(first) != "up" {
+			t.Errorf("an old plan: %s", p.Text())
+		}
+	})
+
+	t.Run("a drain says what it waits for, and ends", func(t *testing.T) {
+		must(t, c.Cluster.KillBlockserver(1))
+		await(t, operator, "/cluster", fmt.Sprintf(`href="/cluster/nodes/%d" data-state="silent"`, killed)).Expect(200, "No answer", "Nodes to watch")
+		operator.Get(fmt.Sprint("/cluster/nodes/", killed)).Expect(200, "fell silent")
+
+		plan := operator.Get(drain).Expect(200, fmt.Sprintf("Node %d gains blocks and does not answer", killed))
+		operator.Post(drain, "plan", stampOf(t, plan)).Expect(200, fmt.Sprint("Drain of node ", first), "Cancel the drain")
+		await(t, operator, page, "<strong>Waits for</strong>")
+		operator.Get("/cluster").Expect(200, fmt.Sprint("Moves all copies off node ", first))
+
+		must(t, c.Cluster.RestartBlockserver(ctx, 1))
+		await(t, operator, page, `data-state="drained"`).Expect(200, fmt.Sprintf("Node %d is drained", first))
+		operator.Post(page+"/remove").Expect(200, "3 nodes on 1 machine")
+		operator.Get(page).Expect(200, "was removed")
+	})
+}

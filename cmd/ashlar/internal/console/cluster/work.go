@@ -1,0 +1,177 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/metaserver/dispatch/health"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// task is a row of work in the background.
+type task struct {
+	ID, Title, URL string
+	Tone, State    string
+	Text, WaitsFor string
+	// Total is 0 if there is no bar.
+	Done, Total uint64
+	// Since is shown after SinceText, unless it is zero.
+	SinceText string
+	Since     time.Time
+}
+
+func listWork(s *report.Status, now time.Time) []task {
+	work := []task{describeRepair(s)}
+	for _, j := range s.Jobs {
+		work = append(work, describeJob(j, s.Jobs))
+	}
+	if s.Scrub != nil {
+		work = slices.Insert(work, min(len(work), maxRows-1), describeScrub(s.Scrub, now))
+	}
+	return work
+}
+
+func listWorkOf(n node, jobs []report.Job, now time.Time) (work []task) {
+	for _, j := range jobs {
+		if j.ID == health.DrainID(n.ID()) {
+			t := describeJob(j, jobs)
+			t.URL = ""
+			work = append(work, t)
+		}
+	}
+	if wire := n.wire.GetScrub(); wire != nil && n.State != "removed" {
+		scrub := report.ScrubOf(wire)
+		work = append(work, describeScrub(&scrub, now))
+	}
+	return work
+}
+
+func describeJob(j report.Job, all []report.Job) task {
+	t := task{
+		ID: j.ID, Title: capitalize(j.Kind), Tone: "info", State: "Running", Text: j.Purpose(), WaitsFor: j.WaitsFor, Done: j.BlocksDone, Total: j.BlocksTotal,
+	}
+	if j.StartedUnixMs != 0 {
+		t.SinceText, t.Since = j.ID+" began", time.UnixMilli(j.StartedUnixMs)
+	}
+	if j.MovesBlocks() {
+		t.Text += ": " + j.ProgressText()
+	}
+	if _, id, err := health.ParseID(j.ID); err == nil && id != 0 {
+		t.Title, t.URL = "Drain of "+j.About, nodeURL(id)
+		// A drain knows only what is left. The sweep that moves its blocks has a total.
+		if at := slices.IndexFunc(all, func(o report.Job) bool { return o.MovesBlocks() && o.BlocksTotal > 0 }); at >= 0 {
+			t.Done, t.Total = all[at].BlocksDone, all[at].BlocksTotal
+		}
+	}
+	return t
+}
+
+func describeRepair(s *report.Status) task {
+	t := task{ID: "repair", Title: "Repair", Tone: "ok", State: "Nothing to do", Text: "every block has its copies"}
+	lacking, live := s.CountAtRisk(), s.Counters.LiveBlocks
+	if lacking == 0 {
+		return t
+	}
+	t.Tone, t.State, t.Done, t.Total = "warn", "Running", live-min(lacking, live), live
+	if t.Text = "copies are missing for " + report.CountText(lacking, "block"); s.AtRiskAtMost {
+		t.Text += " at most"
+	}
+	if s.UnreadableBlocks > 0 {
+		t.Tone, t.Text = "bad", fmt.Sprintf("%s, and %d have no copy that answers", t.Text, s.UnreadableBlocks)
+	}
+	var silent []uint32
+	for _, b := range s.Blockservers {
+		if !b.Reachable && !b.Away && b.State != "joining" && b.State != "drained" {
+			silent = append(silent, b.Node)
+		}
+	}
+	switch {
+	case slices.Contains(s.Paused, "redundancy"):
+		t.State, t.WaitsFor = "Paused", "`ashlar resync resume`"
+	case len(silent) > 0:
+		t.State, t.WaitsFor = "Waiting", "an answer of "+nameNodes(silent)+", or the time after which the copies are made again elsewhere"
+	}
+	for _, j := range s.Jobs {
+		if j.Kind == "rebuild" && t.WaitsFor == "" {
+			t.WaitsFor = j.WaitsFor
+		}
+	}
+	return t
+}
+
+// maxNamed bounds the nodes that a sentence names.
+const maxNamed = 8
+
+func nameNodes(ids []uint32) string {
+	if len(ids) > maxNamed {
+		return report.CountText(uint64(len(ids)), "node")
+	}
+	if len(ids) == 1 {
+		return fmt.Sprint("node ", ids[0])
+	}
+	last := len(ids) - 1
+	return fmt.Sprintf("nodes %s and %d", strings.ReplaceAll(strings.Trim(fmt.Sprint(ids[:last]), "[]"), " ", ", "), ids[last])
+}
+
+func describeScrub(s *report.Scrub, now time.Time) task {
+	const wholePass = 1000
+	t := task{ID: "scrub", Title: "Scrub", Tone: "ok", State: "On time", Text: s.Summary(now)}
+	if s.PassPermille < wholePass {
+		t.Done, t.Total = uint64(s.PassPermille), wholePass
+	}
+	switch {
+	case s.Problem != "":
+		t.Tone, t.State = "bad", "Incomplete"
+	case s.Paused:
+		t.Tone, t.State, t.WaitsFor = "warn", "Paused", "`ashlar scrub resume`"
+	case s.IsLate(now):
+		t.Tone, t.State = "warn", "Late"
+	}
+	return t
+}
+
+// listReplications puts the worst first. An error becomes a row, because the servers matter more than this list.
+func listReplications(all []replicate.Status, err error) (work []task) {
+	if err != nil {
+		return []task{{ID: "replications", Title: "Replications", Tone: "bad", State: "Unknown", Text: err.Error()}}
+	}
+	for _, s := range all {
+		work = append(work, describeReplication(s))
+	}
+	slices.SortStableFunc(work, func(a, b task) int { return compareTones(a.Tone, b.Tone) })
+	return work
+}
+
+func describeReplication(s replicate.Status) task {
+	t := task{ID: "replica-" + s.Bucket, Title: s.Bucket, URL: web.BucketURL(s.Bucket, ""), Tone: "info", State: capitalize(s.Phase)}
+	t.Text = fmt.Sprintf("%s pending, %s", report.CountText(s.PendingChanges, "change"), terminal.FormatBytes(s.PendingBytes))
+	if s.Comparing {
+		t.Text = "the buckets are being compared; about " + t.Text
+	}
+	if t.SinceText, t.Since = "Has the source's state of", s.Current; s.Current.IsZero() {
+		t.SinceText, t.Since = "The first copy is not finished. Last report", s.Reported
+	}
+	switch s.Phase {
+	case protocol.PhaseDone:
+		t.Tone, t.State = "ok", "Caught up"
+	case protocol.PhaseWaiting:
+		t.Tone, t.WaitsFor = "warn", "the next try after this error: "+s.Error
+	case protocol.PhaseFailed:
+		t.Tone, t.WaitsFor = "bad", "an operator: "+s.Error
+	case protocol.PhasePromoted:
+		t.Tone, t.Text = "", "the replication has ended"
+	}
+	if leftOut := s.Conflicts + s.Failures; leftOut > 0 {
+		t.Tone = slices.MinFunc([]string{t.Tone, "warn"}, compareTones)
+		t.Text += fmt.Sprintf("; %s left out (`ashlar replicate status`)", report.CountText(leftOut, "change"))
+	}
+	t.State = cmp.Or(t.State, "Starting")
+	return t
+}
