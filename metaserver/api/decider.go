@@ -151,6 +151,11 @@ const nobody = "\x00"
 
 // decide returns the decision about q.
 func (d *decider) decide(q access.Request, rules *access.Bucket) (decision access.Decision, err error) {
+	if q.VersionID != "" && d.hasPolicy(rules) {
+		if q.VersionID, err = d.findOwnID(q); err != nil {
+			return decision, err
+		}
+	}
 	var object *access.Object
 	if access.NeedsObject(&d.caller.Principal, q, rules) {
 		checked := &record.CheckedObject{Bucket: q.Bucket, Name: q.Name, VersionId: q.VersionID}
@@ -162,6 +167,19 @@ func (d *decider) decide(q access.Request, rules *access.Bucket) (decision acces
 		}
 	}
 	return d.evaluate(q, rules, object), nil
+}
+
+// findOwnID returns the id by which policies know the version that q names. A request can also name it by its place in
+// the log, and would otherwise get around a condition on s3:VersionId.
+func (d *decider) findOwnID(q access.Request) (string, error) {
+	found, err := state.FindReadable(d.view, d.cluster, q.Bucket, q.Name, q.VersionID)
+	if found != nil {
+		return state.VersionID(found.Object), nil
+	}
+	if _, isPosition := protocol.ParsePosition(q.VersionID); isPosition && d.check != nil { // apply may find a version there
+		d.noteObject(&record.CheckedObject{Bucket: q.Bucket, Name: q.Name, VersionId: q.VersionID, Missing: true})
+	}
+	return q.VersionID, err
 }
 
 func (d *decider) noteObject(o *record.CheckedObject) {

@@ -52,6 +52,9 @@ func (a *API) lookup(ctx context.Context, q *pb.LookupRequest) (*pb.LookupAnswer
 	if err != nil {
 		return nil, err
 	}
+	if q.GetVersionId() != "" {
+		q.VersionId = ans.GetObject().GetVersionId() // as findOwnID does
+	}
 	deciderOf(ctx).hideLock(q, ans.GetObject())
 	deciderOf(ctx).hideAttributes(q, ans.GetObject())
 	return ans, a.addPasses(ctx, ans)

@@ -46,33 +46,54 @@ func (a *API) pastVersion(ctx context.Context, q *pb.PastVersionRequest) (*pb.Pa
 
 // requirePastObject decides about a read of an object at a version. The past has an action of its own, so
 // no grant, policy or ACL from before opens it. What a policy denies in the present, it denies in the past
-// too, by the tags that the object had at its end.
+// too.
 func (d *decider) requirePastObject(o namesObject, at *pb.Version) error {
-	q := access.Request{Action: access.ReadPast, Bucket: o.GetBucket(), Name: o.GetName()}
-	rules, err := d.rulesOf(q.Bucket)
+	rules, err := d.rulesOf(o.GetBucket())
 	if err != nil {
 		return err
 	}
+	var id string
 	var object *access.Object
-	if d.hasPolicy(rules.Bucket) && protocol.CheckBucket(q.Bucket) == nil && protocol.CheckName(q.Name) == nil {
-		if object, err = state.PastObjectAccess(d.view, q.Bucket, q.Name, versionFromWire(at)); err != nil {
+	if d.hasPolicy(rules.Bucket) && protocol.CheckBucket(o.GetBucket()) == nil && protocol.CheckName(o.GetName()) == nil {
+		if id, object, err = d.findPastAccess(o.GetBucket(), o.GetName(), versionFromWire(at)); err != nil {
 			return err
 		}
-		if d.check != nil { // it may still be the current object, whose tags can change
-			current, err := state.FindVersion(d.view, q.Bucket, q.Name, "")
-			if err != nil {
-				return err
-			}
-			d.noteObject(&record.CheckedObject{Bucket: q.Bucket, Name: q.Name, Missing: current == nil})
-		}
 	}
-	for _, action := range []access.Action{access.ReadPast, access.GetObject, access.GetObjectVersion} {
-		q.Action, q.UnlessDenied = action, action != access.ReadPast
+	for _, q := range []access.Request{
+		{Action: access.ReadPast}, {Action: access.GetObject, UnlessDenied: true}, {Action: access.GetObjectVersion, VersionID: id, UnlessDenied: true},
+	} {
+		q.Bucket, q.Name = o.GetBucket(), o.GetName()
 		if err := d.enforce(q, d.evaluate(q, rules.Bucket, object), rules.Bucket); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// findPastAccess returns the id of the object that was current at a version, and what it says about access. If that
+// version is still in its bucket, its present tags count. Otherwise those do that it had at its end.
+func (d *decider) findPastAccess(bucket, name string, at protocol.Version) (id string, object *access.Object, err error) {
+	findStored := func(id string) (*access.Object, error) {
+		checked := &record.CheckedObject{Bucket: bucket, Name: name, VersionId: id}
+		stored, err := state.ObjectAccess(d.view, checked)
+		if checked.Missing = stored == nil; d.check != nil {
+			d.noteObject(checked)
+		}
+		return stored, err
+	}
+	if state.PresentVersion(d.cluster).Less(at) { // apply may know that version, and find a newer object
+		if _, err := findStored(""); err != nil {
+			return "", nil, err
+		}
+	}
+	past, err := state.FindAt(d.view, bucket, name, at)
+	if past == nil || err != nil {
+		return "", nil, err
+	}
+	if object, err = findStored(protocol.PositionOf(state.FirstVersion(past))); object == nil && err == nil {
+		object, err = state.PastObjectAccess(d.view, bucket, name, at)
+	}
+	return state.VersionID(past), object, err
 }
 
 // requirePastListing is requirePastObject for a listing.
