@@ -25,7 +25,7 @@ func (t *turn) apply(ctx context.Context) (err error) {
 		err = t.deleteVersion(ctx, s.version, t.nextValue)
 	case s.kind == stepUpdate, s.kind == stepExpect:
 		err = t.update(ctx)
-	case s.kind == stepUncover:
+	case s.kind == stepUncover, s.kind == stepPromote:
 		err = t.uncover(ctx)
 	default:
 		err = refuse("the source's feed has a kind of event that this program does not know; upgrade it")
@@ -216,6 +216,11 @@ func (t *turn) uncover(ctx context.Context) error {
 		}
 		return !found && len(markers) < MaxVersionsOfName
 	})
+	// The target's lifecycle rules may have removed it while it was noncurrent. In a dry run, an earlier step may bring it.
+	if !found && err == nil && t.step.kind == stepPromote && !t.DryRun {
+		t.step.kind = stepBring
+		return t.bringObject(ctx)
+	}
 	for i := 0; found && err == nil && i < len(markers); i++ {
 		err = t.deleteVersion(ctx, markers[i], func() *pb.ReplicaLane { return t.lane.value })
 	}

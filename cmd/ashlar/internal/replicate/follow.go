@@ -77,13 +77,14 @@ func (b *bucket) planEvent(e client.Event) (steps []step) {
 		add(stepBring, &e)
 	case e.Kind == client.EventDelete:
 		add(stepDelete, &client.Event{}) // only ever the null version, whatever the source says
-	case e.Kind == client.EventDeleteVersion && (b.Purge || e.VersionID == ""):
-		add(stepDelete, &e)
 	case e.Kind == client.EventDeleteVersion:
+		if b.Purge || e.VersionID == "" {
+			add(stepDelete, &e)
+		}
 		// Removing a marker undoes a delete, and destroys nothing. But a lifecycle rule removes one after the versions
-		// below it, which are still here.
-		if e.DeleteMarker && e.Promoted != nil {
-			add(stepUncover, e.Promoted)
+		// below it, which are still here. It promotes nothing.
+		if e.Promoted != nil {
+			add(stepPromote, e.Promoted)
 		}
 	case e.Kind == client.EventRestore && e.Noncurrent:
 		add(stepExpect, &e)

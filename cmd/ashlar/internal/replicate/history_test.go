@@ -121,6 +121,24 @@ func testRestoredVersions(s *sites) {
 	s.expect(s.target, "below", "2")
 }
 
+// testPromotedVersion: a version becomes current again after the target has let it expire.
+func testPromotedVersion(s *sites) {
+	for _, cfg := range []Config{{}, {Purge: true}} {
+		undeleted, reverted := fmt.Sprint("undeleted ", cfg.Purge), fmt.Sprint("reverted ", cfg.Purge)
+		expired := []client.Object{s.put(s.source, undeleted, "good"), s.put(s.source, reverted, "good")}
+		marker, bad := s.mark(undeleted), s.put(s.source, reverted, "bad")
+		s.replicate(cfg)
+		for _, o := range expired {
+			s.deleteByID(s.target, o.Name, o.VersionID)
+		}
+		s.deleteByID(s.source, undeleted, marker)
+		s.deleteByID(s.source, reverted, bad.VersionID)
+		s.replicate(cfg)
+		s.expect(s.target, undeleted, "good")
+		s.expect(s.target, reverted, "good")
+	}
+}
+
 // testChangingVersioning goes through all states, by the feed and by a comparison.
 func testChangingVersioning(s *sites) {
 	for _, versioning := range []client.Versioning{client.VersioningOff, client.VersioningEnabled, client.VersioningSuspended, client.VersioningEnabled, client.VersioningSuspended} {

@@ -40,6 +40,7 @@ func TestReplicate(t *testing.T) {
 	s.with("promoted too early", plain, testPromotedTooEarly)
 	s.with("batches", versioned, testBatches)
 	s.with("restored versions", versioned, testRestoredVersions)
+	s.with("promoted version", versioned, testPromotedVersion)
 	s.with("changing versioning", plain, testChangingVersioning)
 	s.with("lifecycle", versioned, testLifecycle)
 	s.with("random", plain, testRandomHistory)

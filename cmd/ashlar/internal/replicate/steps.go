@@ -35,6 +35,8 @@ const (
 	stepExpect
 	// stepUncover deletes the replicated markers that hide a version.
 	stepUncover
+	// stepPromote is stepUncover, or stepBring if the target lacks the version.
+	stepPromote
 	// stepUnknown stands for an event of a later release.
 	stepUnknown
 )
