@@ -15,8 +15,8 @@
 //   - Nothing is left out in silence: a change is skipped only if the source says that its version is gone, or if its
 //     lane records why.
 //   - The source destroys nothing: its deletes by version id are followed only with Purge, and all else goes through
-//     the target's versions or its trash. It sets no policy, lifecycle rule, ACL or owner. A source that has gone back
-//     in time stops the bucket.
+//     the target's versions or its trash. It sets no policy, lifecycle rule, ACL or owner, and takes over no bucket
+//     that has objects. A source that has gone back in time stops the bucket.
 //   - Conflicts: an object that was written at the target is replaced, hidden or deleted only on request.
 //   - Buckets are apart: an error of one never stops another.
 //   - Clocks only pace retries and date reports.

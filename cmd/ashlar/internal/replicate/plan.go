@@ -31,6 +31,9 @@ func (b *bucket) plan(ctx context.Context) error {
 	case source.State == client.BucketAbsent:
 		return refuse("the source has no bucket %s any more; this copy stays, and `ashlar replicate promote %[1]s` ends its replication", b.name)
 	}
+	if err := b.checkTarget(ctx); err != nil {
+		return err
+	}
 	feed, err := b.openFeed(ctx, &source)
 	if err != nil {
 		return err
@@ -88,6 +91,24 @@ func (b *bucket) rejoins() bool {
 
 // mayStartOver is true only until the first pass has begun, so that a promotion stops a run with StartOver too.
 func (b *bucket) mayStartOver() bool { return b.StartOver && !b.restarted }
+
+// checkTarget refuses a bucket that is in use at the target, unless the operator has chosen it. Otherwise the source
+// could write into any bucket here, and give it object lock for good, by making one of the same name.
+func (b *bucket) checkTarget(ctx context.Context) error {
+	if b.head != nil || b.rejoins() || b.mayStartOver() || slices.Contains(b.Filter.namedBuckets(), b.name) {
+		return nil
+	}
+	for _, err := range b.Target.ListVersions(ctx, b.name, client.WithPageSize(1)) {
+		if err != nil {
+			return err
+		}
+		if c, err := readCursors(ctx, b.Target, b.name); err != nil || c.head != nil { // another run has just begun
+			return cmp.Or(err, error(client.ErrChanged))
+		}
+		return refuse("bucket %s has objects of its own here; leave it out with --exclude %[1]s, or replicate into it with --include %[1]s", b.name)
+	}
+	return nil
+}
 
 // openFeed starts the source's feed and registers the reader, if they are missing and the key may do that.
 func (b *bucket) openFeed(ctx context.Context, source *client.Bucket) (client.Feed, error) {

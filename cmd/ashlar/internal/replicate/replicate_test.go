@@ -30,6 +30,7 @@ func TestReplicate(t *testing.T) {
 	s.with("conflicts", plain, testConflicts)
 	s.with("source destroys no version", versioned, testSourceDestroysNoVersion)
 	s.with("source destroys no object", plain, testSourceDestroysNoObject)
+	s.with("taken", client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true}, testSourceTakesNoBucket)
 	s.with("deleted at the target", versioned, testDeletedAtTarget)
 	s.with("expired cursor", plain, testExpiredCursor)
 	s.with("buckets are apart", plain, testBucketsAreApart)
@@ -257,6 +258,25 @@ func testSourceDestroysNoObject(s *sites) {
 	s.replicate(Config{StartOver: true})
 	s.expect(s.target, "b", "precious")
 	s.expect(s.target, "c", "new")
+}
+
+func testSourceTakesNoBucket(s *sites) {
+	s.put(s.target, "own", "local")
+	s.put(s.source, "planted", "theirs", client.WithUserMetadata(map[string]string{"s3:owner": "intruder"}))
+	unnamed := Config{Filter: s.filter(s.bucket+"*", "")}
+	if r := s.try(unnamed); r.Phase != protocol.PhaseFailed || !strings.Contains(r.Error, "--include "+s.bucket) {
+		s.Errorf("%+v", r)
+	}
+	s.expect(s.target, "planted", "")
+	if b, err := s.target.Bucket(s.Context(), s.bucket); err != nil || b.ObjectLock {
+		s.Errorf("%+v, %v", b, err)
+	}
+	s.replicate(Config{})
+	s.replicate(unnamed)
+	s.expect(s.target, "own", "local")
+	if o, err := s.target.Stat(s.Context(), s.bucket, "planted"); err != nil || o.Owner == "intruder" {
+		s.Errorf("%+v, %v", o, err)
+	}
 }
 
 func testDeletedAtTarget(s *sites) {
