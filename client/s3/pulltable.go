@@ -9,7 +9,7 @@ import (
 )
 
 // PullPartTable prepares client.Pull of o, an object of the cluster from, under the same name. If the table of its parts
-// is too long for its metadata, PullPartTable brings that table. It leaves out one that is gone, and fails with
+// is too long for its metadata, PullPartTable brings that table. It leaves out one that is gone or too large, and fails with
 // client.ErrUnauthorized if from may not read it. The object is right without it, but reads by partNumber may then get it
 // as one part.
 func PullPartTable(ctx context.Context, to, from *client.Client, o client.Object) error {
@@ -19,7 +19,12 @@ func PullPartTable(ctx context.Context, to, from *client.Client, o client.Object
 	}
 	name := partTableName(o.Bucket, o.Name, id)
 	// A table never changes, and the source must not be able to replace one.
-	ifAbsent := func(client.Object) ([]client.Option, error) { return []client.Option{client.IfAbsent()}, nil }
+	ifAbsent := func(table client.Object) ([]client.Option, error) {
+		if table.Size > maxPartTable { // No bucket's quota would count it.
+			return nil, client.ErrInvalidArgument
+		}
+		return []client.Option{client.IfAbsent()}, nil
+	}
 	_, err := to.Pull(ctx, from, client.Source{Bucket: StateBucket, Name: name}, StateBucket, name, ifAbsent)
 	for _, harmless := range []error{client.ErrPreconditionFailed, client.ErrNotFound, client.ErrInvalidArgument} {
 		if errors.Is(err, harmless) {

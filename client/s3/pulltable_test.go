@@ -1,6 +1,7 @@
 package s3_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -26,4 +27,16 @@ func testPullPartTable(t *testing.T, from *world, u unevenParts, name string, pa
 		t.Errorf("one object has %d tables", left)
 	}
 	u.check(to, path, parts, true)
+
+	for e, err := range to.c.List(t.Context(), s3.StateBucket, client.WithPrefix("part-table/")) {
+		huge := to.check(e.Object, err).Name + "-huge"
+		from.check(from.c.Put(t.Context(), s3.StateBucket, huge, strings.NewReader(strings.Repeat("x", 2<<20))))
+		o.UserMetadata["s3:part-table"] += "-huge"
+		if err := errors.Join(s3.PullPartTable(t.Context(), to.c, from.c, o), from.c.Delete(t.Context(), s3.StateBucket, huge)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := to.c.Stat(t.Context(), s3.StateBucket, huge); !errors.Is(err, client.ErrNotFound) {
+			t.Errorf("the source has stored 2 MiB as a table: %v", err)
+		}
+	}
 }

@@ -173,6 +173,7 @@ func (t *turn) bringObject(ctx context.Context) error {
 
 // pullPartTable only warns if the key may not read the table. The object is whole without it.
 func (t *turn) pullPartTable(ctx context.Context, o client.Object) error {
+	o.Bucket, o.Name = t.name, t.step.name // whatever the source says
 	err := s3.PullPartTable(ctx, t.Target, t.Source, o)
 	if errors.Is(err, client.ErrUnauthorized) {
 		t.log.Warn("S3 clients will see this multipart object as one part; allow the source's key read:"+s3.StateBucket+"/part-table/", "name", o.Name, "err", err)
