@@ -160,6 +160,8 @@ type bucketImport struct {
 	// cursor is the version of the cursor that keeps memory.
 	cursor client.Version
 	memory importMemory
+	// otherSource is the cursor of another source of the bucket, or empty. An imported version may then be of either.
+	otherSource string
 
 	mu       sync.Mutex
 	progress ImportProgress

@@ -42,6 +42,7 @@ func TestImport(t *testing.T) {
 		"Everything": with(testImportEverything), "Conflicts": with(testImportConflicts), "Faults": with(testImportFaults),
 		"FailedVersion": with(testImportFailedVersion), "ShortListing": with(testImportShortListing), "Rules": with(testImportRules), "Stopped": with(testImportStopped),
 		"PolicyOrder": with(testImportPolicyOrder), "Notifications": with(testImportNotifications), "PartTable": with(testImportPartTable),
+		"TwoSources": with(testImportTwoSources),
 	})
 }
 
@@ -202,6 +203,23 @@ func testImportConflicts(t *testing.T, w *importWorld) {
 		t.Fatal(err)
 	}
 	w.run(s3.Import{Delete: true}, s3.ImportProgress{}, "another source")
+}
+
+func testImportTwoSources(t *testing.T, w *importWorld) {
+	first := w.bucket + "-first"
+	w.from.must(200, "PUT", "/"+first, "")
+	w.from.must(200, "PUT", "/"+first+"/both", "first")
+	w.from.must(200, "PUT", "/"+first+"/only-first", "first")
+	if err := w.connect(s3.Import{}).Run(t.Context(), s3.ImportPlace{Bucket: first, Into: w.bucket}); err != nil {
+		t.Fatal(err)
+	}
+	w.put("both", "second")
+	w.put("only-second", "second")
+	w.run(s3.Import{Parallel: 1}, s3.ImportProgress{Copied: 1}, "would replace", "another source too")
+	if got := w.to.must(200, "GET", "/"+w.bucket+"/both", "").body; got != "first" {
+		t.Errorf("the object has become %q", got)
+	}
+	w.run(s3.Import{Overwrite: true}, s3.ImportProgress{Copied: 1, Present: 1}, "another source too")
 }
 
 func testImportFaults(t *testing.T, w *importWorld) {

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -64,6 +65,8 @@ func (b *bucketImport) recall(ctx context.Context) (unfinished client.Version, e
 			}
 		case b.Delete:
 			return unfinished, protocol.Errorf(protocol.Conflict, "the bucket has another source too (%s), whose objects would be deleted; leave out --delete, or run `ashlar import --forget` for the bucket first", c.Name)
+		default:
+			b.otherSource = cmp.Or(b.otherSource, c.Name)
 		}
 	}
 	if !b.cursor.IsZero() {

@@ -48,6 +48,8 @@ type namePlan struct {
 	surplus []ownVersion
 	// conflict means that the missing versions would hide or replace an object that was written here.
 	conflict bool
+	// replaces means that a missing version takes the place of an object.
+	replaces bool
 }
 
 func planName(theirs []remote.Version, ours []ownVersion) (p namePlan) {
@@ -75,7 +77,8 @@ func planName(theirs []remote.Version, ours []ownVersion) (p namePlan) {
 	}
 	isLocal := func(o ownVersion) bool { return !o.imported && !o.Marker }
 	bringsNull := slices.ContainsFunc(p.missing, func(v remote.Version) bool { return importedID(v) == protocol.NullVersionID })
-	p.conflict = len(p.missing) > 0 && len(ours) > 0 && isLocal(ours[len(ours)-1]) || bringsNull && hasNull && isLocal(null)
+	p.replaces = bringsNull && hasNull && !null.Marker
+	p.conflict = len(p.missing) > 0 && len(ours) > 0 && isLocal(ours[len(ours)-1]) || p.replaces && isLocal(null)
 	return p
 }
 
@@ -214,6 +217,10 @@ func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
 	if err := b.bringMissing(ctx, p, check); err != nil {
 		return err
 	}
+	if len(p.surplus) > 0 && b.otherSource != "" {
+		b.warn(remote.Version{}, "it has another source too (%s), so versions that this one lacks are not listed", b.otherSource)
+		return nil
+	}
 	// A marker goes after the versions that it hides.
 	for _, o := range p.surplus {
 		if err := check(o.Version, b.dropVersion(ctx, o.Version)); err != nil {
@@ -231,6 +238,8 @@ func (b *bucketImport) bringMissing(ctx context.Context, p namePlan, check func(
 			b.fail(v, "it is missing here, or has another date, size or ETag")
 		case p.conflict && !b.Overwrite:
 			b.fail(v, "an object with this name was written in this cluster; move it away, or import with --overwrite")
+		case p.replaces && b.otherSource != "" && !b.Overwrite:
+			b.fail(v, "it would replace an object that may be from the bucket's other source (%s); move that away, or import with --overwrite", b.otherSource)
 		default:
 			err = b.bringVersion(ctx, v)
 		}
