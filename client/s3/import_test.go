@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -134,6 +135,18 @@ func (w *importWorld) wantSame(settings ...string) {
 	}
 }
 
+func (w *importWorld) wantFound(tags client.Tags, want ...string) {
+	t := w.from.t
+	t.Helper()
+	var got []string
+	for o, err := range w.to.c.Find(t.Context(), w.bucket, client.Query{Tags: tags}) {
+		got = append(got, w.to.check(o, err).Name)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("a search for %v finds %q, want %q", tags, got, want)
+	}
+}
+
 func testImportEverything(t *testing.T, w *importWorld) {
 	at := "/" + w.bucket
 	w.put("history", "before versioning")
@@ -144,7 +157,7 @@ func testImportEverything(t *testing.T, w *importWorld) {
 	w.put("history", "123456789", "X-Amz-Checksum-Crc32", "y/Q5Jg==")
 	w.put("odd +%&/../name//", "")
 	until := func(days int) string { return time.Now().AddDate(0, 0, days).UTC().Format(time.RFC3339) }
-	w.put("locked", "x", "X-Amz-Object-Lock-Mode", "COMPLIANCE", "X-Amz-Object-Lock-Retain-Until-Date", until(1), "X-Amz-Object-Lock-Legal-Hold", "ON")
+	w.put("locked", "x", "X-Amz-Object-Lock-Mode", "COMPLIANCE", "X-Amz-Object-Lock-Retain-Until-Date", until(1), "X-Amz-Object-Lock-Legal-Hold", "ON", "X-Amz-Tagging", "old=tag")
 	var upload struct{ UploadId string }
 	if err := xml.Unmarshal([]byte(w.from.must(200, "POST", at+"/parts?uploads", "").body), &upload); err != nil {
 		t.Fatal(err)
@@ -166,6 +179,8 @@ func testImportEverything(t *testing.T, w *importWorld) {
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 7})
 	w.wantSame(settings...)
 	w.run(s3.Import{Verify: true}, s3.ImportProgress{Present: 7})
+	w.wantFound(client.Tags{"a": "b"}) // Only a noncurrent version has it.
+	w.wantFound(client.Tags{"old": "tag"}, "locked")
 
 	w.put("history", "later")
 	w.from.must(204, "DELETE", at+"/history?versionId="+second, "")
@@ -175,6 +190,7 @@ func testImportEverything(t *testing.T, w *importWorld) {
 	w.run(s3.Import{Quick: true}, s3.ImportProgress{Copied: 1, Present: 6}, "gone at the source")
 	w.run(s3.Import{Verify: true}, s3.ImportProgress{Present: 7}, "", "", "")
 	w.run(s3.Import{Delete: true}, s3.ImportProgress{Present: 7, Updated: 2, Deleted: 1})
+	w.wantFound(client.Tags{"new": "tag"}, "parts")
 	w.wantSame(settings...)
 	w.run(s3.Import{Verify: true}, s3.ImportProgress{Present: 7})
 }
