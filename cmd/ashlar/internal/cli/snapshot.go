@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -92,6 +93,12 @@ func listSnapshots(ctx context.Context, a *app.App, c *client.Client, bucket str
 	past, err := c.Past(ctx, bucket)
 	if err != nil {
 		return err
+	}
+	if len(past.Snapshots) == 0 {
+		// A key may read the past of a bucket, and nothing else.
+		if err := app.CheckBucketExists(ctx, c, bucket); err != nil && !errors.Is(err, client.ErrUnauthorized) {
+			return err
+		}
 	}
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(report.PastOf(bucket, past))
