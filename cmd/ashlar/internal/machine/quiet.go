@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/lostlines"
 )
 
 // quietHandler is the log of the roles. While they start and stop together, they report every
@@ -38,6 +40,9 @@ func (h quietHandler) isRepeated(r slog.Record) bool {
 	h.said.Store(r.Message, r.Time)
 	return false
 }
+
+// Lost passes on the count for the metrics of the roles.
+func (h quietHandler) Lost() uint64 { return lostlines.Count(h.Handler) }
 
 // WithAttrs implements slog.Handler.
 func (h quietHandler) WithAttrs(attrs []slog.Attr) slog.Handler {

@@ -20,6 +20,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/lostlines"
 )
 
 const (
@@ -130,6 +132,9 @@ func (h statusHandler) Handle(ctx context.Context, r slog.Record) error {
 	}
 	return h.Handler.Handle(ctx, r)
 }
+
+// Lost passes on the count for the server's metrics.
+func (h statusHandler) Lost() uint64 { return lostlines.Count(h.Handler) }
 
 func (h statusHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return statusHandler{h.Handler.WithAttrs(attrs), h.service}
