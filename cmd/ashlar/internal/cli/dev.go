@@ -86,7 +86,7 @@ func (f *devFlags) serve(ctx context.Context, a *app.App, logger *slog.Logger) e
 		return err
 	}
 	a.SetLogLevel(slog.LevelWarn)
-	err = f.serveClients(ctx, a, f.describe(a, cluster), logger)
+	err = f.serveClients(ctx, a, cluster, logger)
 	a.SetLogLevel(app.Silent)
 	closing, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
@@ -97,7 +97,8 @@ func (f *devFlags) serve(ctx context.Context, a *app.App, logger *slog.Logger) e
 }
 
 // serveClients says how to use the cluster, and serves S3 clients until ctx ends.
-func (f *devFlags) serveClients(ctx context.Context, a *app.App, p devCluster, logger *slog.Logger) error {
+func (f *devFlags) serveClients(ctx context.Context, a *app.App, cluster *embedded.Cluster, logger *slog.Logger) error {
+	p := f.describe(a, cluster)
 	c, err := client.Open(ctx, client.Config{Endpoints: p.Endpoints, CacheSize: devCache})
 	if err != nil {
 		return err
@@ -122,7 +123,9 @@ func (f *devFlags) serveClients(ctx context.Context, a *app.App, p devCluster, l
 		p.S3 = &s3Gateway{endpointOf(listener, nil), key.ID, key.Secret}
 	}
 	traffic := overview.NewTraffic("S3 requests", time.Now())
-	console, err := f.startConsole(ctx, web.Config{Client: c, OwnKey: key, Logger: logger}, traffic, &p)
+	history := overview.NewHistory(filepath.Join(f.dir, machine.GrowthFileName), traffic)
+	history.FileSystems = overview.FindFileSystems(cluster)
+	console, err := f.startConsole(ctx, web.Config{Client: c, OwnKey: key, Logger: logger}, history, &p)
 	defer console.close()
 	if err != nil {
 		a.Screen.Notef("ashlar: warning: the console is not served: %s", err)
@@ -152,7 +155,7 @@ func (f *devFlags) serveClients(ctx context.Context, a *app.App, p devCluster, l
 }
 
 // startConsole serves the console, and adds its address to p.
-func (f *devFlags) startConsole(ctx context.Context, cfg web.Config, traffic *overview.Traffic, p *devCluster) (*consolePort, error) {
+func (f *devFlags) startConsole(ctx context.Context, cfg web.Config, history *overview.History, p *devCluster) (*consolePort, error) {
 	address := fmt.Sprintf("127.0.0.1:%d", f.basePort+devConsolePort)
 	port, err := openConsolePort(address, "", gateway.Config{S3: s3.Config{Logger: cfg.Logger}})
 	if err != nil {
@@ -161,7 +164,7 @@ func (f *devFlags) startConsole(ctx context.Context, cfg web.Config, traffic *ov
 	if p.S3 != nil {
 		cfg.S3.Endpoint = p.S3.Endpoint
 	}
-	started, err := port.start(ctx, cfg, overview.NewHistory(filepath.Join(f.dir, machine.GrowthFileName), traffic))
+	started, err := port.start(ctx, cfg, history)
 	if err == nil {
 		p.Console, p.ConsoleLink = port.url, started.NewLink()
 	}

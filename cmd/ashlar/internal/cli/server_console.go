@@ -76,7 +76,9 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 	if certificate := s.gateway.cfg.Certificate; certificate != nil {
 		cfg.S3.HTTP = gateway.NewOwnClient(certificate)
 	}
-	started, err := s.console.start(ctx, cfg, overview.NewHistory(s.machine.GrowthFile(), s.traffic))
+	history := overview.NewHistory(s.machine.GrowthFile(), s.traffic)
+	history.FileSystems = s.machine.FileSystems
+	started, err := s.console.start(ctx, cfg, history)
 	if err == nil && terminal.IsTerminal(s.out) { // everything else may be a log
 		s.consoleLink = started.NewLink()
 	}

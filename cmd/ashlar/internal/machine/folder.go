@@ -64,6 +64,8 @@ func inspect(path string) folder {
 type disk struct {
 	id, path string
 	capacity uint64
+	// fileSystem is the device number at the start; 0: not known.
+	fileSystem uint64
 
 	mu   sync.Mutex
 	lock io.Closer

@@ -78,7 +78,7 @@ func (m *Machine) open() error {
 		}
 	}
 	slices.SortFunc(m.disks, func(a, b *disk) int { return m.entry(a).Slot - m.entry(b).Slot })
-	m.warnOfSharedFileSystems()
+	m.findFileSystems()
 	return m.save(true, func(r *record) {
 		r.Name = cmp.Or(m.cfg.Zone, r.Name)
 		r.OwesInvitation = !hostport.IsLoopback(m.cfg.Advertise) && (r.OwesInvitation || hostport.IsLoopback(r.Host))
@@ -156,16 +156,19 @@ func (m *Machine) addDisk(f folder) error {
 	return m.record.write(d.file(markerFile), d.id)
 }
 
-func (m *Machine) warnOfSharedFileSystems() {
+// findFileSystems notes the file system of each disk, and warns of those that are shared.
+func (m *Machine) findFileSystems() {
 	first := map[uint64]string{}
 	var shared []string
 	for _, d := range m.disks {
 		device, err := mount.Device(d.path)
-		switch other, seen := first[device]; {
-		case err != nil:
-		case seen:
+		if err != nil {
+			continue
+		}
+		d.fileSystem = device
+		if other, seen := first[device]; seen {
 			shared = union(shared, []string{other, d.path})
-		default:
+		} else {
 			first[device] = d.path
 		}
 	}

@@ -73,6 +73,8 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 	c.URL, c.S3 = "http://"+server.Listener.Addr().String(), s3Server.URL
 	nodes := rpc.NewClient(rpc.ClientConfig{Cluster: c.Client.Cluster(), Timeout: time.Minute, Trust: trusttest.Open(t, operator), Servers: trust.Block})
 	t.Cleanup(nodes.Close)
+	history := overview.NewHistory("", traffic)
+	history.FileSystems = overview.FindFileSystems(cluster.Cluster)
 	c.Console, err = console.New(web.Config{
 		Blockservers: nodes,
 		Client:       c.Client, URL: c.URL, S3: web.Gateway{Endpoint: c.S3}, Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
@@ -81,7 +83,7 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 		},
 		CheckTimeout: time.Minute, // test machines stand still
 		Now:          func() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) },
-	}, overview.NewHistory("", traffic))
+	}, history)
 	must(t, err)
 	t.Cleanup(c.Close)
 	server.Config.Handler = c.Console

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 const (
@@ -23,6 +24,9 @@ const (
 // History has what the cluster does not remember: recent traffic, and how the stored bytes have grown.
 // It is safe for concurrent use.
 type History struct {
+	// FileSystems may be replaced before the first use. At first it knows none.
+	FileSystems FileSystems
+
 	traffic *Traffic
 	file    string
 
@@ -38,7 +42,7 @@ type spaceNote struct {
 
 // NewHistory continues the notes in file, unless that is "". If they are damaged, the forecast begins again.
 func NewHistory(file string, traffic *Traffic) *History {
-	h := &History{traffic: traffic, file: file}
+	h := &History{traffic: traffic, file: file, FileSystems: func() map[protocol.NodeID]uint64 { return nil }}
 	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &h.space) != nil {
 		h.space = nil
 	}

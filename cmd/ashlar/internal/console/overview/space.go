@@ -1,6 +1,26 @@
 package overview
 
-import "github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+import (
+	"github.com/ashlar/ashlar/client/embedded"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/mount"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// FileSystems returns a number for the file system of some nodes. Nodes with the same number report the same free
+// space. The cluster does not know this, but a process that runs blockservers does. It must not wait for a disk.
+type FileSystems func() map[protocol.NodeID]uint64
+
+// FindFileSystems looks at the folders of a cluster that has started in this process.
+func FindFileSystems(cluster *embedded.Cluster) FileSystems {
+	found := map[protocol.NodeID]uint64{}
+	for i := range cluster.BlockEndpoints() {
+		if device, err := mount.Device(cluster.BlockDir(i)); err == nil {
+			found[cluster.NodeOf(i)] = device
+		}
+	}
+	return func() map[protocol.NodeID]uint64 { return found }
+}
 
 // space leads from the size of the objects to the bytes on the disks.
 type space struct {
@@ -15,7 +35,7 @@ type space struct {
 	Capacity, Free, Used uint64
 }
 
-func measureSpace(s *report.Status) (out space) {
+func measureSpace(s *report.Status, fileSystems map[protocol.NodeID]uint64) (out space) {
 	n := s.Counters
 	inline := n.InlineBytes + n.TrashInlineBytes + n.NoncurrentInlineBytes + n.SnapshotInlineBytes
 	out.Logical = n.LogicalBytes + n.NoncurrentLogicalBytes + n.TrashLogicalBytes + n.SnapshotLogicalBytes
@@ -23,10 +43,20 @@ func measureSpace(s *report.Status) (out space) {
 	// Blocks of unfinished uploads are live, but belong to no object yet.
 	out.Deduplicated, out.Compressed = out.Logical-min(out.Unique, out.Logical), out.Unique-min(out.Stored, out.Unique)
 	out.Garbage = n.UnreferencedStoredBytes + n.CondemnedStoredBytes
+	shared := map[uint64]uint64{}
 	for _, b := range s.Blockservers {
-		if b.Reachable && s.IsFromLeader() {
-			out.Used, out.Free = out.Used+b.UsedBytes, out.Free+b.FreeBytes
+		if !b.Reachable || !s.IsFromLeader() {
+			continue
 		}
+		out.Used += b.UsedBytes
+		if device, isKnown := fileSystems[protocol.NodeID(b.Node)]; isKnown {
+			shared[device] = max(shared[device], b.FreeBytes) // a node that has just started reports 0
+		} else {
+			out.Free += b.FreeBytes
+		}
+	}
+	for _, free := range shared {
+		out.Free += free
 	}
 	out.Capacity = out.Used + out.Free
 	return out
