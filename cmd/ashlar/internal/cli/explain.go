@@ -77,7 +77,7 @@ func explanationRows(e report.Explanation) [][]string {
 		rows = append(rows, []string{"", fmt.Sprintf("there may be more holders: %d rows were looked at (--scan)", e.RowsScanned)})
 	}
 	for _, w := range e.Work {
-		rows = append(rows, []string{"work", w.Class + ", " + workState(w, time.Now())})
+		rows = append(rows, []string{"work", w.Class + ", " + w.StateText(time.Now())})
 	}
 	if len(e.InFlight) > 0 {
 		rows = append(rows, []string{"ordered", "nodes " + nodeNumbers(e.InFlight)})
@@ -103,20 +103,6 @@ func holderText(h report.Holder) string {
 		name += fmt.Sprintf(", %d times", h.References)
 	}
 	return name
-}
-
-// workState says how often a piece of work has failed, and when it will be tried again.
-func workState(w report.Work, now time.Time) string {
-	var parts []string
-	if w.Attempts > 0 {
-		parts = append(parts, fmt.Sprintf("failed %d times, last %s", w.Attempts, w.Cause))
-	}
-	if due := time.UnixMilli(w.DueUnixMs); due.After(now) {
-		parts = append(parts, "due in "+due.Sub(now).Round(time.Second).String())
-	} else {
-		parts = append(parts, "due")
-	}
-	return strings.Join(parts, ", ")
 }
 
 func nodeNumbers(list []uint32) string {

@@ -66,7 +66,7 @@ func listWork(ctx context.Context, a *app.App, q *pb.WorkListRequest) error {
 	}
 	rows := [][]string{{"CLASS", "LANE", "HASH", "STATE", "DETAIL"}}
 	for _, w := range work {
-		rows = append(rows, []string{w.Class, fmt.Sprint(w.Lane), w.Hash, workState(w, time.Now()), w.Detail})
+		rows = append(rows, []string{w.Class, fmt.Sprint(w.Lane), w.Hash, w.StateText(time.Now()), w.Detail})
 	}
 	if err := a.Screen.PrintTable(rows); err != nil {
 		return err

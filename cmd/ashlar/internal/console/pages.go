@@ -3,6 +3,7 @@ package console
 import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/browse"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/cluster"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/explain"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/keys"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
@@ -15,5 +16,6 @@ func Sections(history *overview.History) []web.Section {
 		browse.Section(),
 		keys.Section(),
 		cluster.Section(),
+		explain.Section(),
 	}
 }

@@ -3,6 +3,8 @@ package report
 import (
 	"encoding/hex"
 	"fmt"
+	"strings"
+	"time"
 
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -72,6 +74,20 @@ type Work struct {
 	Cause     string `json:"cause,omitempty"`
 	Detail    string `json:"detail,omitempty"`
 	DueUnixMs int64  `json:"due_unix_ms"`
+}
+
+// StateText says how often a piece of work has failed, and when it will be tried again.
+func (w Work) StateText(now time.Time) string {
+	var parts []string
+	if w.Attempts > 0 {
+		parts = append(parts, fmt.Sprintf("failed %d times, last %s", w.Attempts, w.Cause))
+	}
+	if due := time.UnixMilli(w.DueUnixMs); due.After(now) {
+		parts = append(parts, "due in "+due.Sub(now).Round(time.Second).String())
+	} else {
+		parts = append(parts, "due")
+	}
+	return strings.Join(parts, ", ")
 }
 
 // Waiting describes work of one class and lane that waits for the same reason. A lane is a

@@ -51,6 +51,11 @@ func (v objectView) RestoreURL(versionID string) string {
 	return web.BucketURL(v.Bucket, "/object/restore", "name", v.Name, "version", versionID, "at", versionText(v.Moment.Version), "replaces", versionText(v.Current))
 }
 
+// ExplainURL returns the address of the page that shows where the blocks of this version are.
+func (v objectView) ExplainURL() string {
+	return web.URL("/explain", "bucket", v.Bucket, "name", v.Name, "version", v.VersionID, "at", versionText(v.Moment.Version))
+}
+
 func versionText(v client.Version) string {
 	if v.IsZero() {
 		return ""

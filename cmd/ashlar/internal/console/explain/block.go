@@ -1,0 +1,72 @@
+package explain
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/metaserver/api"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+type blockView struct {
+	block
+	Verdict verdict
+	Picture picture
+	Now     time.Time
+	// FurtherURL searches more rows for holders. It is "" if that would not help.
+	FurtherURL string
+}
+
+// CopiesText says how many copies the block should have, and why.
+func (v blockView) CopiesText() string {
+	return report.CopiesText(v.Redundancy, v.ReferencesByRedundancy)
+}
+
+// HasUploads reports that a holder is known only by the id of its upload.
+func (v blockView) HasUploads() bool {
+	return slices.ContainsFunc(v.Holders, func(h report.Holder) bool { return h.Kind == "upload" })
+}
+
+// mergePages makes one holder of each upload. The leader lists every page of it that has the block.
+func mergePages(holders []report.Holder) (merged []report.Holder) {
+	for _, h := range holders {
+		if last := len(merged) - 1; last >= 0 && h.Kind == "upload" && merged[last].Kind == h.Kind && merged[last].Name == h.Name {
+			merged[last].References += h.References
+		} else {
+			merged = append(merged, h)
+		}
+	}
+	return merged
+}
+
+func showBlock(r *web.Request) error {
+	hash, err := protocol.ParseHash(r.FormValue("hash"))
+	if err != nil {
+		return err
+	}
+	scan := uint32(api.DefaultExplainScan)
+	switch {
+	case r.IsRefresh(): // the holders are not live, because the search is expensive
+		scan = skipScan
+	case r.FormValue("scan") != "":
+		scan = api.MaxExplainScan
+	}
+	v, from := blockView{Now: time.Now()}, objectOf(r)
+	if v.Explanation, err = askLeader(r.Context(), r.Client, hash, scan); err != nil {
+		return err
+	}
+	if v.Picture, err = readPicture(r, []block{v.block}); err != nil {
+		return err
+	}
+	v.Verdict, v.Holders = judge([]block{v.block}, ""), mergePages(v.Holders)
+	if v.HoldersCut && scan != api.MaxExplainScan && v.RowsScanned >= api.DefaultExplainScan {
+		v.FurtherURL = from.URL("hash", v.Hash, "scan", "more")
+	}
+	page := web.Page{Title: "Block " + v.Hash[:12], Nav: "cluster", Crumbs: []web.Link{{Text: "Explain", URL: "/explain"}}, Data: v}
+	if from.Bucket != "" {
+		page.Nav, page.Crumbs = "buckets", append(from.crumbs(), web.Link{Text: "Blocks", URL: from.URL()})
+	}
+	return r.Render("block.html", page)
+}

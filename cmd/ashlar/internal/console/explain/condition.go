@@ -1,0 +1,128 @@
+package explain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+)
+
+// block is what the leader knows about a block, and where it is in an object.
+type block struct {
+	report.Explanation
+	Offset uint64
+	// URL is the address of the block's own page.
+	URL string
+}
+
+// mark says what one node has to do with one block. Class is for the style sheet.
+type mark struct{ Class, Text string }
+
+var (
+	markCopy      = mark{"good", "Copy"}
+	markSilent    = mark{"silent", "Copy that does not answer"}
+	markUntrusted = mark{"untrusted", "Copy that is not trusted"}
+	markWanted    = mark{"wanted", "Copy to be made"}
+	markSurplus   = mark{"surplus", "File to be deleted"}
+	allMarks      = []mark{markCopy, markSilent, markUntrusted, markWanted, markSurplus}
+)
+
+// marks returns the nodes that have the block, or should have it.
+func (b block) marks() map[uint32]mark {
+	marks := map[uint32]mark{}
+	for _, node := range b.Pending {
+		marks[node] = markSurplus
+	}
+	for _, drop := range b.Drops {
+		marks[drop.Node] = markSurplus
+	}
+	if b.Phase == "live" {
+		for _, node := range b.Wanted {
+			marks[node] = markWanted
+		}
+	}
+	for _, c := range b.Copies {
+		marks[c.Node] = b.markOf(c)
+	}
+	return marks
+}
+
+func (b block) markOf(c report.Copy) mark {
+	switch {
+	case slices.Contains(b.SilentNodes, c.Node):
+		return markSilent
+	case !c.Trusted:
+		return markUntrusted
+	}
+	return markCopy
+}
+
+// GoodCopies counts the trusted copies on nodes that answer.
+func (b block) GoodCopies() (n uint32) {
+	for _, c := range b.Copies {
+		if b.markOf(c) == markCopy {
+			n++
+		}
+	}
+	return n
+}
+
+// Tone is "bad" without a good copy, "warn" with too few, "info" while the block waits for something else, and
+// otherwise "ok".
+func (b block) Tone() string {
+	switch good := b.GoodCopies(); {
+	case b.Phase != "live":
+		return "info"
+	case good == 0:
+		return "bad"
+	case good < b.Redundancy:
+		return "warn"
+	case b.Waits() != "":
+		return "info"
+	}
+	return "ok"
+}
+
+// Waits says what the block waits for, or is "". The leader plans nothing for a copy on a node that has been silent
+// only for a short time, but an operator wants to know of it.
+func (b block) Waits() string {
+	var reasons []string
+	for _, c := range b.Copies {
+		if b.markOf(c) == markSilent {
+			reasons = append(reasons, fmt.Sprintf("node %d does not answer", c.Node))
+		}
+	}
+	if !strings.HasPrefix(b.WaitsFor, "nothing:") {
+		reasons = append(reasons, b.WaitsFor)
+	}
+	return strings.Join(reasons, "; ")
+}
+
+// verdict is the first sentence of a page.
+type verdict struct{ Tone, Icon, Text string }
+
+// judge describes the worst of the blocks. where is "" if they are the whole object.
+func judge(blocks []block, where string) verdict {
+	tones := map[string]uint64{}
+	for _, b := range blocks {
+		tones[b.Tone()]++
+	}
+	say := func(tone, icon, text string) verdict {
+		if len(blocks) > 1 {
+			text = fmt.Sprintf("%s: %d of the %d blocks%s", text, tones[tone], len(blocks), where)
+		}
+		return verdict{tone, icon, text + "."}
+	}
+	switch {
+	case tones["bad"] > 0:
+		return say("bad", "error", "No trusted copy answers")
+	case tones["warn"] > 0:
+		return say("warn", "alert", "Readable, but with too few good copies")
+	case tones["info"] > 0:
+		return say("info", "info", "Waiting for background work")
+	case len(blocks) == 1:
+		return verdict{"ok", "check", "The block" + where + " has all its copies, and waits for nothing."}
+	}
+	return verdict{"ok", "check", "Every block" + where + " has all its copies, and waits for nothing."}
+}

@@ -1,0 +1,61 @@
+// Package explain is `ashlar explain` as a picture. For an object it shows which zones, machines and nodes have copies
+// of its blocks, and what each block waits for. For one block it also shows what refers to it.
+//
+// The facts and the sentences are the leader's, so the pages need a quorum. They are for operators, because a block
+// can be shared by objects of all buckets. A page costs the same for an object of any size.
+package explain
+
+import (
+	"context"
+	"embed"
+	"net/http"
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+// Section returns the pages.
+func Section() web.Section {
+	return web.Section{Files: files, Routes: []web.Route{{Pattern: "GET /explain", Handle: show, Operator: true}}}
+}
+
+func show(r *web.Request) error {
+	switch {
+	case r.FormValue("hash") != "":
+		return showBlock(r)
+	case r.FormValue("bucket") != "":
+		return showObject(r)
+	}
+	return search(r)
+}
+
+// search leads from a hash, or from BUCKET/KEY, to its page.
+func search(r *web.Request) error {
+	text := r.FormValue("q")
+	address := web.URL("/explain", "hash", strings.TrimSpace(text))
+	if _, err := protocol.ParseHash(strings.TrimSpace(text)); err != nil {
+		bucket, name, _ := strings.Cut(text, "/")
+		if bucket == "" || name == "" {
+			return r.Render("search.html", web.Page{Title: "Explain", Nav: "cluster", Lead: "Where data is stored, and what it waits for.", Data: text})
+		}
+		address = web.URL("/explain", "bucket", bucket, "name", name)
+	}
+	http.Redirect(r.W, r.Request, address, http.StatusSeeOther)
+	return nil
+}
+
+// skipScan is the shortest search for the holders of a block. A limit of 0 would mean the default.
+const skipScan = 1
+
+func askLeader(ctx context.Context, c *client.Client, hash protocol.Hash, scan uint32) (report.Explanation, error) {
+	ans := &pb.ExplainAnswer{}
+	err := c.Ask(ctx, protocol.PathExplain, &pb.ExplainRequest{Hash: hash[:], ScanLimit: scan}, ans)
+	return report.ExplanationOf(ans), err
+}
