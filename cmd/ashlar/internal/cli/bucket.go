@@ -174,29 +174,11 @@ func readShownSettings(ctx context.Context, c *client.Client, bucket string) (*c
 	return &settings, nil
 }
 
-// warnOfFewNodes warns if there are fewer blockservers than copies. It ignores errors,
-// because the settings are stored already.
-func warnOfFewNodes(ctx context.Context, a *app.App, c *client.Client, copies int) {
-	s, err := c.Status(ctx)
-	if err != nil {
-		return
-	}
-	nodes := 0
-	for _, n := range s.GetNodes() {
-		switch n.GetState() {
-		case pb.NodeState_NODE_STATE_JOINING, pb.NodeState_NODE_STATE_DRAINING, pb.NodeState_NODE_STATE_DRAINED, pb.NodeState_NODE_STATE_REMOVED:
-		default:
-			nodes++
-		}
-	}
-	if nodes < copies {
-		a.Screen.Notef("ashlar: warning: %d copies need %d blockservers, and there are %d; the missing copies are made when more join", copies, copies, nodes)
-	}
-}
-
 func printChangedBucket(ctx context.Context, a *app.App, c *client.Client, b client.Bucket, change client.BucketChange) error {
 	if change.Redundancy != nil {
-		warnOfFewNodes(ctx, a, c, b.Redundancy)
+		if warning := report.WarnOfFewNodes(ctx, c, b.Redundancy); warning != "" {
+			a.Screen.Notef("ashlar: warning: %s", warning)
+		}
 	}
 	if change.QuotaBytes != nil || change.QuotaObjects != nil {
 		warnIfOverQuota(ctx, a, c, b.Name)

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// parsePolicyFlag is the bucketFlag --policy. The metaservers check the policy.
+// parsePolicyFlag reads --policy. The metaservers check the policy.
 func parsePolicyFlag(value string, change *client.BucketChange) error {
 	text, err := setup.ReadPolicy(value)
 	if change.Settings == nil {

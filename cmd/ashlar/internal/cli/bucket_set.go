@@ -17,67 +17,27 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// bucketFlag is a flag of `ashlar bucket create` and `ashlar bucket set`. The error of parse continues "--NAME is".
-type bucketFlag struct {
-	name, usage string
-	parse       func(text string, change *client.BucketChange) error
+// bucketFlags are the flags of `ashlar bucket create` and `ashlar bucket set`.
+var bucketFlags = []struct{ name, usage string }{
+	{"trash", "keep deleted and overwritten objects for this `time`, as in 7d or 36h, or off"},
+	{"copies", fmt.Sprintf("replication factor of new objects: a `number` of copies from 1 to %d, or default for that of the cluster", protocol.MaxRedundancy)},
+	{"versioning", "keep old versions of objects: the `state` enabled, or suspended"},
+	{"quota", "refuse writes that would make the bucket larger than this `limit`, a size as in 500GiB, or off"},
+	{"quota-objects", "refuse writes that would give the bucket more than this `number` of objects, or off"},
+	{"feed", "record the changes of objects for ashlar watch, and keep them for this `time`, as in 7d, or off"},
+	{"snapshots", "take and prune snapshots by these `rules`, as in hourly=24,daily=7,weekly=4 or every=15m,last=8, or off"},
+	{"owner", "`name` of the owner of the bucket"},
+	{"policy", "`file` with the bucket policy in S3's JSON, or none"},
+	{"lock", "turn on object lock, and with it versioning; neither can be turned off again"},
+	{"retention", "default retention of new versions, as `MODE:TIME` in days or years: compliance:30d, governance:1y, or none"},
 }
 
-var bucketFlags = []bucketFlag{
-	{"trash", "keep deleted and overwritten objects for this `time`, as in 7d or 36h, or off", func(text string, change *client.BucketChange) error {
-		keep, err := setup.ParseTrash(text)
-		change.TrashKeep = &keep
-		return err
-	}},
-	{"copies", fmt.Sprintf("replication factor of new objects: a `number` of copies from 1 to %d, or default for that of the cluster", protocol.MaxRedundancy), func(text string, change *client.BucketChange) error {
-		copies, err := setup.ParseCopies(text)
-		change.Redundancy = &copies
-		return err
-	}},
-	{"versioning", "keep old versions of objects: the `state` enabled, or suspended", func(text string, change *client.BucketChange) (err error) {
-		if change.Versioning, err = setup.ParseVersioning(text); err == nil && change.Versioning == client.VersioningOff {
-			err = errors.New("enabled or suspended; versioning cannot be turned off again")
-		}
-		return err
-	}},
-	{"quota", "refuse writes that would make the bucket larger than this `limit`, a size as in 500GiB, or off", func(text string, change *client.BucketChange) error {
-		size, err := setup.ParseQuota(text)
-		change.QuotaBytes = &size
-		return err
-	}},
-	{"quota-objects", "refuse writes that would give the bucket more than this `number` of objects, or off", func(text string, change *client.BucketChange) error {
-		objects, err := setup.ParseObjectQuota(text)
-		change.QuotaObjects = &objects
-		return err
-	}},
-	{"feed", "record the changes of objects for ashlar watch, and keep them for this `time`, as in 7d, or off", func(text string, change *client.BucketChange) error {
-		keep, err := setup.ParseFeed(text)
-		change.FeedKeep = &keep
-		return err
-	}},
-	{"snapshots", "take and prune snapshots by these `rules`, as in hourly=24,daily=7,weekly=4 or every=15m,last=8, or off", func(text string, change *client.BucketChange) error {
-		schedule, err := setup.ParseSchedule(text)
-		change.SnapshotSchedule = &schedule
-		return err
-	}},
-	{"owner", "`name` of the owner of the bucket", func(text string, change *client.BucketChange) error {
-		owner, err := setup.ParseOwner(text)
-		change.Owner = &owner
-		return err
-	}},
-	{"policy", "`file` with the bucket policy in S3's JSON, or none", parsePolicyFlag},
-	{"lock", "turn on object lock, and with it versioning; neither can be turned off again", func(text string, change *client.BucketChange) error {
-		if text != "true" {
-			return errors.New("a switch without a value; object lock cannot be turned off")
-		}
-		change.ObjectLock, change.Versioning = true, cmp.Or(change.Versioning, client.VersioningEnabled)
-		return nil
-	}},
-	{"retention", "default retention of new versions, as `MODE:TIME` in days or years: compliance:30d, governance:1y, or none", func(text string, change *client.BucketChange) error {
-		retention, err := setup.ParseRetention(text)
-		change.DefaultRetention = &retention
-		return err
-	}},
+// parseBucketFlag returns an error that continues "--NAME is".
+func parseBucketFlag(name, text string, change *client.BucketChange) error {
+	if name == "policy" {
+		return parsePolicyFlag(text, change)
+	}
+	return setup.ParseBucketSetting(name, text, change)
 }
 
 func bindBucketFlags(cmd *cobra.Command) {
@@ -96,7 +56,7 @@ func parseBucketFlags(cmd *cobra.Command) (change client.BucketChange, err error
 	for _, f := range bucketFlags {
 		flag := cmd.Flags().Lookup(f.name)
 		if text := flag.Value.String(); text != flag.DefValue || settings.IsGiven(cmd, f.name) {
-			if err := f.parse(text, &change); err != nil {
+			if err := parseBucketFlag(f.name, text, &change); err != nil {
 				return change, protocol.Errorf(protocol.InvalidArgument, "--%s is %w", f.name, err)
 			}
 		}

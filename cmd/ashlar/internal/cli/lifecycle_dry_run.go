@@ -3,12 +3,12 @@ package cli
 import (
 	"fmt"
 	"iter"
-	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
@@ -49,25 +49,11 @@ func lifecycleDryRunCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-// expiryTotal sums up what one rule would do in one way.
-type expiryTotal struct {
-	Rule   string `json:"rule"`
-	Action string `json:"action"`
-	Count  int64  `json:"count"`
-	Bytes  int64  `json:"bytes"`
-}
-
 func printExpiries(a *app.App, expiries iter.Seq2[client.Expiry, error], onlyTotals bool) error {
-	rows, totals := a.Screen.NewRows(len("noncurrent"), len("1023 KiB"), len("2006-01-02 15:04:05"), len("rule-100")), []expiryTotal{}
+	rows, totals := a.Screen.NewRows(len("noncurrent"), len("1023 KiB"), len("2006-01-02 15:04:05"), len("rule-100")), report.ExpiryTotals{}
 	for e, err := range expiries {
 		if err != nil {
 			return err
-		}
-		action := string(e.Action)
-		if e.Reader != "" {
-			action = "held"
-		} else if e.Locked {
-			action = "locked"
 		}
 		switch {
 		case onlyTotals:
@@ -83,22 +69,17 @@ func printExpiries(a *app.App, expiries iter.Seq2[client.Expiry, error], onlyTot
 			if e.ID != "" {
 				name += " (" + terminal.SafeName(e.ID) + ")"
 			}
-			rows.Print(action, terminal.FormatBytes(uint64(e.Size)), localTime(e.Modified), terminal.SafeName(e.Rule), name)
+			rows.Print(report.ExpiryAction(e), terminal.FormatBytes(uint64(e.Size)), localTime(e.Modified), terminal.SafeName(e.Rule), name)
 		}
-		at := slices.IndexFunc(totals, func(t expiryTotal) bool { return t.Rule == e.Rule && t.Action == action })
-		if at < 0 {
-			at, totals = len(totals), append(totals, expiryTotal{Rule: e.Rule, Action: action})
-		}
-		totals[at].Count++
-		totals[at].Bytes += e.Size
+		totals.Add(e)
 	}
 	return printExpiryTotals(a, totals, !onlyTotals)
 }
 
-func printExpiryTotals(a *app.App, totals []expiryTotal, afterItems bool) error {
+func printExpiryTotals(a *app.App, totals report.ExpiryTotals, afterItems bool) error {
 	switch {
 	case a.Screen.JSON:
-		return a.Screen.PrintJSONLine(map[string][]expiryTotal{"totals": totals})
+		return a.Screen.PrintJSONLine(map[string]report.ExpiryTotals{"totals": totals})
 	case len(totals) == 0:
 		a.Screen.Printf("nothing would expire\n")
 		return nil

@@ -2,6 +2,7 @@ package console
 
 import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/browse"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/bucketsettings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/cluster"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/explain"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/keys"
@@ -17,5 +18,6 @@ func Sections(history *overview.History) []web.Section {
 		keys.Section(),
 		cluster.Section(),
 		explain.Section(),
+		bucketsettings.Section(),
 	}
 }

@@ -1,0 +1,47 @@
+// Package bucketsettings has the console's pages for the usage and the settings of a bucket. Values are written as for
+// `ashlar bucket set`, and the same code reads them. It decides no rights: every call uses the client of whoever signed in.
+//
+// Invariants, by name:
+//
+//   - One form, one setting. A form sends nothing but what it is about.
+//   - Nothing is dropped. The policy is edited as its stored text. A rule that the form cannot hold is edited as JSON.
+//   - No lost update. A change of the rules or of the policy names the version that the page has shown.
+//   - Dry run first. New rules are stored only after a dry run of exactly these rules (dryrun.go).
+//   - No adoption. It cannot be undone and locks out old gateways, so it is left to `ashlar s3 adopt`.
+package bucketsettings
+
+import (
+	"embed"
+	"html/template"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+// Section returns the pages below /buckets/NAME/settings.
+func Section() web.Section {
+	routes := []web.Route{
+		{Pattern: "GET /buckets/{bucket}/settings", Handle: showSettings},
+
+		{Pattern: "GET /buckets/{bucket}/settings/rule", Handle: showRule},
+		{Pattern: "POST /buckets/{bucket}/settings/rule", Handle: submitRule},
+		{Pattern: "POST /buckets/{bucket}/settings/rule/remove", Handle: removeRule},
+		{Pattern: "GET /buckets/{bucket}/settings/lifecycle", Handle: showRulesText},
+		{Pattern: "POST /buckets/{bucket}/settings/lifecycle", Handle: submitRulesText},
+		{Pattern: "GET /buckets/{bucket}/settings/dry-run", Handle: showDryRun},
+
+		{Pattern: "GET /buckets/{bucket}/settings/policy", Handle: showPolicy},
+		{Pattern: "POST /buckets/{bucket}/settings/policy", Handle: savePolicy},
+		{Pattern: "POST /buckets/{bucket}/settings/policy/remove", Handle: removePolicy},
+	}
+	for _, s := range plainSettings {
+		routes = append(routes, web.Route{Pattern: "POST /buckets/{bucket}/settings/" + s.name, Handle: s.save})
+	}
+	return web.Section{Files: files, Routes: routes, Funcs: template.FuncMap{
+		"keepText": setup.TrashText, "quotaText": setup.QuotaText, "objectQuotaText": setup.ObjectQuotaText,
+		"scheduleText": setup.ScheduleText, "sizeText": sizeText, "actionText": actionText,
+	}}
+}

@@ -1,0 +1,97 @@
+package bucketsettings
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// plainSetting is a setting whose form has one value. name is that of its flag.
+type plainSetting struct{ name, subject string }
+
+var plainSettings = []plainSetting{
+	{"versioning", "versioning"},
+	{"trash", "the time in the trash"},
+	{"snapshots", "the snapshot schedule"},
+	{"lock", "object lock"},
+	{"retention", "the default retention"},
+	{"copies", "the replication factor"},
+	{"quota", "the size quota"},
+	{"quota-objects", "the object quota"},
+	{"feed", "the time in the change feed"},
+}
+
+func (s plainSetting) save(r *web.Request) error {
+	var change client.BucketChange
+	if err := setup.ParseBucketSetting(s.name, s.readValue(r), &change); err != nil {
+		return protocol.Errorf(protocol.InvalidArgument, "%s is %s", s.subject, err.Error())
+	}
+	if isIrreversible(change) {
+		if err := r.Confirm(r.PathValue("bucket")); err != nil {
+			return err
+		}
+	}
+	if err := apply(r, change); err != nil {
+		return err
+	}
+	toast := "Changed " + s.subject
+	if change.Redundancy != nil {
+		if warning := report.WarnOfFewNodes(r.Context(), r.Client, *change.Redundancy); warning != "" {
+			toast += ". " + web.Sentence(warning)
+		}
+	}
+	return finish(r, "", toast)
+}
+
+// readValue returns the text that the flag would have.
+func (s plainSetting) readValue(r *web.Request) string {
+	value := strings.TrimSpace(r.PostFormValue("value"))
+	if s.name == "retention" && value != "none" {
+		value += ":" + strings.TrimSpace(r.PostFormValue("period")) + r.PostFormValue("unit")
+	}
+	return value
+}
+
+func isIrreversible(change client.BucketChange) bool {
+	return change.ObjectLock || change.DefaultRetention != nil && change.DefaultRetention.Mode == client.Compliance
+}
+
+func apply(r *web.Request, change client.BucketChange) error {
+	name := r.PathValue("bucket")
+	_, err := r.Client.SetBucket(r.Context(), name, change)
+	if errors.Is(err, client.ErrNotAdopted) {
+		return protocol.Errorf(protocol.KindOf(err), "a gateway keeps the settings of this bucket; an operator moves them with `ashlar s3 adopt %s`", name)
+	}
+	return err
+}
+
+// errChanged refuses a form whose setting is no longer what the page has shown.
+var errChanged = protocol.Errorf(protocol.PreconditionFailed, "somebody has changed this since the page was opened; nothing was saved, so copy your input and load the page again")
+
+// shownVersion returns the version of the rules or the policy that the page has shown.
+func shownVersion(r *web.Request) (client.Version, error) {
+	return protocol.ParseVersion(r.URL.Query().Get("version"))
+}
+
+// replace stores a setting if it still has the version that the page has shown.
+func replace(r *web.Request, setting client.Setting) error {
+	shown, err := shownVersion(r)
+	if err != nil {
+		return err
+	}
+	setting.IfVersion = &shown
+	if err = apply(r, client.BucketChange{Settings: &client.Settings{setting}}); errors.Is(err, client.ErrPreconditionFailed) {
+		return errChanged
+	}
+	return err
+}
+
+// readText undoes what browsers do to the line breaks of a text area.
+func readText(r *web.Request) string {
+	return strings.ReplaceAll(r.PostFormValue("text"), "\r\n", "\n")
+}

@@ -1,0 +1,117 @@
+package bucketsettings
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"strconv"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/lifecycle"
+)
+
+const (
+	// dryRunTime is how long a dry run walks before it shows what it has.
+	dryRunTime = 10 * time.Second
+	// listedExpiries bounds the items that a dry run names. Its totals count all.
+	listedExpiries = 100
+)
+
+// review is what a form for lifecycle rules knows besides its fields.
+type review struct {
+	Bucket client.Bucket
+	Days   int
+	// Run is nil before the first dry run, and Digest names the rules that it has tried.
+	Run    *dryRun
+	Digest string
+	// IsRepeated says that the user has asked to save, but must look at a new dry run first.
+	IsRepeated bool
+	isAccepted bool
+}
+
+type dryRun struct {
+	Items  []expiry
+	Totals report.ExpiryTotals
+	Count  int
+	// IsPartial says that the time has run out before the bucket's end.
+	IsPartial bool
+}
+
+type expiry struct {
+	client.Expiry
+	Outcome string
+}
+
+// MayDelete reports that the rules must be confirmed.
+func (d *dryRun) MayDelete() bool { return d.Count > 0 || d.IsPartial }
+
+// reviewRules accepts rules if the user saves those of the last dry run, and has confirmed what they may delete.
+// Otherwise it returns a new dry run.
+func reviewRules(r *web.Request, s storedRules) (v review, err error) {
+	encoded, err := lifecycle.Encode(s.Config, time.Time{})
+	if err != nil {
+		return v, err
+	}
+	digest := sha256.Sum256(encoded)
+	v = review{Bucket: s.Bucket, Digest: hex.EncodeToString(digest[:]), IsRepeated: r.PostForm.Has("save")}
+	savesTried := v.IsRepeated && r.PostFormValue("tried") == v.Digest
+	if savesTried && r.PostForm.Has("confirm") {
+		v.isAccepted = true
+		return v, r.Confirm(s.Bucket.Name)
+	}
+	if err := v.try(r, &s.Config); err != nil {
+		return v, err
+	}
+	v.isAccepted = savesTried && !v.Run.MayDelete()
+	return v, nil
+}
+
+// try runs a dry run. nil means the bucket's own rules.
+func (v *review) try(r *web.Request, rules *lifecycle.Config) (err error) {
+	days := cmp.Or(r.FormValue("days"), "0")
+	if v.Days, err = strconv.Atoi(days); err != nil {
+		return protocol.Errorf(protocol.InvalidArgument, "a dry run looks a number of days ahead, not %s", protocol.Quote(days))
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), dryRunTime)
+	defer cancel()
+	run := &dryRun{}
+	for e, err := range r.Client.PreviewLifecycle(ctx, v.Bucket.Name, rules, v.Days) {
+		if err != nil {
+			if run.IsPartial = ctx.Err() != nil && r.Context().Err() == nil; !run.IsPartial {
+				return err
+			}
+			break
+		}
+		run.Totals.Add(e)
+		if run.Count++; run.Count <= listedExpiries {
+			run.Items = append(run.Items, expiry{e, report.ExpiryAction(e)})
+		}
+	}
+	v.Run = run
+	return nil
+}
+
+func showDryRun(r *web.Request) error {
+	b, err := readBucket(r)
+	if err != nil {
+		return err
+	}
+	v := review{Bucket: b}
+	if err := v.try(r, nil); err != nil {
+		return err
+	}
+	return render(r, "dryrun.html", v)
+}
+
+// actionText spells out a result of report.ExpiryAction.
+func actionText(action string) string {
+	return cmp.Or(map[string]string{
+		"object": "delete object", "hide": "add delete marker", "noncurrent": "delete old version", "marker": "remove delete marker",
+		"upload": "abort upload", "locked": "kept by object lock", "held": "kept for a feed reader",
+	}[action], action)
+}

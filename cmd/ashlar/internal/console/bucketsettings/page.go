@@ -1,0 +1,91 @@
+package bucketsettings
+
+import (
+	"errors"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+type settingsView struct {
+	client.Bucket
+	IsOperator bool
+	// Usage is nil below feature level 3. Rules and Policy are nil if the key may not read them.
+	Usage  *client.Usage
+	Rules  *storedRules
+	Policy *storedPolicy
+}
+
+func showSettings(r *web.Request) (err error) {
+	name := r.PathValue("bucket")
+	v := settingsView{IsOperator: r.Who.Operator}
+	if v.Bucket, err = readBucket(r); errors.Is(err, client.ErrUnauthorized) {
+		return render(r, "refused.html", nil)
+	} else if err != nil {
+		return err
+	}
+	if v.Usage, err = ifReadable(r.Client.Usage(r.Context(), name)); err != nil {
+		return err
+	}
+	// Each by itself, because a key may be allowed to read only one of them.
+	if v.Rules, err = ifReadable(readRules(r)); err != nil {
+		return err
+	}
+	if v.Policy, err = ifReadable(readPolicy(r)); err != nil {
+		return err
+	}
+	return render(r, "settings.html", v)
+}
+
+// ifReadable returns nil if the key lacks the right, or the cluster the feature.
+func ifReadable[T any](value T, err error) (*T, error) {
+	if errors.Is(err, client.ErrUnauthorized) || protocol.KindOf(err) == protocol.Unsupported {
+		return nil, nil
+	}
+	return &value, err
+}
+
+// IsOldCluster reports that the cluster is below feature level 3.
+func (v settingsView) IsOldCluster() bool { return v.State == client.BucketUnknown }
+
+// NeedsAdoption reports that a gateway keeps the bucket's S3 settings.
+func (v settingsView) NeedsAdoption() bool {
+	return v.State == client.BucketMarked || v.State == client.BucketAdopting
+}
+
+// IsInLog reports that the bucket can have more settings than the trash and the copies.
+func (v settingsView) IsInLog() bool { return !v.IsOldCluster() && !v.NeedsAdoption() }
+
+// IsAtQuota reports that the bucket cannot grow.
+func (v settingsView) IsAtQuota() bool {
+	quota, total := v.Usage.Quota, v.Usage.Total
+	return quota.Bytes > 0 && total.Bytes >= quota.Bytes || quota.Objects > 0 && total.Objects >= quota.Objects
+}
+
+// CopyChoices returns the numbers of copies that a bucket can have.
+func (settingsView) CopyChoices() (choices []int) {
+	for n := range protocol.MaxRedundancy {
+		choices = append(choices, n+1)
+	}
+	return choices
+}
+
+func readBucket(r *web.Request, opts ...client.Option) (client.Bucket, error) {
+	b, err := r.Client.Bucket(r.Context(), r.PathValue("bucket"), opts...)
+	if err == nil && b.State == client.BucketAbsent {
+		err = protocol.Errorf(protocol.NoSuchBucket, "there is no bucket %s", b.Name)
+	}
+	return b, err
+}
+
+func render(r *web.Request, file string, view any) error {
+	page := r.BucketPage(r.PathValue("bucket"), "settings")
+	page.Data = view
+	return r.Render(file, page)
+}
+
+// finish returns to a part of the settings page.
+func finish(r *web.Request, part, toast string) error {
+	return r.Done(web.BucketURL(r.PathValue("bucket"), "/settings")+part, toast)
+}

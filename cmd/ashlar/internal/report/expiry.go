@@ -1,0 +1,40 @@
+package report
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/client"
+)
+
+// ExpiryTotal sums up what one lifecycle rule would do in one way.
+type ExpiryTotal struct {
+	Rule   string `json:"rule"`
+	Action string `json:"action"`
+	Count  int64  `json:"count"`
+	Bytes  int64  `json:"bytes"`
+}
+
+// ExpiryTotals are the totals of a dry run, in the order of their first items.
+type ExpiryTotals []ExpiryTotal
+
+// Add counts one item.
+func (totals *ExpiryTotals) Add(e client.Expiry) {
+	action := ExpiryAction(e)
+	at := slices.IndexFunc(*totals, func(t ExpiryTotal) bool { return t.Rule == e.Rule && t.Action == action })
+	if at < 0 {
+		at, *totals = len(*totals), append(*totals, ExpiryTotal{Rule: e.Rule, Action: action})
+	}
+	(*totals)[at].Count++
+	(*totals)[at].Bytes += e.Size
+}
+
+// ExpiryAction returns the action of e. If it stays all the same, that is held for a reader of the feed, or else locked.
+func ExpiryAction(e client.Expiry) string {
+	switch {
+	case e.Reader != "":
+		return "held"
+	case e.Locked:
+		return "locked"
+	}
+	return string(e.Action)
+}
