@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -115,7 +113,7 @@ func printAudit(cmd *cobra.Command, a *app.App, c *client.Client, filter client.
 			rows = newAuditTable(a.Screen)
 		}
 		at := time.UnixMilli(r.AtUnixMs).UTC().Format(time.DateTime)
-		rows.Print(r.Version, at, r.Kind, terminal.SafeName(r.Request), auditSubject(r))
+		rows.Print(r.Version, at, r.Kind, terminal.SafeName(r.Request), r.Subject())
 	}
 	if rows == nil && !a.Screen.JSON {
 		a.Screen.Notef("the audit has no such rows")
@@ -132,117 +130,4 @@ func newAuditTable(s *terminal.Screen) *terminal.Rows {
 	rows := s.NewRows(len("1.12345678"), len(time.DateTime), longest, len("0123456789abcdef-1"))
 	rows.Print("VERSION", "TIME", "KIND", "REQUEST", "ABOUT")
 	return rows
-}
-
-// maxNamed is how many objects or hashes one line of the table names.
-const maxNamed = 3
-
-// auditSubject returns what a row is about, in a few words.
-func auditSubject(r report.Audit) string {
-	var parts []string
-	switch {
-	case len(r.Objects) > 0:
-		var names []string
-		for _, o := range r.Objects {
-			names = append(names, terminal.SafeName(r.Bucket+"/"+o.Name)+" of "+o.Version+idText(o.VersionID))
-		}
-		parts = append(parts, listSome(names, "objects"))
-	case r.Bucket != "" && (strings.HasPrefix(r.Kind, "bucket-") || r.Kind == "webhook-gap" || strings.HasPrefix(r.Kind, "snapshot-")):
-		parts = append(parts, terminal.SafeName(r.Bucket))
-	case r.ToBucket != "" && r.Kind != "restore":
-		parts = append(parts, terminal.SafeName(r.Bucket+"/"+r.Prefix)+" to "+terminal.SafeName(r.ToBucket+"/"+r.ToPrefix))
-	case r.Bucket != "":
-		parts = append(parts, terminal.SafeName(r.Bucket+"/"+r.Prefix))
-	}
-	if len(r.Hashes) > 0 {
-		parts = append(parts, listSome(blockNames(r), "blocks"))
-	}
-	if r.Upload != "" {
-		parts = append(parts, "upload "+r.Upload)
-	}
-	if r.Kind == "remove-node" {
-		parts = append(parts, fmt.Sprintf("node %d", r.Nodes[0]))
-		if r.AcceptLoss {
-			parts = append(parts, fmt.Sprintf("loss accepted, %d blocks with too few copies", r.CriticalBlocks))
-		}
-	}
-	if r.Kind == "node-stopped" || r.Kind == "node-added" {
-		parts = append(parts, fmt.Sprintf("node %d", r.Nodes[0]))
-	}
-	for _, s := range r.Settings {
-		parts = append(parts, fmt.Sprintf("%s from %d to %d", s.Name, s.Before, s.After))
-	}
-	for _, changed := range r.Changed {
-		parts = append(parts, terminal.SafeName(changed))
-	}
-	if slices.ContainsFunc(r.Objects, func(o report.AuditObject) bool { return o.Bypassed }) {
-		parts = append(parts, "governance bypassed")
-	}
-	if r.Rule != "" {
-		parts = append(parts, "by the rule "+terminal.SafeName(r.Rule))
-	}
-	if r.Kind == "layout" {
-		parts = append(parts, nodeChanges(r.Changes))
-	}
-	switch {
-	case r.Token != "":
-		parts = append(parts, "certificate "+r.Key+" of the role "+terminal.SafeName(r.Role)+" for the token "+r.Token)
-	case r.Role != "":
-		parts = append(parts, "token "+r.Key+" of the role "+terminal.SafeName(r.Role))
-	case r.Kind == "metaserver-added", r.Kind == "metaserver-removed":
-		parts = append(parts, "metaserver "+terminal.SafeName(r.Key))
-	case r.Key != "":
-		parts = append(parts, "key "+r.Key)
-	}
-	if r.Address != "" {
-		parts = append(parts, "at "+terminal.SafeName(r.Address))
-	}
-	if r.ByKey != "" {
-		parts = append(parts, "with the key "+r.ByKey)
-	}
-	if r.ByCertificate != "" {
-		parts = append(parts, "with the certificate "+terminal.SafeName(r.ByCertificate)+" from "+r.From)
-	}
-	if r.ForKey != "" {
-		parts = append(parts, "for the key "+r.ForKey)
-	}
-	if r.Upto != "" && r.ToBucket != "" {
-		parts = append(parts, "as of "+r.Upto)
-	} else if r.Upto != "" {
-		parts = append(parts, "up to "+r.Upto)
-	}
-	if len(r.Causes) > 0 {
-		parts = append(parts, "by "+listSome(r.Causes, "versions"))
-	}
-	return strings.Join(parts, "; ")
-}
-
-// nodeChanges says what a change of the layout did to nodes.
-func nodeChanges(changes []report.Change) string {
-	if len(changes) == 0 {
-		return "balanced"
-	}
-	var names []string
-	for _, c := range changes {
-		names = append(names, fmt.Sprintf("%s node %d", c.Kind, c.Node))
-	}
-	return listSome(names, "changes")
-}
-
-func blockNames(r report.Audit) (names []string) {
-	for i, h := range r.Hashes {
-		name := h[:16]
-		if i < len(r.Nodes) {
-			name += fmt.Sprintf(" on node %d", r.Nodes[i])
-		}
-		names = append(names, name)
-	}
-	return names
-}
-
-func listSome(names []string, what string) string {
-	if len(names) <= maxNamed {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more %s", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed, what)
 }

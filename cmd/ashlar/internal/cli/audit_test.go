@@ -49,7 +49,7 @@ func TestAuditColumns(t *testing.T) {
 // TestAuditNamesClientKey: the table shows the key of the S3 client beside the certificate of its gateway.
 func TestAuditNamesClientKey(t *testing.T) {
 	row := report.AuditOf(&pb.AuditRow{Bucket: "docs", ByCertificate: "admin/eve", From: []byte{10, 0, 0, 7}, ForKey: "ASHKAEBAGBAFAYDQQCIK"})
-	if got, want := auditSubject(row), "with the certificate admin/eve from 10.0.0.7; for the key ASHKAEBAGBAFAYDQQCIK"; !strings.HasSuffix(got, want) {
+	if got, want := row.Subject(), "with the certificate admin/eve from 10.0.0.7; for the key ASHKAEBAGBAFAYDQQCIK"; !strings.HasSuffix(got, want) {
 		t.Errorf("%q does not end with %q", got, want)
 	}
 }

@@ -97,7 +97,7 @@ func holderText(h report.Holder) string {
 		name += " " + h.Name
 	}
 	if h.Version != "" {
-		name += ", version " + h.Version + idText(h.VersionID)
+		name += ", version " + h.Version + report.IDText(h.VersionID)
 	}
 	if h.References > 1 {
 		name += fmt.Sprintf(", %d times", h.References)

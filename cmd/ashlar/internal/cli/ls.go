@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -182,9 +183,9 @@ func (f *lsFlags) deletedRow(d client.DeletedObject) []string {
 	case d.Prefix != "":
 		return []string{terminal.SafeName(d.Prefix)}
 	case !f.long:
-		return []string{terminal.SafeName(d.Name), d.Version.String() + idText(d.VersionID), d.Cause, "until " + localTime(d.Due)}
+		return []string{terminal.SafeName(d.Name), d.Version.String() + report.IDText(d.VersionID), d.Cause, "until " + localTime(d.Due)}
 	}
 	return []string{
-		terminal.FormatBytes(uint64(d.Size)), d.Version.String() + idText(d.VersionID), d.Cause, localTime(d.Deleted), "until " + localTime(d.Due), terminal.SafeName(d.Name),
+		terminal.FormatBytes(uint64(d.Size)), d.Version.String() + report.IDText(d.VersionID), d.Cause, localTime(d.Deleted), "until " + localTime(d.Due), terminal.SafeName(d.Name),
 	}
 }

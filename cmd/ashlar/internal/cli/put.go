@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
@@ -259,6 +260,6 @@ func printPut(a *app.App, o client.Object) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSONLine(o)
 	}
-	a.Screen.Printf("%s/%s  %s  version %s%s\n", o.Bucket, terminal.SafeName(o.Name), terminal.FormatBytes(uint64(o.Size)), o.Version, idText(o.VersionID))
+	a.Screen.Printf("%s/%s  %s  version %s%s\n", o.Bucket, terminal.SafeName(o.Name), terminal.FormatBytes(uint64(o.Size)), o.Version, report.IDText(o.VersionID))
 	return nil
 }

@@ -150,7 +150,7 @@ func printDamaged(a *app.App, all []report.Damaged) error {
 	}
 	rows := [][]string{{"OBJECT", "KIND", "VERSION", "MISSING BLOCKS"}}
 	for _, o := range all {
-		rows = append(rows, []string{terminal.SafeName(o.Bucket + "/" + o.Name), o.Kind, o.Version + idText(o.VersionID), fmt.Sprint(o.MissingBlocks)})
+		rows = append(rows, []string{terminal.SafeName(o.Bucket + "/" + o.Name), o.Kind, o.Version + report.IDText(o.VersionID), fmt.Sprint(o.MissingBlocks)})
 	}
 	return a.Screen.PrintTable(rows)
 }

@@ -92,7 +92,7 @@ func printUndeleted(a *app.App, o place.Object, u client.Undeleted) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(report.UndeletedOf(o.Bucket, o.Key, u))
 	}
-	a.Screen.Printf("%s is back, at version %s%s (it was %s)\n", terminal.SafeName(o.String()), u.Version, idText(u.VersionID), u.Was)
+	a.Screen.Printf("%s is back, at version %s%s (it was %s)\n", terminal.SafeName(o.String()), u.Version, report.IDText(u.VersionID), u.Was)
 	if !u.Replaced.IsZero() {
 		a.Screen.Printf("it replaced version %s\n", u.Replaced)
 	}

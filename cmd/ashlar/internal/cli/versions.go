@@ -32,14 +32,6 @@ func refuseEmptyVersionID(cmd *cobra.Command, _ []string) error {
 	return nil
 }
 
-// idText follows a log version, if there is a version id.
-func idText(id string) string {
-	if id == "" {
-		return ""
-	}
-	return " (id " + id + ")"
-}
-
 // noncurrentText follows the number of objects in the status, if there are other versions.
 func noncurrentText(n report.Counters) string {
 	if n.NoncurrentObjects+n.DeleteMarkers == 0 {
