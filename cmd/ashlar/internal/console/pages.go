@@ -1,6 +1,7 @@
 package console
 
 import (
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/audit"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/browse"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/bucketsettings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/cluster"
@@ -19,5 +20,6 @@ func Sections(history *overview.History) []web.Section {
 		cluster.Section(),
 		explain.Section(),
 		bucketsettings.Section(),
+		audit.Section(),
 	}
 }

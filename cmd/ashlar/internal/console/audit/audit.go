@@ -1,0 +1,97 @@
+// Package audit has the console's page for the audit log: what was deleted or changed, by whom and why. It is for
+// operators, and words each row as `ashlar audit` does.
+//
+// The page shows the newest rows first, but the metaservers list only forwards. So it reads windows of versions, from
+// the newest to the oldest. A page sends a bounded number of requests, and then says where to continue.
+package audit
+
+import (
+	"embed"
+	"slices"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+//go:embed templates assets
+var files embed.FS
+
+// Section returns the page.
+func Section() web.Section {
+	return web.Section{Files: files, Routes: []web.Route{{Pattern: "GET /audit", Handle: showAudit, Operator: true}}}
+}
+
+type view struct {
+	Filter filter
+	Kinds  []string
+	Rows   []row
+	Pager  web.Pager
+	// Reached is set if the search has stopped at this version before the page was full.
+	Reached string
+	// Refusal says what is wrong with the filter. The form stays, so that it can be corrected.
+	Refusal string
+	IsLive  bool
+}
+
+type row struct {
+	report.Audit
+	Position position
+}
+
+// About leaves out who has sent the request, which has a column of its own.
+func (r row) About() string {
+	r.ByKey, r.ByCertificate, r.ForKey = "", "", ""
+	return r.Subject()
+}
+
+// Tone marks the rows that may mean a loss, or that got round a protection.
+func (r row) Tone() string {
+	switch {
+	case r.Kind == "lost", r.Kind == "last-resort", r.Kind == "webhook-gap", r.AcceptLoss:
+		return "bad"
+	case slices.ContainsFunc(r.Objects, func(o report.AuditObject) bool { return o.Bypassed }):
+		return "warn"
+	}
+	return ""
+}
+
+func showAudit(r *web.Request) error {
+	v := view{Filter: readFilter(r), Kinds: slices.Sorted(slices.Values(report.AuditKinds())), Pager: r.Pager()}
+	if err := v.read(r); protocol.KindOf(err) == protocol.InvalidArgument {
+		v.Refusal = protocol.AsError(err).Detail
+	} else if err != nil {
+		return err
+	}
+	return r.Render("audit.html", web.Page{Title: "Audit log", Nav: "audit", Lead: "What was deleted or changed, by whom and why. The newest comes first.", Data: v})
+}
+
+func (v *view) read(r *web.Request) error {
+	q, err := v.Filter.request()
+	if err != nil {
+		return err
+	}
+	end, err := parsePosition(r.FormValue("after"))
+	if err != nil {
+		return err
+	}
+	log := reader{filter: q, keep: v.Filter.keeps, ask: func(q *pb.AuditRequest) (*pb.AuditAnswer, error) {
+		ans := &pb.AuditAnswer{}
+		return ans, r.Client.Ask(r.Context(), protocol.PathAudit, q, ans)
+	}}
+	rows, next, err := log.readBefore(end, web.PageRows)
+	if err != nil {
+		return err
+	}
+	for _, found := range rows {
+		v.Rows = append(v.Rows, row{report.AuditOf(found), positionOf(found)})
+	}
+	if !next.IsZero() {
+		if v.Pager = r.Pager(next.String()); len(rows) < web.PageRows {
+			v.Reached = next.Version.String()
+		}
+	}
+	v.IsLive = end.IsZero() && !v.Filter.IsSet() // a search may read the whole log
+	return nil
+}

@@ -1,0 +1,64 @@
+package audit_test
+
+import (
+	"fmt"
+	"html"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+)
+
+var rowID, nextLink = regexp.MustCompile(`id="row-([^"]*)"`), regexp.MustCompile(`href="([^"]*)" rel="next"`)
+
+func TestAudit(t *testing.T) {
+	t.Parallel()
+	c := consoletest.Start(t)
+	overwrite := func(bucket, name string, times int) {
+		for i := range times + 1 {
+			if _, err := c.Client.Put(t.Context(), bucket, name, strings.NewReader(fmt.Sprint(i))); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	overwrite("docs", "<script>a", 1)
+	overwrite("docs", "b", 1)
+	overwrite("busy", "c", web.PageRows+5)
+	key, other := c.CreateKey("all:made"), c.CreateKey("read:docs")
+	c.SignIn(key).Post("/buckets", "name", "made").Expect(200)
+	op := c.SignInOperator()
+
+	op.Get("/audit").Expect(200, "key-created", "bucket-created", "Next page").ExpectNo("docs/b")
+	if p := op.Get("/audit?bucket=docs").Expect(200, "docs/<script>a", "docs/b").ExpectNo("busy", "Next page"); strings.Contains(p.Body, "<script>a") {
+		t.Error("a name has become markup")
+	}
+	op.Get("/audit?bucket=docs&name=b").Expect(200, "docs/b").ExpectNo("<script>a")
+	op.Get("/audit?kind=key-created").Expect(200, key.ID, other.ID).ExpectNo("busy")
+	op.Get("/audit?key="+key.ID).Expect(200, "key-created key "+key.ID, "bucket-created made").ExpectNo(other.ID, "busy")
+	op.Get("/audit?hash="+strings.Repeat("1", 64)).Expect(200, "No such rows")
+	for query, text := range map[string]string{"name=b": "bucket of the object", "kind=x": "no kind", "after=1": "no position"} {
+		op.Get("/audit?"+query).Expect(200, text, "Filter")
+	}
+
+	var want, got []string
+	for row, err := range c.Client.Audit(t.Context(), client.AuditFilter{Bucket: "busy"}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		want = append(want, fmt.Sprintf("%s-%d", report.AuditOf(row).Version, row.GetSequence()))
+	}
+	slices.Reverse(want)
+	first := op.Get("/audit?bucket=busy&kind=all").Expect(200, "Next page")
+	second := op.Get(html.UnescapeString(nextLink.FindStringSubmatch(first.Body)[1])).Expect(200, "First page").ExpectNo("Next page")
+	for _, found := range rowID.FindAllStringSubmatch(first.Body+second.Body, -1) {
+		got = append(got, found[1])
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the pages have %v, and the log %v", got, want)
+	}
+}

@@ -1,0 +1,54 @@
+package audit
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// filter has the fields of the form.
+type filter struct{ Bucket, Name, Kind, Key, Hash string }
+
+func readFilter(r *web.Request) filter {
+	trimmed := func(field string) string { return strings.TrimSpace(r.FormValue(field)) }
+	return filter{Bucket: trimmed("bucket"), Name: r.FormValue("name"), Kind: trimmed("kind"), Key: trimmed("key"), Hash: trimmed("hash")}
+}
+
+func (f filter) IsSet() bool { return f != filter{} }
+
+// garbageKinds follow each delete, and would hide the other rows. They are shown if the kind or a block is asked for.
+var garbageKinds = []pb.AuditKind{pb.AuditKind_AUDIT_KIND_UNREFERENCE, pb.AuditKind_AUDIT_KIND_CONDEMN, pb.AuditKind_AUDIT_KIND_DROP, pb.AuditKind_AUDIT_KIND_REAP}
+
+func (f filter) request() (*pb.AuditRequest, error) {
+	q := &pb.AuditRequest{Bucket: f.Bucket, Name: f.Name}
+	if f.Name != "" && f.Bucket == "" {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "name the bucket of the object too")
+	}
+	if f.Hash != "" {
+		hash, err := protocol.ParseHash(f.Hash)
+		if err != nil {
+			return nil, err
+		}
+		q.Hash = hash[:]
+	}
+	if f.Kind != "" && f.Kind != "all" {
+		kind, err := report.ParseAuditKind(f.Kind)
+		if err != nil {
+			return nil, err
+		}
+		q.Kinds = []pb.AuditKind{kind}
+	}
+	return q, nil
+}
+
+// keeps is the part of the filter that the metaservers do not apply.
+func (f filter) keeps(r *pb.AuditRow) bool {
+	if f.Kind == "" && f.Hash == "" && slices.Contains(garbageKinds, r.GetKind()) {
+		return false
+	}
+	return f.Key == "" || f.Key == r.GetKey() || f.Key == r.GetByKey() || f.Key == r.GetForKey()
+}
