@@ -8,6 +8,7 @@ package audit
 import (
 	"embed"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
@@ -44,6 +45,12 @@ type row struct {
 func (r row) About() string {
 	r.ByKey, r.ByCertificate, r.ForKey = "", "", ""
 	return r.Subject()
+}
+
+// CertificateRole leaves out the ids that follow the role.
+func (r row) CertificateRole() string {
+	role, _, _ := strings.Cut(strings.ReplaceAll(r.ByCertificate, "/", " "), " ")
+	return role
 }
 
 // Tone marks the rows that may mean a loss, or that got round a protection.

@@ -33,7 +33,7 @@ func TestAudit(t *testing.T) {
 	c.SignIn(key).Post("/buckets", "name", "made").Expect(200)
 	op := c.SignInOperator()
 
-	op.Get("/audit").Expect(200, "key-created", "bucket-created", "Next page").ExpectNo("docs/b")
+	op.Get("/audit").Expect(200, "key-created", "bucket-created", "certificate admin", "Next page").ExpectNo("docs/b")
 	if p := op.Get("/audit?bucket=docs").Expect(200, "docs/<script>a", "docs/b").ExpectNo("busy", "Next page"); strings.Contains(p.Body, "<script>a") {
 		t.Error("a name has become markup")
 	}
