@@ -23,6 +23,9 @@ var files embed.FS
 // maxRows bounds each list of a page. The picture has all nodes, which protocol.MaxNodes bounds.
 const maxRows = 50
 
+// replicationLevel is the feature level from which a cluster can be the target of a replication.
+const replicationLevel = 3
+
 // Section returns the pages.
 func Section() web.Section {
 	return web.Section{Files: files, Funcs: template.FuncMap{"capital": capitalize}, Routes: []web.Route{
@@ -103,6 +106,8 @@ func showCluster(r *web.Request) error {
 	v := clusterView{facts: f, Picture: drawPicture(f), Unusual: takeFirst(listUnusual(f.Nodes))}
 	if f.IsLeader {
 		v.Work = takeFirst(listWork(&f.Status, time.Now()))
+	}
+	if f.IsLeader && f.FeatureLevel >= replicationLevel {
 		v.Replications = takeFirst(listReplications(replicate.ReadStatus(r.Context(), r.Client)))
 	}
 	return r.Render("cluster.html", web.Page{Title: "Cluster", Nav: "cluster", Data: v})

@@ -1,19 +1,23 @@
 package cluster_test
 
 import (
-	"bytes"
 	"fmt"
 	"html"
+	"io"
 	"math/rand/v2"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/client/embedded"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/tier"
 )
 
 func must(t testing.TB, err error) {
@@ -49,13 +53,14 @@ func stampOf(t testing.TB, plan *consoletest.Page) string {
 
 func TestPages(t *testing.T) {
 	t.Parallel()
-	c := consoletest.Start(t, ashlartest.WithBlockservers(4))
+	c := consoletest.Start(t, ashlartest.WithBlockservers(4), func(cfg *embedded.Config) {
+		const short = 100 * time.Millisecond
+		cfg.Timing.PingEvery, cfg.Timing.RoundTick, cfg.Timing.Rest, cfg.Timing.MaxRest = 3*short, short, short, short
+	})
 	operator, ctx := c.SignInOperator(), t.Context()
-	contents := make([][]byte, 8)
-	for i := range contents {
-		contents[i] = make([]byte, 256<<10)
-		_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(contents[i])
-		_, err := c.Client.Put(ctx, "docs", fmt.Sprint(i), bytes.NewReader(contents[i]))
+	// A drain waits for a silent node only if a block must go there. So there are many.
+	for i := range 40 {
+		_, err := c.Client.Put(ctx, "docs", fmt.Sprint(i), io.LimitReader(rand.NewChaCha8([32]byte{byte(i)}), 128<<10))
 		must(t, err)
 	}
 	stateOf := func(id uint32) string {
@@ -96,7 +101,20 @@ func TestPages(t *testing.T) {
 		}
 	})
 
+	t.Run("replication", func(t *testing.T) {
+		source := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1)).Client()
+		_, err := source.Put(ctx, "photos", "a", strings.NewReader("a"))
+		must(t, err)
+		_, err = replicate.Run(ctx, replicate.Config{Source: source, Target: c.Client})
+		must(t, err)
+		operator.Get("/cluster").Expect(200, "photos Caught up", "0 changes pending")
+		_, err = replicate.Promote(ctx, c.Client, "photos")
+		must(t, err)
+		operator.Get("/cluster").Expect(200, "photos Promoted")
+	})
+
 	t.Run("a drain says what it waits for, and ends", func(t *testing.T) {
+		tier.Need(t, tier.Full)
 		must(t, c.Cluster.KillBlockserver(1))
 		await(t, operator, "/cluster", fmt.Sprintf(`href="/cluster/nodes/%d" data-state="silent"`, killed)).Expect(200, "No answer", "Nodes to watch")
 		operator.Get(fmt.Sprint("/cluster/nodes/", killed)).Expect(200, "fell silent")
@@ -108,7 +126,7 @@ func TestPages(t *testing.T) {
 
 		must(t, c.Cluster.RestartBlockserver(ctx, 1))
 		await(t, operator, page, `data-state="drained"`).Expect(200, fmt.Sprintf("Node %d is drained", first))
-		operator.Post(page+"/remove").Expect(200, "3 nodes on 1 machine")
-		operator.Get(page).Expect(200, "was removed")
+		operator.Post(page+"/remove").Expect(200, "was removed")
+		operator.Get("/cluster").Expect(200, "3 nodes on 1 machine")
 	})
 }

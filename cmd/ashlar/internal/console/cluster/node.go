@@ -143,5 +143,5 @@ func removeNode(r *web.Request) error {
 	if err := r.Admin.Remove(r.Context(), id, false); err != nil {
 		return err
 	}
-	return r.Done("/cluster", fmt.Sprint("Removed node ", id))
+	return r.Done(nodeURL(id), fmt.Sprint("Removed node ", id))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -38,11 +39,11 @@ var verbs = []verb{
 	},
 }
 
-// planURL returns the address of the plan for the nodes that fit, or "" if none does.
+// planURL returns the address of the plan for the first nodes that fit, or "" if none does.
 func planURL(verb string, nodes []node, fits func(node) bool) string {
 	query := url.Values{}
 	for _, n := range nodes {
-		if fits(n) {
+		if fits(n) && len(query[verb]) < state.MaxLayoutChanges {
 			query.Add(verb, fmt.Sprint(n.ID()))
 		}
 	}
@@ -60,7 +61,7 @@ type change struct {
 
 func parseChange(query url.Values) (c change, err error) {
 	named := slices.DeleteFunc(slices.Clone(verbs), func(v verb) bool { return !query.Has(v.name) })
-	if len(named) != 1 || len(query[named[0].name]) > protocol.MaxNodes {
+	if len(named) != 1 {
 		return c, protocol.Errorf(protocol.InvalidArgument, "a plan drains nodes, cancels their drain, or adds them; choose a node on the page Cluster")
 	}
 	c.verb = named[0]

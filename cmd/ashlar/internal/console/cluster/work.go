@@ -30,7 +30,7 @@ type task struct {
 func listWork(s *report.Status, now time.Time) []task {
 	work := []task{describeRepair(s)}
 	for _, j := range s.Jobs {
-		work = append(work, describeJob(j, s.Jobs))
+		work = append(work, describeJob(j))
 	}
 	if s.Scrub != nil {
 		work = slices.Insert(work, min(len(work), maxRows-1), describeScrub(s.Scrub, now))
@@ -41,7 +41,7 @@ func listWork(s *report.Status, now time.Time) []task {
 func listWorkOf(n node, jobs []report.Job, now time.Time) (work []task) {
 	for _, j := range jobs {
 		if j.ID == health.DrainID(n.ID()) {
-			t := describeJob(j, jobs)
+			t := describeJob(j)
 			t.URL = ""
 			work = append(work, t)
 		}
@@ -53,7 +53,7 @@ func listWorkOf(n node, jobs []report.Job, now time.Time) (work []task) {
 	return work
 }
 
-func describeJob(j report.Job, all []report.Job) task {
+func describeJob(j report.Job) task {
 	t := task{
 		ID: j.ID, Title: capitalize(j.Kind), Tone: "info", State: "Running", Text: j.Purpose(), WaitsFor: j.WaitsFor, Done: j.BlocksDone, Total: j.BlocksTotal,
 	}
@@ -65,10 +65,6 @@ func describeJob(j report.Job, all []report.Job) task {
 	}
 	if _, id, err := health.ParseID(j.ID); err == nil && id != 0 {
 		t.Title, t.URL = "Drain of "+j.About, nodeURL(id)
-		// A drain knows only what is left. The sweep that moves its blocks has a total.
-		if at := slices.IndexFunc(all, func(o report.Job) bool { return o.MovesBlocks() && o.BlocksTotal > 0 }); at >= 0 {
-			t.Done, t.Total = all[at].BlocksDone, all[at].BlocksTotal
-		}
 	}
 	return t
 }
@@ -80,7 +76,7 @@ func describeRepair(s *report.Status) task {
 		return t
 	}
 	t.Tone, t.State, t.Done, t.Total = "warn", "Running", live-min(lacking, live), live
-	if t.Text = "copies are missing for " + report.CountText(lacking, "block"); s.AtRiskAtMost {
+	if t.Text = fmt.Sprintf("copies are missing for %d of %s", lacking, report.CountText(live, "block")); s.AtRiskAtMost {
 		t.Text += " at most"
 	}
 	if s.UnreadableBlocks > 0 {
