@@ -75,13 +75,18 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 	t.Cleanup(nodes.Close)
 	history := overview.NewHistory("", traffic)
 	history.FileSystems = overview.FindFileSystems(cluster.Cluster)
+	// Test machines stand still. But tests with several metaservers need pages that give up on the leader.
+	patience := time.Minute
+	if len(cluster.Endpoints()) > 1 {
+		patience = 2 * time.Second
+	}
 	c.Console, err = console.New(web.Config{
 		Blockservers: nodes,
 		Client:       c.Client, URL: c.URL, S3: web.Gateway{Endpoint: c.S3}, Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		OpenWithKey: func(ctx context.Context, key access.Key) (*client.Client, error) {
 			return client.Open(ctx, client.Config{Endpoints: cluster.Endpoints(), TLS: operator, Key: key})
 		},
-		CheckTimeout: time.Minute, // test machines stand still
+		CheckTimeout: patience,
 		Now:          func() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) },
 	}, history)
 	must(t, err)
