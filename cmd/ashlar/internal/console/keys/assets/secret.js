@@ -1,3 +1,0 @@
-// A browser may keep a page in memory for its Back button, in spite of Cache-Control: no-store.
-addEventListener("pagehide", () => document.getElementById("secret")?.remove());
-addEventListener("pageshow", (event) => event.persisted && location.replace("/keys"));
