@@ -118,13 +118,8 @@ func (d *Dispatcher) DescribeNodes(ctx context.Context, nodes []*pb.NodeInfo) er
 	if d.leading.Load() == nil {
 		return nil
 	}
-	return d.readWithObservation(ctx, func(r state.Reader, obs schedule.Observation) (err error) {
-		for _, n := range nodes {
-			if n.WaitsFor, err = schedule.ExplainNode(r, obs, protocol.NodeID(n.GetNode().GetNode())); err != nil {
-				return err
-			}
-		}
-		return nil
+	return d.readWithObservation(ctx, func(r state.Reader, obs schedule.Observation) error {
+		return schedule.ExplainNodes(r, obs, nodes)
 	})
 }
 

@@ -19,15 +19,32 @@ func ExplainNode(r state.Reader, obs Observation, node protocol.NodeID) (string,
 	if err != nil {
 		return "", err
 	}
-	obs.Limits = obs.Limits.withDefaults()
-	p := &planner{picture: pic, obs: obs}
-	p.openBatches()
-	n := p.node(uint32(node))
+	return explainNode(pic, obs, node)
+}
+
+// ExplainNodes sets WaitsFor as ExplainNode does. It reads the rows of all nodes only once.
+func ExplainNodes(r state.Reader, obs Observation, nodes []*pb.NodeInfo) error {
+	pic, err := readPicture(r)
+	for i := 0; err == nil && i < len(nodes); i++ {
+		nodes[i].WaitsFor, err = explainNode(pic, obs, protocol.NodeID(nodes[i].GetNode().GetNode()))
+	}
+	return err
+}
+
+func explainNode(pic picture, obs Observation, node protocol.NodeID) (string, error) {
+	n := pic.node(uint32(node))
 	switch {
 	case n == nil || !state.IsMember(n) && n.Cleaned:
 		return "", nil
 	case !state.IsMember(n):
 		return "records that mention it to be cleaned", nil
+	case n.State != pb.NodeState_NODE_STATE_DRAINING && !n.Away:
+		return "", nil
+	}
+	obs.Limits = obs.Limits.withDefaults()
+	p := &planner{picture: pic, obs: obs}
+	p.openBatches()
+	switch {
 	case n.State == pb.NodeState_NODE_STATE_DRAINING && n.Copies > 0:
 		return p.whyMovesWait(uint32(node))
 	case n.State == pb.NodeState_NODE_STATE_DRAINING && n.OwedDeletes > 0:
