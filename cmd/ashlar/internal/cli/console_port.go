@@ -33,8 +33,10 @@ func openConsolePort(address, publicURL string, scheme gateway.Config) (*console
 	}
 	p := &consolePort{listeners: []net.Listener{listener}, scheme: scheme, stop: func() {}}
 	at := listener.Addr().(*net.TCPAddr)
-	if at.IP.IsLoopback() && scheme.AllowLocalHTTP {
-		p.scheme.Certificate = nil // or the browser would warn of the CA for nothing
+	own, isOwn := scheme.Certificate.(*gateway.Certificate)
+	isForHere := isOwn && own.HostFor(at.IP.String()) == at.IP.String()
+	if at.IP.IsLoopback() && scheme.AllowLocalHTTP && !isForHere {
+		p.scheme.Certificate = nil // or the browser would warn of the certificate for nothing
 	}
 	// An SSH tunnel leads to loopback, and needs no CA in the browser.
 	if !at.IP.IsLoopback() && !at.IP.IsUnspecified() && scheme.AllowLocalHTTP {
