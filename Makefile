@@ -47,7 +47,7 @@ RELEASE  := ASHLAR_TIER=release $(GO) test -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
 .PHONY: help build install static dist demo test ci full release-check long race lint fmt api rules sim s3-tests mutants torture campaign races \
-	scale powercut spec fuzz fuzz-build bench peers integration outside faults vuln generate clean
+	scale powercut spec fuzz fuzz-build bench peers integration outside faults browser screenshots vuln generate clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -164,6 +164,12 @@ outside: ## what a user does: install the command and the SDK outside this folde
 
 faults: ## every fault alone on real processes, for minutes (some need root, nftables, strace)
 	$(FULL) -timeout 1h ./integration/faults
+
+browser: ## the console in headless Chromium; with ASHLAR_TIER=full also 200 MB and a drain
+	tools=$$(.ci/tools browser) && $(GO) test -count=1 -v -timeout 20m -run TestStory ./integration/browser -tools "$$tools"
+
+screenshots: ## the pictures of the console in the README and the manual
+	tools=$$(.ci/tools browser) && $(GO) test -count=1 -v -timeout 20m -run TestScreenshots ./integration/browser -tools "$$tools" -screenshots $(CURDIR)/docs/images
 
 vuln: ## known vulnerabilities in what we build
 	$(GO) run $(GOVULNCHECK) ./...

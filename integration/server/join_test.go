@@ -58,7 +58,7 @@ func TestTheFirstOfTwoMachinesIsLost(t *testing.T) {
 	load.Verify(c)
 
 	// The wiped machine joins as a new one. The flag that was left in the line does not remove it.
-	one.Start(append(joinWords(two), "disk", "--listen", one.Address)...)
+	one.Start(append(two.JoinWords(), "disk", "--listen", one.Address)...)
 	one.Stop()
 	two.Stop()
 	two.Start(command...)
@@ -79,7 +79,7 @@ func TestAMachineComesBackAfterItsCertificatesHaveExpired(t *testing.T) {
 			m.Start(line...)
 			continue
 		}
-		m.Start(append(joinWords(all[0]), line...)...)
+		m.Start(append(all[0].JoinWords(), line...)...)
 		awaitStatus(m, "the machine has joined", func(s status) bool { return len(s.Blockservers) == i+1 && (i < 2 || s.voters() == 3) })
 	}
 	if _, err := os.Stat(filepath.Join(all[3].Dir, "disk", "meta")); err == nil {

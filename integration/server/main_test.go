@@ -106,10 +106,3 @@ func awaitStatus(m *Machine, what string, reached func(status) bool) {
 		m.t.Fatalf("did not happen: %s\n%s", what, text)
 	}
 }
-
-// joinWords returns --join and --token with their values, for one more machine in the cluster of m.
-func joinWords(m *Machine) []string {
-	m.t.Helper()
-	line := strings.Fields(m.Run("token", "create", "--machine"))
-	return line[len(line)-4:]
-}

@@ -102,7 +102,7 @@ func TestAServerJoinsMetaservers(t *testing.T) {
 	}
 	awaitRoles(one, "- - -")
 
-	started := four.Start(append(joinWords(one), "disk1", "disk2", "--listen", four.Address)...)
+	started := four.Start(append(one.JoinWords(), "disk1", "disk2", "--listen", four.Address)...)
 	var key struct{ ID, Secret string }
 	must(t, json.Unmarshal([]byte(four.Run("key", "create", "--allow", "all:*", "-o", "json")), &key))
 	c := four.S3(started, Started{AccessKey: key.ID, SecretKey: key.Secret}.Key())

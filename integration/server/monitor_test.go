@@ -43,7 +43,7 @@ func TestPrometheus(t *testing.T) {
 	source.Launch("disk", "--listen", source.Address)
 	first := one.Start("disk", "--listen", one.Address, "--zone", "host1")
 	for i, m := range all[1:3] {
-		m.Start(slices.Concat([]string{"disk", "--listen", m.Address, "--zone", fmt.Sprint("host", i+2)}, joinWords(one))...)
+		m.Start(slices.Concat([]string{"disk", "--listen", m.Address, "--zone", fmt.Sprint("host", i+2)}, one.JoinWords())...)
 	}
 	awaitStatus(one, "three voters and copies", func(s status) bool { return s.voters() == 3 && s.hasCopies(3) })
 	p := startPrometheus(t, all[:3])

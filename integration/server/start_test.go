@@ -110,7 +110,7 @@ func TestCommandsNeedNoLogin(t *testing.T) {
 	t.Parallel()
 	far := NewMachine(t, ashlar, nil)
 	theirs := far.Start("disk")
-	words := joinWords(far)
+	words := far.JoinWords()
 
 	m := NewMachine(t, ashlar, nil)
 	m.Run("login", words[1], "--token", words[3])

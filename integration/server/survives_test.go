@@ -75,12 +75,12 @@ func TestWhatSeveralMachinesSurvive(t *testing.T) {
 		m.Start(append(more, bays[i].dir, "--listen", m.Address, "--zone", string(rune('a'+i)))...)
 	}
 	start(a, 0)
-	start(b, 1, joinWords(a)...)
+	start(b, 1, a.JoinWords()...)
 	const stops, runs = " (stops, may lose the newest writes)", " (keeps running, may lose the newest writes)"
 	awaitWell(a, "one disk"+stops+", of machine a"+stops+", of machine b"+runs)
 	expectMayNotStop(a, "1", "the metaservers have no quorum")
 	awaitMayStop(a, "2")
-	start(c, 2, joinWords(a)...)
+	start(c, 2, a.JoinWords()...)
 	awaitWell(b, "one disk or one machine (keeps running, loses no data)")
 	awaitMayStop(a, "1")
 }

@@ -1,0 +1,40 @@
+// The machines of the cluster. site_test.go is the other side.
+import { createInterface } from "node:readline";
+import { setTimeout as pause } from "node:timers/promises";
+
+// How long to wait for a state, as wait.Limit in Go.
+export const limit = 120_000;
+
+const answers = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+
+async function ask(request) {
+  process.stdout.write(JSON.stringify(request) + "\n");
+  return JSON.parse((await answers.next()).value);
+}
+
+// start runs `ashlar server` on a machine, and returns what it prints. A new machine joins the first.
+export const start = (machine, ...args) => ask({ do: "start", machine, args });
+export const kill = (machine) => ask({ do: "kill", machine });
+
+// ashlar runs a command on the first machine, and returns its result.
+export async function ashlar(...args) {
+  const text = await ask({ do: "run", args: [...args, "-o", "json"] });
+  return text && JSON.parse(text);
+}
+
+// join starts a new machine, and waits until it has its place: from three machines on, three metaservers vote.
+export async function join(machine, ...args) {
+  await start(machine, ...args);
+  await until(`${machine} has joined`, async () => {
+    const zones = new Set((await ashlar("node", "list")).filter(({ state }) => state === "up").map(({ zone }) => zone));
+    const voters = (await ashlar("member", "list")).filter(({ role }) => role === "leader" || role === "voter");
+    return zones.has(machine) && (zones.size < 3 || voters.length === 3);
+  });
+}
+
+export async function until(what, reached) {
+  for (const end = performance.now() + limit; performance.now() < end; await pause(100)) {
+    if (await reached()) return;
+  }
+  throw new Error(`did not happen: ${what}`);
+}

@@ -1,0 +1,258 @@
+// An operator's first day with the console. The full way has a large upload, a drain, all dialogs and a limit on time.
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { Tab, withBrowser } from "./browser.mjs";
+import { findSerious, inspect, inspectDialogs, inspectLinked, isFull } from "./inspect.mjs";
+import { ashlar, join, kill, start, until } from "./site.mjs";
+
+// Also the small upload has two parts.
+const film = randomBytes(isFull ? 200e6 : 9e6);
+// The last machine is killed. It has no vote, so no election makes a page fail.
+const others = isFull ? ["host2", "host3", "host4"] : ["host2"];
+const victim = others.at(-1);
+const noticeLimit = 10_000;
+
+const findVictim = async () => (await ashlar("node", "list")).find(({ zone }) => zone === victim);
+const file = (name, text, mimeType = "text/plain") => ({ name, mimeType, buffer: Buffer.from(text) });
+
+// The short way inspects each kind of page, and the full way also its other states, its dialogs and its width on a phone.
+const inspectState = async (tab) => isFull && inspect(tab);
+
+async function inspectPage(tab) {
+  await inspect(tab);
+  if (isFull) await inspectDialogs(tab);
+}
+
+// A page waits only a few seconds for its preview. On a machine that stands still, it then says so.
+async function seePreview(tab, text) {
+  await until("the preview is read", async () => {
+    if (!(await tab.page.getByText("The content cannot be read").count())) return true;
+    await tab.page.reload();
+  });
+  assert.equal(await tab.page.locator(".preview pre").textContent(), text);
+}
+
+async function signIn({ tab, origin }) {
+  await tab.go("/buckets");
+  await tab.enterKey("nobody", "a wrong secret");
+  await tab.expectRefusal(403, () => tab.button("Sign in").click());
+  await tab.page.getByRole("alert").waitFor();
+  await inspect(tab);
+  await tab.page.goto("about:blank");
+  await tab.signInByLink((await ashlar("console", "link", origin)).link);
+  await tab.see("What the cluster survives");
+  await inspect(tab);
+  const cookies = await tab.page.context().cookies();
+  assert.deepEqual(cookies.map(({ httpOnly, secure }) => ({ httpOnly, secure })), [{ httpOnly: true, secure: true }]);
+}
+
+async function createBucket({ tab }) {
+  await tab.follow(tab.link("Buckets"));
+  await tab.see("No buckets yet");
+  await tab.button("Create bucket").click();
+  await tab.dialog.getByLabel(/^Name/).fill("media");
+  await tab.dialog.getByLabel("Versioning").check();
+  await tab.dialog.getByLabel("Trash").check();
+  await inspectState(tab);
+  await tab.follow(tab.button("Create bucket", tab.dialog));
+  await tab.see("No objects here yet");
+}
+
+async function createKey({ browser, tab, origin }) {
+  await ashlar("bucket", "create", "private");
+  await tab.follow(tab.link("Keys"));
+  await inspect(tab);
+  await tab.button("Create key").click();
+  await tab.dialog.getByLabel("Name", { exact: true }).fill("editor");
+  await tab.dialog.getByLabel("Bucket", { exact: true }).fill("media");
+  await inspectState(tab);
+  await tab.button("Create key", tab.dialog).click();
+  const id = await tab.page.locator("#key-id pre").textContent();
+  const secret = await tab.page.locator("#key-secret pre").textContent();
+  await inspect(tab);
+  await tab.follow(tab.link("Done"));
+  await inspectPage(tab);
+
+  const editor = await Tab.open(browser, origin);
+  await editor.go("/buckets");
+  await editor.enterKey(id, secret);
+  await editor.follow(editor.button("Sign in"));
+  assert.deepEqual(await editor.page.locator("a.entry").allInnerTexts(), ["media"]);
+  await editor.expectRefusal(403, () => editor.go("/keys"));
+  await inspectState(editor);
+  await editor.page.locator("header summary").click();
+  await editor.follow(editor.button("Sign out"));
+  await editor.go("/buckets");
+  await editor.button("Sign in").waitFor();
+  await editor.page.context().close();
+}
+
+async function addMachines() {
+  for (const machine of others) await join(machine, "disk");
+}
+
+async function upload({ tab }) {
+  writeFileSync("film.bin", film);
+  await tab.go("/buckets/media");
+  await tab.chooseFiles("film.bin");
+  await tab.see("Uploaded 1 file");
+  await tab.link("film.bin").waitFor();
+}
+
+async function overwrite({ tab }) {
+  await tab.chooseFiles(file("film.bin", "the wrong file"));
+  await tab.see("Replace 1 file?");
+  await inspectState(tab);
+  await tab.button("Replace").click();
+  await tab.see("Uploaded 1 file");
+  await tab.page.locator("#objects").getByText("14 B").waitFor(); // the update replaces the row, and would swallow a click
+  await tab.follow(tab.link("film.bin"));
+  await seePreview(tab, "the wrong file");
+}
+
+async function restoreOldVersion({ tab }) {
+  await tab.button("Restore", tab.page.locator("#versions")).click();
+  await tab.follow(tab.button("Restore", tab.dialog));
+  await tab.see(`${film.length.toLocaleString("en")} bytes`);
+  assert.equal(await tab.page.locator("#versions tbody tr").count(), 3);
+}
+
+async function share({ tab }) {
+  await tab.button("Share").click();
+  await tab.button("Create URL", tab.dialog).click();
+  const url = await tab.page.locator("#shared pre").textContent();
+  await inspectPage(tab);
+  const response = await fetch(url);
+  assert.equal(response.status, 200);
+  assert.ok(film.equals(Buffer.from(await response.arrayBuffer())), "the URL gives other bytes than were uploaded");
+  assert.equal((await fetch(url.split("?")[0])).status, 403);
+}
+
+async function useOddNames({ tab }) {
+  const names = [`<script>alert(1)<\\script>"'><img src=x onerror=alert(2)>&amp;`, "W".repeat(1024), "שלום עולם مرحبا.txt", "a\u202Etxt.exe"];
+  await tab.go("/buckets/media");
+  await tab.chooseFiles(["<script>", ...names].map((name, i) => file(name, `content ${i - 1}`)));
+  await tab.see("Uploaded 5 files");
+  await tab.link("<script>").waitFor();
+  await inspectPage(tab);
+  for (const [i, name] of names.entries()) {
+    // A character that turns the text around is made visible.
+    const shown = name.includes("\u202E") ? /^a[^\u202E]+txt\.exe$/ : name;
+    await tab.go("/buckets/media");
+    await tab.follow(tab.link(shown));
+    assert.equal(new URL(tab.page.url()).searchParams.get("name"), name);
+    await tab.page.getByRole("heading", { name: shown, exact: true }).waitFor();
+    assert.equal(String(await tab.download(() => tab.link("Download").click())), `content ${i}`);
+    await inspectState(tab);
+  }
+  await tab.go("/buckets/media/object", { name: names[1] });
+  await tab.button("Delete").click();
+  await inspect(tab);
+  await tab.follow(tab.button("Delete", tab.dialog));
+  await tab.go("/buckets/media");
+  await tab.link("<script>").waitFor();
+  assert.equal(await tab.link(names[1]).count(), 0);
+}
+
+async function openStoredPages({ browser, tab }) {
+  const script = `<script>console.error("a stored script has run"); window.hasRun = true</script>`;
+  const html = `<!doctype html><title>Stored</title>${script}`;
+  const svg = `<svg xmlns="http://www.w3.org/2000/svg" width="90" height="90">${script}<circle r="40"/></svg>`;
+  const files = [file("page.html", html, "text/html"), file("image.svg", svg, "image/svg+xml")];
+  await tab.chooseFiles(files);
+  await tab.see("Uploaded 2 files");
+  await tab.go("/buckets/media/object", { name: "page.html" });
+  await seePreview(tab, html);
+  await tab.go("/buckets/media/object", { name: "image.svg" });
+  assert.equal(await tab.page.locator(".preview img").evaluate((image) => image.naturalWidth), 90);
+
+  const unguarded = await browser.newPage();
+  for (const { name, mimeType, buffer } of files) {
+    await unguarded.goto(`data:${mimeType};base64,${buffer.toString("base64")}`, { timeout: 0 });
+    assert.ok(await unguarded.evaluate("window.hasRun"), `${name} would not run anywhere`);
+    // Somebody follows a link to the bytes.
+    const open = () => tab.page.evaluate((address) => location.assign(address), `/buckets/media/content?name=${name}`);
+    assert.deepEqual(await tab.download(open), buffer);
+  }
+  // A check that finds nothing must be able to find something.
+  await unguarded.goto(`data:text/html,<p style="color: silver">Pale</p>`, { timeout: 0 });
+  assert.match(String(await findSerious(unguarded)), /color-contrast/);
+  await unguarded.close();
+}
+
+async function lookAtThePast({ tab }) {
+  await tab.go("/buckets/media/snapshots");
+  await tab.button("Take snapshot").click();
+  await tab.dialog.getByLabel(/^Name/).fill("monday");
+  await tab.follow(tab.button("Take snapshot", tab.dialog));
+  await inspectPage(tab);
+  await tab.follow(tab.link("monday"));
+  await tab.see("You see the bucket as of");
+  await inspectState(tab);
+}
+
+async function seeKilledNode({ tab }) {
+  const { node } = await findVictim();
+  await tab.go("/cluster");
+  await tab.page.locator(`#node-${node}[data-state=up]`).waitFor();
+  const begun = performance.now();
+  await kill(victim);
+  await tab.page.locator(`#node-${node}[data-state=silent]`).waitFor();
+  const took = Math.round(performance.now() - begun);
+  console.error(`the page has shown the killed node after ${took} ms`);
+  if (isFull) assert.ok(took <= noticeLimit, `the limit is ${noticeLimit} ms`);
+  await inspect(tab);
+  await tab.follow(tab.page.locator(`#node-${node}`));
+  await tab.see(`Node ${node} fell silent`);
+  await inspectPage(tab);
+  await tab.follow(tab.link("Overview"));
+  await tab.page.locator("#health").getByText(`blockserver ${node}`).first().waitFor();
+  await inspectState(tab);
+}
+
+async function followDrain({ tab }) {
+  await start(victim, "disk");
+  const { node, copies } = await findVictim();
+  assert.ok(copies > 0, "there is nothing to drain");
+  await tab.go(`/cluster/nodes/${node}`);
+  await tab.page.locator("#state[data-state=up]").waitFor();
+  await tab.follow(tab.link("Drain"));
+  await inspect(tab);
+  // Otherwise the drain could end before its page is loaded.
+  await ashlar("resync", "pause", "move");
+  await tab.follow(tab.button("Start the drain"));
+  await tab.page.locator("#state[data-state=draining]").waitFor();
+  await inspect(tab);
+  await ashlar("resync", "resume", "move");
+  await tab.see(`Node ${node} is drained`);
+  assert.equal((await findVictim()).copies, 0);
+  await inspectPage(tab);
+  await tab.button("Remove").click();
+  await tab.follow(tab.button("Remove node", tab.dialog));
+  await kill(victim);
+  await tab.go("/buckets/media/object", { name: "film.bin" });
+  assert.ok(film.equals(await tab.download(() => tab.link("Download").click())), "the download differs from the upload");
+}
+
+async function inspectOtherPages({ tab }) {
+  await tab.go("/buckets");
+  await inspect(tab);
+  console.error("inspected:", (await inspectLinked(tab, inspectPage)).join(" "));
+}
+
+const objectChapters = [upload, overwrite, restoreOldVersion, share, useOddNames, openStoredPages, lookAtThePast];
+// The short way writes while it has one machine, so that no write depends on a second process that stands still.
+const chapters = isFull
+  ? [signIn, createBucket, createKey, addMachines, ...objectChapters, seeKilledNode, followDrain, inspectOtherPages]
+  : [signIn, createBucket, createKey, ...objectChapters, addMachines, seeKilledNode, inspectOtherPages];
+
+await withBrowser(async (browser) => {
+  const origin = (await start("host1", "disk")).console;
+  const tab = await Tab.open(browser, origin);
+  for (const chapter of chapters) {
+    const begun = performance.now();
+    await chapter({ browser, tab, origin });
+    console.error(`${chapter.name}: ${((performance.now() - begun) / 1000).toFixed(1)} s`);
+  }
+});
