@@ -1,5 +1,5 @@
 // Package browse has the console's pages for buckets and their objects: listings, searches, uploads, downloads, versions,
-// the trash and snapshots. It decides no rights: every call uses the client of whoever signed in.
+// the trash and snapshots. It decides no rights: the metaservers decide every call for whoever signed in.
 //
 // Invariants, by name:
 //

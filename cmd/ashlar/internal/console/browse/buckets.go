@@ -130,6 +130,6 @@ func deleteBucket(r *web.Request) error {
 		return err
 	}
 	// Most keys may not do this. Then the uploads expire, or end when a gateway makes the bucket again.
-	_ = s3.EndUploads(r.Context(), r.Client, name, b.Version)
+	_ = s3.EndUploads(r.DirectContext(), r.Direct, name, b.Version)
 	return r.Done("/buckets", "Deleted the bucket "+name)
 }

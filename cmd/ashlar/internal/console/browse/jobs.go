@@ -45,11 +45,11 @@ func (j jobRow) Failed() uint64 {
 func (j jobRow) isComplete() bool { return j.State == "done" && j.Kept+j.Failed() == 0 }
 
 func listJobs(r *web.Request, bucket string) (rows []jobRow, err error) {
-	deletes, err := r.Client.PrefixJobs(r.Context(), true)
+	deletes, err := r.Direct.PrefixJobs(r.DirectContext(), true)
 	if err != nil {
 		return nil, err
 	}
-	copies, err := r.Client.CopyJobs(r.Context(), true)
+	copies, err := r.Direct.CopyJobs(r.DirectContext(), true)
 	for _, job := range slices.Concat(deletes, copies) {
 		j := jobRow{job}
 		if j.Bucket == bucket && (j.State == "running" || !j.isComplete() && time.Since(time.UnixMilli(j.EndedUnixMs)) < troubleShown) {
@@ -59,7 +59,8 @@ func listJobs(r *web.Request, bucket string) (rows []jobRow, err error) {
 	return rows, err
 }
 
-// awaitJobs reports whether the jobs do all their work within jobPatience.
+// awaitJobs reports whether the jobs do all their work within jobPatience. The request must have begun them, because
+// r.Client sees the jobs of all keys.
 func awaitJobs(r *web.Request, ids ...client.Version) bool {
 	ctx, cancel := context.WithTimeout(r.Context(), jobPatience)
 	defer cancel()
@@ -77,7 +78,7 @@ func cancelJob(r *web.Request) error {
 		return err
 	}
 	said := "Canceled the job; what it has done stays done"
-	if err := r.Client.CancelPrefix(r.Context(), id); errors.Is(err, client.ErrPreconditionFailed) {
+	if err := r.Direct.CancelPrefix(r.DirectContext(), id); errors.Is(err, client.ErrPreconditionFailed) {
 		said = "The job had ended already"
 	} else if err != nil {
 		return err

@@ -87,7 +87,7 @@ func restorePrefix(r *web.Request) error {
 	var kept string
 	var isSpare bool
 	if p.Snapshot == "" {
-		err := s3.Adoption{Client: r.Client}.ForChange(ctx, p.Bucket, func() (err error) {
+		err := s3.Adoption{Client: r.Direct}.ForChange(r.DirectContext(), p.Bucket, func() (err error) {
 			kept, isSpare, err = past.Keep(ctx, r.Client, p.Bucket, p.Moment.Version)
 			return err
 		})

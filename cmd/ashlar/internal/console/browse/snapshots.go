@@ -53,7 +53,7 @@ func listSnapshots(r *web.Request) error {
 func createSnapshot(r *web.Request) error {
 	bucket := r.PathValue("bucket")
 	name := cmp.Or(strings.TrimSpace(r.PostFormValue("name")), protocol.DatedSnapshotName("manual", time.Now()))
-	err := s3.Adoption{Client: r.Client}.ForChange(r.Context(), bucket, func() error {
+	err := s3.Adoption{Client: r.Direct}.ForChange(r.DirectContext(), bucket, func() error {
 		_, err := r.Client.CreateSnapshot(r.Context(), bucket, name)
 		return err
 	})

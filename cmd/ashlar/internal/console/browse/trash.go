@@ -88,7 +88,7 @@ func emptyTrash(r *web.Request) error {
 	if err := r.Confirm(bucket); err != nil {
 		return err
 	}
-	done, err := r.Client.EmptyTrash(r.Context(), bucket, client.WithPrefix(param(r, "q")))
+	done, err := r.Direct.EmptyTrash(r.DirectContext(), bucket, client.WithPrefix(param(r, "q")))
 	what := report.CountText(uint64(done.Objects), "object") + " (" + terminal.FormatBytes(uint64(done.Bytes)) + ")"
 	if err != nil && done.Objects > 0 {
 		return protocol.Errorf(protocol.KindOf(err), "stopped after %s; empty the trash again for the rest: %w", what, err)

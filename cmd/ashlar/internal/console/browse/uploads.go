@@ -29,7 +29,7 @@ type uploadKey struct {
 }
 
 func keyOfUpload(r *web.Request) uploadKey {
-	return uploadKey{r.Client, r.Who.Key.ID, r.PathValue("bucket"), param(r, "name"), param(r, "size"), param(r, "id")}
+	return uploadKey{r.Direct, r.Who.Key.ID, r.PathValue("bucket"), param(r, "name"), param(r, "size"), param(r, "id")}
 }
 
 // uploads are the uploads of one console.

@@ -41,7 +41,7 @@ func (s plainSetting) save(r *web.Request) error {
 	}
 	toast := "Changed " + s.subject
 	if change.Redundancy != nil {
-		if warning := report.WarnOfFewNodes(r.Context(), r.Client, *change.Redundancy); warning != "" {
+		if warning := report.WarnOfFewNodes(r.DirectContext(), r.Direct, *change.Redundancy); warning != "" {
 			toast += ". " + web.Sentence(warning)
 		}
 	}
@@ -63,7 +63,12 @@ func isIrreversible(change client.BucketChange) bool {
 
 func apply(r *web.Request, change client.BucketChange) error {
 	name := r.PathValue("bucket")
-	_, err := r.Client.SetBucket(r.Context(), name, change)
+	var err error
+	if change.TrashKeep != nil || change.Redundancy != nil { // an operator's request, which knows no delegation
+		_, err = r.Direct.SetBucket(r.DirectContext(), name, change)
+	} else {
+		_, err = r.Client.SetBucket(r.Context(), name, change)
+	}
 	if errors.Is(err, client.ErrNotAdopted) {
 		return protocol.Errorf(protocol.KindOf(err), "a gateway keeps the settings of this bucket; an operator moves them with `ashlar s3 adopt %s`", name)
 	}

@@ -40,8 +40,10 @@ type Console struct {
 	Client *client.Client
 	// URL is that of the console, and S3 that of the gateway.
 	URL, S3 string
-	t       testing.TB
-	ahead   atomic.Int64
+	// Config is that of the console. It trusts 127.0.0.1 as a proxy.
+	Config web.Config
+	t      testing.TB
+	ahead  atomic.Int64
 }
 
 // Start starts everything until the test ends. The cluster has one metaserver and three blockservers, unless opts say otherwise.
@@ -80,15 +82,19 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 	if len(cluster.Endpoints()) > 1 {
 		patience = 2 * time.Second
 	}
-	c.Console, err = console.New(web.Config{
-		Blockservers: nodes,
-		Client:       c.Client, URL: c.URL, S3: web.Gateway{Endpoint: c.S3}, Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+	proxies, err := s3.ParseProxies([]string{"127.0.0.1"})
+	must(t, err)
+	c.Config = web.Config{
+		ProxiedClient: proxies.ClientOf,
+		Blockservers:  nodes,
+		Client:        c.Client, URL: c.URL, S3: web.Gateway{Endpoint: c.S3}, Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		OpenWithKey: func(ctx context.Context, key access.Key) (*client.Client, error) {
 			return client.Open(ctx, client.Config{Endpoints: cluster.Endpoints(), TLS: operator, Key: key})
 		},
 		CheckTimeout: patience,
 		Now:          func() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) },
-	}, history)
+	}
+	c.Console, err = console.New(c.Config, history)
 	must(t, err)
 	t.Cleanup(c.Close)
 	server.Config.Handler = c.Console

@@ -2,7 +2,8 @@
 // The pages are in the packages beside it. Each gives the frame a [Section].
 //
 // The console is a client like any other. A sign-in with a key opens a client with that key, so the metaservers decide
-// every request. A sign-in with a one-time link uses the client of the command that has printed the link.
+// every request. Its requests about buckets and objects go as those of an S3 gateway do, so that policies see the browser
+// ([Request.Client]). A sign-in with a one-time link uses the client of the command that has printed the link.
 //
 // Invariants:
 //

@@ -60,7 +60,7 @@ type Gateway struct {
 
 // Config describes a console. Client and Logger are required.
 type Config struct {
-	// Client serves those who sign in with a link. Key is the key that it uses, if any.
+	// Client serves those who sign in with a link, and acts as a gateway for keys. Key is the key that it uses, if any.
 	Client *client.Client
 	Key    access.Key
 	// OpenWithKey opens a client that shows a key. It must be nil if the cluster has no TLS.
@@ -210,7 +210,7 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 			return r.askForSignIn(true)
 		}
 		// After other errors the page is tried, because it may need no leader. The metaservers check the key anyway.
-		r.signIn, r.Client, r.Admin = in, in.client, admin.New(in.client)
+		r.signIn, r.Client, r.Direct, r.Admin = in, in.client, in.client, admin.New(in.client)
 		r.Who = Identity{Key: in.key, Operator: in.isOperator.Load()}
 		switch r.S3 = s.cfg.S3; {
 		case in.key.ID == "":
@@ -229,6 +229,15 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 		}
 		if route.Operator && !r.Who.Operator {
 			return protocol.Errorf(protocol.Unauthorized, "this page is for operators. Sign in with a key that has the permission `admin`, or with a link from `ashlar console link`")
+		}
+		if in.ownsClient && !r.Who.Operator {
+			ctx, cancel := context.WithCancel(r.Context())
+			defer cancel()
+			defer context.AfterFunc(in.life, cancel)() // Config.Client outlasts the sign-in, and a download must not
+			r.Request = r.WithContext(ctx)
+			if err := s.delegateToBrowser(r); err != nil {
+				return err
+			}
 		}
 		return route.Handle(r)
 	}

@@ -116,6 +116,7 @@ func (s *Server) openWithKey(ctx context.Context, id, secret string) (*signIn, e
 		return nil, hideServers(err)
 	}
 	in := &signIn{client: c, key: key, ownsClient: true}
+	in.life, in.endLife = context.WithCancel(context.Background())
 	if err := in.check(ctx, openTimeout); err != nil {
 		in.release()
 		return nil, hideServers(err)

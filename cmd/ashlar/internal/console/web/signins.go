@@ -34,6 +34,9 @@ type signIn struct {
 	key    access.Key
 	// ownsClient is false if client is Config.Client.
 	ownsClient bool
+	// life ends with the sign-in. It is set only with ownsClient.
+	life    context.Context
+	endLife context.CancelFunc
 	// revokeKey is set if the key was made for this sign-in alone.
 	revokeKey func()
 	token     digest
@@ -125,6 +128,7 @@ func (in *signIn) release() {
 		in.revokeKey()
 	}
 	if in.ownsClient {
+		in.endLife()
 		_ = in.client.Close()
 	}
 }

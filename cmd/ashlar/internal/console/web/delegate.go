@@ -1,0 +1,104 @@
+package web
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"crypto/tls"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+var errNotAGateway error = protocol.Errorf(protocol.Unauthorized, "this console cannot tell the cluster your address, so it serves keys only to browsers on its own machine. "+
+	"Use the console of a server, or start this one as an operator or with a key that has the permission `gateway`")
+
+// delegateToBrowser makes r.Client act for the key as an S3 gateway does, so that policies see the browser's connection.
+func (s *Server) delegateToBrowser(r *Request) error {
+	if r.PathValue("bucket") == protocol.BackupBucket { // the metaservers let the sender's rights count there
+		return protocol.Errorf(protocol.Unauthorized, "the bucket %s is the cluster's own", protocol.BackupBucket)
+	}
+	d := &delegate{gateway: admin.New(s.cfg.Client), key: r.Who.Key, facts: s.collectFacts(r.Request)}
+	switch err := d.RenewTicket(r.Context()); {
+	case protocol.KindOf(err) == protocol.Unsupported: // below feature level 3, the metaservers know no policies
+		return nil
+	case err == errNotAGateway && !s.isProxied(r.Request) && s.clientAddress(r.Request).IsLoopback():
+		return nil // the browser's machine is the console's
+	case err != nil:
+		return err
+	}
+	r.Client, r.Request = s.cfg.Client, r.WithContext(client.ForDelegate(r.Context(), d))
+	return nil
+}
+
+// DirectContext is the context for r.Direct.
+func (r *Request) DirectContext() context.Context { return client.ForDelegate(r.Context(), nil) }
+
+// collectFacts describes the browser's connection.
+func (s *Server) collectFacts(r *http.Request) (facts access.Facts) {
+	isSecure := r.TLS != nil
+	if s.isProxied(r) {
+		// A proxy may append to what the browser has claimed, so all values must agree.
+		schemes := strings.Split(strings.Join(r.Header.Values("X-Forwarded-Proto"), ","), ",")
+		isSecure = !slices.ContainsFunc(schemes, func(scheme string) bool { return !strings.EqualFold(strings.TrimSpace(scheme), "https") })
+	} else if isSecure {
+		facts = append(facts, access.Fact{Key: access.KeyTLSVersion, Value: strings.TrimPrefix(tls.VersionName(r.TLS.Version), "TLS ")})
+	}
+	if from := s.clientAddress(r); from.IsValid() {
+		facts = append(facts, access.Fact{Key: access.KeySourceIP, Value: from.Unmap().WithZone("").String()})
+	}
+	return append(facts, access.Fact{Key: access.KeySecureTransport, Value: strconv.FormatBool(isSecure)})
+}
+
+func (s *Server) isProxied(r *http.Request) (ok bool) {
+	if s.cfg.ProxiedClient != nil {
+		_, ok = s.cfg.ProxiedClient(r)
+	}
+	return ok
+}
+
+// delegate is the key and the connection of one request (client.Delegate). It must get a ticket before it is used.
+type delegate struct {
+	gateway *admin.Client
+	key     access.Key
+	facts   access.Facts
+	encoded atomic.Pointer[[]byte]
+}
+
+// Delegation implements client.Delegate.
+func (d *delegate) Delegation() []byte { return *d.encoded.Load() }
+
+// RenewTicket implements client.Delegate. The console has the key's secret, so it signs in place of an S3 client.
+func (d *delegate) RenewTicket(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	defer cancel()
+	day, text := time.Now().UTC().Format("20060102"), []byte("ashlar console")
+	mac := hmac.New(sha256.New, d.key.SigningKey(day, s3.DefaultRegion, "s3"))
+	mac.Write(text)
+	ans, err := d.gateway.Ticket(ctx, &pb.KeyTicketRequest{Id: d.key.ID, Day: day, Region: s3.DefaultRegion, Texts: [][]byte{text}, Signature: mac.Sum(nil)})
+	switch outcome := ans.GetOutcome(); {
+	case err != nil:
+		return err
+	case outcome == pb.KeyTicketAnswer_NOT_A_GATEWAY:
+		return errNotAGateway
+	case outcome == pb.KeyTicketAnswer_OLD_SIGNATURE:
+		return protocol.Errorf(protocol.Unauthorized, "the console's clock is days behind those of the metaservers; correct it")
+	case outcome != pb.KeyTicketAnswer_GIVEN:
+		return protocol.RefusedKey.Errorf("the key or its secret has ended; sign in again")
+	}
+	encoded, err := (&access.Delegation{Ticket: access.Ticket(ans.GetTicket()), Facts: d.facts}).Encode()
+	if err == nil {
+		d.encoded.Store(&encoded)
+	}
+	return err
+}
