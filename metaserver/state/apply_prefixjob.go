@@ -59,6 +59,9 @@ func (a *applier) storeNewJob(job *record.PrefixJob, kind pb.AuditKind) *record.
 		job.Owner = owner
 	}
 	job.Upto, job.Request, job.ByKey, job.StartedUnixMs = VersionToPB(upto), a.asked.request, a.asked.key, a.nowUnixMs
+	if a.level() >= 3 && a.asked.forKey != "" {
+		job.ByKey = a.asked.forKey // the job ends with the key whose rights allowed it
+	}
 	a.store(keyPrefixJob(upto), job)
 	a.addAuditRow(auditRowOfJob(kind, job))
 	return a.success()
