@@ -1,5 +1,7 @@
 package server
 
+//lint:file-ignore SA1019 Only WrapConn lets a test make a request of the SDK slow.
+
 import (
 	"bytes"
 	"crypto/rand"

@@ -103,14 +103,16 @@ func (n *Notifier) AddFailures(webhooks []*pb.WebhookInfo) {
 func (n *Notifier) Run(ctx context.Context) {
 	l := &leadership{Notifier: n, lanes: map[route]*lane{}, receivers: map[string]*receiver{}}
 	defer l.arrange(ctx, nil, nil)
-	for pause := n.cfg.Idle; ctx.Err() == nil; sleep.OrWake(ctx, pause, n.wake) {
+	for ctx.Err() == nil {
 		err := n.cfg.Look(ctx, func(r state.Reader) error { return l.follow(ctx, r) })
-		if pause = feedPoll; err != nil || len(l.lanes) == 0 {
+		pause := feedPoll
+		if err != nil || len(l.lanes) == 0 {
 			pause = n.cfg.Idle
 		}
 		if err != nil && ctx.Err() == nil {
 			n.cfg.Logger.Warn("leader's work: will try again", "step", "webhooks", "error", err)
 		}
+		sleep.OrWake(ctx, pause, n.wake)
 	}
 }
 
