@@ -62,7 +62,7 @@ func (s *scenario) runLine(line string) string {
 		out = s.printVersions(a)
 	} else if build, isLock := s.lockVerbs()[verb]; isLock {
 		out = s.runCommand(build(a))
-	} else if verb == "import" {
+	} else if verb == "import-object" {
 		out = s.runCommand(s.buildImport(a))
 	} else if verb == "locks" {
 		out = s.printLocks(a)
