@@ -115,6 +115,8 @@ func TestPoliciesSeeTheBrowser(t *testing.T) {
 		b.Post("/buckets/near/trash/empty", "confirm", "near").Expect(403)
 		backup := web.BucketURL(protocol.BackupBucket, "/upload", "name", "a", "id", "1", "size", "1", "offset", "0", "type", protocol.TypeBackup)
 		b.Do("PUT", backup, strings.NewReader("x")).Expect(403)
+		setting := web.BucketURL(protocol.GatewayBucket, "/upload", "name", "a", "id", "1", "size", "1", "offset", "0")
+		c.SignIn(c.CreateKey("gateway")).Do("PUT", setting, strings.NewReader("x")).Expect(403, "the cluster's own")
 		job, err := c.Client.DeletePrefix(t.Context(), "near", "a")
 		must(t, err)
 		c.SignIn(c.CreateKey("all:far")).Post(web.BucketURL("far", "/job/cancel", "job", job.String())).Expect(404)

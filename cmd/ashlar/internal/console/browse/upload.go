@@ -123,10 +123,8 @@ func beginUpload(r *web.Request, size int64) (*upload, error) {
 		}
 		opts = append(opts, replacing(replaces))
 	}
-	if size > r.ContentLength {
-		if err := foreseeRefusal(r, bucket, name, size); err != nil {
-			return nil, err
-		}
+	if err := foreseeRefusal(r, bucket, name, size); err != nil {
+		return nil, err
 	}
 	ctx, abort := context.WithCancel(context.WithoutCancel(r.Context()))
 	var err error
@@ -137,12 +135,13 @@ func beginUpload(r *web.Request, size int64) (*upload, error) {
 	return u, err
 }
 
-// foreseeRefusal spares a user the upload of a file of several parts that its commit would refuse.
+// foreseeRefusal stops an upload that its commit would refuse. The blocks are stored with the console's rights,
+// so without it a key that may not write could fill the disks.
 func foreseeRefusal(r *web.Request, bucket, name string, size int64) error {
-	if err := r.Client.CheckQuota(r.Context(), bucket, name, size); errors.Is(err, client.ErrQuotaExceeded) {
+	if err := r.Client.CheckQuota(r.Context(), bucket, name, size); errors.Is(err, client.ErrQuotaExceeded) || isRefusal(err) {
 		return err
 	}
-	if param(r, "replaces") == "" {
+	if size > r.ContentLength && param(r, "replaces") == "" {
 		if _, err := r.Client.Stat(r.Context(), bucket, name); err == nil {
 			return client.ErrPreconditionFailed
 		}

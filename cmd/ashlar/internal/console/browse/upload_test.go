@@ -98,6 +98,7 @@ func TestUploadGuards(t *testing.T) {
 	if p := s.tryPart("id", "a", 1000, 0, "a"); p.Status == 200 {
 		t.Fatal("a file beyond the quota is accepted")
 	}
+	s.as("read:docs").tryPart("id", "a", 2, 0, "a").Expect(403)
 
 	s.sendPart("id", "a", 2, 0, "a")
 	if a := s.as("all:docs").sendPart("id", "a", 2, 1, "b"); a.Received != 0 {

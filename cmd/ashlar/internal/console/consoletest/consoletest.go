@@ -64,7 +64,12 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 		}
 	}
 	cluster := ashlartest.Start(t, slices.Concat([]ashlartest.Option{secure}, opts, []ashlartest.Option{addSecrets})...)
-	c := &Console{Cluster: cluster, Client: cluster.Open(client.Config{TLS: operator}), t: t}
+	// Test machines stand still. But tests with several metaservers need pages that give up on the leader.
+	patience, attempt := time.Minute, time.Minute
+	if len(cluster.Endpoints()) > 1 {
+		patience, attempt = 2*time.Second, 0
+	}
+	c := &Console{Cluster: cluster, Client: cluster.Open(client.Config{TLS: operator, AttemptTimeout: attempt}), t: t}
 	traffic := overview.NewTraffic("S3 requests", time.Now())
 	keys, err := s3.NewClusterKeys(t.Context(), c.Client)
 	must(t, err)
@@ -77,11 +82,6 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 	t.Cleanup(nodes.Close)
 	history := overview.NewHistory("", traffic)
 	history.FileSystems = overview.FindFileSystems(cluster.Cluster)
-	// Test machines stand still. But tests with several metaservers need pages that give up on the leader.
-	patience := time.Minute
-	if len(cluster.Endpoints()) > 1 {
-		patience = 2 * time.Second
-	}
 	proxies, err := s3.ParseProxies([]string{"127.0.0.1"})
 	must(t, err)
 	c.Config = web.Config{
@@ -89,7 +89,7 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 		Blockservers:  nodes,
 		Client:        c.Client, URL: c.URL, S3: web.Gateway{Endpoint: c.S3}, Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		OpenWithKey: func(ctx context.Context, key access.Key) (*client.Client, error) {
-			return client.Open(ctx, client.Config{Endpoints: cluster.Endpoints(), TLS: operator, Key: key})
+			return client.Open(ctx, client.Config{Endpoints: cluster.Endpoints(), TLS: operator, Key: key, AttemptTimeout: attempt})
 		},
 		CheckTimeout: patience,
 		Now:          func() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) },

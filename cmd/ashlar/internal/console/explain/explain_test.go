@@ -130,7 +130,7 @@ func TestExplain(t *testing.T) {
 	// Nodes fail.
 	node := c.Cluster.NodeOf(0)
 	must(t, c.Cluster.KillBlockserver(0))
-	await(addressOf(name), "too few good copies: 7 of the 7 blocks").Expect(200, fmt.Sprintf("2 of 3 Node %d does not answer", node), "Copy that does not answer")
+	await(addressOf(name), fmt.Sprintf("2 of 3 Node %d does not answer", node)).Expect(200, "too few good copies: 7 of the 7 blocks", "Copy that does not answer")
 	must(t, c.Cluster.KillBlockserver(1))
 	must(t, c.Cluster.KillBlockserver(2))
 	await(addressOf(name), "No trusted copy answers: 7 of the 7 blocks")

@@ -25,8 +25,9 @@ var errNotAGateway error = protocol.Errorf(protocol.Unauthorized, "this console 
 
 // delegateToBrowser makes r.Client act for the key as an S3 gateway does, so that policies see the browser's connection.
 func (s *Server) delegateToBrowser(r *Request) error {
-	if r.PathValue("bucket") == protocol.BackupBucket { // the metaservers let the sender's rights count there
-		return protocol.Errorf(protocol.Unauthorized, "the bucket %s is the cluster's own", protocol.BackupBucket)
+	// The metaservers let the sender's rights count in these.
+	if bucket := r.PathValue("bucket"); bucket == protocol.BackupBucket || bucket == protocol.GatewayBucket {
+		return protocol.Errorf(protocol.Unauthorized, "the bucket %s is the cluster's own", bucket)
 	}
 	d := &delegate{gateway: admin.New(s.cfg.Client), key: r.Who.Key, facts: s.collectFacts(r.Request)}
 	switch err := d.RenewTicket(r.Context()); {
