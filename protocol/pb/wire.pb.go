@@ -260,21 +260,29 @@ const (
 	OrderKind_ORDER_KIND_COPY    OrderKind = 1
 	OrderKind_ORDER_KIND_DELETE  OrderKind = 2
 	OrderKind_ORDER_KIND_VERIFY  OrderKind = 3
+	// Compute the parity of recipe, and store nothing.
+	OrderKind_ORDER_KIND_SURVEY OrderKind = 100
+	// Like copy, but the frames stay as they are. If no source has them, compute them from recipe.
+	OrderKind_ORDER_KIND_MAKE OrderKind = 101
 )
 
 // Enum value maps for OrderKind.
 var (
 	OrderKind_name = map[int32]string{
-		0: "ORDER_KIND_UNKNOWN",
-		1: "ORDER_KIND_COPY",
-		2: "ORDER_KIND_DELETE",
-		3: "ORDER_KIND_VERIFY",
+		0:   "ORDER_KIND_UNKNOWN",
+		1:   "ORDER_KIND_COPY",
+		2:   "ORDER_KIND_DELETE",
+		3:   "ORDER_KIND_VERIFY",
+		100: "ORDER_KIND_SURVEY",
+		101: "ORDER_KIND_MAKE",
 	}
 	OrderKind_value = map[string]int32{
 		"ORDER_KIND_UNKNOWN": 0,
 		"ORDER_KIND_COPY":    1,
 		"ORDER_KIND_DELETE":  2,
 		"ORDER_KIND_VERIFY":  3,
+		"ORDER_KIND_SURVEY":  100,
+		"ORDER_KIND_MAKE":    101,
 	}
 )
 
@@ -325,18 +333,24 @@ const (
 	Outcome_OUTCOME_HANDED_BACK Outcome = 5
 	// kind and detail say why.
 	Outcome_OUTCOME_FAILED Outcome = 6
+	// survey: surveyed has the result.
+	Outcome_OUTCOME_SURVEYED Outcome = 100
+	// make, verify: the node has a good file of another form, and keeps it. ack is a claim.
+	Outcome_OUTCOME_OTHER_FORM Outcome = 101
 )
 
 // Enum value maps for Outcome.
 var (
 	Outcome_name = map[int32]string{
-		0: "OUTCOME_UNKNOWN",
-		1: "OUTCOME_HELD",
-		2: "OUTCOME_NONE_BELOW",
-		3: "OUTCOME_KEPT",
-		4: "OUTCOME_LOST",
-		5: "OUTCOME_HANDED_BACK",
-		6: "OUTCOME_FAILED",
+		0:   "OUTCOME_UNKNOWN",
+		1:   "OUTCOME_HELD",
+		2:   "OUTCOME_NONE_BELOW",
+		3:   "OUTCOME_KEPT",
+		4:   "OUTCOME_LOST",
+		5:   "OUTCOME_HANDED_BACK",
+		6:   "OUTCOME_FAILED",
+		100: "OUTCOME_SURVEYED",
+		101: "OUTCOME_OTHER_FORM",
 	}
 	Outcome_value = map[string]int32{
 		"OUTCOME_UNKNOWN":     0,
@@ -346,6 +360,8 @@ var (
 		"OUTCOME_LOST":        4,
 		"OUTCOME_HANDED_BACK": 5,
 		"OUTCOME_FAILED":      6,
+		"OUTCOME_SURVEYED":    100,
+		"OUTCOME_OTHER_FORM":  101,
 	}
 )
 
@@ -374,6 +390,114 @@ func (x Outcome) Number() protoreflect.EnumNumber {
 // Deprecated: Use Outcome.Descriptor instead.
 func (Outcome) EnumDescriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{5}
+}
+
+type StripeState int32
+
+const (
+	// Its pieces are being made. No block relies on it.
+	StripeState_STRIPE_STATE_FORMING StripeState = 0
+	StripeState_STRIPE_STATE_SEALED  StripeState = 1
+	// Its blocks get copies again.
+	StripeState_STRIPE_STATE_ENDING StripeState = 2
+)
+
+// Enum value maps for StripeState.
+var (
+	StripeState_name = map[int32]string{
+		0: "STRIPE_STATE_FORMING",
+		1: "STRIPE_STATE_SEALED",
+		2: "STRIPE_STATE_ENDING",
+	}
+	StripeState_value = map[string]int32{
+		"STRIPE_STATE_FORMING": 0,
+		"STRIPE_STATE_SEALED":  1,
+		"STRIPE_STATE_ENDING":  2,
+	}
+)
+
+func (x StripeState) Enum() *StripeState {
+	p := new(StripeState)
+	*p = x
+	return p
+}
+
+func (x StripeState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StripeState) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_proto_enumTypes[6].Descriptor()
+}
+
+func (StripeState) Type() protoreflect.EnumType {
+	return &file_wire_proto_enumTypes[6]
+}
+
+func (x StripeState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StripeState.Descriptor instead.
+func (StripeState) EnumDescriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{6}
+}
+
+// PieceUse says what a data block needs its stripe for. With any use but NEEDED, the block is spent.
+type PieceUse int32
+
+const (
+	// Objects ask for the stripe's code. Parity always has this use.
+	PieceUse_PIECE_USE_NEEDED PieceUse = 0
+	// No object uses the block.
+	PieceUse_PIECE_USE_UNUSED PieceUse = 1
+	// Another sealed stripe has taken over.
+	PieceUse_PIECE_USE_REPLACED PieceUse = 2
+	// Objects ask for copies, or for another code.
+	PieceUse_PIECE_USE_OTHER PieceUse = 3
+)
+
+// Enum value maps for PieceUse.
+var (
+	PieceUse_name = map[int32]string{
+		0: "PIECE_USE_NEEDED",
+		1: "PIECE_USE_UNUSED",
+		2: "PIECE_USE_REPLACED",
+		3: "PIECE_USE_OTHER",
+	}
+	PieceUse_value = map[string]int32{
+		"PIECE_USE_NEEDED":   0,
+		"PIECE_USE_UNUSED":   1,
+		"PIECE_USE_REPLACED": 2,
+		"PIECE_USE_OTHER":    3,
+	}
+)
+
+func (x PieceUse) Enum() *PieceUse {
+	p := new(PieceUse)
+	*p = x
+	return p
+}
+
+func (x PieceUse) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (PieceUse) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_proto_enumTypes[7].Descriptor()
+}
+
+func (PieceUse) Type() protoreflect.EnumType {
+	return &file_wire_proto_enumTypes[7]
+}
+
+func (x PieceUse) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use PieceUse.Descriptor instead.
+func (PieceUse) EnumDescriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{7}
 }
 
 // TrashCause is why an object is in the trash.
@@ -422,11 +546,11 @@ func (x TrashCause) String() string {
 }
 
 func (TrashCause) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[6].Descriptor()
+	return file_wire_proto_enumTypes[8].Descriptor()
 }
 
 func (TrashCause) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[6]
+	return &file_wire_proto_enumTypes[8]
 }
 
 func (x TrashCause) Number() protoreflect.EnumNumber {
@@ -435,7 +559,7 @@ func (x TrashCause) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TrashCause.Descriptor instead.
 func (TrashCause) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{6}
+	return file_wire_proto_rawDescGZIP(), []int{8}
 }
 
 // Versioning says what happens to an object that is overwritten or deleted.
@@ -475,11 +599,11 @@ func (x Versioning) String() string {
 }
 
 func (Versioning) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[7].Descriptor()
+	return file_wire_proto_enumTypes[9].Descriptor()
 }
 
 func (Versioning) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[7]
+	return &file_wire_proto_enumTypes[9]
 }
 
 func (x Versioning) Number() protoreflect.EnumNumber {
@@ -488,7 +612,7 @@ func (x Versioning) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Versioning.Descriptor instead.
 func (Versioning) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{7}
+	return file_wire_proto_rawDescGZIP(), []int{9}
 }
 
 // BucketState says whether a bucket exists, and where its S3 settings are.
@@ -539,11 +663,11 @@ func (x BucketState) String() string {
 }
 
 func (BucketState) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[8].Descriptor()
+	return file_wire_proto_enumTypes[10].Descriptor()
 }
 
 func (BucketState) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[8]
+	return &file_wire_proto_enumTypes[10]
 }
 
 func (x BucketState) Number() protoreflect.EnumNumber {
@@ -552,7 +676,7 @@ func (x BucketState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BucketState.Descriptor instead.
 func (BucketState) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{8}
+	return file_wire_proto_rawDescGZIP(), []int{10}
 }
 
 // SettingKind names a setting of a bucket, and says what its value is.
@@ -613,11 +737,11 @@ func (x SettingKind) String() string {
 }
 
 func (SettingKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[9].Descriptor()
+	return file_wire_proto_enumTypes[11].Descriptor()
 }
 
 func (SettingKind) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[9]
+	return &file_wire_proto_enumTypes[11]
 }
 
 func (x SettingKind) Number() protoreflect.EnumNumber {
@@ -626,7 +750,7 @@ func (x SettingKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SettingKind.Descriptor instead.
 func (SettingKind) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{9}
+	return file_wire_proto_rawDescGZIP(), []int{11}
 }
 
 type FeedKind int32
@@ -676,11 +800,11 @@ func (x FeedKind) String() string {
 }
 
 func (FeedKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[10].Descriptor()
+	return file_wire_proto_enumTypes[12].Descriptor()
 }
 
 func (FeedKind) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[10]
+	return &file_wire_proto_enumTypes[12]
 }
 
 func (x FeedKind) Number() protoreflect.EnumNumber {
@@ -689,7 +813,7 @@ func (x FeedKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FeedKind.Descriptor instead.
 func (FeedKind) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{10}
+	return file_wire_proto_rawDescGZIP(), []int{12}
 }
 
 type FeedChange int32
@@ -735,11 +859,11 @@ func (x FeedChange) String() string {
 }
 
 func (FeedChange) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[11].Descriptor()
+	return file_wire_proto_enumTypes[13].Descriptor()
 }
 
 func (FeedChange) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[11]
+	return &file_wire_proto_enumTypes[13]
 }
 
 func (x FeedChange) Number() protoreflect.EnumNumber {
@@ -748,7 +872,7 @@ func (x FeedChange) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FeedChange.Descriptor instead.
 func (FeedChange) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{11}
+	return file_wire_proto_rawDescGZIP(), []int{13}
 }
 
 // AuditKind is what an audit row is about.
@@ -841,6 +965,10 @@ const (
 	// An import added a key or replaced its secret, or it changed only its name, grants or expiry.
 	AuditKind_AUDIT_KIND_KEY_IMPORTED AuditKind = 34
 	AuditKind_AUDIT_KIND_KEY_CHANGED  AuditKind = 35
+	// Stripes were sealed; hashes has their data blocks, whose surplus copies go without further rows.
+	AuditKind_AUDIT_KIND_SEALED AuditKind = 110
+	// Stripes were dissolved; hashes has the blocks that only they had kept.
+	AuditKind_AUDIT_KIND_DISSOLVED AuditKind = 111
 )
 
 // Enum value maps for AuditKind.
@@ -900,6 +1028,8 @@ var (
 		33:  "AUDIT_KIND_BACKUP_RELEASED",
 		34:  "AUDIT_KIND_KEY_IMPORTED",
 		35:  "AUDIT_KIND_KEY_CHANGED",
+		110: "AUDIT_KIND_SEALED",
+		111: "AUDIT_KIND_DISSOLVED",
 	}
 	AuditKind_value = map[string]int32{
 		"AUDIT_KIND_UNKNOWN":             0,
@@ -956,6 +1086,8 @@ var (
 		"AUDIT_KIND_BACKUP_RELEASED":     33,
 		"AUDIT_KIND_KEY_IMPORTED":        34,
 		"AUDIT_KIND_KEY_CHANGED":         35,
+		"AUDIT_KIND_SEALED":              110,
+		"AUDIT_KIND_DISSOLVED":           111,
 	}
 )
 
@@ -970,11 +1102,11 @@ func (x AuditKind) String() string {
 }
 
 func (AuditKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[12].Descriptor()
+	return file_wire_proto_enumTypes[14].Descriptor()
 }
 
 func (AuditKind) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[12]
+	return &file_wire_proto_enumTypes[14]
 }
 
 func (x AuditKind) Number() protoreflect.EnumNumber {
@@ -983,7 +1115,7 @@ func (x AuditKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AuditKind.Descriptor instead.
 func (AuditKind) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{12}
+	return file_wire_proto_rawDescGZIP(), []int{14}
 }
 
 type Precondition_Kind int32
@@ -1024,11 +1156,11 @@ func (x Precondition_Kind) String() string {
 }
 
 func (Precondition_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[13].Descriptor()
+	return file_wire_proto_enumTypes[15].Descriptor()
 }
 
 func (Precondition_Kind) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[13]
+	return &file_wire_proto_enumTypes[15]
 }
 
 func (x Precondition_Kind) Number() protoreflect.EnumNumber {
@@ -1081,11 +1213,11 @@ func (x ScrubRequest_Action) String() string {
 }
 
 func (ScrubRequest_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[14].Descriptor()
+	return file_wire_proto_enumTypes[16].Descriptor()
 }
 
 func (ScrubRequest_Action) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[14]
+	return &file_wire_proto_enumTypes[16]
 }
 
 func (x ScrubRequest_Action) Number() protoreflect.EnumNumber {
@@ -1135,11 +1267,11 @@ func (x ImportRequest_Step) String() string {
 }
 
 func (ImportRequest_Step) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[15].Descriptor()
+	return file_wire_proto_enumTypes[17].Descriptor()
 }
 
 func (ImportRequest_Step) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[15]
+	return &file_wire_proto_enumTypes[17]
 }
 
 func (x ImportRequest_Step) Number() protoreflect.EnumNumber {
@@ -1201,11 +1333,11 @@ func (x BucketAdoptRequest_Step) String() string {
 }
 
 func (BucketAdoptRequest_Step) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[16].Descriptor()
+	return file_wire_proto_enumTypes[18].Descriptor()
 }
 
 func (BucketAdoptRequest_Step) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[16]
+	return &file_wire_proto_enumTypes[18]
 }
 
 func (x BucketAdoptRequest_Step) Number() protoreflect.EnumNumber {
@@ -1214,7 +1346,7 @@ func (x BucketAdoptRequest_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BucketAdoptRequest_Step.Descriptor instead.
 func (BucketAdoptRequest_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{171, 0}
+	return file_wire_proto_rawDescGZIP(), []int{178, 0}
 }
 
 type FeedReaderRequest_Step int32
@@ -1253,11 +1385,11 @@ func (x FeedReaderRequest_Step) String() string {
 }
 
 func (FeedReaderRequest_Step) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[17].Descriptor()
+	return file_wire_proto_enumTypes[19].Descriptor()
 }
 
 func (FeedReaderRequest_Step) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[17]
+	return &file_wire_proto_enumTypes[19]
 }
 
 func (x FeedReaderRequest_Step) Number() protoreflect.EnumNumber {
@@ -1266,7 +1398,7 @@ func (x FeedReaderRequest_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FeedReaderRequest_Step.Descriptor instead.
 func (FeedReaderRequest_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{184, 0}
+	return file_wire_proto_rawDescGZIP(), []int{191, 0}
 }
 
 type KeyTicketAnswer_Outcome int32
@@ -1315,11 +1447,11 @@ func (x KeyTicketAnswer_Outcome) String() string {
 }
 
 func (KeyTicketAnswer_Outcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[18].Descriptor()
+	return file_wire_proto_enumTypes[20].Descriptor()
 }
 
 func (KeyTicketAnswer_Outcome) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[18]
+	return &file_wire_proto_enumTypes[20]
 }
 
 func (x KeyTicketAnswer_Outcome) Number() protoreflect.EnumNumber {
@@ -1328,7 +1460,7 @@ func (x KeyTicketAnswer_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use KeyTicketAnswer_Outcome.Descriptor instead.
 func (KeyTicketAnswer_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{234, 0}
+	return file_wire_proto_rawDescGZIP(), []int{241, 0}
 }
 
 type NodeChange_Kind int32
@@ -1378,11 +1510,11 @@ func (x NodeChange_Kind) String() string {
 }
 
 func (NodeChange_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[19].Descriptor()
+	return file_wire_proto_enumTypes[21].Descriptor()
 }
 
 func (NodeChange_Kind) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[19]
+	return &file_wire_proto_enumTypes[21]
 }
 
 func (x NodeChange_Kind) Number() protoreflect.EnumNumber {
@@ -1391,7 +1523,7 @@ func (x NodeChange_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeChange_Kind.Descriptor instead.
 func (NodeChange_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{243, 0}
+	return file_wire_proto_rawDescGZIP(), []int{250, 0}
 }
 
 type LossOutcome_Data int32
@@ -1429,11 +1561,11 @@ func (x LossOutcome_Data) String() string {
 }
 
 func (LossOutcome_Data) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[20].Descriptor()
+	return file_wire_proto_enumTypes[22].Descriptor()
 }
 
 func (LossOutcome_Data) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[20]
+	return &file_wire_proto_enumTypes[22]
 }
 
 func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
@@ -1442,7 +1574,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{275, 0}
+	return file_wire_proto_rawDescGZIP(), []int{282, 0}
 }
 
 type Finding_Severity int32
@@ -1483,11 +1615,11 @@ func (x Finding_Severity) String() string {
 }
 
 func (Finding_Severity) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_proto_enumTypes[21].Descriptor()
+	return file_wire_proto_enumTypes[23].Descriptor()
 }
 
 func (Finding_Severity) Type() protoreflect.EnumType {
-	return &file_wire_proto_enumTypes[21]
+	return &file_wire_proto_enumTypes[23]
 }
 
 func (x Finding_Severity) Number() protoreflect.EnumNumber {
@@ -1496,7 +1628,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{276, 0}
+	return file_wire_proto_rawDescGZIP(), []int{283, 0}
 }
 
 // Version is protocol.Version.
@@ -2008,7 +2140,9 @@ type BlockNode struct {
 	// Why it does not answer that leader, and what helps; empty if the leader does not know.
 	WhySilent string `protobuf:"bytes,16,opt,name=why_silent,json=whySilent,proto3" json:"why_silent,omitempty"`
 	// How many of its data folders share a file system with another one, by its own word.
-	SharedDisks   uint32 `protobuf:"varint,17,opt,name=shared_disks,json=sharedDisks,proto3" json:"shared_disks,omitempty"`
+	SharedDisks uint32 `protobuf:"varint,17,opt,name=shared_disks,json=sharedDisks,proto3" json:"shared_disks,omitempty"`
+	// As in BlockserverStatus, by the last answer to that leader.
+	MakesPieces   bool `protobuf:"varint,100,opt,name=makes_pieces,json=makesPieces,proto3" json:"makes_pieces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2160,6 +2294,13 @@ func (x *BlockNode) GetSharedDisks() uint32 {
 		return x.SharedDisks
 	}
 	return 0
+}
+
+func (x *BlockNode) GetMakesPieces() bool {
+	if x != nil {
+		return x.MakesPieces
+	}
+	return false
 }
 
 // Scrub tells how far a disk or a node has come with verifying its block files.
@@ -6748,7 +6889,9 @@ type ObjectInfo struct {
 	// Only in the answer to a lookup.
 	Lock *ObjectLock `protobuf:"bytes,50,opt,name=lock,proto3" json:"lock,omitempty"`
 	// It came from another store, with its id and its date.
-	Imported      bool `protobuf:"varint,70,opt,name=imported,proto3" json:"imported,omitempty"`
+	Imported bool `protobuf:"varint,70,opt,name=imported,proto3" json:"imported,omitempty"`
+	// The protocol.Code that the object asks for; redundancy is 0 then.
+	Code          uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6923,11 +7066,20 @@ func (x *ObjectInfo) GetImported() bool {
 	return false
 }
 
+func (x *ObjectInfo) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
 type Copy struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Block         uint32                 `protobuf:"varint,1,opt,name=block,proto3" json:"block,omitempty"`
-	Node          uint32                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`
-	Trusted       bool                   `protobuf:"varint,3,opt,name=trusted,proto3" json:"trusted,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Block   uint32                 `protobuf:"varint,1,opt,name=block,proto3" json:"block,omitempty"`
+	Node    uint32                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`
+	Trusted bool                   `protobuf:"varint,3,opt,name=trusted,proto3" json:"trusted,omitempty"`
+	// The node has no copy, but computes the block from its stripe. It is never trusted.
+	StandIn       bool `protobuf:"varint,100,opt,name=stand_in,json=standIn,proto3" json:"stand_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6979,6 +7131,13 @@ func (x *Copy) GetNode() uint32 {
 func (x *Copy) GetTrusted() bool {
 	if x != nil {
 		return x.Trusted
+	}
+	return false
+}
+
+func (x *Copy) GetStandIn() bool {
+	if x != nil {
+		return x.StandIn
 	}
 	return false
 }
@@ -8386,8 +8545,16 @@ type BlockInfoAnswer struct {
 	// [r] counts the references that ask for r copies, [0] those that ask for the
 	// cluster's default. Empty if all ask for the default.
 	ReferencesByRedundancy []uint64 `protobuf:"varint,13,rep,packed,name=references_by_redundancy,json=referencesByRedundancy,proto3" json:"references_by_redundancy,omitempty"`
-	unknownFields          protoimpl.UnknownFields
-	sizeCache              protoimpl.SizeCache
+	// The protocol.Code that the block should have; 0: none.
+	Code uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
+	// At most two, the older one first.
+	Stripes []*StripeInfo `protobuf:"bytes,101,rep,name=stripes,proto3" json:"stripes,omitempty"`
+	// How many nodes must be lost before the block is: its trusted copies, or more by a stripe.
+	Strength uint32 `protobuf:"varint,102,opt,name=strength,proto3" json:"strength,omitempty"`
+	// As in Copy.
+	StandIns      []uint32 `protobuf:"varint,103,rep,packed,name=stand_ins,json=standIns,proto3" json:"stand_ins,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BlockInfoAnswer) Reset() {
@@ -8507,6 +8674,34 @@ func (x *BlockInfoAnswer) GetRedundancy() uint32 {
 func (x *BlockInfoAnswer) GetReferencesByRedundancy() []uint64 {
 	if x != nil {
 		return x.ReferencesByRedundancy
+	}
+	return nil
+}
+
+func (x *BlockInfoAnswer) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *BlockInfoAnswer) GetStripes() []*StripeInfo {
+	if x != nil {
+		return x.Stripes
+	}
+	return nil
+}
+
+func (x *BlockInfoAnswer) GetStrength() uint32 {
+	if x != nil {
+		return x.Strength
+	}
+	return 0
+}
+
+func (x *BlockInfoAnswer) GetStandIns() []uint32 {
+	if x != nil {
+		return x.StandIns
 	}
 	return nil
 }
@@ -9513,8 +9708,28 @@ type Counters struct {
 	SnapshotObjects      uint64 `protobuf:"varint,80,opt,name=snapshot_objects,json=snapshotObjects,proto3" json:"snapshot_objects,omitempty"`
 	SnapshotLogicalBytes uint64 `protobuf:"varint,81,opt,name=snapshot_logical_bytes,json=snapshotLogicalBytes,proto3" json:"snapshot_logical_bytes,omitempty"`
 	SnapshotInlineBytes  uint64 `protobuf:"varint,82,opt,name=snapshot_inline_bytes,json=snapshotInlineBytes,proto3" json:"snapshot_inline_bytes,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// Data blocks that rely on a sealed stripe, one copy each.
+	CodedBlocks      uint64 `protobuf:"varint,100,opt,name=coded_blocks,json=codedBlocks,proto3" json:"coded_blocks,omitempty"`
+	CodedStoredBytes uint64 `protobuf:"varint,101,opt,name=coded_stored_bytes,json=codedStoredBytes,proto3" json:"coded_stored_bytes,omitempty"`
+	// Blocks that wait for a stripe of their code, or for its seal.
+	WaitingBlocks      uint64 `protobuf:"varint,102,opt,name=waiting_blocks,json=waitingBlocks,proto3" json:"waiting_blocks,omitempty"`
+	WaitingStoredBytes uint64 `protobuf:"varint,103,opt,name=waiting_stored_bytes,json=waitingStoredBytes,proto3" json:"waiting_stored_bytes,omitempty"`
+	// Data blocks that no object uses, and that only a stripe keeps. They count as live, and so does parity.
+	SpentBlocks       uint64 `protobuf:"varint,104,opt,name=spent_blocks,json=spentBlocks,proto3" json:"spent_blocks,omitempty"`
+	SpentStoredBytes  uint64 `protobuf:"varint,105,opt,name=spent_stored_bytes,json=spentStoredBytes,proto3" json:"spent_stored_bytes,omitempty"`
+	ParityBlocks      uint64 `protobuf:"varint,106,opt,name=parity_blocks,json=parityBlocks,proto3" json:"parity_blocks,omitempty"`
+	ParityStoredBytes uint64 `protobuf:"varint,107,opt,name=parity_stored_bytes,json=parityStoredBytes,proto3" json:"parity_stored_bytes,omitempty"`
+	// Stored bytes over all counted copies of coded, spent and parity blocks.
+	StripedCopiesBytes uint64 `protobuf:"varint,108,opt,name=striped_copies_bytes,json=stripedCopiesBytes,proto3" json:"striped_copies_bytes,omitempty"`
+	FormingStripes     uint64 `protobuf:"varint,109,opt,name=forming_stripes,json=formingStripes,proto3" json:"forming_stripes,omitempty"`
+	SealedStripes      uint64 `protobuf:"varint,110,opt,name=sealed_stripes,json=sealedStripes,proto3" json:"sealed_stripes,omitempty"`
+	EndingStripes      uint64 `protobuf:"varint,111,opt,name=ending_stripes,json=endingStripes,proto3" json:"ending_stripes,omitempty"`
+	// [n] counts the sealed and ending stripes that lack n pieces, and those of strength n. Neither list
+	// ends with a zero. Coded blocks are not in referenced_by_copies.
+	StripesByLack     []uint64 `protobuf:"varint,112,rep,packed,name=stripes_by_lack,json=stripesByLack,proto3" json:"stripes_by_lack,omitempty"`
+	StripesByStrength []uint64 `protobuf:"varint,113,rep,packed,name=stripes_by_strength,json=stripesByStrength,proto3" json:"stripes_by_strength,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Counters) Reset() {
@@ -9799,6 +10014,104 @@ func (x *Counters) GetSnapshotInlineBytes() uint64 {
 	return 0
 }
 
+func (x *Counters) GetCodedBlocks() uint64 {
+	if x != nil {
+		return x.CodedBlocks
+	}
+	return 0
+}
+
+func (x *Counters) GetCodedStoredBytes() uint64 {
+	if x != nil {
+		return x.CodedStoredBytes
+	}
+	return 0
+}
+
+func (x *Counters) GetWaitingBlocks() uint64 {
+	if x != nil {
+		return x.WaitingBlocks
+	}
+	return 0
+}
+
+func (x *Counters) GetWaitingStoredBytes() uint64 {
+	if x != nil {
+		return x.WaitingStoredBytes
+	}
+	return 0
+}
+
+func (x *Counters) GetSpentBlocks() uint64 {
+	if x != nil {
+		return x.SpentBlocks
+	}
+	return 0
+}
+
+func (x *Counters) GetSpentStoredBytes() uint64 {
+	if x != nil {
+		return x.SpentStoredBytes
+	}
+	return 0
+}
+
+func (x *Counters) GetParityBlocks() uint64 {
+	if x != nil {
+		return x.ParityBlocks
+	}
+	return 0
+}
+
+func (x *Counters) GetParityStoredBytes() uint64 {
+	if x != nil {
+		return x.ParityStoredBytes
+	}
+	return 0
+}
+
+func (x *Counters) GetStripedCopiesBytes() uint64 {
+	if x != nil {
+		return x.StripedCopiesBytes
+	}
+	return 0
+}
+
+func (x *Counters) GetFormingStripes() uint64 {
+	if x != nil {
+		return x.FormingStripes
+	}
+	return 0
+}
+
+func (x *Counters) GetSealedStripes() uint64 {
+	if x != nil {
+		return x.SealedStripes
+	}
+	return 0
+}
+
+func (x *Counters) GetEndingStripes() uint64 {
+	if x != nil {
+		return x.EndingStripes
+	}
+	return 0
+}
+
+func (x *Counters) GetStripesByLack() []uint64 {
+	if x != nil {
+		return x.StripesByLack
+	}
+	return nil
+}
+
+func (x *Counters) GetStripesByStrength() []uint64 {
+	if x != nil {
+		return x.StripesByStrength
+	}
+	return nil
+}
+
 type MetaMember struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -9962,7 +10275,9 @@ type ClusterStatus struct {
 	// In how many zones the copies of a quorum must lie. 0: zones do not count.
 	QuorumZones uint32 `protobuf:"varint,72,opt,name=quorum_zones,json=quorumZones,proto3" json:"quorum_zones,omitempty"`
 	// Absent if the cluster has never had object lock.
-	Locks         *LockStatus `protobuf:"bytes,50,opt,name=locks,proto3" json:"locks,omitempty"`
+	Locks *LockStatus `protobuf:"bytes,50,opt,name=locks,proto3" json:"locks,omitempty"`
+	// The codes that buckets have asked for, ascending.
+	Codes         []*CodeUse `protobuf:"bytes,100,rep,name=codes,proto3" json:"codes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10193,6 +10508,13 @@ func (x *ClusterStatus) GetLocks() *LockStatus {
 	return nil
 }
 
+func (x *ClusterStatus) GetCodes() []*CodeUse {
+	if x != nil {
+		return x.Codes
+	}
+	return nil
+}
+
 // Ack is a blockserver's acknowledgement of a store, touch or copy.
 type Ack struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -10207,7 +10529,9 @@ type Ack struct {
 	// Proves to the metaservers that the claim is the node's (access.Claimed).
 	Seal []byte `protobuf:"bytes,9,opt,name=seal,proto3" json:"seal,omitempty"`
 	// A pass to read the block, if the sender has none for all blocks.
-	Pass          []byte `protobuf:"bytes,10,opt,name=pass,proto3" json:"pass,omitempty"`
+	Pass []byte `protobuf:"bytes,10,opt,name=pass,proto3" json:"pass,omitempty"`
+	// Only in the answer to an order: the protocol.Form of the file, if the node has just read it.
+	Form          []byte `protobuf:"bytes,100,opt,name=form,proto3" json:"form,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10308,6 +10632,13 @@ func (x *Ack) GetSeal() []byte {
 func (x *Ack) GetPass() []byte {
 	if x != nil {
 		return x.Pass
+	}
+	return nil
+}
+
+func (x *Ack) GetForm() []byte {
+	if x != nil {
+		return x.Form
 	}
 	return nil
 }
@@ -10882,7 +11213,9 @@ type BlockserverStatus struct {
 	// Its claims have seals.
 	SealsClaims bool `protobuf:"varint,9,opt,name=seals_claims,json=sealsClaims,proto3" json:"seals_claims,omitempty"`
 	// As in RegisterRequest.
-	FirstLock     *Version `protobuf:"bytes,50,opt,name=first_lock,json=firstLock,proto3" json:"first_lock,omitempty"`
+	FirstLock *Version `protobuf:"bytes,50,opt,name=first_lock,json=firstLock,proto3" json:"first_lock,omitempty"`
+	// It carries out the orders survey and make, and answers as a stand-in.
+	MakesPieces   bool `protobuf:"varint,100,opt,name=makes_pieces,json=makesPieces,proto3" json:"makes_pieces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10987,6 +11320,13 @@ func (x *BlockserverStatus) GetFirstLock() *Version {
 	return nil
 }
 
+func (x *BlockserverStatus) GetMakesPieces() bool {
+	if x != nil {
+		return x.MakesPieces
+	}
+	return false
+}
+
 // Order is one task for one node.
 type Order struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -11004,7 +11344,12 @@ type Order struct {
 	Trusted bool `protobuf:"varint,6,opt,name=trusted,proto3" json:"trusted,omitempty"`
 	// verify: the incarnation that trusted is about. If the node has started again since,
 	// the copy may be on a disk that has been missing since then.
-	Incarnation   uint64 `protobuf:"varint,7,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Incarnation uint64 `protobuf:"varint,7,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// make, verify: the protocol.Form that the file must have. Empty for parity.
+	Form []byte `protobuf:"bytes,100,opt,name=form,proto3" json:"form,omitempty"`
+	// survey: only the data blocks, with hashes and sources; hash is the first of them. make: all pieces,
+	// or absent if the block must come from sources.
+	Recipe        *Recipe `protobuf:"bytes,101,opt,name=recipe,proto3" json:"recipe,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11086,6 +11431,20 @@ func (x *Order) GetIncarnation() uint64 {
 		return x.Incarnation
 	}
 	return 0
+}
+
+func (x *Order) GetForm() []byte {
+	if x != nil {
+		return x.Form
+	}
+	return nil
+}
+
+func (x *Order) GetRecipe() *Recipe {
+	if x != nil {
+		return x.Recipe
+	}
+	return nil
 }
 
 type OrdersRequest struct {
@@ -11186,8 +11545,10 @@ type OrderAnswer struct {
 	Outcome Outcome                `protobuf:"varint,2,opt,name=outcome,proto3,enum=ashlar.v1.Outcome" json:"outcome,omitempty"`
 	Ack     *Ack                   `protobuf:"bytes,3,opt,name=ack,proto3" json:"ack,omitempty"`
 	// A protocol.Kind, with OUTCOME_FAILED.
-	Kind          uint32 `protobuf:"varint,4,opt,name=kind,proto3" json:"kind,omitempty"`
-	Detail        string `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`
+	Kind   uint32 `protobuf:"varint,4,opt,name=kind,proto3" json:"kind,omitempty"`
+	Detail string `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`
+	// All pieces, without sources.
+	Surveyed      *Recipe `protobuf:"bytes,100,opt,name=surveyed,proto3" json:"surveyed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11255,6 +11616,13 @@ func (x *OrderAnswer) GetDetail() string {
 		return x.Detail
 	}
 	return ""
+}
+
+func (x *OrderAnswer) GetSurveyed() *Recipe {
+	if x != nil {
+		return x.Surveyed
+	}
+	return nil
 }
 
 type OrdersAnswer struct {
@@ -11577,7 +11945,8 @@ func (x *Holder) GetVersionId() string {
 }
 
 // WorkRow is one row of the schedule of background work. Classes: 1 redundancy, 2 move, 3
-// delete (lane is the node), 4 condemn, 5 reap, 6 scrub.
+// delete (lane is the node), 4 condemn, 5 reap, 6 scrub, 9 code, 10 rebuild, 11 recode, 12 seal. In the
+// last three, hash begins with the id of a stripe.
 type WorkRow struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Class    uint32                 `protobuf:"varint,1,opt,name=class,proto3" json:"class,omitempty"`
@@ -11942,11 +12311,14 @@ type WorkSettings struct {
 	AuditKeepRows uint32 `protobuf:"varint,15,opt,name=audit_keep_rows,json=auditKeepRows,proto3" json:"audit_keep_rows,omitempty"`
 	// How long a node must be silent to be down, and until its copies are made again
 	// elsewhere.
-	DownAfterMs   uint64 `protobuf:"varint,20,opt,name=down_after_ms,json=downAfterMs,proto3" json:"down_after_ms,omitempty"`
-	AwayAfterMs   uint64 `protobuf:"varint,21,opt,name=away_after_ms,json=awayAfterMs,proto3" json:"away_after_ms,omitempty"`
-	AutoLayout    bool   `protobuf:"varint,22,opt,name=auto_layout,json=autoLayout,proto3" json:"auto_layout,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	DownAfterMs uint64 `protobuf:"varint,20,opt,name=down_after_ms,json=downAfterMs,proto3" json:"down_after_ms,omitempty"`
+	AwayAfterMs uint64 `protobuf:"varint,21,opt,name=away_after_ms,json=awayAfterMs,proto3" json:"away_after_ms,omitempty"`
+	AutoLayout  bool   `protobuf:"varint,22,opt,name=auto_layout,json=autoLayout,proto3" json:"auto_layout,omitempty"`
+	// How long a block waits before it is coded, and how long a stripe with few spent blocks stays.
+	CodeAfterMs    uint64 `protobuf:"varint,100,opt,name=code_after_ms,json=codeAfterMs,proto3" json:"code_after_ms,omitempty"`
+	RecodeWithinMs uint64 `protobuf:"varint,101,opt,name=recode_within_ms,json=recodeWithinMs,proto3" json:"recode_within_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WorkSettings) Reset() {
@@ -12033,6 +12405,20 @@ func (x *WorkSettings) GetAutoLayout() bool {
 		return x.AutoLayout
 	}
 	return false
+}
+
+func (x *WorkSettings) GetCodeAfterMs() uint64 {
+	if x != nil {
+		return x.CodeAfterMs
+	}
+	return 0
+}
+
+func (x *WorkSettings) GetRecodeWithinMs() uint64 {
+	if x != nil {
+		return x.RecodeWithinMs
+	}
+	return 0
 }
 
 type WorkRetryRequest struct {
@@ -12153,8 +12539,11 @@ type WorkSetRequest struct {
 	DownAfterMs        *uint64 `protobuf:"varint,20,opt,name=down_after_ms,json=downAfterMs,proto3,oneof" json:"down_after_ms,omitempty"`
 	AwayAfterMs        *uint64 `protobuf:"varint,21,opt,name=away_after_ms,json=awayAfterMs,proto3,oneof" json:"away_after_ms,omitempty"`
 	AutoLayout         *bool   `protobuf:"varint,22,opt,name=auto_layout,json=autoLayout,proto3,oneof" json:"auto_layout,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// 0: the default.
+	CodeAfterMs    *uint64 `protobuf:"varint,100,opt,name=code_after_ms,json=codeAfterMs,proto3,oneof" json:"code_after_ms,omitempty"`
+	RecodeWithinMs *uint64 `protobuf:"varint,101,opt,name=recode_within_ms,json=recodeWithinMs,proto3,oneof" json:"recode_within_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WorkSetRequest) Reset() {
@@ -12248,6 +12637,20 @@ func (x *WorkSetRequest) GetAutoLayout() bool {
 		return *x.AutoLayout
 	}
 	return false
+}
+
+func (x *WorkSetRequest) GetCodeAfterMs() uint64 {
+	if x != nil && x.CodeAfterMs != nil {
+		return *x.CodeAfterMs
+	}
+	return 0
+}
+
+func (x *WorkSetRequest) GetRecodeWithinMs() uint64 {
+	if x != nil && x.RecodeWithinMs != nil {
+		return *x.RecodeWithinMs
+	}
+	return 0
 }
 
 type WorkSetAnswer struct {
@@ -12722,6 +13125,508 @@ func (x *WorkWaiting) GetWhy() string {
 	return ""
 }
 
+// Recipe says how the blocks of a stripe follow from each other, and where they are.
+type Recipe struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Random, and never 0.
+	Stripe uint64 `protobuf:"fixed64,1,opt,name=stripe,proto3" json:"stripe,omitempty"`
+	// A protocol.Code.
+	Code uint32 `protobuf:"varint,2,opt,name=code,proto3" json:"code,omitempty"`
+	// The data blocks, and then the parity.
+	Pieces        []*RecipePiece `protobuf:"bytes,3,rep,name=pieces,proto3" json:"pieces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Recipe) Reset() {
+	*x = Recipe{}
+	mi := &file_wire_proto_msgTypes[144]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Recipe) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Recipe) ProtoMessage() {}
+
+func (x *Recipe) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[144]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Recipe.ProtoReflect.Descriptor instead.
+func (*Recipe) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{144}
+}
+
+func (x *Recipe) GetStripe() uint64 {
+	if x != nil {
+		return x.Stripe
+	}
+	return 0
+}
+
+func (x *Recipe) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *Recipe) GetPieces() []*RecipePiece {
+	if x != nil {
+		return x.Pieces
+	}
+	return nil
+}
+
+type RecipePiece struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Hash  []byte                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
+	// The protocol.Form of a data block.
+	Form []byte `protobuf:"bytes,2,opt,name=form,proto3" json:"form,omitempty"`
+	// Of a data block: the length of its frames. Of parity: its plain bytes.
+	Size uint32 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	// Only for parity in the answer to a survey: the length of its frames.
+	StoredSize uint32 `protobuf:"varint,4,opt,name=stored_size,json=storedSize,proto3" json:"stored_size,omitempty"`
+	// Addresses of nodes with a counted copy, that of the piece first. The others may have another form.
+	Sources       []string `protobuf:"bytes,5,rep,name=sources,proto3" json:"sources,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecipePiece) Reset() {
+	*x = RecipePiece{}
+	mi := &file_wire_proto_msgTypes[145]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecipePiece) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecipePiece) ProtoMessage() {}
+
+func (x *RecipePiece) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[145]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecipePiece.ProtoReflect.Descriptor instead.
+func (*RecipePiece) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{145}
+}
+
+func (x *RecipePiece) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *RecipePiece) GetForm() []byte {
+	if x != nil {
+		return x.Form
+	}
+	return nil
+}
+
+func (x *RecipePiece) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *RecipePiece) GetStoredSize() uint32 {
+	if x != nil {
+		return x.StoredSize
+	}
+	return 0
+}
+
+func (x *RecipePiece) GetSources() []string {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+// RecipeRequest comes from a blockserver that is asked for a block which it lacks.
+type RecipeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Hash          []byte                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
+	Level         Level                  `protobuf:"varint,2,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecipeRequest) Reset() {
+	*x = RecipeRequest{}
+	mi := &file_wire_proto_msgTypes[146]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecipeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecipeRequest) ProtoMessage() {}
+
+func (x *RecipeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[146]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecipeRequest.ProtoReflect.Descriptor instead.
+func (*RecipeRequest) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{146}
+}
+
+func (x *RecipeRequest) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *RecipeRequest) GetLevel() Level {
+	if x != nil {
+		return x.Level
+	}
+	return Level_LEVEL_LINEARIZABLE
+}
+
+type RecipeAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Addresses of the nodes with a counted copy of the block, trusted ones first.
+	Sources []string `protobuf:"bytes,1,rep,name=sources,proto3" json:"sources,omitempty"`
+	// One for each stripe of the block, the strongest first. It may have too few sources.
+	Recipes       []*Recipe `protobuf:"bytes,2,rep,name=recipes,proto3" json:"recipes,omitempty"`
+	Version       *Version  `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	PlainSize     uint32    `protobuf:"varint,4,opt,name=plain_size,json=plainSize,proto3" json:"plain_size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecipeAnswer) Reset() {
+	*x = RecipeAnswer{}
+	mi := &file_wire_proto_msgTypes[147]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecipeAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecipeAnswer) ProtoMessage() {}
+
+func (x *RecipeAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[147]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecipeAnswer.ProtoReflect.Descriptor instead.
+func (*RecipeAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{147}
+}
+
+func (x *RecipeAnswer) GetSources() []string {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+func (x *RecipeAnswer) GetRecipes() []*Recipe {
+	if x != nil {
+		return x.Recipes
+	}
+	return nil
+}
+
+func (x *RecipeAnswer) GetVersion() *Version {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+func (x *RecipeAnswer) GetPlainSize() uint32 {
+	if x != nil {
+		return x.PlainSize
+	}
+	return 0
+}
+
+// StripeInfo describes a stripe of a block.
+type StripeInfo struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Stripe    uint64                 `protobuf:"fixed64,1,opt,name=stripe,proto3" json:"stripe,omitempty"`
+	Code      uint32                 `protobuf:"varint,2,opt,name=code,proto3" json:"code,omitempty"`
+	State     StripeState            `protobuf:"varint,3,opt,name=state,proto3,enum=ashlar.v1.StripeState" json:"state,omitempty"`
+	Partition uint32                 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
+	Pieces    []*PieceInfo           `protobuf:"bytes,5,rep,name=pieces,proto3" json:"pieces,omitempty"`
+	// The block's place among the pieces.
+	Position uint32 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"`
+	// The nodes where its pieces belong, and whether each has a trusted one. Not in a list of blocks.
+	Wanted        []uint32 `protobuf:"varint,7,rep,packed,name=wanted,proto3" json:"wanted,omitempty"`
+	Whole         bool     `protobuf:"varint,8,opt,name=whole,proto3" json:"whole,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StripeInfo) Reset() {
+	*x = StripeInfo{}
+	mi := &file_wire_proto_msgTypes[148]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StripeInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StripeInfo) ProtoMessage() {}
+
+func (x *StripeInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[148]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StripeInfo.ProtoReflect.Descriptor instead.
+func (*StripeInfo) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{148}
+}
+
+func (x *StripeInfo) GetStripe() uint64 {
+	if x != nil {
+		return x.Stripe
+	}
+	return 0
+}
+
+func (x *StripeInfo) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *StripeInfo) GetState() StripeState {
+	if x != nil {
+		return x.State
+	}
+	return StripeState_STRIPE_STATE_FORMING
+}
+
+func (x *StripeInfo) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *StripeInfo) GetPieces() []*PieceInfo {
+	if x != nil {
+		return x.Pieces
+	}
+	return nil
+}
+
+func (x *StripeInfo) GetPosition() uint32 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
+func (x *StripeInfo) GetWanted() []uint32 {
+	if x != nil {
+		return x.Wanted
+	}
+	return nil
+}
+
+func (x *StripeInfo) GetWhole() bool {
+	if x != nil {
+		return x.Whole
+	}
+	return false
+}
+
+type PieceInfo struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in RecipePiece.
+	Hash []byte `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
+	Form []byte `protobuf:"bytes,2,opt,name=form,proto3" json:"form,omitempty"`
+	Size uint32 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	// Absent while the piece is missing.
+	Copy          *BlockCopy `protobuf:"bytes,4,opt,name=copy,proto3" json:"copy,omitempty"`
+	Use           PieceUse   `protobuf:"varint,5,opt,name=use,proto3,enum=ashlar.v1.PieceUse" json:"use,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PieceInfo) Reset() {
+	*x = PieceInfo{}
+	mi := &file_wire_proto_msgTypes[149]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PieceInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PieceInfo) ProtoMessage() {}
+
+func (x *PieceInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[149]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PieceInfo.ProtoReflect.Descriptor instead.
+func (*PieceInfo) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{149}
+}
+
+func (x *PieceInfo) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *PieceInfo) GetForm() []byte {
+	if x != nil {
+		return x.Form
+	}
+	return nil
+}
+
+func (x *PieceInfo) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *PieceInfo) GetCopy() *BlockCopy {
+	if x != nil {
+		return x.Copy
+	}
+	return nil
+}
+
+func (x *PieceInfo) GetUse() PieceUse {
+	if x != nil {
+		return x.Use
+	}
+	return PieceUse_PIECE_USE_NEEDED
+}
+
+// CodeUse is a code that a bucket has asked for.
+type CodeUse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Code  uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	// An operator has accepted that its stripes do not survive the loss of a zone.
+	AcceptsZoneLoss bool `protobuf:"varint,2,opt,name=accepts_zone_loss,json=acceptsZoneLoss,proto3" json:"accepts_zone_loss,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *CodeUse) Reset() {
+	*x = CodeUse{}
+	mi := &file_wire_proto_msgTypes[150]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CodeUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CodeUse) ProtoMessage() {}
+
+func (x *CodeUse) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[150]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CodeUse.ProtoReflect.Descriptor instead.
+func (*CodeUse) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{150}
+}
+
+func (x *CodeUse) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *CodeUse) GetAcceptsZoneLoss() bool {
+	if x != nil {
+		return x.AcceptsZoneLoss
+	}
+	return false
+}
+
 // TrashedObject is an object in the trash of its bucket.
 type TrashedObject struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -12738,7 +13643,7 @@ type TrashedObject struct {
 
 func (x *TrashedObject) Reset() {
 	*x = TrashedObject{}
-	mi := &file_wire_proto_msgTypes[144]
+	mi := &file_wire_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12750,7 +13655,7 @@ func (x *TrashedObject) String() string {
 func (*TrashedObject) ProtoMessage() {}
 
 func (x *TrashedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[144]
+	mi := &file_wire_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12763,7 +13668,7 @@ func (x *TrashedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashedObject.ProtoReflect.Descriptor instead.
 func (*TrashedObject) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{144}
+	return file_wire_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *TrashedObject) GetObject() *ObjectInfo {
@@ -12813,7 +13718,7 @@ type UndeleteRequest struct {
 
 func (x *UndeleteRequest) Reset() {
 	*x = UndeleteRequest{}
-	mi := &file_wire_proto_msgTypes[145]
+	mi := &file_wire_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12825,7 +13730,7 @@ func (x *UndeleteRequest) String() string {
 func (*UndeleteRequest) ProtoMessage() {}
 
 func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[145]
+	mi := &file_wire_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12838,7 +13743,7 @@ func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteRequest.ProtoReflect.Descriptor instead.
 func (*UndeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{145}
+	return file_wire_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *UndeleteRequest) GetCall() *Call {
@@ -12899,7 +13804,7 @@ type UndeleteAnswer struct {
 
 func (x *UndeleteAnswer) Reset() {
 	*x = UndeleteAnswer{}
-	mi := &file_wire_proto_msgTypes[146]
+	mi := &file_wire_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12911,7 +13816,7 @@ func (x *UndeleteAnswer) String() string {
 func (*UndeleteAnswer) ProtoMessage() {}
 
 func (x *UndeleteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[146]
+	mi := &file_wire_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12924,7 +13829,7 @@ func (x *UndeleteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteAnswer.ProtoReflect.Descriptor instead.
 func (*UndeleteAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{146}
+	return file_wire_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *UndeleteAnswer) GetVersion() *Version {
@@ -12979,7 +13884,7 @@ type TrashListRequest struct {
 
 func (x *TrashListRequest) Reset() {
 	*x = TrashListRequest{}
-	mi := &file_wire_proto_msgTypes[147]
+	mi := &file_wire_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12991,7 +13896,7 @@ func (x *TrashListRequest) String() string {
 func (*TrashListRequest) ProtoMessage() {}
 
 func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[147]
+	mi := &file_wire_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13004,7 +13909,7 @@ func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListRequest.ProtoReflect.Descriptor instead.
 func (*TrashListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{147}
+	return file_wire_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *TrashListRequest) GetBucket() string {
@@ -13071,7 +13976,7 @@ type TrashListAnswer struct {
 
 func (x *TrashListAnswer) Reset() {
 	*x = TrashListAnswer{}
-	mi := &file_wire_proto_msgTypes[148]
+	mi := &file_wire_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13083,7 +13988,7 @@ func (x *TrashListAnswer) String() string {
 func (*TrashListAnswer) ProtoMessage() {}
 
 func (x *TrashListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[148]
+	mi := &file_wire_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13096,7 +14001,7 @@ func (x *TrashListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListAnswer.ProtoReflect.Descriptor instead.
 func (*TrashListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{148}
+	return file_wire_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *TrashListAnswer) GetObjects() []*TrashedObject {
@@ -13151,7 +14056,7 @@ type TrashEmptyRequest struct {
 
 func (x *TrashEmptyRequest) Reset() {
 	*x = TrashEmptyRequest{}
-	mi := &file_wire_proto_msgTypes[149]
+	mi := &file_wire_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13163,7 +14068,7 @@ func (x *TrashEmptyRequest) String() string {
 func (*TrashEmptyRequest) ProtoMessage() {}
 
 func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[149]
+	mi := &file_wire_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13176,7 +14081,7 @@ func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyRequest.ProtoReflect.Descriptor instead.
 func (*TrashEmptyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{149}
+	return file_wire_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *TrashEmptyRequest) GetBucket() string {
@@ -13229,7 +14134,7 @@ type TrashEmptyAnswer struct {
 
 func (x *TrashEmptyAnswer) Reset() {
 	*x = TrashEmptyAnswer{}
-	mi := &file_wire_proto_msgTypes[150]
+	mi := &file_wire_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13241,7 +14146,7 @@ func (x *TrashEmptyAnswer) String() string {
 func (*TrashEmptyAnswer) ProtoMessage() {}
 
 func (x *TrashEmptyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[150]
+	mi := &file_wire_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13254,7 +14159,7 @@ func (x *TrashEmptyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyAnswer.ProtoReflect.Descriptor instead.
 func (*TrashEmptyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{150}
+	return file_wire_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *TrashEmptyAnswer) GetEmptied() uint32 {
@@ -13309,7 +14214,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_wire_proto_msgTypes[151]
+	mi := &file_wire_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13321,7 +14226,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[151]
+	mi := &file_wire_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13334,7 +14239,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{151}
+	return file_wire_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *Snapshot) GetName() string {
@@ -13385,7 +14290,7 @@ type SnapshotRef struct {
 
 func (x *SnapshotRef) Reset() {
 	*x = SnapshotRef{}
-	mi := &file_wire_proto_msgTypes[152]
+	mi := &file_wire_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13397,7 +14302,7 @@ func (x *SnapshotRef) String() string {
 func (*SnapshotRef) ProtoMessage() {}
 
 func (x *SnapshotRef) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[152]
+	mi := &file_wire_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13410,7 +14315,7 @@ func (x *SnapshotRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRef.ProtoReflect.Descriptor instead.
 func (*SnapshotRef) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{152}
+	return file_wire_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *SnapshotRef) GetBucket() string {
@@ -13449,7 +14354,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_wire_proto_msgTypes[153]
+	mi := &file_wire_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13461,7 +14366,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[153]
+	mi := &file_wire_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13474,7 +14379,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{153}
+	return file_wire_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *SnapshotSchedule) GetEveryMs() uint64 {
@@ -13530,7 +14435,7 @@ type CopyPastRequest struct {
 
 func (x *CopyPastRequest) Reset() {
 	*x = CopyPastRequest{}
-	mi := &file_wire_proto_msgTypes[154]
+	mi := &file_wire_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13542,7 +14447,7 @@ func (x *CopyPastRequest) String() string {
 func (*CopyPastRequest) ProtoMessage() {}
 
 func (x *CopyPastRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[154]
+	mi := &file_wire_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13555,7 +14460,7 @@ func (x *CopyPastRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPastRequest.ProtoReflect.Descriptor instead.
 func (*CopyPastRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{154}
+	return file_wire_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *CopyPastRequest) GetCall() *Call {
@@ -13619,7 +14524,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_wire_proto_msgTypes[155]
+	mi := &file_wire_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13631,7 +14536,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[155]
+	mi := &file_wire_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13644,7 +14549,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{155}
+	return file_wire_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Restore) GetKeepsNew() bool {
@@ -13674,7 +14579,7 @@ type SnapshotCreateRequest struct {
 
 func (x *SnapshotCreateRequest) Reset() {
 	*x = SnapshotCreateRequest{}
-	mi := &file_wire_proto_msgTypes[156]
+	mi := &file_wire_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13686,7 +14591,7 @@ func (x *SnapshotCreateRequest) String() string {
 func (*SnapshotCreateRequest) ProtoMessage() {}
 
 func (x *SnapshotCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[156]
+	mi := &file_wire_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13699,7 +14604,7 @@ func (x *SnapshotCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotCreateRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{156}
+	return file_wire_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *SnapshotCreateRequest) GetCall() *Call {
@@ -13741,7 +14646,7 @@ type SnapshotDeleteRequest struct {
 
 func (x *SnapshotDeleteRequest) Reset() {
 	*x = SnapshotDeleteRequest{}
-	mi := &file_wire_proto_msgTypes[157]
+	mi := &file_wire_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13753,7 +14658,7 @@ func (x *SnapshotDeleteRequest) String() string {
 func (*SnapshotDeleteRequest) ProtoMessage() {}
 
 func (x *SnapshotDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[157]
+	mi := &file_wire_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13766,7 +14671,7 @@ func (x *SnapshotDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotDeleteRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{157}
+	return file_wire_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *SnapshotDeleteRequest) GetCall() *Call {
@@ -13801,7 +14706,7 @@ type SnapshotAnswer struct {
 
 func (x *SnapshotAnswer) Reset() {
 	*x = SnapshotAnswer{}
-	mi := &file_wire_proto_msgTypes[158]
+	mi := &file_wire_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13813,7 +14718,7 @@ func (x *SnapshotAnswer) String() string {
 func (*SnapshotAnswer) ProtoMessage() {}
 
 func (x *SnapshotAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[158]
+	mi := &file_wire_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13826,7 +14731,7 @@ func (x *SnapshotAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAnswer.ProtoReflect.Descriptor instead.
 func (*SnapshotAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{158}
+	return file_wire_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *SnapshotAnswer) GetSnapshot() *Snapshot {
@@ -13856,7 +14761,7 @@ type SnapshotListRequest struct {
 
 func (x *SnapshotListRequest) Reset() {
 	*x = SnapshotListRequest{}
-	mi := &file_wire_proto_msgTypes[159]
+	mi := &file_wire_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13868,7 +14773,7 @@ func (x *SnapshotListRequest) String() string {
 func (*SnapshotListRequest) ProtoMessage() {}
 
 func (x *SnapshotListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[159]
+	mi := &file_wire_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13881,7 +14786,7 @@ func (x *SnapshotListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotListRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{159}
+	return file_wire_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *SnapshotListRequest) GetBucket() string {
@@ -13927,7 +14832,7 @@ type SnapshotListAnswer struct {
 
 func (x *SnapshotListAnswer) Reset() {
 	*x = SnapshotListAnswer{}
-	mi := &file_wire_proto_msgTypes[160]
+	mi := &file_wire_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13939,7 +14844,7 @@ func (x *SnapshotListAnswer) String() string {
 func (*SnapshotListAnswer) ProtoMessage() {}
 
 func (x *SnapshotListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[160]
+	mi := &file_wire_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13952,7 +14857,7 @@ func (x *SnapshotListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotListAnswer.ProtoReflect.Descriptor instead.
 func (*SnapshotListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{160}
+	return file_wire_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *SnapshotListAnswer) GetSnapshots() []*Snapshot {
@@ -13996,7 +14901,7 @@ type PastVersionRequest struct {
 
 func (x *PastVersionRequest) Reset() {
 	*x = PastVersionRequest{}
-	mi := &file_wire_proto_msgTypes[161]
+	mi := &file_wire_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14008,7 +14913,7 @@ func (x *PastVersionRequest) String() string {
 func (*PastVersionRequest) ProtoMessage() {}
 
 func (x *PastVersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[161]
+	mi := &file_wire_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14021,7 +14926,7 @@ func (x *PastVersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastVersionRequest.ProtoReflect.Descriptor instead.
 func (*PastVersionRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{161}
+	return file_wire_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *PastVersionRequest) GetBucket() string {
@@ -14065,7 +14970,7 @@ type PastVersionAnswer struct {
 
 func (x *PastVersionAnswer) Reset() {
 	*x = PastVersionAnswer{}
-	mi := &file_wire_proto_msgTypes[162]
+	mi := &file_wire_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14077,7 +14982,7 @@ func (x *PastVersionAnswer) String() string {
 func (*PastVersionAnswer) ProtoMessage() {}
 
 func (x *PastVersionAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[162]
+	mi := &file_wire_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14090,7 +14995,7 @@ func (x *PastVersionAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastVersionAnswer.ProtoReflect.Descriptor instead.
 func (*PastVersionAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{162}
+	return file_wire_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *PastVersionAnswer) GetAt() *Version {
@@ -14149,13 +15054,15 @@ type BucketInfo struct {
 	// Set if the bucket is read-only, and shows this snapshot.
 	Shows            *SnapshotRef      `protobuf:"bytes,85,opt,name=shows,proto3" json:"shows,omitempty"`
 	SnapshotSchedule *SnapshotSchedule `protobuf:"bytes,86,opt,name=snapshot_schedule,json=snapshotSchedule,proto3" json:"snapshot_schedule,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The protocol.Code of the bucket's new objects; redundancy is 0 then.
+	Code          uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BucketInfo) Reset() {
 	*x = BucketInfo{}
-	mi := &file_wire_proto_msgTypes[163]
+	mi := &file_wire_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14167,7 +15074,7 @@ func (x *BucketInfo) String() string {
 func (*BucketInfo) ProtoMessage() {}
 
 func (x *BucketInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[163]
+	mi := &file_wire_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14180,7 +15087,7 @@ func (x *BucketInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketInfo.ProtoReflect.Descriptor instead.
 func (*BucketInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{163}
+	return file_wire_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *BucketInfo) GetBucket() string {
@@ -14309,6 +15216,13 @@ func (x *BucketInfo) GetSnapshotSchedule() *SnapshotSchedule {
 	return nil
 }
 
+func (x *BucketInfo) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
 // PublicAccessBlock has the four switches of S3 that keep a bucket private.
 type PublicAccessBlock struct {
 	state                 protoimpl.MessageState `protogen:"open.v1"`
@@ -14322,7 +15236,7 @@ type PublicAccessBlock struct {
 
 func (x *PublicAccessBlock) Reset() {
 	*x = PublicAccessBlock{}
-	mi := &file_wire_proto_msgTypes[164]
+	mi := &file_wire_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14334,7 +15248,7 @@ func (x *PublicAccessBlock) String() string {
 func (*PublicAccessBlock) ProtoMessage() {}
 
 func (x *PublicAccessBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[164]
+	mi := &file_wire_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14347,7 +15261,7 @@ func (x *PublicAccessBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublicAccessBlock.ProtoReflect.Descriptor instead.
 func (*PublicAccessBlock) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{164}
+	return file_wire_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *PublicAccessBlock) GetBlockPublicAcls() bool {
@@ -14394,7 +15308,7 @@ type BucketSetting struct {
 
 func (x *BucketSetting) Reset() {
 	*x = BucketSetting{}
-	mi := &file_wire_proto_msgTypes[165]
+	mi := &file_wire_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14406,7 +15320,7 @@ func (x *BucketSetting) String() string {
 func (*BucketSetting) ProtoMessage() {}
 
 func (x *BucketSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[165]
+	mi := &file_wire_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14419,7 +15333,7 @@ func (x *BucketSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetting.ProtoReflect.Descriptor instead.
 func (*BucketSetting) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{165}
+	return file_wire_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *BucketSetting) GetKind() SettingKind {
@@ -14485,7 +15399,7 @@ type BucketChange struct {
 
 func (x *BucketChange) Reset() {
 	*x = BucketChange{}
-	mi := &file_wire_proto_msgTypes[166]
+	mi := &file_wire_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14497,7 +15411,7 @@ func (x *BucketChange) String() string {
 func (*BucketChange) ProtoMessage() {}
 
 func (x *BucketChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[166]
+	mi := &file_wire_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14510,7 +15424,7 @@ func (x *BucketChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChange.ProtoReflect.Descriptor instead.
 func (*BucketChange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{166}
+	return file_wire_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *BucketChange) GetOwner() string {
@@ -14596,7 +15510,7 @@ type BucketCreateRequest struct {
 
 func (x *BucketCreateRequest) Reset() {
 	*x = BucketCreateRequest{}
-	mi := &file_wire_proto_msgTypes[167]
+	mi := &file_wire_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14608,7 +15522,7 @@ func (x *BucketCreateRequest) String() string {
 func (*BucketCreateRequest) ProtoMessage() {}
 
 func (x *BucketCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[167]
+	mi := &file_wire_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14621,7 +15535,7 @@ func (x *BucketCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketCreateRequest.ProtoReflect.Descriptor instead.
 func (*BucketCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{167}
+	return file_wire_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *BucketCreateRequest) GetCall() *Call {
@@ -14660,7 +15574,7 @@ type BucketUpdateRequest struct {
 
 func (x *BucketUpdateRequest) Reset() {
 	*x = BucketUpdateRequest{}
-	mi := &file_wire_proto_msgTypes[168]
+	mi := &file_wire_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14672,7 +15586,7 @@ func (x *BucketUpdateRequest) String() string {
 func (*BucketUpdateRequest) ProtoMessage() {}
 
 func (x *BucketUpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[168]
+	mi := &file_wire_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14685,7 +15599,7 @@ func (x *BucketUpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketUpdateRequest.ProtoReflect.Descriptor instead.
 func (*BucketUpdateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{168}
+	return file_wire_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *BucketUpdateRequest) GetCall() *Call {
@@ -14730,7 +15644,7 @@ type BucketDeleteRequest struct {
 
 func (x *BucketDeleteRequest) Reset() {
 	*x = BucketDeleteRequest{}
-	mi := &file_wire_proto_msgTypes[169]
+	mi := &file_wire_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14742,7 +15656,7 @@ func (x *BucketDeleteRequest) String() string {
 func (*BucketDeleteRequest) ProtoMessage() {}
 
 func (x *BucketDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[169]
+	mi := &file_wire_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14755,7 +15669,7 @@ func (x *BucketDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketDeleteRequest.ProtoReflect.Descriptor instead.
 func (*BucketDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{169}
+	return file_wire_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *BucketDeleteRequest) GetCall() *Call {
@@ -14792,7 +15706,7 @@ type BucketChangeAnswer struct {
 
 func (x *BucketChangeAnswer) Reset() {
 	*x = BucketChangeAnswer{}
-	mi := &file_wire_proto_msgTypes[170]
+	mi := &file_wire_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14804,7 +15718,7 @@ func (x *BucketChangeAnswer) String() string {
 func (*BucketChangeAnswer) ProtoMessage() {}
 
 func (x *BucketChangeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[170]
+	mi := &file_wire_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14817,7 +15731,7 @@ func (x *BucketChangeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChangeAnswer.ProtoReflect.Descriptor instead.
 func (*BucketChangeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{170}
+	return file_wire_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *BucketChangeAnswer) GetBucket() *BucketInfo {
@@ -14855,7 +15769,7 @@ type BucketAdoptRequest struct {
 
 func (x *BucketAdoptRequest) Reset() {
 	*x = BucketAdoptRequest{}
-	mi := &file_wire_proto_msgTypes[171]
+	mi := &file_wire_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14867,7 +15781,7 @@ func (x *BucketAdoptRequest) String() string {
 func (*BucketAdoptRequest) ProtoMessage() {}
 
 func (x *BucketAdoptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[171]
+	mi := &file_wire_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14880,7 +15794,7 @@ func (x *BucketAdoptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketAdoptRequest.ProtoReflect.Descriptor instead.
 func (*BucketAdoptRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{171}
+	return file_wire_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *BucketAdoptRequest) GetBucket() string {
@@ -14920,7 +15834,7 @@ type AdoptItem struct {
 
 func (x *AdoptItem) Reset() {
 	*x = AdoptItem{}
-	mi := &file_wire_proto_msgTypes[172]
+	mi := &file_wire_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14932,7 +15846,7 @@ func (x *AdoptItem) String() string {
 func (*AdoptItem) ProtoMessage() {}
 
 func (x *AdoptItem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[172]
+	mi := &file_wire_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14945,7 +15859,7 @@ func (x *AdoptItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptItem.ProtoReflect.Descriptor instead.
 func (*AdoptItem) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{172}
+	return file_wire_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *AdoptItem) GetSource() string {
@@ -15004,7 +15918,7 @@ type BucketListRequest struct {
 
 func (x *BucketListRequest) Reset() {
 	*x = BucketListRequest{}
-	mi := &file_wire_proto_msgTypes[173]
+	mi := &file_wire_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15016,7 +15930,7 @@ func (x *BucketListRequest) String() string {
 func (*BucketListRequest) ProtoMessage() {}
 
 func (x *BucketListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[173]
+	mi := &file_wire_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15029,7 +15943,7 @@ func (x *BucketListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketListRequest.ProtoReflect.Descriptor instead.
 func (*BucketListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{173}
+	return file_wire_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *BucketListRequest) GetPrefix() string {
@@ -15080,7 +15994,7 @@ type BucketListAnswer struct {
 
 func (x *BucketListAnswer) Reset() {
 	*x = BucketListAnswer{}
-	mi := &file_wire_proto_msgTypes[174]
+	mi := &file_wire_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15092,7 +16006,7 @@ func (x *BucketListAnswer) String() string {
 func (*BucketListAnswer) ProtoMessage() {}
 
 func (x *BucketListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[174]
+	mi := &file_wire_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15105,7 +16019,7 @@ func (x *BucketListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketListAnswer.ProtoReflect.Descriptor instead.
 func (*BucketListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{174}
+	return file_wire_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *BucketListAnswer) GetBuckets() []*BucketInfo {
@@ -15140,7 +16054,7 @@ type Amount struct {
 
 func (x *Amount) Reset() {
 	*x = Amount{}
-	mi := &file_wire_proto_msgTypes[175]
+	mi := &file_wire_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15152,7 +16066,7 @@ func (x *Amount) String() string {
 func (*Amount) ProtoMessage() {}
 
 func (x *Amount) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[175]
+	mi := &file_wire_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15165,7 +16079,7 @@ func (x *Amount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Amount.ProtoReflect.Descriptor instead.
 func (*Amount) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{175}
+	return file_wire_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *Amount) GetObjects() uint64 {
@@ -15206,7 +16120,7 @@ type BucketUsage struct {
 
 func (x *BucketUsage) Reset() {
 	*x = BucketUsage{}
-	mi := &file_wire_proto_msgTypes[176]
+	mi := &file_wire_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15218,7 +16132,7 @@ func (x *BucketUsage) String() string {
 func (*BucketUsage) ProtoMessage() {}
 
 func (x *BucketUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[176]
+	mi := &file_wire_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15231,7 +16145,7 @@ func (x *BucketUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketUsage.ProtoReflect.Descriptor instead.
 func (*BucketUsage) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{176}
+	return file_wire_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *BucketUsage) GetBucket() string {
@@ -15339,7 +16253,7 @@ type FeedEvent struct {
 
 func (x *FeedEvent) Reset() {
 	*x = FeedEvent{}
-	mi := &file_wire_proto_msgTypes[177]
+	mi := &file_wire_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15351,7 +16265,7 @@ func (x *FeedEvent) String() string {
 func (*FeedEvent) ProtoMessage() {}
 
 func (x *FeedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[177]
+	mi := &file_wire_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15364,7 +16278,7 @@ func (x *FeedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedEvent.ProtoReflect.Descriptor instead.
 func (*FeedEvent) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{177}
+	return file_wire_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *FeedEvent) GetVersion() *Version {
@@ -15509,7 +16423,7 @@ type FeedRequest struct {
 
 func (x *FeedRequest) Reset() {
 	*x = FeedRequest{}
-	mi := &file_wire_proto_msgTypes[178]
+	mi := &file_wire_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15521,7 +16435,7 @@ func (x *FeedRequest) String() string {
 func (*FeedRequest) ProtoMessage() {}
 
 func (x *FeedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[178]
+	mi := &file_wire_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15534,7 +16448,7 @@ func (x *FeedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRequest.ProtoReflect.Descriptor instead.
 func (*FeedRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{178}
+	return file_wire_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *FeedRequest) GetBucket() string {
@@ -15585,7 +16499,7 @@ type FeedAnswer struct {
 
 func (x *FeedAnswer) Reset() {
 	*x = FeedAnswer{}
-	mi := &file_wire_proto_msgTypes[179]
+	mi := &file_wire_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15597,7 +16511,7 @@ func (x *FeedAnswer) String() string {
 func (*FeedAnswer) ProtoMessage() {}
 
 func (x *FeedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[179]
+	mi := &file_wire_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15610,7 +16524,7 @@ func (x *FeedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedAnswer.ProtoReflect.Descriptor instead.
 func (*FeedAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{179}
+	return file_wire_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *FeedAnswer) GetEvents() []*FeedEvent {
@@ -15645,7 +16559,7 @@ type FeedGetRequest struct {
 
 func (x *FeedGetRequest) Reset() {
 	*x = FeedGetRequest{}
-	mi := &file_wire_proto_msgTypes[180]
+	mi := &file_wire_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15657,7 +16571,7 @@ func (x *FeedGetRequest) String() string {
 func (*FeedGetRequest) ProtoMessage() {}
 
 func (x *FeedGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[180]
+	mi := &file_wire_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15670,7 +16584,7 @@ func (x *FeedGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedGetRequest.ProtoReflect.Descriptor instead.
 func (*FeedGetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{180}
+	return file_wire_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *FeedGetRequest) GetBucket() string {
@@ -15705,7 +16619,7 @@ type FeedInfo struct {
 
 func (x *FeedInfo) Reset() {
 	*x = FeedInfo{}
-	mi := &file_wire_proto_msgTypes[181]
+	mi := &file_wire_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15717,7 +16631,7 @@ func (x *FeedInfo) String() string {
 func (*FeedInfo) ProtoMessage() {}
 
 func (x *FeedInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[181]
+	mi := &file_wire_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15730,7 +16644,7 @@ func (x *FeedInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedInfo.ProtoReflect.Descriptor instead.
 func (*FeedInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{181}
+	return file_wire_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *FeedInfo) GetBucket() string {
@@ -15805,7 +16719,7 @@ type FeedReader struct {
 
 func (x *FeedReader) Reset() {
 	*x = FeedReader{}
-	mi := &file_wire_proto_msgTypes[182]
+	mi := &file_wire_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15817,7 +16731,7 @@ func (x *FeedReader) String() string {
 func (*FeedReader) ProtoMessage() {}
 
 func (x *FeedReader) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[182]
+	mi := &file_wire_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15830,7 +16744,7 @@ func (x *FeedReader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedReader.ProtoReflect.Descriptor instead.
 func (*FeedReader) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{182}
+	return file_wire_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *FeedReader) GetName() string {
@@ -15877,7 +16791,7 @@ type FeedLag struct {
 
 func (x *FeedLag) Reset() {
 	*x = FeedLag{}
-	mi := &file_wire_proto_msgTypes[183]
+	mi := &file_wire_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15889,7 +16803,7 @@ func (x *FeedLag) String() string {
 func (*FeedLag) ProtoMessage() {}
 
 func (x *FeedLag) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[183]
+	mi := &file_wire_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15902,7 +16816,7 @@ func (x *FeedLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedLag.ProtoReflect.Descriptor instead.
 func (*FeedLag) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{183}
+	return file_wire_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *FeedLag) GetEvents() uint64 {
@@ -15948,7 +16862,7 @@ type FeedReaderRequest struct {
 
 func (x *FeedReaderRequest) Reset() {
 	*x = FeedReaderRequest{}
-	mi := &file_wire_proto_msgTypes[184]
+	mi := &file_wire_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15960,7 +16874,7 @@ func (x *FeedReaderRequest) String() string {
 func (*FeedReaderRequest) ProtoMessage() {}
 
 func (x *FeedReaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[184]
+	mi := &file_wire_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15973,7 +16887,7 @@ func (x *FeedReaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedReaderRequest.ProtoReflect.Descriptor instead.
 func (*FeedReaderRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{184}
+	return file_wire_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *FeedReaderRequest) GetBucket() string {
@@ -16020,7 +16934,7 @@ type FeedReaderAnswer struct {
 
 func (x *FeedReaderAnswer) Reset() {
 	*x = FeedReaderAnswer{}
-	mi := &file_wire_proto_msgTypes[185]
+	mi := &file_wire_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16032,7 +16946,7 @@ func (x *FeedReaderAnswer) String() string {
 func (*FeedReaderAnswer) ProtoMessage() {}
 
 func (x *FeedReaderAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[185]
+	mi := &file_wire_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16045,7 +16959,7 @@ func (x *FeedReaderAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedReaderAnswer.ProtoReflect.Descriptor instead.
 func (*FeedReaderAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{185}
+	return file_wire_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *FeedReaderAnswer) GetVersion() *Version {
@@ -16072,7 +16986,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_wire_proto_msgTypes[186]
+	mi := &file_wire_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16084,7 +16998,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[186]
+	mi := &file_wire_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16097,7 +17011,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{186}
+	return file_wire_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *Webhook) GetName() string {
@@ -16145,7 +17059,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_wire_proto_msgTypes[187]
+	mi := &file_wire_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16157,7 +17071,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[187]
+	mi := &file_wire_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16170,7 +17084,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{187}
+	return file_wire_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *Notifications) GetRules() []*NotificationRule {
@@ -16197,7 +17111,7 @@ type NotificationRule struct {
 
 func (x *NotificationRule) Reset() {
 	*x = NotificationRule{}
-	mi := &file_wire_proto_msgTypes[188]
+	mi := &file_wire_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16209,7 +17123,7 @@ func (x *NotificationRule) String() string {
 func (*NotificationRule) ProtoMessage() {}
 
 func (x *NotificationRule) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[188]
+	mi := &file_wire_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16222,7 +17136,7 @@ func (x *NotificationRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotificationRule.ProtoReflect.Descriptor instead.
 func (*NotificationRule) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{188}
+	return file_wire_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *NotificationRule) GetId() string {
@@ -16280,7 +17194,7 @@ type WebhookSetRequest struct {
 
 func (x *WebhookSetRequest) Reset() {
 	*x = WebhookSetRequest{}
-	mi := &file_wire_proto_msgTypes[189]
+	mi := &file_wire_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16292,7 +17206,7 @@ func (x *WebhookSetRequest) String() string {
 func (*WebhookSetRequest) ProtoMessage() {}
 
 func (x *WebhookSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[189]
+	mi := &file_wire_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16305,7 +17219,7 @@ func (x *WebhookSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSetRequest.ProtoReflect.Descriptor instead.
 func (*WebhookSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{189}
+	return file_wire_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *WebhookSetRequest) GetWebhook() *Webhook {
@@ -16338,7 +17252,7 @@ type WebhookRemoveRequest struct {
 
 func (x *WebhookRemoveRequest) Reset() {
 	*x = WebhookRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[190]
+	mi := &file_wire_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16350,7 +17264,7 @@ func (x *WebhookRemoveRequest) String() string {
 func (*WebhookRemoveRequest) ProtoMessage() {}
 
 func (x *WebhookRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[190]
+	mi := &file_wire_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16363,7 +17277,7 @@ func (x *WebhookRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRemoveRequest.ProtoReflect.Descriptor instead.
 func (*WebhookRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{190}
+	return file_wire_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *WebhookRemoveRequest) GetName() string {
@@ -16385,7 +17299,7 @@ type WebhookSkipRequest struct {
 
 func (x *WebhookSkipRequest) Reset() {
 	*x = WebhookSkipRequest{}
-	mi := &file_wire_proto_msgTypes[191]
+	mi := &file_wire_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16397,7 +17311,7 @@ func (x *WebhookSkipRequest) String() string {
 func (*WebhookSkipRequest) ProtoMessage() {}
 
 func (x *WebhookSkipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[191]
+	mi := &file_wire_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16410,7 +17324,7 @@ func (x *WebhookSkipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSkipRequest.ProtoReflect.Descriptor instead.
 func (*WebhookSkipRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{191}
+	return file_wire_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *WebhookSkipRequest) GetName() string {
@@ -16446,7 +17360,7 @@ type WebhookChangeAnswer struct {
 
 func (x *WebhookChangeAnswer) Reset() {
 	*x = WebhookChangeAnswer{}
-	mi := &file_wire_proto_msgTypes[192]
+	mi := &file_wire_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16458,7 +17372,7 @@ func (x *WebhookChangeAnswer) String() string {
 func (*WebhookChangeAnswer) ProtoMessage() {}
 
 func (x *WebhookChangeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[192]
+	mi := &file_wire_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16471,7 +17385,7 @@ func (x *WebhookChangeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookChangeAnswer.ProtoReflect.Descriptor instead.
 func (*WebhookChangeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{192}
+	return file_wire_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *WebhookChangeAnswer) GetChanged() bool {
@@ -16503,7 +17417,7 @@ type WebhookListRequest struct {
 
 func (x *WebhookListRequest) Reset() {
 	*x = WebhookListRequest{}
-	mi := &file_wire_proto_msgTypes[193]
+	mi := &file_wire_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16515,7 +17429,7 @@ func (x *WebhookListRequest) String() string {
 func (*WebhookListRequest) ProtoMessage() {}
 
 func (x *WebhookListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[193]
+	mi := &file_wire_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16528,7 +17442,7 @@ func (x *WebhookListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookListRequest.ProtoReflect.Descriptor instead.
 func (*WebhookListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{193}
+	return file_wire_proto_rawDescGZIP(), []int{200}
 }
 
 type WebhookListAnswer struct {
@@ -16541,7 +17455,7 @@ type WebhookListAnswer struct {
 
 func (x *WebhookListAnswer) Reset() {
 	*x = WebhookListAnswer{}
-	mi := &file_wire_proto_msgTypes[194]
+	mi := &file_wire_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16553,7 +17467,7 @@ func (x *WebhookListAnswer) String() string {
 func (*WebhookListAnswer) ProtoMessage() {}
 
 func (x *WebhookListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[194]
+	mi := &file_wire_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16566,7 +17480,7 @@ func (x *WebhookListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookListAnswer.ProtoReflect.Descriptor instead.
 func (*WebhookListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{194}
+	return file_wire_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *WebhookListAnswer) GetWebhooks() []*WebhookInfo {
@@ -16594,7 +17508,7 @@ type WebhookInfo struct {
 
 func (x *WebhookInfo) Reset() {
 	*x = WebhookInfo{}
-	mi := &file_wire_proto_msgTypes[195]
+	mi := &file_wire_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16606,7 +17520,7 @@ func (x *WebhookInfo) String() string {
 func (*WebhookInfo) ProtoMessage() {}
 
 func (x *WebhookInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[195]
+	mi := &file_wire_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16619,7 +17533,7 @@ func (x *WebhookInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookInfo.ProtoReflect.Descriptor instead.
 func (*WebhookInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{195}
+	return file_wire_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *WebhookInfo) GetWebhook() *Webhook {
@@ -16663,7 +17577,7 @@ type DeliveryInfo struct {
 
 func (x *DeliveryInfo) Reset() {
 	*x = DeliveryInfo{}
-	mi := &file_wire_proto_msgTypes[196]
+	mi := &file_wire_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16675,7 +17589,7 @@ func (x *DeliveryInfo) String() string {
 func (*DeliveryInfo) ProtoMessage() {}
 
 func (x *DeliveryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[196]
+	mi := &file_wire_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16688,7 +17602,7 @@ func (x *DeliveryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliveryInfo.ProtoReflect.Descriptor instead.
 func (*DeliveryInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{196}
+	return file_wire_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *DeliveryInfo) GetBucket() string {
@@ -16751,7 +17665,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_wire_proto_msgTypes[197]
+	mi := &file_wire_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16763,7 +17677,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[197]
+	mi := &file_wire_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16776,7 +17690,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{197}
+	return file_wire_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *UsageRequest) GetBucket() string {
@@ -16815,7 +17729,7 @@ type UsageAnswer struct {
 
 func (x *UsageAnswer) Reset() {
 	*x = UsageAnswer{}
-	mi := &file_wire_proto_msgTypes[198]
+	mi := &file_wire_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16827,7 +17741,7 @@ func (x *UsageAnswer) String() string {
 func (*UsageAnswer) ProtoMessage() {}
 
 func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[198]
+	mi := &file_wire_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16840,7 +17754,7 @@ func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageAnswer.ProtoReflect.Descriptor instead.
 func (*UsageAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{198}
+	return file_wire_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *UsageAnswer) GetBuckets() []*BucketUsage {
@@ -16883,7 +17797,7 @@ type QuotaCheckRequest struct {
 
 func (x *QuotaCheckRequest) Reset() {
 	*x = QuotaCheckRequest{}
-	mi := &file_wire_proto_msgTypes[199]
+	mi := &file_wire_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16895,7 +17809,7 @@ func (x *QuotaCheckRequest) String() string {
 func (*QuotaCheckRequest) ProtoMessage() {}
 
 func (x *QuotaCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[199]
+	mi := &file_wire_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16908,7 +17822,7 @@ func (x *QuotaCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaCheckRequest.ProtoReflect.Descriptor instead.
 func (*QuotaCheckRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{199}
+	return file_wire_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *QuotaCheckRequest) GetBucket() string {
@@ -16941,7 +17855,7 @@ type QuotaCheckAnswer struct {
 
 func (x *QuotaCheckAnswer) Reset() {
 	*x = QuotaCheckAnswer{}
-	mi := &file_wire_proto_msgTypes[200]
+	mi := &file_wire_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16953,7 +17867,7 @@ func (x *QuotaCheckAnswer) String() string {
 func (*QuotaCheckAnswer) ProtoMessage() {}
 
 func (x *QuotaCheckAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[200]
+	mi := &file_wire_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16966,7 +17880,7 @@ func (x *QuotaCheckAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaCheckAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaCheckAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{200}
+	return file_wire_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *QuotaCheckAnswer) GetVersion() *Version {
@@ -16983,14 +17897,20 @@ type BucketSetRequest struct {
 	TrashKeepMs *uint64 `protobuf:"varint,2,opt,name=trash_keep_ms,json=trashKeepMs,proto3,oneof" json:"trash_keep_ms,omitempty"`
 	Redundancy  *uint32 `protobuf:"varint,4,opt,name=redundancy,proto3,oneof" json:"redundancy,omitempty"`
 	// Change the settings only if they have this version; absent: always.
-	IfVersion     *Version `protobuf:"bytes,3,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
+	IfVersion *Version `protobuf:"bytes,3,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
+	// A protocol.Code; 0 ends it. A code ends the bucket's own redundancy, and a redundancy its code.
+	Code *uint32 `protobuf:"varint,100,opt,name=code,proto3,oneof" json:"code,omitempty"`
+	// Allow a code that does not survive the loss of a zone.
+	AcceptZoneLoss bool `protobuf:"varint,101,opt,name=accept_zone_loss,json=acceptZoneLoss,proto3" json:"accept_zone_loss,omitempty"`
+	// In place of code: the cheapest one that survives as much as the bucket's copies.
+	AutoCode      bool `protobuf:"varint,102,opt,name=auto_code,json=autoCode,proto3" json:"auto_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BucketSetRequest) Reset() {
 	*x = BucketSetRequest{}
-	mi := &file_wire_proto_msgTypes[201]
+	mi := &file_wire_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17002,7 +17922,7 @@ func (x *BucketSetRequest) String() string {
 func (*BucketSetRequest) ProtoMessage() {}
 
 func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[201]
+	mi := &file_wire_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17015,7 +17935,7 @@ func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetRequest.ProtoReflect.Descriptor instead.
 func (*BucketSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{201}
+	return file_wire_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *BucketSetRequest) GetBucket() string {
@@ -17046,6 +17966,27 @@ func (x *BucketSetRequest) GetIfVersion() *Version {
 	return nil
 }
 
+func (x *BucketSetRequest) GetCode() uint32 {
+	if x != nil && x.Code != nil {
+		return *x.Code
+	}
+	return 0
+}
+
+func (x *BucketSetRequest) GetAcceptZoneLoss() bool {
+	if x != nil {
+		return x.AcceptZoneLoss
+	}
+	return false
+}
+
+func (x *BucketSetRequest) GetAutoCode() bool {
+	if x != nil {
+		return x.AutoCode
+	}
+	return false
+}
+
 type BucketSetAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bucket        *BucketInfo            `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
@@ -17056,7 +17997,7 @@ type BucketSetAnswer struct {
 
 func (x *BucketSetAnswer) Reset() {
 	*x = BucketSetAnswer{}
-	mi := &file_wire_proto_msgTypes[202]
+	mi := &file_wire_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17068,7 +18009,7 @@ func (x *BucketSetAnswer) String() string {
 func (*BucketSetAnswer) ProtoMessage() {}
 
 func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[202]
+	mi := &file_wire_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17081,7 +18022,7 @@ func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{202}
+	return file_wire_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *BucketSetAnswer) GetBucket() *BucketInfo {
@@ -17111,7 +18052,7 @@ type BucketGetRequest struct {
 
 func (x *BucketGetRequest) Reset() {
 	*x = BucketGetRequest{}
-	mi := &file_wire_proto_msgTypes[203]
+	mi := &file_wire_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17123,7 +18064,7 @@ func (x *BucketGetRequest) String() string {
 func (*BucketGetRequest) ProtoMessage() {}
 
 func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[203]
+	mi := &file_wire_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17136,7 +18077,7 @@ func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetRequest.ProtoReflect.Descriptor instead.
 func (*BucketGetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{203}
+	return file_wire_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *BucketGetRequest) GetBucket() string {
@@ -17179,7 +18120,7 @@ type BucketGetAnswer struct {
 
 func (x *BucketGetAnswer) Reset() {
 	*x = BucketGetAnswer{}
-	mi := &file_wire_proto_msgTypes[204]
+	mi := &file_wire_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17191,7 +18132,7 @@ func (x *BucketGetAnswer) String() string {
 func (*BucketGetAnswer) ProtoMessage() {}
 
 func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[204]
+	mi := &file_wire_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17204,7 +18145,7 @@ func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketGetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{204}
+	return file_wire_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *BucketGetAnswer) GetBucket() *BucketInfo {
@@ -17241,7 +18182,7 @@ type DeletePrefixRequest struct {
 
 func (x *DeletePrefixRequest) Reset() {
 	*x = DeletePrefixRequest{}
-	mi := &file_wire_proto_msgTypes[205]
+	mi := &file_wire_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17253,7 +18194,7 @@ func (x *DeletePrefixRequest) String() string {
 func (*DeletePrefixRequest) ProtoMessage() {}
 
 func (x *DeletePrefixRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[205]
+	mi := &file_wire_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17266,7 +18207,7 @@ func (x *DeletePrefixRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePrefixRequest.ProtoReflect.Descriptor instead.
 func (*DeletePrefixRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{205}
+	return file_wire_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *DeletePrefixRequest) GetCall() *Call {
@@ -17300,7 +18241,7 @@ type DeletePrefixAnswer struct {
 
 func (x *DeletePrefixAnswer) Reset() {
 	*x = DeletePrefixAnswer{}
-	mi := &file_wire_proto_msgTypes[206]
+	mi := &file_wire_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17312,7 +18253,7 @@ func (x *DeletePrefixAnswer) String() string {
 func (*DeletePrefixAnswer) ProtoMessage() {}
 
 func (x *DeletePrefixAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[206]
+	mi := &file_wire_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17325,7 +18266,7 @@ func (x *DeletePrefixAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePrefixAnswer.ProtoReflect.Descriptor instead.
 func (*DeletePrefixAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{206}
+	return file_wire_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *DeletePrefixAnswer) GetJob() *Version {
@@ -17351,7 +18292,7 @@ type CopyPrefixRequest struct {
 
 func (x *CopyPrefixRequest) Reset() {
 	*x = CopyPrefixRequest{}
-	mi := &file_wire_proto_msgTypes[207]
+	mi := &file_wire_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17363,7 +18304,7 @@ func (x *CopyPrefixRequest) String() string {
 func (*CopyPrefixRequest) ProtoMessage() {}
 
 func (x *CopyPrefixRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[207]
+	mi := &file_wire_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17376,7 +18317,7 @@ func (x *CopyPrefixRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPrefixRequest.ProtoReflect.Descriptor instead.
 func (*CopyPrefixRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{207}
+	return file_wire_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *CopyPrefixRequest) GetCall() *Call {
@@ -17431,7 +18372,7 @@ type CopyPrefixAnswer struct {
 
 func (x *CopyPrefixAnswer) Reset() {
 	*x = CopyPrefixAnswer{}
-	mi := &file_wire_proto_msgTypes[208]
+	mi := &file_wire_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17443,7 +18384,7 @@ func (x *CopyPrefixAnswer) String() string {
 func (*CopyPrefixAnswer) ProtoMessage() {}
 
 func (x *CopyPrefixAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[208]
+	mi := &file_wire_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17456,7 +18397,7 @@ func (x *CopyPrefixAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPrefixAnswer.ProtoReflect.Descriptor instead.
 func (*CopyPrefixAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{208}
+	return file_wire_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *CopyPrefixAnswer) GetJob() *Version {
@@ -17496,7 +18437,7 @@ type PrefixCopy struct {
 
 func (x *PrefixCopy) Reset() {
 	*x = PrefixCopy{}
-	mi := &file_wire_proto_msgTypes[209]
+	mi := &file_wire_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17508,7 +18449,7 @@ func (x *PrefixCopy) String() string {
 func (*PrefixCopy) ProtoMessage() {}
 
 func (x *PrefixCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[209]
+	mi := &file_wire_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17521,7 +18462,7 @@ func (x *PrefixCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCopy.ProtoReflect.Descriptor instead.
 func (*PrefixCopy) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{209}
+	return file_wire_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *PrefixCopy) GetToBucket() string {
@@ -17629,7 +18570,7 @@ type CopyFailure struct {
 
 func (x *CopyFailure) Reset() {
 	*x = CopyFailure{}
-	mi := &file_wire_proto_msgTypes[210]
+	mi := &file_wire_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17641,7 +18582,7 @@ func (x *CopyFailure) String() string {
 func (*CopyFailure) ProtoMessage() {}
 
 func (x *CopyFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[210]
+	mi := &file_wire_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17654,7 +18595,7 @@ func (x *CopyFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFailure.ProtoReflect.Descriptor instead.
 func (*CopyFailure) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{210}
+	return file_wire_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *CopyFailure) GetName() string {
@@ -17685,7 +18626,7 @@ type PrefixListRequest struct {
 
 func (x *PrefixListRequest) Reset() {
 	*x = PrefixListRequest{}
-	mi := &file_wire_proto_msgTypes[211]
+	mi := &file_wire_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17697,7 +18638,7 @@ func (x *PrefixListRequest) String() string {
 func (*PrefixListRequest) ProtoMessage() {}
 
 func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[211]
+	mi := &file_wire_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17710,7 +18651,7 @@ func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListRequest.ProtoReflect.Descriptor instead.
 func (*PrefixListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{211}
+	return file_wire_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *PrefixListRequest) GetEnded() bool {
@@ -17764,7 +18705,7 @@ type PrefixJobInfo struct {
 
 func (x *PrefixJobInfo) Reset() {
 	*x = PrefixJobInfo{}
-	mi := &file_wire_proto_msgTypes[212]
+	mi := &file_wire_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17776,7 +18717,7 @@ func (x *PrefixJobInfo) String() string {
 func (*PrefixJobInfo) ProtoMessage() {}
 
 func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[212]
+	mi := &file_wire_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17789,7 +18730,7 @@ func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJobInfo.ProtoReflect.Descriptor instead.
 func (*PrefixJobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{212}
+	return file_wire_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *PrefixJobInfo) GetJob() *Version {
@@ -17901,7 +18842,7 @@ type PrefixListAnswer struct {
 
 func (x *PrefixListAnswer) Reset() {
 	*x = PrefixListAnswer{}
-	mi := &file_wire_proto_msgTypes[213]
+	mi := &file_wire_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17913,7 +18854,7 @@ func (x *PrefixListAnswer) String() string {
 func (*PrefixListAnswer) ProtoMessage() {}
 
 func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[213]
+	mi := &file_wire_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17926,7 +18867,7 @@ func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{213}
+	return file_wire_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *PrefixListAnswer) GetJobs() []*PrefixJobInfo {
@@ -17952,7 +18893,7 @@ type PrefixCancelRequest struct {
 
 func (x *PrefixCancelRequest) Reset() {
 	*x = PrefixCancelRequest{}
-	mi := &file_wire_proto_msgTypes[214]
+	mi := &file_wire_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17964,7 +18905,7 @@ func (x *PrefixCancelRequest) String() string {
 func (*PrefixCancelRequest) ProtoMessage() {}
 
 func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[214]
+	mi := &file_wire_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17977,7 +18918,7 @@ func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelRequest.ProtoReflect.Descriptor instead.
 func (*PrefixCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{214}
+	return file_wire_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *PrefixCancelRequest) GetJob() *Version {
@@ -17996,7 +18937,7 @@ type PrefixCancelAnswer struct {
 
 func (x *PrefixCancelAnswer) Reset() {
 	*x = PrefixCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[215]
+	mi := &file_wire_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18008,7 +18949,7 @@ func (x *PrefixCancelAnswer) String() string {
 func (*PrefixCancelAnswer) ProtoMessage() {}
 
 func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[215]
+	mi := &file_wire_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18021,7 +18962,7 @@ func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{215}
+	return file_wire_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *PrefixCancelAnswer) GetVersion() *Version {
@@ -18097,7 +19038,7 @@ type AuditRow struct {
 
 func (x *AuditRow) Reset() {
 	*x = AuditRow{}
-	mi := &file_wire_proto_msgTypes[216]
+	mi := &file_wire_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18109,7 +19050,7 @@ func (x *AuditRow) String() string {
 func (*AuditRow) ProtoMessage() {}
 
 func (x *AuditRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[216]
+	mi := &file_wire_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18122,7 +19063,7 @@ func (x *AuditRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRow.ProtoReflect.Descriptor instead.
 func (*AuditRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{216}
+	return file_wire_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *AuditRow) GetVersion() *Version {
@@ -18347,7 +19288,7 @@ type AuditSetting struct {
 
 func (x *AuditSetting) Reset() {
 	*x = AuditSetting{}
-	mi := &file_wire_proto_msgTypes[217]
+	mi := &file_wire_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18359,7 +19300,7 @@ func (x *AuditSetting) String() string {
 func (*AuditSetting) ProtoMessage() {}
 
 func (x *AuditSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[217]
+	mi := &file_wire_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18372,7 +19313,7 @@ func (x *AuditSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditSetting.ProtoReflect.Descriptor instead.
 func (*AuditSetting) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{217}
+	return file_wire_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *AuditSetting) GetName() string {
@@ -18415,7 +19356,7 @@ type AuditObject struct {
 
 func (x *AuditObject) Reset() {
 	*x = AuditObject{}
-	mi := &file_wire_proto_msgTypes[218]
+	mi := &file_wire_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18427,7 +19368,7 @@ func (x *AuditObject) String() string {
 func (*AuditObject) ProtoMessage() {}
 
 func (x *AuditObject) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[218]
+	mi := &file_wire_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18440,7 +19381,7 @@ func (x *AuditObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditObject.ProtoReflect.Descriptor instead.
 func (*AuditObject) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{218}
+	return file_wire_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *AuditObject) GetName() string {
@@ -18503,7 +19444,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_wire_proto_msgTypes[219]
+	mi := &file_wire_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18515,7 +19456,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[219]
+	mi := &file_wire_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18528,7 +19469,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{219}
+	return file_wire_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *AuditRequest) GetAfter() *Version {
@@ -18603,7 +19544,7 @@ type AuditAnswer struct {
 
 func (x *AuditAnswer) Reset() {
 	*x = AuditAnswer{}
-	mi := &file_wire_proto_msgTypes[220]
+	mi := &file_wire_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18615,7 +19556,7 @@ func (x *AuditAnswer) String() string {
 func (*AuditAnswer) ProtoMessage() {}
 
 func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[220]
+	mi := &file_wire_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18628,7 +19569,7 @@ func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditAnswer.ProtoReflect.Descriptor instead.
 func (*AuditAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{220}
+	return file_wire_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *AuditAnswer) GetRows() []*AuditRow {
@@ -18688,7 +19629,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_wire_proto_msgTypes[221]
+	mi := &file_wire_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18700,7 +19641,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[221]
+	mi := &file_wire_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18713,7 +19654,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{221}
+	return file_wire_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *Grant) GetVerbs() uint32 {
@@ -18764,7 +19705,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_wire_proto_msgTypes[222]
+	mi := &file_wire_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18776,7 +19717,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[222]
+	mi := &file_wire_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18789,7 +19730,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{222}
+	return file_wire_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *KeyInfo) GetId() string {
@@ -18896,7 +19837,7 @@ type KeyCreateRequest struct {
 
 func (x *KeyCreateRequest) Reset() {
 	*x = KeyCreateRequest{}
-	mi := &file_wire_proto_msgTypes[223]
+	mi := &file_wire_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18908,7 +19849,7 @@ func (x *KeyCreateRequest) String() string {
 func (*KeyCreateRequest) ProtoMessage() {}
 
 func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[223]
+	mi := &file_wire_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18921,7 +19862,7 @@ func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateRequest.ProtoReflect.Descriptor instead.
 func (*KeyCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{223}
+	return file_wire_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *KeyCreateRequest) GetName() string {
@@ -18985,7 +19926,7 @@ type KeyCreateAnswer struct {
 
 func (x *KeyCreateAnswer) Reset() {
 	*x = KeyCreateAnswer{}
-	mi := &file_wire_proto_msgTypes[224]
+	mi := &file_wire_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18997,7 +19938,7 @@ func (x *KeyCreateAnswer) String() string {
 func (*KeyCreateAnswer) ProtoMessage() {}
 
 func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[224]
+	mi := &file_wire_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19010,7 +19951,7 @@ func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCreateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{224}
+	return file_wire_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *KeyCreateAnswer) GetKey() *KeyInfo {
@@ -19064,7 +20005,7 @@ type KeyImportRequest struct {
 
 func (x *KeyImportRequest) Reset() {
 	*x = KeyImportRequest{}
-	mi := &file_wire_proto_msgTypes[225]
+	mi := &file_wire_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19076,7 +20017,7 @@ func (x *KeyImportRequest) String() string {
 func (*KeyImportRequest) ProtoMessage() {}
 
 func (x *KeyImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[225]
+	mi := &file_wire_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19089,7 +20030,7 @@ func (x *KeyImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyImportRequest.ProtoReflect.Descriptor instead.
 func (*KeyImportRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{225}
+	return file_wire_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *KeyImportRequest) GetId() string {
@@ -19190,7 +20131,7 @@ type KeyImportAnswer struct {
 
 func (x *KeyImportAnswer) Reset() {
 	*x = KeyImportAnswer{}
-	mi := &file_wire_proto_msgTypes[226]
+	mi := &file_wire_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19202,7 +20143,7 @@ func (x *KeyImportAnswer) String() string {
 func (*KeyImportAnswer) ProtoMessage() {}
 
 func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[226]
+	mi := &file_wire_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19215,7 +20156,7 @@ func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyImportAnswer.ProtoReflect.Descriptor instead.
 func (*KeyImportAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{226}
+	return file_wire_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *KeyImportAnswer) GetKey() *KeyInfo {
@@ -19260,7 +20201,7 @@ type KeyListRequest struct {
 
 func (x *KeyListRequest) Reset() {
 	*x = KeyListRequest{}
-	mi := &file_wire_proto_msgTypes[227]
+	mi := &file_wire_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19272,7 +20213,7 @@ func (x *KeyListRequest) String() string {
 func (*KeyListRequest) ProtoMessage() {}
 
 func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[227]
+	mi := &file_wire_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19285,7 +20226,7 @@ func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{227}
+	return file_wire_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *KeyListRequest) GetId() string {
@@ -19320,7 +20261,7 @@ type KeyListAnswer struct {
 
 func (x *KeyListAnswer) Reset() {
 	*x = KeyListAnswer{}
-	mi := &file_wire_proto_msgTypes[228]
+	mi := &file_wire_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19332,7 +20273,7 @@ func (x *KeyListAnswer) String() string {
 func (*KeyListAnswer) ProtoMessage() {}
 
 func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[228]
+	mi := &file_wire_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19345,7 +20286,7 @@ func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListAnswer.ProtoReflect.Descriptor instead.
 func (*KeyListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{228}
+	return file_wire_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *KeyListAnswer) GetKeys() []*KeyInfo {
@@ -19386,7 +20327,7 @@ type KeyRotateRequest struct {
 
 func (x *KeyRotateRequest) Reset() {
 	*x = KeyRotateRequest{}
-	mi := &file_wire_proto_msgTypes[229]
+	mi := &file_wire_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19398,7 +20339,7 @@ func (x *KeyRotateRequest) String() string {
 func (*KeyRotateRequest) ProtoMessage() {}
 
 func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[229]
+	mi := &file_wire_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19411,7 +20352,7 @@ func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateRequest.ProtoReflect.Descriptor instead.
 func (*KeyRotateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{229}
+	return file_wire_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *KeyRotateRequest) GetId() string {
@@ -19453,7 +20394,7 @@ type KeyRotateAnswer struct {
 
 func (x *KeyRotateAnswer) Reset() {
 	*x = KeyRotateAnswer{}
-	mi := &file_wire_proto_msgTypes[230]
+	mi := &file_wire_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19465,7 +20406,7 @@ func (x *KeyRotateAnswer) String() string {
 func (*KeyRotateAnswer) ProtoMessage() {}
 
 func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[230]
+	mi := &file_wire_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19478,7 +20419,7 @@ func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRotateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{230}
+	return file_wire_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *KeyRotateAnswer) GetKey() *KeyInfo {
@@ -19517,7 +20458,7 @@ type KeySigningRequest struct {
 
 func (x *KeySigningRequest) Reset() {
 	*x = KeySigningRequest{}
-	mi := &file_wire_proto_msgTypes[231]
+	mi := &file_wire_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19529,7 +20470,7 @@ func (x *KeySigningRequest) String() string {
 func (*KeySigningRequest) ProtoMessage() {}
 
 func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[231]
+	mi := &file_wire_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19542,7 +20483,7 @@ func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningRequest.ProtoReflect.Descriptor instead.
 func (*KeySigningRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{231}
+	return file_wire_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *KeySigningRequest) GetId() string {
@@ -19585,7 +20526,7 @@ type KeySigningAnswer struct {
 
 func (x *KeySigningAnswer) Reset() {
 	*x = KeySigningAnswer{}
-	mi := &file_wire_proto_msgTypes[232]
+	mi := &file_wire_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19597,7 +20538,7 @@ func (x *KeySigningAnswer) String() string {
 func (*KeySigningAnswer) ProtoMessage() {}
 
 func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[232]
+	mi := &file_wire_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19610,7 +20551,7 @@ func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningAnswer.ProtoReflect.Descriptor instead.
 func (*KeySigningAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{232}
+	return file_wire_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *KeySigningAnswer) GetKey() *KeyInfo {
@@ -19652,7 +20593,7 @@ type KeyTicketRequest struct {
 
 func (x *KeyTicketRequest) Reset() {
 	*x = KeyTicketRequest{}
-	mi := &file_wire_proto_msgTypes[233]
+	mi := &file_wire_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19664,7 +20605,7 @@ func (x *KeyTicketRequest) String() string {
 func (*KeyTicketRequest) ProtoMessage() {}
 
 func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[233]
+	mi := &file_wire_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19677,7 +20618,7 @@ func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketRequest.ProtoReflect.Descriptor instead.
 func (*KeyTicketRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{233}
+	return file_wire_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *KeyTicketRequest) GetId() string {
@@ -19733,7 +20674,7 @@ type KeyTicketAnswer struct {
 
 func (x *KeyTicketAnswer) Reset() {
 	*x = KeyTicketAnswer{}
-	mi := &file_wire_proto_msgTypes[234]
+	mi := &file_wire_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19745,7 +20686,7 @@ func (x *KeyTicketAnswer) String() string {
 func (*KeyTicketAnswer) ProtoMessage() {}
 
 func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[234]
+	mi := &file_wire_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19758,7 +20699,7 @@ func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketAnswer.ProtoReflect.Descriptor instead.
 func (*KeyTicketAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{234}
+	return file_wire_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *KeyTicketAnswer) GetOutcome() KeyTicketAnswer_Outcome {
@@ -19820,7 +20761,7 @@ type KeyOwnersRequest struct {
 
 func (x *KeyOwnersRequest) Reset() {
 	*x = KeyOwnersRequest{}
-	mi := &file_wire_proto_msgTypes[235]
+	mi := &file_wire_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19832,7 +20773,7 @@ func (x *KeyOwnersRequest) String() string {
 func (*KeyOwnersRequest) ProtoMessage() {}
 
 func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[235]
+	mi := &file_wire_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19845,7 +20786,7 @@ func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersRequest.ProtoReflect.Descriptor instead.
 func (*KeyOwnersRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{235}
+	return file_wire_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *KeyOwnersRequest) GetOwners() []string {
@@ -19865,7 +20806,7 @@ type KeyOwnersAnswer struct {
 
 func (x *KeyOwnersAnswer) Reset() {
 	*x = KeyOwnersAnswer{}
-	mi := &file_wire_proto_msgTypes[236]
+	mi := &file_wire_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19877,7 +20818,7 @@ func (x *KeyOwnersAnswer) String() string {
 func (*KeyOwnersAnswer) ProtoMessage() {}
 
 func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[236]
+	mi := &file_wire_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19890,7 +20831,7 @@ func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersAnswer.ProtoReflect.Descriptor instead.
 func (*KeyOwnersAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{236}
+	return file_wire_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *KeyOwnersAnswer) GetUnknown() []string {
@@ -19915,7 +20856,7 @@ type KeyVerifyRequest struct {
 
 func (x *KeyVerifyRequest) Reset() {
 	*x = KeyVerifyRequest{}
-	mi := &file_wire_proto_msgTypes[237]
+	mi := &file_wire_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19927,7 +20868,7 @@ func (x *KeyVerifyRequest) String() string {
 func (*KeyVerifyRequest) ProtoMessage() {}
 
 func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[237]
+	mi := &file_wire_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19940,7 +20881,7 @@ func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyRequest.ProtoReflect.Descriptor instead.
 func (*KeyVerifyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{237}
+	return file_wire_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *KeyVerifyRequest) GetId() string {
@@ -19974,7 +20915,7 @@ type KeyVerifyAnswer struct {
 
 func (x *KeyVerifyAnswer) Reset() {
 	*x = KeyVerifyAnswer{}
-	mi := &file_wire_proto_msgTypes[238]
+	mi := &file_wire_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19986,7 +20927,7 @@ func (x *KeyVerifyAnswer) String() string {
 func (*KeyVerifyAnswer) ProtoMessage() {}
 
 func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[238]
+	mi := &file_wire_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19999,7 +20940,7 @@ func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyAnswer.ProtoReflect.Descriptor instead.
 func (*KeyVerifyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{238}
+	return file_wire_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *KeyVerifyAnswer) GetValid() bool {
@@ -20030,7 +20971,7 @@ type KeyCanRequest struct {
 
 func (x *KeyCanRequest) Reset() {
 	*x = KeyCanRequest{}
-	mi := &file_wire_proto_msgTypes[239]
+	mi := &file_wire_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20042,7 +20983,7 @@ func (x *KeyCanRequest) String() string {
 func (*KeyCanRequest) ProtoMessage() {}
 
 func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[239]
+	mi := &file_wire_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20055,7 +20996,7 @@ func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanRequest.ProtoReflect.Descriptor instead.
 func (*KeyCanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{239}
+	return file_wire_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *KeyCanRequest) GetId() string {
@@ -20125,7 +21066,7 @@ type KeyCanAnswer struct {
 
 func (x *KeyCanAnswer) Reset() {
 	*x = KeyCanAnswer{}
-	mi := &file_wire_proto_msgTypes[240]
+	mi := &file_wire_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20137,7 +21078,7 @@ func (x *KeyCanAnswer) String() string {
 func (*KeyCanAnswer) ProtoMessage() {}
 
 func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[240]
+	mi := &file_wire_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20150,7 +21091,7 @@ func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{240}
+	return file_wire_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *KeyCanAnswer) GetAllowed() bool {
@@ -20204,7 +21145,7 @@ type KeyRevokeRequest struct {
 
 func (x *KeyRevokeRequest) Reset() {
 	*x = KeyRevokeRequest{}
-	mi := &file_wire_proto_msgTypes[241]
+	mi := &file_wire_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20216,7 +21157,7 @@ func (x *KeyRevokeRequest) String() string {
 func (*KeyRevokeRequest) ProtoMessage() {}
 
 func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[241]
+	mi := &file_wire_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20229,7 +21170,7 @@ func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeRequest.ProtoReflect.Descriptor instead.
 func (*KeyRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{241}
+	return file_wire_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *KeyRevokeRequest) GetId() string {
@@ -20248,7 +21189,7 @@ type KeyRevokeAnswer struct {
 
 func (x *KeyRevokeAnswer) Reset() {
 	*x = KeyRevokeAnswer{}
-	mi := &file_wire_proto_msgTypes[242]
+	mi := &file_wire_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20260,7 +21201,7 @@ func (x *KeyRevokeAnswer) String() string {
 func (*KeyRevokeAnswer) ProtoMessage() {}
 
 func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[242]
+	mi := &file_wire_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20273,7 +21214,7 @@ func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRevokeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{242}
+	return file_wire_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *KeyRevokeAnswer) GetVersion() *Version {
@@ -20296,7 +21237,7 @@ type NodeChange struct {
 
 func (x *NodeChange) Reset() {
 	*x = NodeChange{}
-	mi := &file_wire_proto_msgTypes[243]
+	mi := &file_wire_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20308,7 +21249,7 @@ func (x *NodeChange) String() string {
 func (*NodeChange) ProtoMessage() {}
 
 func (x *NodeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[243]
+	mi := &file_wire_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20321,7 +21262,7 @@ func (x *NodeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChange.ProtoReflect.Descriptor instead.
 func (*NodeChange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{243}
+	return file_wire_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *NodeChange) GetNode() uint32 {
@@ -20363,7 +21304,7 @@ type NodeListRequest struct {
 
 func (x *NodeListRequest) Reset() {
 	*x = NodeListRequest{}
-	mi := &file_wire_proto_msgTypes[244]
+	mi := &file_wire_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20375,7 +21316,7 @@ func (x *NodeListRequest) String() string {
 func (*NodeListRequest) ProtoMessage() {}
 
 func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[244]
+	mi := &file_wire_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20388,7 +21329,7 @@ func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListRequest.ProtoReflect.Descriptor instead.
 func (*NodeListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{244}
+	return file_wire_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *NodeListRequest) GetLevel() Level {
@@ -20437,7 +21378,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_wire_proto_msgTypes[245]
+	mi := &file_wire_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20449,7 +21390,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[245]
+	mi := &file_wire_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20462,7 +21403,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{245}
+	return file_wire_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *NodeInfo) GetNode() *BlockNode {
@@ -20587,7 +21528,7 @@ type NodeListAnswer struct {
 
 func (x *NodeListAnswer) Reset() {
 	*x = NodeListAnswer{}
-	mi := &file_wire_proto_msgTypes[246]
+	mi := &file_wire_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20599,7 +21540,7 @@ func (x *NodeListAnswer) String() string {
 func (*NodeListAnswer) ProtoMessage() {}
 
 func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[246]
+	mi := &file_wire_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20612,7 +21553,7 @@ func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListAnswer.ProtoReflect.Descriptor instead.
 func (*NodeListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{246}
+	return file_wire_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *NodeListAnswer) GetNodes() []*NodeInfo {
@@ -20641,7 +21582,7 @@ type NodeStopRequest struct {
 
 func (x *NodeStopRequest) Reset() {
 	*x = NodeStopRequest{}
-	mi := &file_wire_proto_msgTypes[247]
+	mi := &file_wire_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20653,7 +21594,7 @@ func (x *NodeStopRequest) String() string {
 func (*NodeStopRequest) ProtoMessage() {}
 
 func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[247]
+	mi := &file_wire_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20666,7 +21607,7 @@ func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopRequest.ProtoReflect.Descriptor instead.
 func (*NodeStopRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{247}
+	return file_wire_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *NodeStopRequest) GetNode() uint32 {
@@ -20699,7 +21640,7 @@ type NodeStopAnswer struct {
 
 func (x *NodeStopAnswer) Reset() {
 	*x = NodeStopAnswer{}
-	mi := &file_wire_proto_msgTypes[248]
+	mi := &file_wire_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20711,7 +21652,7 @@ func (x *NodeStopAnswer) String() string {
 func (*NodeStopAnswer) ProtoMessage() {}
 
 func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[248]
+	mi := &file_wire_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20724,7 +21665,7 @@ func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopAnswer.ProtoReflect.Descriptor instead.
 func (*NodeStopAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{248}
+	return file_wire_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *NodeStopAnswer) GetMayStop() bool {
@@ -20775,7 +21716,7 @@ type NodeSetRequest struct {
 
 func (x *NodeSetRequest) Reset() {
 	*x = NodeSetRequest{}
-	mi := &file_wire_proto_msgTypes[249]
+	mi := &file_wire_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20787,7 +21728,7 @@ func (x *NodeSetRequest) String() string {
 func (*NodeSetRequest) ProtoMessage() {}
 
 func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[249]
+	mi := &file_wire_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20800,7 +21741,7 @@ func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetRequest.ProtoReflect.Descriptor instead.
 func (*NodeSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{249}
+	return file_wire_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *NodeSetRequest) GetNode() uint32 {
@@ -20833,7 +21774,7 @@ type NodeSetAnswer struct {
 
 func (x *NodeSetAnswer) Reset() {
 	*x = NodeSetAnswer{}
-	mi := &file_wire_proto_msgTypes[250]
+	mi := &file_wire_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20845,7 +21786,7 @@ func (x *NodeSetAnswer) String() string {
 func (*NodeSetAnswer) ProtoMessage() {}
 
 func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[250]
+	mi := &file_wire_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20858,7 +21799,7 @@ func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetAnswer.ProtoReflect.Descriptor instead.
 func (*NodeSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{250}
+	return file_wire_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *NodeSetAnswer) GetVersion() *Version {
@@ -20878,7 +21819,7 @@ type NodeRemoveRequest struct {
 
 func (x *NodeRemoveRequest) Reset() {
 	*x = NodeRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[251]
+	mi := &file_wire_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20890,7 +21831,7 @@ func (x *NodeRemoveRequest) String() string {
 func (*NodeRemoveRequest) ProtoMessage() {}
 
 func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[251]
+	mi := &file_wire_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20903,7 +21844,7 @@ func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveRequest.ProtoReflect.Descriptor instead.
 func (*NodeRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{251}
+	return file_wire_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *NodeRemoveRequest) GetNode() uint32 {
@@ -20929,7 +21870,7 @@ type NodeRemoveAnswer struct {
 
 func (x *NodeRemoveAnswer) Reset() {
 	*x = NodeRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[252]
+	mi := &file_wire_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20941,7 +21882,7 @@ func (x *NodeRemoveAnswer) String() string {
 func (*NodeRemoveAnswer) ProtoMessage() {}
 
 func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[252]
+	mi := &file_wire_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20954,7 +21895,7 @@ func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*NodeRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{252}
+	return file_wire_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *NodeRemoveAnswer) GetVersion() *Version {
@@ -20974,7 +21915,7 @@ type LayoutPlanRequest struct {
 
 func (x *LayoutPlanRequest) Reset() {
 	*x = LayoutPlanRequest{}
-	mi := &file_wire_proto_msgTypes[253]
+	mi := &file_wire_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20986,7 +21927,7 @@ func (x *LayoutPlanRequest) String() string {
 func (*LayoutPlanRequest) ProtoMessage() {}
 
 func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[253]
+	mi := &file_wire_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20999,7 +21940,7 @@ func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanRequest.ProtoReflect.Descriptor instead.
 func (*LayoutPlanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{253}
+	return file_wire_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *LayoutPlanRequest) GetChanges() []*NodeChange {
@@ -21034,7 +21975,7 @@ type LayoutPlanAnswer struct {
 
 func (x *LayoutPlanAnswer) Reset() {
 	*x = LayoutPlanAnswer{}
-	mi := &file_wire_proto_msgTypes[254]
+	mi := &file_wire_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21046,7 +21987,7 @@ func (x *LayoutPlanAnswer) String() string {
 func (*LayoutPlanAnswer) ProtoMessage() {}
 
 func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[254]
+	mi := &file_wire_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21059,7 +22000,7 @@ func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutPlanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{254}
+	return file_wire_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *LayoutPlanAnswer) GetLayoutVersion() uint64 {
@@ -21162,7 +22103,7 @@ type LayoutShare struct {
 
 func (x *LayoutShare) Reset() {
 	*x = LayoutShare{}
-	mi := &file_wire_proto_msgTypes[255]
+	mi := &file_wire_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21174,7 +22115,7 @@ func (x *LayoutShare) String() string {
 func (*LayoutShare) ProtoMessage() {}
 
 func (x *LayoutShare) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[255]
+	mi := &file_wire_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21187,7 +22128,7 @@ func (x *LayoutShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutShare.ProtoReflect.Descriptor instead.
 func (*LayoutShare) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{255}
+	return file_wire_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *LayoutShare) GetNode() uint32 {
@@ -21252,7 +22193,7 @@ type LayoutApplyRequest struct {
 
 func (x *LayoutApplyRequest) Reset() {
 	*x = LayoutApplyRequest{}
-	mi := &file_wire_proto_msgTypes[256]
+	mi := &file_wire_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21264,7 +22205,7 @@ func (x *LayoutApplyRequest) String() string {
 func (*LayoutApplyRequest) ProtoMessage() {}
 
 func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[256]
+	mi := &file_wire_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21277,7 +22218,7 @@ func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyRequest.ProtoReflect.Descriptor instead.
 func (*LayoutApplyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{256}
+	return file_wire_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *LayoutApplyRequest) GetIfLayoutVersion() uint64 {
@@ -21326,7 +22267,7 @@ type LayoutApplyAnswer struct {
 
 func (x *LayoutApplyAnswer) Reset() {
 	*x = LayoutApplyAnswer{}
-	mi := &file_wire_proto_msgTypes[257]
+	mi := &file_wire_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21338,7 +22279,7 @@ func (x *LayoutApplyAnswer) String() string {
 func (*LayoutApplyAnswer) ProtoMessage() {}
 
 func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[257]
+	mi := &file_wire_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21351,7 +22292,7 @@ func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutApplyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{257}
+	return file_wire_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *LayoutApplyAnswer) GetLayoutVersion() uint64 {
@@ -21383,7 +22324,7 @@ type LayoutHistoryRequest struct {
 
 func (x *LayoutHistoryRequest) Reset() {
 	*x = LayoutHistoryRequest{}
-	mi := &file_wire_proto_msgTypes[258]
+	mi := &file_wire_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21395,7 +22336,7 @@ func (x *LayoutHistoryRequest) String() string {
 func (*LayoutHistoryRequest) ProtoMessage() {}
 
 func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[258]
+	mi := &file_wire_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21408,7 +22349,7 @@ func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryRequest.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{258}
+	return file_wire_proto_rawDescGZIP(), []int{265}
 }
 
 type LayoutHistoryAnswer struct {
@@ -21420,7 +22361,7 @@ type LayoutHistoryAnswer struct {
 
 func (x *LayoutHistoryAnswer) Reset() {
 	*x = LayoutHistoryAnswer{}
-	mi := &file_wire_proto_msgTypes[259]
+	mi := &file_wire_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21432,7 +22373,7 @@ func (x *LayoutHistoryAnswer) String() string {
 func (*LayoutHistoryAnswer) ProtoMessage() {}
 
 func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[259]
+	mi := &file_wire_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21445,7 +22386,7 @@ func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{259}
+	return file_wire_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *LayoutHistoryAnswer) GetLayouts() []*LayoutEvent {
@@ -21472,7 +22413,7 @@ type LayoutEvent struct {
 
 func (x *LayoutEvent) Reset() {
 	*x = LayoutEvent{}
-	mi := &file_wire_proto_msgTypes[260]
+	mi := &file_wire_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21484,7 +22425,7 @@ func (x *LayoutEvent) String() string {
 func (*LayoutEvent) ProtoMessage() {}
 
 func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[260]
+	mi := &file_wire_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21497,7 +22438,7 @@ func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutEvent.ProtoReflect.Descriptor instead.
 func (*LayoutEvent) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{260}
+	return file_wire_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *LayoutEvent) GetLayoutVersion() uint64 {
@@ -21559,7 +22500,7 @@ type JobListRequest struct {
 
 func (x *JobListRequest) Reset() {
 	*x = JobListRequest{}
-	mi := &file_wire_proto_msgTypes[261]
+	mi := &file_wire_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21571,7 +22512,7 @@ func (x *JobListRequest) String() string {
 func (*JobListRequest) ProtoMessage() {}
 
 func (x *JobListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[261]
+	mi := &file_wire_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21584,7 +22525,7 @@ func (x *JobListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListRequest.ProtoReflect.Descriptor instead.
 func (*JobListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{261}
+	return file_wire_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *JobListRequest) GetEnded() bool {
@@ -21621,7 +22562,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_wire_proto_msgTypes[262]
+	mi := &file_wire_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21633,7 +22574,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[262]
+	mi := &file_wire_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21646,7 +22587,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{262}
+	return file_wire_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *JobInfo) GetId() string {
@@ -21757,7 +22698,7 @@ type JobListAnswer struct {
 
 func (x *JobListAnswer) Reset() {
 	*x = JobListAnswer{}
-	mi := &file_wire_proto_msgTypes[263]
+	mi := &file_wire_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21769,7 +22710,7 @@ func (x *JobListAnswer) String() string {
 func (*JobListAnswer) ProtoMessage() {}
 
 func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[263]
+	mi := &file_wire_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21782,7 +22723,7 @@ func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListAnswer.ProtoReflect.Descriptor instead.
 func (*JobListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{263}
+	return file_wire_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *JobListAnswer) GetJobs() []*JobInfo {
@@ -21808,7 +22749,7 @@ type JobCancelRequest struct {
 
 func (x *JobCancelRequest) Reset() {
 	*x = JobCancelRequest{}
-	mi := &file_wire_proto_msgTypes[264]
+	mi := &file_wire_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21820,7 +22761,7 @@ func (x *JobCancelRequest) String() string {
 func (*JobCancelRequest) ProtoMessage() {}
 
 func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[264]
+	mi := &file_wire_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21833,7 +22774,7 @@ func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelRequest.ProtoReflect.Descriptor instead.
 func (*JobCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{264}
+	return file_wire_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *JobCancelRequest) GetId() string {
@@ -21852,7 +22793,7 @@ type JobCancelAnswer struct {
 
 func (x *JobCancelAnswer) Reset() {
 	*x = JobCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[265]
+	mi := &file_wire_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21864,7 +22805,7 @@ func (x *JobCancelAnswer) String() string {
 func (*JobCancelAnswer) ProtoMessage() {}
 
 func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[265]
+	mi := &file_wire_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21877,7 +22818,7 @@ func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelAnswer.ProtoReflect.Descriptor instead.
 func (*JobCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{265}
+	return file_wire_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *JobCancelAnswer) GetVersion() *Version {
@@ -21896,7 +22837,7 @@ type MemberListRequest struct {
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_wire_proto_msgTypes[266]
+	mi := &file_wire_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21908,7 +22849,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[266]
+	mi := &file_wire_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21921,7 +22862,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{266}
+	return file_wire_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *MemberListRequest) GetLevel() Level {
@@ -21946,7 +22887,7 @@ type MemberListAnswer struct {
 
 func (x *MemberListAnswer) Reset() {
 	*x = MemberListAnswer{}
-	mi := &file_wire_proto_msgTypes[267]
+	mi := &file_wire_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21958,7 +22899,7 @@ func (x *MemberListAnswer) String() string {
 func (*MemberListAnswer) ProtoMessage() {}
 
 func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[267]
+	mi := &file_wire_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21971,7 +22912,7 @@ func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListAnswer.ProtoReflect.Descriptor instead.
 func (*MemberListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{267}
+	return file_wire_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *MemberListAnswer) GetMembers() []*MetaMember {
@@ -22008,7 +22949,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[268]
+	mi := &file_wire_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22020,7 +22961,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[268]
+	mi := &file_wire_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22033,7 +22974,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{268}
+	return file_wire_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *MemberRemoveRequest) GetId() string {
@@ -22063,7 +23004,7 @@ type MemberRemoveAnswer struct {
 
 func (x *MemberRemoveAnswer) Reset() {
 	*x = MemberRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[269]
+	mi := &file_wire_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22075,7 +23016,7 @@ func (x *MemberRemoveAnswer) String() string {
 func (*MemberRemoveAnswer) ProtoMessage() {}
 
 func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[269]
+	mi := &file_wire_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22088,7 +23029,7 @@ func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*MemberRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{269}
+	return file_wire_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *MemberRemoveAnswer) GetVoters() uint32 {
@@ -22123,7 +23064,7 @@ type MemberTransferRequest struct {
 
 func (x *MemberTransferRequest) Reset() {
 	*x = MemberTransferRequest{}
-	mi := &file_wire_proto_msgTypes[270]
+	mi := &file_wire_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22135,7 +23076,7 @@ func (x *MemberTransferRequest) String() string {
 func (*MemberTransferRequest) ProtoMessage() {}
 
 func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[270]
+	mi := &file_wire_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22148,7 +23089,7 @@ func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferRequest.ProtoReflect.Descriptor instead.
 func (*MemberTransferRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{270}
+	return file_wire_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *MemberTransferRequest) GetTo() string {
@@ -22169,7 +23110,7 @@ type MemberTransferAnswer struct {
 
 func (x *MemberTransferAnswer) Reset() {
 	*x = MemberTransferAnswer{}
-	mi := &file_wire_proto_msgTypes[271]
+	mi := &file_wire_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22181,7 +23122,7 @@ func (x *MemberTransferAnswer) String() string {
 func (*MemberTransferAnswer) ProtoMessage() {}
 
 func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[271]
+	mi := &file_wire_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22194,7 +23135,7 @@ func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferAnswer.ProtoReflect.Descriptor instead.
 func (*MemberTransferAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{271}
+	return file_wire_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *MemberTransferAnswer) GetFrom() string {
@@ -22221,7 +23162,7 @@ type FindingsRequest struct {
 
 func (x *FindingsRequest) Reset() {
 	*x = FindingsRequest{}
-	mi := &file_wire_proto_msgTypes[272]
+	mi := &file_wire_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22233,7 +23174,7 @@ func (x *FindingsRequest) String() string {
 func (*FindingsRequest) ProtoMessage() {}
 
 func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[272]
+	mi := &file_wire_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22246,7 +23187,7 @@ func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsRequest.ProtoReflect.Descriptor instead.
 func (*FindingsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{272}
+	return file_wire_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *FindingsRequest) GetLevel() Level {
@@ -22273,7 +23214,7 @@ type FindingsAnswer struct {
 
 func (x *FindingsAnswer) Reset() {
 	*x = FindingsAnswer{}
-	mi := &file_wire_proto_msgTypes[273]
+	mi := &file_wire_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22285,7 +23226,7 @@ func (x *FindingsAnswer) String() string {
 func (*FindingsAnswer) ProtoMessage() {}
 
 func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[273]
+	mi := &file_wire_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22298,7 +23239,7 @@ func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsAnswer.ProtoReflect.Descriptor instead.
 func (*FindingsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{273}
+	return file_wire_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *FindingsAnswer) GetFindings() []*Finding {
@@ -22354,7 +23295,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_proto_msgTypes[274]
+	mi := &file_wire_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22366,7 +23307,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[274]
+	mi := &file_wire_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22379,7 +23320,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{274}
+	return file_wire_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *Survival) GetText() string {
@@ -22430,7 +23371,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_proto_msgTypes[275]
+	mi := &file_wire_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22442,7 +23383,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[275]
+	mi := &file_wire_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22455,7 +23396,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{275}
+	return file_wire_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -22494,7 +23435,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_proto_msgTypes[276]
+	mi := &file_wire_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22506,7 +23447,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[276]
+	mi := &file_wire_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22519,7 +23460,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{276}
+	return file_wire_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -22563,7 +23504,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_wire_proto_msgTypes[277]
+	mi := &file_wire_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22575,7 +23516,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[277]
+	mi := &file_wire_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22588,7 +23529,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{277}
+	return file_wire_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *BatchRequest) GetPath() string {
@@ -22615,7 +23556,7 @@ type BatchAnswer struct {
 
 func (x *BatchAnswer) Reset() {
 	*x = BatchAnswer{}
-	mi := &file_wire_proto_msgTypes[278]
+	mi := &file_wire_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22627,7 +23568,7 @@ func (x *BatchAnswer) String() string {
 func (*BatchAnswer) ProtoMessage() {}
 
 func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[278]
+	mi := &file_wire_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22640,7 +23581,7 @@ func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchAnswer.ProtoReflect.Descriptor instead.
 func (*BatchAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{278}
+	return file_wire_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *BatchAnswer) GetOutcomes() []*BatchOutcome {
@@ -22667,7 +23608,7 @@ type BatchOutcome struct {
 
 func (x *BatchOutcome) Reset() {
 	*x = BatchOutcome{}
-	mi := &file_wire_proto_msgTypes[279]
+	mi := &file_wire_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22679,7 +23620,7 @@ func (x *BatchOutcome) String() string {
 func (*BatchOutcome) ProtoMessage() {}
 
 func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[279]
+	mi := &file_wire_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22692,7 +23633,7 @@ func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOutcome.ProtoReflect.Descriptor instead.
 func (*BatchOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{279}
+	return file_wire_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *BatchOutcome) GetAnswer() []byte {
@@ -22788,7 +23729,7 @@ const file_wire_proto_rawDesc = "" +
 	"\afor_key\x18\v \x01(\tR\x06forKey\"H\n" +
 	"\rLayoutRequest\x12&\n" +
 	"\frevoked_mark\x18\x01 \x01(\x04H\x00R\vrevokedMark\x88\x01\x01B\x0f\n" +
-	"\r_revoked_mark\"\xa0\x04\n" +
+	"\r_revoked_mark\"\xc3\x04\n" +
 	"\tBlockNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -22810,7 +23751,8 @@ const file_wire_proto_rawDesc = "" +
 	"\banswered\x18\x0f \x01(\bR\banswered\x12\x1d\n" +
 	"\n" +
 	"why_silent\x18\x10 \x01(\tR\twhySilent\x12!\n" +
-	"\fshared_disks\x18\x11 \x01(\rR\vsharedDisks\"\xa8\x02\n" +
+	"\fshared_disks\x18\x11 \x01(\rR\vsharedDisks\x12!\n" +
+	"\fmakes_pieces\x18d \x01(\bR\vmakesPieces\"\xa8\x02\n" +
 	"\x05Scrub\x12$\n" +
 	"\x0eoldest_unix_ms\x18\x01 \x01(\x03R\foldestUnixMs\x12%\n" +
 	"\x0ewithin_seconds\x18\x02 \x01(\x04R\rwithinSeconds\x12\x16\n" +
@@ -23203,7 +24145,7 @@ const file_wire_proto_rawDesc = "" +
 	"version_id\x18\n" +
 	" \x01(\tR\tversionId\x12\x18\n" +
 	"\amarkers\x18\v \x01(\bR\amarkers\x12\"\n" +
-	"\x02at\x18P \x01(\v2\x12.ashlar.v1.VersionR\x02at\"\xd8\x05\n" +
+	"\x02at\x18P \x01(\v2\x12.ashlar.v1.VersionR\x02at\"\xec\x05\n" +
 	"\n" +
 	"ObjectInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
@@ -23234,11 +24176,13 @@ const file_wire_proto_rawDesc = "" +
 	"noncurrent\x12,\n" +
 	"\x12noncurrent_unix_ms\x18  \x01(\x03R\x10noncurrentUnixMs\x12)\n" +
 	"\x04lock\x182 \x01(\v2\x15.ashlar.v1.ObjectLockR\x04lock\x12\x1a\n" +
-	"\bimported\x18F \x01(\bR\bimported\"J\n" +
+	"\bimported\x18F \x01(\bR\bimported\x12\x12\n" +
+	"\x04code\x18d \x01(\rR\x04code\"e\n" +
 	"\x04Copy\x12\x14\n" +
 	"\x05block\x18\x01 \x01(\rR\x05block\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12\x18\n" +
-	"\atrusted\x18\x03 \x01(\bR\atrusted\"\xca\x02\n" +
+	"\atrusted\x18\x03 \x01(\bR\atrusted\x12\x19\n" +
+	"\bstand_in\x18d \x01(\bR\astandIn\"\xca\x02\n" +
 	"\fLookupAnswer\x12-\n" +
 	"\x06object\x18\x01 \x01(\v2\x15.ashlar.v1.ObjectInfoR\x06object\x12\x16\n" +
 	"\x06inline\x18\x02 \x01(\fR\x06inline\x12)\n" +
@@ -23350,7 +24294,7 @@ const file_wire_proto_rawDesc = "" +
 	"\frows_scanned\x18\x03 \x01(\x04R\vrowsScanned\"N\n" +
 	"\x10BlockInfoRequest\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12&\n" +
-	"\x05level\x18\x02 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xd9\x03\n" +
+	"\x05level\x18\x02 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xd7\x04\n" +
 	"\x0fBlockInfoAnswer\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x14\n" +
 	"\x05phase\x18\x02 \x01(\tR\x05phase\x12\x1e\n" +
@@ -23371,7 +24315,11 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"redundancy\x18\f \x01(\rR\n" +
 	"redundancy\x128\n" +
-	"\x18references_by_redundancy\x18\r \x03(\x04R\x16referencesByRedundancy\"g\n" +
+	"\x18references_by_redundancy\x18\r \x03(\x04R\x16referencesByRedundancy\x12\x12\n" +
+	"\x04code\x18d \x01(\rR\x04code\x12/\n" +
+	"\astripes\x18e \x03(\v2\x15.ashlar.v1.StripeInfoR\astripes\x12\x1a\n" +
+	"\bstrength\x18f \x01(\rR\bstrength\x12\x1b\n" +
+	"\tstand_ins\x18g \x03(\rR\bstandIns\"g\n" +
 	"\tBlockCopy\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x18\n" +
@@ -23433,7 +24381,7 @@ const file_wire_proto_rawDesc = "" +
 	"\twaits_for\x18\x02 \x03(\tR\bwaitsFor\x12\x1a\n" +
 	"\bcomplete\x18\x03 \x01(\bR\bcomplete\">\n" +
 	"\x14ClusterStatusRequest\x12&\n" +
-	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\x84\f\n" +
+	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xd5\x10\n" +
 	"\bCounters\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\x04R\aobjects\x12#\n" +
 	"\rlogical_bytes\x18\x02 \x01(\x04R\flogicalBytes\x12\x1f\n" +
@@ -23477,7 +24425,21 @@ const file_wire_proto_rawDesc = "" +
 	"\x05holds\x18( \x01(\x04R\x05holds\x12)\n" +
 	"\x10snapshot_objects\x18P \x01(\x04R\x0fsnapshotObjects\x124\n" +
 	"\x16snapshot_logical_bytes\x18Q \x01(\x04R\x14snapshotLogicalBytes\x122\n" +
-	"\x15snapshot_inline_bytes\x18R \x01(\x04R\x13snapshotInlineBytes\"\xbb\x02\n" +
+	"\x15snapshot_inline_bytes\x18R \x01(\x04R\x13snapshotInlineBytes\x12!\n" +
+	"\fcoded_blocks\x18d \x01(\x04R\vcodedBlocks\x12,\n" +
+	"\x12coded_stored_bytes\x18e \x01(\x04R\x10codedStoredBytes\x12%\n" +
+	"\x0ewaiting_blocks\x18f \x01(\x04R\rwaitingBlocks\x120\n" +
+	"\x14waiting_stored_bytes\x18g \x01(\x04R\x12waitingStoredBytes\x12!\n" +
+	"\fspent_blocks\x18h \x01(\x04R\vspentBlocks\x12,\n" +
+	"\x12spent_stored_bytes\x18i \x01(\x04R\x10spentStoredBytes\x12#\n" +
+	"\rparity_blocks\x18j \x01(\x04R\fparityBlocks\x12.\n" +
+	"\x13parity_stored_bytes\x18k \x01(\x04R\x11parityStoredBytes\x120\n" +
+	"\x14striped_copies_bytes\x18l \x01(\x04R\x12stripedCopiesBytes\x12'\n" +
+	"\x0fforming_stripes\x18m \x01(\x04R\x0eformingStripes\x12%\n" +
+	"\x0esealed_stripes\x18n \x01(\x04R\rsealedStripes\x12%\n" +
+	"\x0eending_stripes\x18o \x01(\x04R\rendingStripes\x12&\n" +
+	"\x0fstripes_by_lack\x18p \x03(\x04R\rstripesByLack\x12.\n" +
+	"\x13stripes_by_strength\x18q \x03(\x04R\x11stripesByStrength\"\xbb\x02\n" +
 	"\n" +
 	"MetaMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
@@ -23491,7 +24453,7 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"why_silent\x18\t \x01(\tR\twhySilent\x12\x18\n" +
 	"\amachine\x18\n" +
-	" \x01(\tR\amachine\"\xf9\b\n" +
+	" \x01(\tR\amachine\"\xa3\t\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -23527,7 +24489,8 @@ const file_wire_proto_rawDesc = "" +
 	"\vauto_quorum\x18G \x01(\bR\n" +
 	"autoQuorum\x12!\n" +
 	"\fquorum_zones\x18H \x01(\rR\vquorumZones\x12+\n" +
-	"\x05locks\x182 \x01(\v2\x15.ashlar.v1.LockStatusR\x05locks\"\x8b\x02\n" +
+	"\x05locks\x182 \x01(\v2\x15.ashlar.v1.LockStatusR\x05locks\x12(\n" +
+	"\x05codes\x18d \x03(\v2\x12.ashlar.v1.CodeUseR\x05codes\"\x9f\x02\n" +
 	"\x03Ack\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12 \n" +
@@ -23541,7 +24504,8 @@ const file_wire_proto_rawDesc = "" +
 	"storedSize\x12\x12\n" +
 	"\x04seal\x18\t \x01(\fR\x04seal\x12\x12\n" +
 	"\x04pass\x18\n" +
-	" \x01(\fR\x04pass\"h\n" +
+	" \x01(\fR\x04pass\x12\x12\n" +
+	"\x04form\x18d \x01(\fR\x04form\"h\n" +
 	"\fTouchRequest\x12\x16\n" +
 	"\x06hashes\x18\x01 \x01(\fR\x06hashes\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x12\n" +
@@ -23592,7 +24556,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x1f\n" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +
 	"acceptLoss\"\x12\n" +
-	"\x10ForgetDiskAnswer\"\xf0\x02\n" +
+	"\x10ForgetDiskAnswer\"\x93\x03\n" +
 	"\x11BlockserverStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12 \n" +
@@ -23607,7 +24571,8 @@ const file_wire_proto_rawDesc = "" +
 	"free_slots\x18\b \x01(\rR\tfreeSlots\x12!\n" +
 	"\fseals_claims\x18\t \x01(\bR\vsealsClaims\x121\n" +
 	"\n" +
-	"first_lock\x182 \x01(\v2\x12.ashlar.v1.VersionR\tfirstLock\"\xd9\x01\n" +
+	"first_lock\x182 \x01(\v2\x12.ashlar.v1.VersionR\tfirstLock\x12!\n" +
+	"\fmakes_pieces\x18d \x01(\bR\vmakesPieces\"\x98\x02\n" +
 	"\x05Order\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12(\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x14.ashlar.v1.OrderKindR\x04kind\x12\x12\n" +
@@ -23615,7 +24580,9 @@ const file_wire_proto_rawDesc = "" +
 	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x18\n" +
 	"\asources\x18\x05 \x03(\tR\asources\x12\x18\n" +
 	"\atrusted\x18\x06 \x01(\bR\atrusted\x12 \n" +
-	"\vincarnation\x18\a \x01(\x04R\vincarnation\"\xbe\x01\n" +
+	"\vincarnation\x18\a \x01(\x04R\vincarnation\x12\x12\n" +
+	"\x04form\x18d \x01(\fR\x04form\x12)\n" +
+	"\x06recipe\x18e \x01(\v2\x11.ashlar.v1.RecipeR\x06recipe\"\xbe\x01\n" +
 	"\rOrdersRequest\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\rR\n" +
@@ -23624,13 +24591,14 @@ const file_wire_proto_rawDesc = "" +
 	"\x06orders\x18\x03 \x03(\v2\x10.ashlar.v1.OrderR\x06orders\x12\x19\n" +
 	"\bslice_ms\x18\x04 \x01(\rR\asliceMs\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\rR\x04node\x12 \n" +
-	"\vincarnation\x18\x06 \x01(\x04R\vincarnation\"\x99\x01\n" +
+	"\vincarnation\x18\x06 \x01(\x04R\vincarnation\"\xc8\x01\n" +
 	"\vOrderAnswer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12,\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x12.ashlar.v1.OutcomeR\aoutcome\x12 \n" +
 	"\x03ack\x18\x03 \x01(\v2\x0e.ashlar.v1.AckR\x03ack\x12\x12\n" +
 	"\x04kind\x18\x04 \x01(\rR\x04kind\x12\x16\n" +
-	"\x06detail\x18\x05 \x01(\tR\x06detail\"\x95\x01\n" +
+	"\x06detail\x18\x05 \x01(\tR\x06detail\x12-\n" +
+	"\bsurveyed\x18d \x01(\v2\x11.ashlar.v1.RecipeR\bsurveyed\"\x95\x01\n" +
 	"\fOrdersAnswer\x120\n" +
 	"\aanswers\x18\x01 \x03(\v2\x16.ashlar.v1.OrderAnswerR\aanswers\x12\x1d\n" +
 	"\n" +
@@ -23684,7 +24652,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x10WorkBackupAnswer\x12(\n" +
 	"\x05asked\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x05asked\x12*\n" +
 	"\x06backup\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x06backup\x12\x18\n" +
-	"\afailure\x18\x03 \x01(\tR\afailure\"\xba\x02\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\"\x88\x03\n" +
 	"\fWorkSettings\x12%\n" +
 	"\x0epaused_classes\x18\x01 \x01(\rR\rpausedClasses\x12/\n" +
 	"\x13tranquility_percent\x18\x02 \x01(\rR\x12tranquilityPercent\x12\x19\n" +
@@ -23694,13 +24662,15 @@ const file_wire_proto_rawDesc = "" +
 	"\rdown_after_ms\x18\x14 \x01(\x04R\vdownAfterMs\x12\"\n" +
 	"\raway_after_ms\x18\x15 \x01(\x04R\vawayAfterMs\x12\x1f\n" +
 	"\vauto_layout\x18\x16 \x01(\bR\n" +
-	"autoLayout\"R\n" +
+	"autoLayout\x12\"\n" +
+	"\rcode_after_ms\x18d \x01(\x04R\vcodeAfterMs\x12(\n" +
+	"\x10recode_within_ms\x18e \x01(\x04R\x0erecodeWithinMs\"R\n" +
 	"\x10WorkRetryRequest\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\rR\x05class\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\"?\n" +
 	"\x0fWorkRetryAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xe7\x03\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xe6\x04\n" +
 	"\x0eWorkSetRequest\x12\x14\n" +
 	"\x05pause\x18\x01 \x01(\rR\x05pause\x12\x16\n" +
 	"\x06resume\x18\x02 \x01(\rR\x06resume\x124\n" +
@@ -23711,14 +24681,18 @@ const file_wire_proto_rawDesc = "" +
 	"\rdown_after_ms\x18\x14 \x01(\x04H\x04R\vdownAfterMs\x88\x01\x01\x12'\n" +
 	"\raway_after_ms\x18\x15 \x01(\x04H\x05R\vawayAfterMs\x88\x01\x01\x12$\n" +
 	"\vauto_layout\x18\x16 \x01(\bH\x06R\n" +
-	"autoLayout\x88\x01\x01B\x16\n" +
+	"autoLayout\x88\x01\x01\x12'\n" +
+	"\rcode_after_ms\x18d \x01(\x04H\aR\vcodeAfterMs\x88\x01\x01\x12-\n" +
+	"\x10recode_within_ms\x18e \x01(\x04H\bR\x0erecodeWithinMs\x88\x01\x01B\x16\n" +
 	"\x14_tranquility_percentB\v\n" +
 	"\t_grace_msB\x12\n" +
 	"\x10_orders_per_nodeB\x12\n" +
 	"\x10_audit_keep_rowsB\x10\n" +
 	"\x0e_down_after_msB\x10\n" +
 	"\x0e_away_after_msB\x0e\n" +
-	"\f_auto_layout\"r\n" +
+	"\f_auto_layoutB\x10\n" +
+	"\x0e_code_after_msB\x13\n" +
+	"\x11_recode_within_ms\"r\n" +
 	"\rWorkSetAnswer\x123\n" +
 	"\bsettings\x18\x01 \x01(\v2\x17.ashlar.v1.WorkSettingsR\bsettings\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x95\x01\n" +
@@ -23757,7 +24731,46 @@ const file_wire_proto_rawDesc = "" +
 	"\x04lane\x18\x02 \x01(\rR\x04lane\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\rR\x05count\x12\x19\n" +
 	"\bat_least\x18\x04 \x01(\bR\aatLeast\x12\x10\n" +
-	"\x03why\x18\x05 \x01(\tR\x03why\"\xb3\x01\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\"d\n" +
+	"\x06Recipe\x12\x16\n" +
+	"\x06stripe\x18\x01 \x01(\x06R\x06stripe\x12\x12\n" +
+	"\x04code\x18\x02 \x01(\rR\x04code\x12.\n" +
+	"\x06pieces\x18\x03 \x03(\v2\x16.ashlar.v1.RecipePieceR\x06pieces\"\x84\x01\n" +
+	"\vRecipePiece\x12\x12\n" +
+	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x12\n" +
+	"\x04form\x18\x02 \x01(\fR\x04form\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\rR\x04size\x12\x1f\n" +
+	"\vstored_size\x18\x04 \x01(\rR\n" +
+	"storedSize\x12\x18\n" +
+	"\asources\x18\x05 \x03(\tR\asources\"K\n" +
+	"\rRecipeRequest\x12\x12\n" +
+	"\x04hash\x18\x01 \x01(\fR\x04hash\x12&\n" +
+	"\x05level\x18\x02 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xa2\x01\n" +
+	"\fRecipeAnswer\x12\x18\n" +
+	"\asources\x18\x01 \x03(\tR\asources\x12+\n" +
+	"\arecipes\x18\x02 \x03(\v2\x11.ashlar.v1.RecipeR\arecipes\x12,\n" +
+	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1d\n" +
+	"\n" +
+	"plain_size\x18\x04 \x01(\rR\tplainSize\"\xfc\x01\n" +
+	"\n" +
+	"StripeInfo\x12\x16\n" +
+	"\x06stripe\x18\x01 \x01(\x06R\x06stripe\x12\x12\n" +
+	"\x04code\x18\x02 \x01(\rR\x04code\x12,\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x16.ashlar.v1.StripeStateR\x05state\x12\x1c\n" +
+	"\tpartition\x18\x04 \x01(\rR\tpartition\x12,\n" +
+	"\x06pieces\x18\x05 \x03(\v2\x14.ashlar.v1.PieceInfoR\x06pieces\x12\x1a\n" +
+	"\bposition\x18\x06 \x01(\rR\bposition\x12\x16\n" +
+	"\x06wanted\x18\a \x03(\rR\x06wanted\x12\x14\n" +
+	"\x05whole\x18\b \x01(\bR\x05whole\"\x98\x01\n" +
+	"\tPieceInfo\x12\x12\n" +
+	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x12\n" +
+	"\x04form\x18\x02 \x01(\fR\x04form\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\rR\x04size\x12(\n" +
+	"\x04copy\x18\x04 \x01(\v2\x14.ashlar.v1.BlockCopyR\x04copy\x12%\n" +
+	"\x03use\x18\x05 \x01(\x0e2\x13.ashlar.v1.PieceUseR\x03use\"I\n" +
+	"\aCodeUse\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\rR\x04code\x12*\n" +
+	"\x11accepts_zone_loss\x18\x02 \x01(\bR\x0facceptsZoneLoss\"\xb3\x01\n" +
 	"\rTrashedObject\x12-\n" +
 	"\x06object\x18\x01 \x01(\v2\x15.ashlar.v1.ObjectInfoR\x06object\x12+\n" +
 	"\x05cause\x18\x02 \x01(\x0e2\x15.ashlar.v1.TrashCauseR\x05cause\x12&\n" +
@@ -23864,7 +24877,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x11PastVersionAnswer\x12\"\n" +
 	"\x02at\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12,\n" +
-	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xa6\x06\n" +
+	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xba\x06\n" +
 	"\n" +
 	"BucketInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
@@ -23891,7 +24904,8 @@ const file_wire_proto_rawDesc = "" +
 	"objectLock\x12H\n" +
 	"\x11default_retention\x183 \x01(\v2\x1b.ashlar.v1.DefaultRetentionR\x10defaultRetention\x12,\n" +
 	"\x05shows\x18U \x01(\v2\x16.ashlar.v1.SnapshotRefR\x05shows\x12H\n" +
-	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\"\xd5\x01\n" +
+	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\x12\x12\n" +
+	"\x04code\x18d \x01(\rR\x04code\"\xd5\x01\n" +
 	"\x11PublicAccessBlock\x12*\n" +
 	"\x11block_public_acls\x18\x01 \x01(\bR\x0fblockPublicAcls\x12,\n" +
 	"\x12ignore_public_acls\x18\x02 \x01(\bR\x10ignorePublicAcls\x12.\n" +
@@ -24123,7 +25137,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\"@\n" +
 	"\x10QuotaCheckAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xcc\x01\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xb5\x02\n" +
 	"\x10BucketSetRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12'\n" +
 	"\rtrash_keep_ms\x18\x02 \x01(\x04H\x00R\vtrashKeepMs\x88\x01\x01\x12#\n" +
@@ -24131,9 +25145,13 @@ const file_wire_proto_rawDesc = "" +
 	"redundancy\x18\x04 \x01(\rH\x01R\n" +
 	"redundancy\x88\x01\x01\x121\n" +
 	"\n" +
-	"if_version\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\tifVersionB\x10\n" +
+	"if_version\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x12\x17\n" +
+	"\x04code\x18d \x01(\rH\x02R\x04code\x88\x01\x01\x12(\n" +
+	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\x12\x1b\n" +
+	"\tauto_code\x18f \x01(\bR\bautoCodeB\x10\n" +
 	"\x0e_trash_keep_msB\r\n" +
-	"\v_redundancy\"n\n" +
+	"\v_redundancyB\a\n" +
+	"\x05_code\"n\n" +
 	"\x0fBucketSetAnswer\x12-\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x15.ashlar.v1.BucketInfoR\x06bucket\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xbb\x01\n" +
@@ -24636,12 +25654,14 @@ const file_wire_proto_rawDesc = "" +
 	"\bLockMode\x12\x12\n" +
 	"\x0eLOCK_MODE_NONE\x10\x00\x12\x18\n" +
 	"\x14LOCK_MODE_GOVERNANCE\x10\x01\x12\x18\n" +
-	"\x14LOCK_MODE_COMPLIANCE\x10\x02*f\n" +
+	"\x14LOCK_MODE_COMPLIANCE\x10\x02*\x92\x01\n" +
 	"\tOrderKind\x12\x16\n" +
 	"\x12ORDER_KIND_UNKNOWN\x10\x00\x12\x13\n" +
 	"\x0fORDER_KIND_COPY\x10\x01\x12\x15\n" +
 	"\x11ORDER_KIND_DELETE\x10\x02\x12\x15\n" +
-	"\x11ORDER_KIND_VERIFY\x10\x03*\x99\x01\n" +
+	"\x11ORDER_KIND_VERIFY\x10\x03\x12\x15\n" +
+	"\x11ORDER_KIND_SURVEY\x10d\x12\x13\n" +
+	"\x0fORDER_KIND_MAKE\x10e*\xc7\x01\n" +
 	"\aOutcome\x12\x13\n" +
 	"\x0fOUTCOME_UNKNOWN\x10\x00\x12\x10\n" +
 	"\fOUTCOME_HELD\x10\x01\x12\x16\n" +
@@ -24649,7 +25669,18 @@ const file_wire_proto_rawDesc = "" +
 	"\fOUTCOME_KEPT\x10\x03\x12\x10\n" +
 	"\fOUTCOME_LOST\x10\x04\x12\x17\n" +
 	"\x13OUTCOME_HANDED_BACK\x10\x05\x12\x12\n" +
-	"\x0eOUTCOME_FAILED\x10\x06*\xa5\x01\n" +
+	"\x0eOUTCOME_FAILED\x10\x06\x12\x14\n" +
+	"\x10OUTCOME_SURVEYED\x10d\x12\x16\n" +
+	"\x12OUTCOME_OTHER_FORM\x10e*Y\n" +
+	"\vStripeState\x12\x18\n" +
+	"\x14STRIPE_STATE_FORMING\x10\x00\x12\x17\n" +
+	"\x13STRIPE_STATE_SEALED\x10\x01\x12\x17\n" +
+	"\x13STRIPE_STATE_ENDING\x10\x02*c\n" +
+	"\bPieceUse\x12\x14\n" +
+	"\x10PIECE_USE_NEEDED\x10\x00\x12\x14\n" +
+	"\x10PIECE_USE_UNUSED\x10\x01\x12\x16\n" +
+	"\x12PIECE_USE_REPLACED\x10\x02\x12\x13\n" +
+	"\x0fPIECE_USE_OTHER\x10\x03*\xa5\x01\n" +
 	"\n" +
 	"TrashCause\x12\x17\n" +
 	"\x13TRASH_CAUSE_UNKNOWN\x10\x00\x12\x17\n" +
@@ -24694,7 +25725,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x14FEED_CHANGE_UNTAGGED\x10\x02\x12\x13\n" +
 	"\x0fFEED_CHANGE_ACL\x10\x04\x12\x19\n" +
 	"\x15FEED_CHANGE_RETENTION\x10\b\x12\x1a\n" +
-	"\x16FEED_CHANGE_LEGAL_HOLD\x10\x10*\x85\f\n" +
+	"\x16FEED_CHANGE_LEGAL_HOLD\x10\x10*\xb6\f\n" +
 	"\tAuditKind\x12\x16\n" +
 	"\x12AUDIT_KIND_UNKNOWN\x10\x00\x12\x18\n" +
 	"\x14AUDIT_KIND_OVERWRITE\x10\x01\x12\x15\n" +
@@ -24750,7 +25781,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x16AUDIT_KIND_PREFIX_MOVE\x10 \x12\x1e\n" +
 	"\x1aAUDIT_KIND_BACKUP_RELEASED\x10!\x12\x1b\n" +
 	"\x17AUDIT_KIND_KEY_IMPORTED\x10\"\x12\x1a\n" +
-	"\x16AUDIT_KIND_KEY_CHANGED\x10#B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\x16AUDIT_KIND_KEY_CHANGED\x10#\x12\x15\n" +
+	"\x11AUDIT_KIND_SEALED\x10n\x12\x18\n" +
+	"\x14AUDIT_KIND_DISSOLVED\x10oB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_proto_rawDescOnce sync.Once
@@ -24764,8 +25797,8 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_enumTypes = make([]protoimpl.EnumInfo, 22)
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 280)
+var file_wire_proto_enumTypes = make([]protoimpl.EnumInfo, 24)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 287)
 var file_wire_proto_goTypes = []any{
 	(Level)(0),                       // 0: ashlar.v1.Level
 	(NodeState)(0),                   // 1: ashlar.v1.NodeState
@@ -24773,715 +25806,736 @@ var file_wire_proto_goTypes = []any{
 	(LockMode)(0),                    // 3: ashlar.v1.LockMode
 	(OrderKind)(0),                   // 4: ashlar.v1.OrderKind
 	(Outcome)(0),                     // 5: ashlar.v1.Outcome
-	(TrashCause)(0),                  // 6: ashlar.v1.TrashCause
-	(Versioning)(0),                  // 7: ashlar.v1.Versioning
-	(BucketState)(0),                 // 8: ashlar.v1.BucketState
-	(SettingKind)(0),                 // 9: ashlar.v1.SettingKind
-	(FeedKind)(0),                    // 10: ashlar.v1.FeedKind
-	(FeedChange)(0),                  // 11: ashlar.v1.FeedChange
-	(AuditKind)(0),                   // 12: ashlar.v1.AuditKind
-	(Precondition_Kind)(0),           // 13: ashlar.v1.Precondition.Kind
-	(ScrubRequest_Action)(0),         // 14: ashlar.v1.ScrubRequest.Action
-	(ImportRequest_Step)(0),          // 15: ashlar.v1.ImportRequest.Step
-	(BucketAdoptRequest_Step)(0),     // 16: ashlar.v1.BucketAdoptRequest.Step
-	(FeedReaderRequest_Step)(0),      // 17: ashlar.v1.FeedReaderRequest.Step
-	(KeyTicketAnswer_Outcome)(0),     // 18: ashlar.v1.KeyTicketAnswer.Outcome
-	(NodeChange_Kind)(0),             // 19: ashlar.v1.NodeChange.Kind
-	(LossOutcome_Data)(0),            // 20: ashlar.v1.LossOutcome.Data
-	(Finding_Severity)(0),            // 21: ashlar.v1.Finding.Severity
-	(*Version)(nil),                  // 22: ashlar.v1.Version
-	(*Claim)(nil),                    // 23: ashlar.v1.Claim
-	(*Blocks)(nil),                   // 24: ashlar.v1.Blocks
-	(*Meta)(nil),                     // 25: ashlar.v1.Meta
-	(*Precondition)(nil),             // 26: ashlar.v1.Precondition
-	(*Call)(nil),                     // 27: ashlar.v1.Call
-	(*LayoutRequest)(nil),            // 28: ashlar.v1.LayoutRequest
-	(*BlockNode)(nil),                // 29: ashlar.v1.BlockNode
-	(*Scrub)(nil),                    // 30: ashlar.v1.Scrub
-	(*ScrubRequest)(nil),             // 31: ashlar.v1.ScrubRequest
-	(*ScrubAnswer)(nil),              // 32: ashlar.v1.ScrubAnswer
-	(*Layout)(nil),                   // 33: ashlar.v1.Layout
-	(*LayoutTable)(nil),              // 34: ashlar.v1.LayoutTable
-	(*PrepareRequest)(nil),           // 35: ashlar.v1.PrepareRequest
-	(*PrepareAnswer)(nil),            // 36: ashlar.v1.PrepareAnswer
-	(*SessionOpenRequest)(nil),       // 37: ashlar.v1.SessionOpenRequest
-	(*SessionOpenAnswer)(nil),        // 38: ashlar.v1.SessionOpenAnswer
-	(*SessionCloseRequest)(nil),      // 39: ashlar.v1.SessionCloseRequest
-	(*SessionCloseAnswer)(nil),       // 40: ashlar.v1.SessionCloseAnswer
-	(*CommitRequest)(nil),            // 41: ashlar.v1.CommitRequest
-	(*BucketCondition)(nil),          // 42: ashlar.v1.BucketCondition
-	(*Attributes)(nil),               // 43: ashlar.v1.Attributes
-	(*Tags)(nil),                     // 44: ashlar.v1.Tags
-	(*Lifecycle)(nil),                // 45: ashlar.v1.Lifecycle
-	(*LifecycleRule)(nil),            // 46: ashlar.v1.LifecycleRule
-	(*LifecyclePreviewRequest)(nil),  // 47: ashlar.v1.LifecyclePreviewRequest
-	(*LifecycleCursor)(nil),          // 48: ashlar.v1.LifecycleCursor
-	(*LifecyclePreviewAnswer)(nil),   // 49: ashlar.v1.LifecyclePreviewAnswer
-	(*Expiry)(nil),                   // 50: ashlar.v1.Expiry
-	(*ACL)(nil),                      // 51: ashlar.v1.ACL
-	(*ACLEntry)(nil),                 // 52: ashlar.v1.ACLEntry
-	(*AttributeChange)(nil),          // 53: ashlar.v1.AttributeChange
-	(*AttributesRequest)(nil),        // 54: ashlar.v1.AttributesRequest
-	(*AttributesAnswer)(nil),         // 55: ashlar.v1.AttributesAnswer
-	(*ObjectLock)(nil),               // 56: ashlar.v1.ObjectLock
-	(*Retention)(nil),                // 57: ashlar.v1.Retention
-	(*LockChange)(nil),               // 58: ashlar.v1.LockChange
-	(*LockRequest)(nil),              // 59: ashlar.v1.LockRequest
-	(*Import)(nil),                   // 60: ashlar.v1.Import
-	(*CursorMove)(nil),               // 61: ashlar.v1.CursorMove
-	(*ImportRequest)(nil),            // 62: ashlar.v1.ImportRequest
-	(*ImportAnswer)(nil),             // 63: ashlar.v1.ImportAnswer
-	(*ImportCursor)(nil),             // 64: ashlar.v1.ImportCursor
-	(*Replica)(nil),                  // 65: ashlar.v1.Replica
-	(*ReplicaReport)(nil),            // 66: ashlar.v1.ReplicaReport
-	(*ReplicaLane)(nil),              // 67: ashlar.v1.ReplicaLane
-	(*CursorListRequest)(nil),        // 68: ashlar.v1.CursorListRequest
-	(*CursorListAnswer)(nil),         // 69: ashlar.v1.CursorListAnswer
-	(*LockAnswer)(nil),               // 70: ashlar.v1.LockAnswer
-	(*LockRefusal)(nil),              // 71: ashlar.v1.LockRefusal
-	(*DefaultRetention)(nil),         // 72: ashlar.v1.DefaultRetention
-	(*LastResortRequest)(nil),        // 73: ashlar.v1.LastResortRequest
-	(*LastResortAnswer)(nil),         // 74: ashlar.v1.LastResortAnswer
-	(*LockStatus)(nil),               // 75: ashlar.v1.LockStatus
-	(*FirstLockRequest)(nil),         // 76: ashlar.v1.FirstLockRequest
-	(*FirstLockAnswer)(nil),          // 77: ashlar.v1.FirstLockAnswer
-	(*Labels)(nil),                   // 78: ashlar.v1.Labels
-	(*ObjectVersion)(nil),            // 79: ashlar.v1.ObjectVersion
-	(*CommitAnswer)(nil),             // 80: ashlar.v1.CommitAnswer
-	(*UploadCreateRequest)(nil),      // 81: ashlar.v1.UploadCreateRequest
-	(*UploadCreateAnswer)(nil),       // 82: ashlar.v1.UploadCreateAnswer
-	(*UploadAppendRequest)(nil),      // 83: ashlar.v1.UploadAppendRequest
-	(*UploadAppendAnswer)(nil),       // 84: ashlar.v1.UploadAppendAnswer
-	(*UploadCopyRequest)(nil),        // 85: ashlar.v1.UploadCopyRequest
-	(*CopySource)(nil),               // 86: ashlar.v1.CopySource
-	(*UploadAbortRequest)(nil),       // 87: ashlar.v1.UploadAbortRequest
-	(*UploadAbortAnswer)(nil),        // 88: ashlar.v1.UploadAbortAnswer
-	(*HoldRequest)(nil),              // 89: ashlar.v1.HoldRequest
-	(*HoldReleaseRequest)(nil),       // 90: ashlar.v1.HoldReleaseRequest
-	(*HoldAnswer)(nil),               // 91: ashlar.v1.HoldAnswer
-	(*LookupRequest)(nil),            // 92: ashlar.v1.LookupRequest
-	(*ObjectInfo)(nil),               // 93: ashlar.v1.ObjectInfo
-	(*Copy)(nil),                     // 94: ashlar.v1.Copy
-	(*LookupAnswer)(nil),             // 95: ashlar.v1.LookupAnswer
-	(*ListRequest)(nil),              // 96: ashlar.v1.ListRequest
-	(*ListAnswer)(nil),               // 97: ashlar.v1.ListAnswer
-	(*FindRequest)(nil),              // 98: ashlar.v1.FindRequest
-	(*VersionListRequest)(nil),       // 99: ashlar.v1.VersionListRequest
-	(*VersionListAnswer)(nil),        // 100: ashlar.v1.VersionListAnswer
-	(*DeleteRequest)(nil),            // 101: ashlar.v1.DeleteRequest
-	(*DeleteItem)(nil),               // 102: ashlar.v1.DeleteItem
-	(*DeleteAnswer)(nil),             // 103: ashlar.v1.DeleteAnswer
-	(*DeletedVersion)(nil),           // 104: ashlar.v1.DeletedVersion
-	(*ClaimsRequest)(nil),            // 105: ashlar.v1.ClaimsRequest
-	(*ClaimsAnswer)(nil),             // 106: ashlar.v1.ClaimsAnswer
-	(*ReportRequest)(nil),            // 107: ashlar.v1.ReportRequest
-	(*ReportAnswer)(nil),             // 108: ashlar.v1.ReportAnswer
-	(*BlockListRequest)(nil),         // 109: ashlar.v1.BlockListRequest
-	(*BlockListAnswer)(nil),          // 110: ashlar.v1.BlockListAnswer
-	(*DamagedRequest)(nil),           // 111: ashlar.v1.DamagedRequest
-	(*DamagedAnswer)(nil),            // 112: ashlar.v1.DamagedAnswer
-	(*BlockInfoRequest)(nil),         // 113: ashlar.v1.BlockInfoRequest
-	(*BlockInfoAnswer)(nil),          // 114: ashlar.v1.BlockInfoAnswer
-	(*BlockCopy)(nil),                // 115: ashlar.v1.BlockCopy
-	(*DiskInfo)(nil),                 // 116: ashlar.v1.DiskInfo
-	(*RegisterRequest)(nil),          // 117: ashlar.v1.RegisterRequest
-	(*RegisterAnswer)(nil),           // 118: ashlar.v1.RegisterAnswer
-	(*NodeKeysRequest)(nil),          // 119: ashlar.v1.NodeKeysRequest
-	(*NodeKeysAnswer)(nil),           // 120: ashlar.v1.NodeKeysAnswer
-	(*CertificateRevokeRequest)(nil), // 121: ashlar.v1.CertificateRevokeRequest
-	(*CertificateRevokeAnswer)(nil),  // 122: ashlar.v1.CertificateRevokeAnswer
-	(*AuthorityReplaceRequest)(nil),  // 123: ashlar.v1.AuthorityReplaceRequest
-	(*AuthorityReplaceAnswer)(nil),   // 124: ashlar.v1.AuthorityReplaceAnswer
-	(*CertificateUpdateRequest)(nil), // 125: ashlar.v1.CertificateUpdateRequest
-	(*CertificateUpdateAnswer)(nil),  // 126: ashlar.v1.CertificateUpdateAnswer
-	(*CertificateHttpsRequest)(nil),  // 127: ashlar.v1.CertificateHttpsRequest
-	(*CertificateHttpsAnswer)(nil),   // 128: ashlar.v1.CertificateHttpsAnswer
-	(*AuthorityChange)(nil),          // 129: ashlar.v1.AuthorityChange
-	(*ClusterStatusRequest)(nil),     // 130: ashlar.v1.ClusterStatusRequest
-	(*Counters)(nil),                 // 131: ashlar.v1.Counters
-	(*MetaMember)(nil),               // 132: ashlar.v1.MetaMember
-	(*ClusterStatus)(nil),            // 133: ashlar.v1.ClusterStatus
-	(*Ack)(nil),                      // 134: ashlar.v1.Ack
-	(*TouchRequest)(nil),             // 135: ashlar.v1.TouchRequest
-	(*TouchAnswer)(nil),              // 136: ashlar.v1.TouchAnswer
-	(*InventoryItem)(nil),            // 137: ashlar.v1.InventoryItem
-	(*InventoryPage)(nil),            // 138: ashlar.v1.InventoryPage
-	(*DiskStatus)(nil),               // 139: ashlar.v1.DiskStatus
-	(*ForgetDiskRequest)(nil),        // 140: ashlar.v1.ForgetDiskRequest
-	(*ForgetDiskAnswer)(nil),         // 141: ashlar.v1.ForgetDiskAnswer
-	(*BlockserverStatus)(nil),        // 142: ashlar.v1.BlockserverStatus
-	(*Order)(nil),                    // 143: ashlar.v1.Order
-	(*OrdersRequest)(nil),            // 144: ashlar.v1.OrdersRequest
-	(*OrderAnswer)(nil),              // 145: ashlar.v1.OrderAnswer
-	(*OrdersAnswer)(nil),             // 146: ashlar.v1.OrdersAnswer
-	(*ExplainRequest)(nil),           // 147: ashlar.v1.ExplainRequest
-	(*ExplainAnswer)(nil),            // 148: ashlar.v1.ExplainAnswer
-	(*Holder)(nil),                   // 149: ashlar.v1.Holder
-	(*WorkRow)(nil),                  // 150: ashlar.v1.WorkRow
-	(*WorkListRequest)(nil),          // 151: ashlar.v1.WorkListRequest
-	(*WorkListAnswer)(nil),           // 152: ashlar.v1.WorkListAnswer
-	(*WorkBackupRequest)(nil),        // 153: ashlar.v1.WorkBackupRequest
-	(*WorkBackupAnswer)(nil),         // 154: ashlar.v1.WorkBackupAnswer
-	(*WorkSettings)(nil),             // 155: ashlar.v1.WorkSettings
-	(*WorkRetryRequest)(nil),         // 156: ashlar.v1.WorkRetryRequest
-	(*WorkRetryAnswer)(nil),          // 157: ashlar.v1.WorkRetryAnswer
-	(*WorkSetRequest)(nil),           // 158: ashlar.v1.WorkSetRequest
-	(*WorkSetAnswer)(nil),            // 159: ashlar.v1.WorkSetAnswer
-	(*ClusterSetRequest)(nil),        // 160: ashlar.v1.ClusterSetRequest
-	(*ClusterSetAnswer)(nil),         // 161: ashlar.v1.ClusterSetAnswer
-	(*RedundancySettings)(nil),       // 162: ashlar.v1.RedundancySettings
-	(*WorkPlanRequest)(nil),          // 163: ashlar.v1.WorkPlanRequest
-	(*WorkPlanAnswer)(nil),           // 164: ashlar.v1.WorkPlanAnswer
-	(*WorkWaiting)(nil),              // 165: ashlar.v1.WorkWaiting
-	(*TrashedObject)(nil),            // 166: ashlar.v1.TrashedObject
-	(*UndeleteRequest)(nil),          // 167: ashlar.v1.UndeleteRequest
-	(*UndeleteAnswer)(nil),           // 168: ashlar.v1.UndeleteAnswer
-	(*TrashListRequest)(nil),         // 169: ashlar.v1.TrashListRequest
-	(*TrashListAnswer)(nil),          // 170: ashlar.v1.TrashListAnswer
-	(*TrashEmptyRequest)(nil),        // 171: ashlar.v1.TrashEmptyRequest
-	(*TrashEmptyAnswer)(nil),         // 172: ashlar.v1.TrashEmptyAnswer
-	(*Snapshot)(nil),                 // 173: ashlar.v1.Snapshot
-	(*SnapshotRef)(nil),              // 174: ashlar.v1.SnapshotRef
-	(*SnapshotSchedule)(nil),         // 175: ashlar.v1.SnapshotSchedule
-	(*CopyPastRequest)(nil),          // 176: ashlar.v1.CopyPastRequest
-	(*Restore)(nil),                  // 177: ashlar.v1.Restore
-	(*SnapshotCreateRequest)(nil),    // 178: ashlar.v1.SnapshotCreateRequest
-	(*SnapshotDeleteRequest)(nil),    // 179: ashlar.v1.SnapshotDeleteRequest
-	(*SnapshotAnswer)(nil),           // 180: ashlar.v1.SnapshotAnswer
-	(*SnapshotListRequest)(nil),      // 181: ashlar.v1.SnapshotListRequest
-	(*SnapshotListAnswer)(nil),       // 182: ashlar.v1.SnapshotListAnswer
-	(*PastVersionRequest)(nil),       // 183: ashlar.v1.PastVersionRequest
-	(*PastVersionAnswer)(nil),        // 184: ashlar.v1.PastVersionAnswer
-	(*BucketInfo)(nil),               // 185: ashlar.v1.BucketInfo
-	(*PublicAccessBlock)(nil),        // 186: ashlar.v1.PublicAccessBlock
-	(*BucketSetting)(nil),            // 187: ashlar.v1.BucketSetting
-	(*BucketChange)(nil),             // 188: ashlar.v1.BucketChange
-	(*BucketCreateRequest)(nil),      // 189: ashlar.v1.BucketCreateRequest
-	(*BucketUpdateRequest)(nil),      // 190: ashlar.v1.BucketUpdateRequest
-	(*BucketDeleteRequest)(nil),      // 191: ashlar.v1.BucketDeleteRequest
-	(*BucketChangeAnswer)(nil),       // 192: ashlar.v1.BucketChangeAnswer
-	(*BucketAdoptRequest)(nil),       // 193: ashlar.v1.BucketAdoptRequest
-	(*AdoptItem)(nil),                // 194: ashlar.v1.AdoptItem
-	(*BucketListRequest)(nil),        // 195: ashlar.v1.BucketListRequest
-	(*BucketListAnswer)(nil),         // 196: ashlar.v1.BucketListAnswer
-	(*Amount)(nil),                   // 197: ashlar.v1.Amount
-	(*BucketUsage)(nil),              // 198: ashlar.v1.BucketUsage
-	(*FeedEvent)(nil),                // 199: ashlar.v1.FeedEvent
-	(*FeedRequest)(nil),              // 200: ashlar.v1.FeedRequest
-	(*FeedAnswer)(nil),               // 201: ashlar.v1.FeedAnswer
-	(*FeedGetRequest)(nil),           // 202: ashlar.v1.FeedGetRequest
-	(*FeedInfo)(nil),                 // 203: ashlar.v1.FeedInfo
-	(*FeedReader)(nil),               // 204: ashlar.v1.FeedReader
-	(*FeedLag)(nil),                  // 205: ashlar.v1.FeedLag
-	(*FeedReaderRequest)(nil),        // 206: ashlar.v1.FeedReaderRequest
-	(*FeedReaderAnswer)(nil),         // 207: ashlar.v1.FeedReaderAnswer
-	(*Webhook)(nil),                  // 208: ashlar.v1.Webhook
-	(*Notifications)(nil),            // 209: ashlar.v1.Notifications
-	(*NotificationRule)(nil),         // 210: ashlar.v1.NotificationRule
-	(*WebhookSetRequest)(nil),        // 211: ashlar.v1.WebhookSetRequest
-	(*WebhookRemoveRequest)(nil),     // 212: ashlar.v1.WebhookRemoveRequest
-	(*WebhookSkipRequest)(nil),       // 213: ashlar.v1.WebhookSkipRequest
-	(*WebhookChangeAnswer)(nil),      // 214: ashlar.v1.WebhookChangeAnswer
-	(*WebhookListRequest)(nil),       // 215: ashlar.v1.WebhookListRequest
-	(*WebhookListAnswer)(nil),        // 216: ashlar.v1.WebhookListAnswer
-	(*WebhookInfo)(nil),              // 217: ashlar.v1.WebhookInfo
-	(*DeliveryInfo)(nil),             // 218: ashlar.v1.DeliveryInfo
-	(*UsageRequest)(nil),             // 219: ashlar.v1.UsageRequest
-	(*UsageAnswer)(nil),              // 220: ashlar.v1.UsageAnswer
-	(*QuotaCheckRequest)(nil),        // 221: ashlar.v1.QuotaCheckRequest
-	(*QuotaCheckAnswer)(nil),         // 222: ashlar.v1.QuotaCheckAnswer
-	(*BucketSetRequest)(nil),         // 223: ashlar.v1.BucketSetRequest
-	(*BucketSetAnswer)(nil),          // 224: ashlar.v1.BucketSetAnswer
-	(*BucketGetRequest)(nil),         // 225: ashlar.v1.BucketGetRequest
-	(*BucketGetAnswer)(nil),          // 226: ashlar.v1.BucketGetAnswer
-	(*DeletePrefixRequest)(nil),      // 227: ashlar.v1.DeletePrefixRequest
-	(*DeletePrefixAnswer)(nil),       // 228: ashlar.v1.DeletePrefixAnswer
-	(*CopyPrefixRequest)(nil),        // 229: ashlar.v1.CopyPrefixRequest
-	(*CopyPrefixAnswer)(nil),         // 230: ashlar.v1.CopyPrefixAnswer
-	(*PrefixCopy)(nil),               // 231: ashlar.v1.PrefixCopy
-	(*CopyFailure)(nil),              // 232: ashlar.v1.CopyFailure
-	(*PrefixListRequest)(nil),        // 233: ashlar.v1.PrefixListRequest
-	(*PrefixJobInfo)(nil),            // 234: ashlar.v1.PrefixJobInfo
-	(*PrefixListAnswer)(nil),         // 235: ashlar.v1.PrefixListAnswer
-	(*PrefixCancelRequest)(nil),      // 236: ashlar.v1.PrefixCancelRequest
-	(*PrefixCancelAnswer)(nil),       // 237: ashlar.v1.PrefixCancelAnswer
-	(*AuditRow)(nil),                 // 238: ashlar.v1.AuditRow
-	(*AuditSetting)(nil),             // 239: ashlar.v1.AuditSetting
-	(*AuditObject)(nil),              // 240: ashlar.v1.AuditObject
-	(*AuditRequest)(nil),             // 241: ashlar.v1.AuditRequest
-	(*AuditAnswer)(nil),              // 242: ashlar.v1.AuditAnswer
-	(*Grant)(nil),                    // 243: ashlar.v1.Grant
-	(*KeyInfo)(nil),                  // 244: ashlar.v1.KeyInfo
-	(*KeyCreateRequest)(nil),         // 245: ashlar.v1.KeyCreateRequest
-	(*KeyCreateAnswer)(nil),          // 246: ashlar.v1.KeyCreateAnswer
-	(*KeyImportRequest)(nil),         // 247: ashlar.v1.KeyImportRequest
-	(*KeyImportAnswer)(nil),          // 248: ashlar.v1.KeyImportAnswer
-	(*KeyListRequest)(nil),           // 249: ashlar.v1.KeyListRequest
-	(*KeyListAnswer)(nil),            // 250: ashlar.v1.KeyListAnswer
-	(*KeyRotateRequest)(nil),         // 251: ashlar.v1.KeyRotateRequest
-	(*KeyRotateAnswer)(nil),          // 252: ashlar.v1.KeyRotateAnswer
-	(*KeySigningRequest)(nil),        // 253: ashlar.v1.KeySigningRequest
-	(*KeySigningAnswer)(nil),         // 254: ashlar.v1.KeySigningAnswer
-	(*KeyTicketRequest)(nil),         // 255: ashlar.v1.KeyTicketRequest
-	(*KeyTicketAnswer)(nil),          // 256: ashlar.v1.KeyTicketAnswer
-	(*KeyOwnersRequest)(nil),         // 257: ashlar.v1.KeyOwnersRequest
-	(*KeyOwnersAnswer)(nil),          // 258: ashlar.v1.KeyOwnersAnswer
-	(*KeyVerifyRequest)(nil),         // 259: ashlar.v1.KeyVerifyRequest
-	(*KeyVerifyAnswer)(nil),          // 260: ashlar.v1.KeyVerifyAnswer
-	(*KeyCanRequest)(nil),            // 261: ashlar.v1.KeyCanRequest
-	(*KeyCanAnswer)(nil),             // 262: ashlar.v1.KeyCanAnswer
-	(*KeyRevokeRequest)(nil),         // 263: ashlar.v1.KeyRevokeRequest
-	(*KeyRevokeAnswer)(nil),          // 264: ashlar.v1.KeyRevokeAnswer
-	(*NodeChange)(nil),               // 265: ashlar.v1.NodeChange
-	(*NodeListRequest)(nil),          // 266: ashlar.v1.NodeListRequest
-	(*NodeInfo)(nil),                 // 267: ashlar.v1.NodeInfo
-	(*NodeListAnswer)(nil),           // 268: ashlar.v1.NodeListAnswer
-	(*NodeStopRequest)(nil),          // 269: ashlar.v1.NodeStopRequest
-	(*NodeStopAnswer)(nil),           // 270: ashlar.v1.NodeStopAnswer
-	(*NodeSetRequest)(nil),           // 271: ashlar.v1.NodeSetRequest
-	(*NodeSetAnswer)(nil),            // 272: ashlar.v1.NodeSetAnswer
-	(*NodeRemoveRequest)(nil),        // 273: ashlar.v1.NodeRemoveRequest
-	(*NodeRemoveAnswer)(nil),         // 274: ashlar.v1.NodeRemoveAnswer
-	(*LayoutPlanRequest)(nil),        // 275: ashlar.v1.LayoutPlanRequest
-	(*LayoutPlanAnswer)(nil),         // 276: ashlar.v1.LayoutPlanAnswer
-	(*LayoutShare)(nil),              // 277: ashlar.v1.LayoutShare
-	(*LayoutApplyRequest)(nil),       // 278: ashlar.v1.LayoutApplyRequest
-	(*LayoutApplyAnswer)(nil),        // 279: ashlar.v1.LayoutApplyAnswer
-	(*LayoutHistoryRequest)(nil),     // 280: ashlar.v1.LayoutHistoryRequest
-	(*LayoutHistoryAnswer)(nil),      // 281: ashlar.v1.LayoutHistoryAnswer
-	(*LayoutEvent)(nil),              // 282: ashlar.v1.LayoutEvent
-	(*JobListRequest)(nil),           // 283: ashlar.v1.JobListRequest
-	(*JobInfo)(nil),                  // 284: ashlar.v1.JobInfo
-	(*JobListAnswer)(nil),            // 285: ashlar.v1.JobListAnswer
-	(*JobCancelRequest)(nil),         // 286: ashlar.v1.JobCancelRequest
-	(*JobCancelAnswer)(nil),          // 287: ashlar.v1.JobCancelAnswer
-	(*MemberListRequest)(nil),        // 288: ashlar.v1.MemberListRequest
-	(*MemberListAnswer)(nil),         // 289: ashlar.v1.MemberListAnswer
-	(*MemberRemoveRequest)(nil),      // 290: ashlar.v1.MemberRemoveRequest
-	(*MemberRemoveAnswer)(nil),       // 291: ashlar.v1.MemberRemoveAnswer
-	(*MemberTransferRequest)(nil),    // 292: ashlar.v1.MemberTransferRequest
-	(*MemberTransferAnswer)(nil),     // 293: ashlar.v1.MemberTransferAnswer
-	(*FindingsRequest)(nil),          // 294: ashlar.v1.FindingsRequest
-	(*FindingsAnswer)(nil),           // 295: ashlar.v1.FindingsAnswer
-	(*Survival)(nil),                 // 296: ashlar.v1.Survival
-	(*LossOutcome)(nil),              // 297: ashlar.v1.LossOutcome
-	(*Finding)(nil),                  // 298: ashlar.v1.Finding
-	(*BatchRequest)(nil),             // 299: ashlar.v1.BatchRequest
-	(*BatchAnswer)(nil),              // 300: ashlar.v1.BatchAnswer
-	(*BatchOutcome)(nil),             // 301: ashlar.v1.BatchOutcome
+	(StripeState)(0),                 // 6: ashlar.v1.StripeState
+	(PieceUse)(0),                    // 7: ashlar.v1.PieceUse
+	(TrashCause)(0),                  // 8: ashlar.v1.TrashCause
+	(Versioning)(0),                  // 9: ashlar.v1.Versioning
+	(BucketState)(0),                 // 10: ashlar.v1.BucketState
+	(SettingKind)(0),                 // 11: ashlar.v1.SettingKind
+	(FeedKind)(0),                    // 12: ashlar.v1.FeedKind
+	(FeedChange)(0),                  // 13: ashlar.v1.FeedChange
+	(AuditKind)(0),                   // 14: ashlar.v1.AuditKind
+	(Precondition_Kind)(0),           // 15: ashlar.v1.Precondition.Kind
+	(ScrubRequest_Action)(0),         // 16: ashlar.v1.ScrubRequest.Action
+	(ImportRequest_Step)(0),          // 17: ashlar.v1.ImportRequest.Step
+	(BucketAdoptRequest_Step)(0),     // 18: ashlar.v1.BucketAdoptRequest.Step
+	(FeedReaderRequest_Step)(0),      // 19: ashlar.v1.FeedReaderRequest.Step
+	(KeyTicketAnswer_Outcome)(0),     // 20: ashlar.v1.KeyTicketAnswer.Outcome
+	(NodeChange_Kind)(0),             // 21: ashlar.v1.NodeChange.Kind
+	(LossOutcome_Data)(0),            // 22: ashlar.v1.LossOutcome.Data
+	(Finding_Severity)(0),            // 23: ashlar.v1.Finding.Severity
+	(*Version)(nil),                  // 24: ashlar.v1.Version
+	(*Claim)(nil),                    // 25: ashlar.v1.Claim
+	(*Blocks)(nil),                   // 26: ashlar.v1.Blocks
+	(*Meta)(nil),                     // 27: ashlar.v1.Meta
+	(*Precondition)(nil),             // 28: ashlar.v1.Precondition
+	(*Call)(nil),                     // 29: ashlar.v1.Call
+	(*LayoutRequest)(nil),            // 30: ashlar.v1.LayoutRequest
+	(*BlockNode)(nil),                // 31: ashlar.v1.BlockNode
+	(*Scrub)(nil),                    // 32: ashlar.v1.Scrub
+	(*ScrubRequest)(nil),             // 33: ashlar.v1.ScrubRequest
+	(*ScrubAnswer)(nil),              // 34: ashlar.v1.ScrubAnswer
+	(*Layout)(nil),                   // 35: ashlar.v1.Layout
+	(*LayoutTable)(nil),              // 36: ashlar.v1.LayoutTable
+	(*PrepareRequest)(nil),           // 37: ashlar.v1.PrepareRequest
+	(*PrepareAnswer)(nil),            // 38: ashlar.v1.PrepareAnswer
+	(*SessionOpenRequest)(nil),       // 39: ashlar.v1.SessionOpenRequest
+	(*SessionOpenAnswer)(nil),        // 40: ashlar.v1.SessionOpenAnswer
+	(*SessionCloseRequest)(nil),      // 41: ashlar.v1.SessionCloseRequest
+	(*SessionCloseAnswer)(nil),       // 42: ashlar.v1.SessionCloseAnswer
+	(*CommitRequest)(nil),            // 43: ashlar.v1.CommitRequest
+	(*BucketCondition)(nil),          // 44: ashlar.v1.BucketCondition
+	(*Attributes)(nil),               // 45: ashlar.v1.Attributes
+	(*Tags)(nil),                     // 46: ashlar.v1.Tags
+	(*Lifecycle)(nil),                // 47: ashlar.v1.Lifecycle
+	(*LifecycleRule)(nil),            // 48: ashlar.v1.LifecycleRule
+	(*LifecyclePreviewRequest)(nil),  // 49: ashlar.v1.LifecyclePreviewRequest
+	(*LifecycleCursor)(nil),          // 50: ashlar.v1.LifecycleCursor
+	(*LifecyclePreviewAnswer)(nil),   // 51: ashlar.v1.LifecyclePreviewAnswer
+	(*Expiry)(nil),                   // 52: ashlar.v1.Expiry
+	(*ACL)(nil),                      // 53: ashlar.v1.ACL
+	(*ACLEntry)(nil),                 // 54: ashlar.v1.ACLEntry
+	(*AttributeChange)(nil),          // 55: ashlar.v1.AttributeChange
+	(*AttributesRequest)(nil),        // 56: ashlar.v1.AttributesRequest
+	(*AttributesAnswer)(nil),         // 57: ashlar.v1.AttributesAnswer
+	(*ObjectLock)(nil),               // 58: ashlar.v1.ObjectLock
+	(*Retention)(nil),                // 59: ashlar.v1.Retention
+	(*LockChange)(nil),               // 60: ashlar.v1.LockChange
+	(*LockRequest)(nil),              // 61: ashlar.v1.LockRequest
+	(*Import)(nil),                   // 62: ashlar.v1.Import
+	(*CursorMove)(nil),               // 63: ashlar.v1.CursorMove
+	(*ImportRequest)(nil),            // 64: ashlar.v1.ImportRequest
+	(*ImportAnswer)(nil),             // 65: ashlar.v1.ImportAnswer
+	(*ImportCursor)(nil),             // 66: ashlar.v1.ImportCursor
+	(*Replica)(nil),                  // 67: ashlar.v1.Replica
+	(*ReplicaReport)(nil),            // 68: ashlar.v1.ReplicaReport
+	(*ReplicaLane)(nil),              // 69: ashlar.v1.ReplicaLane
+	(*CursorListRequest)(nil),        // 70: ashlar.v1.CursorListRequest
+	(*CursorListAnswer)(nil),         // 71: ashlar.v1.CursorListAnswer
+	(*LockAnswer)(nil),               // 72: ashlar.v1.LockAnswer
+	(*LockRefusal)(nil),              // 73: ashlar.v1.LockRefusal
+	(*DefaultRetention)(nil),         // 74: ashlar.v1.DefaultRetention
+	(*LastResortRequest)(nil),        // 75: ashlar.v1.LastResortRequest
+	(*LastResortAnswer)(nil),         // 76: ashlar.v1.LastResortAnswer
+	(*LockStatus)(nil),               // 77: ashlar.v1.LockStatus
+	(*FirstLockRequest)(nil),         // 78: ashlar.v1.FirstLockRequest
+	(*FirstLockAnswer)(nil),          // 79: ashlar.v1.FirstLockAnswer
+	(*Labels)(nil),                   // 80: ashlar.v1.Labels
+	(*ObjectVersion)(nil),            // 81: ashlar.v1.ObjectVersion
+	(*CommitAnswer)(nil),             // 82: ashlar.v1.CommitAnswer
+	(*UploadCreateRequest)(nil),      // 83: ashlar.v1.UploadCreateRequest
+	(*UploadCreateAnswer)(nil),       // 84: ashlar.v1.UploadCreateAnswer
+	(*UploadAppendRequest)(nil),      // 85: ashlar.v1.UploadAppendRequest
+	(*UploadAppendAnswer)(nil),       // 86: ashlar.v1.UploadAppendAnswer
+	(*UploadCopyRequest)(nil),        // 87: ashlar.v1.UploadCopyRequest
+	(*CopySource)(nil),               // 88: ashlar.v1.CopySource
+	(*UploadAbortRequest)(nil),       // 89: ashlar.v1.UploadAbortRequest
+	(*UploadAbortAnswer)(nil),        // 90: ashlar.v1.UploadAbortAnswer
+	(*HoldRequest)(nil),              // 91: ashlar.v1.HoldRequest
+	(*HoldReleaseRequest)(nil),       // 92: ashlar.v1.HoldReleaseRequest
+	(*HoldAnswer)(nil),               // 93: ashlar.v1.HoldAnswer
+	(*LookupRequest)(nil),            // 94: ashlar.v1.LookupRequest
+	(*ObjectInfo)(nil),               // 95: ashlar.v1.ObjectInfo
+	(*Copy)(nil),                     // 96: ashlar.v1.Copy
+	(*LookupAnswer)(nil),             // 97: ashlar.v1.LookupAnswer
+	(*ListRequest)(nil),              // 98: ashlar.v1.ListRequest
+	(*ListAnswer)(nil),               // 99: ashlar.v1.ListAnswer
+	(*FindRequest)(nil),              // 100: ashlar.v1.FindRequest
+	(*VersionListRequest)(nil),       // 101: ashlar.v1.VersionListRequest
+	(*VersionListAnswer)(nil),        // 102: ashlar.v1.VersionListAnswer
+	(*DeleteRequest)(nil),            // 103: ashlar.v1.DeleteRequest
+	(*DeleteItem)(nil),               // 104: ashlar.v1.DeleteItem
+	(*DeleteAnswer)(nil),             // 105: ashlar.v1.DeleteAnswer
+	(*DeletedVersion)(nil),           // 106: ashlar.v1.DeletedVersion
+	(*ClaimsRequest)(nil),            // 107: ashlar.v1.ClaimsRequest
+	(*ClaimsAnswer)(nil),             // 108: ashlar.v1.ClaimsAnswer
+	(*ReportRequest)(nil),            // 109: ashlar.v1.ReportRequest
+	(*ReportAnswer)(nil),             // 110: ashlar.v1.ReportAnswer
+	(*BlockListRequest)(nil),         // 111: ashlar.v1.BlockListRequest
+	(*BlockListAnswer)(nil),          // 112: ashlar.v1.BlockListAnswer
+	(*DamagedRequest)(nil),           // 113: ashlar.v1.DamagedRequest
+	(*DamagedAnswer)(nil),            // 114: ashlar.v1.DamagedAnswer
+	(*BlockInfoRequest)(nil),         // 115: ashlar.v1.BlockInfoRequest
+	(*BlockInfoAnswer)(nil),          // 116: ashlar.v1.BlockInfoAnswer
+	(*BlockCopy)(nil),                // 117: ashlar.v1.BlockCopy
+	(*DiskInfo)(nil),                 // 118: ashlar.v1.DiskInfo
+	(*RegisterRequest)(nil),          // 119: ashlar.v1.RegisterRequest
+	(*RegisterAnswer)(nil),           // 120: ashlar.v1.RegisterAnswer
+	(*NodeKeysRequest)(nil),          // 121: ashlar.v1.NodeKeysRequest
+	(*NodeKeysAnswer)(nil),           // 122: ashlar.v1.NodeKeysAnswer
+	(*CertificateRevokeRequest)(nil), // 123: ashlar.v1.CertificateRevokeRequest
+	(*CertificateRevokeAnswer)(nil),  // 124: ashlar.v1.CertificateRevokeAnswer
+	(*AuthorityReplaceRequest)(nil),  // 125: ashlar.v1.AuthorityReplaceRequest
+	(*AuthorityReplaceAnswer)(nil),   // 126: ashlar.v1.AuthorityReplaceAnswer
+	(*CertificateUpdateRequest)(nil), // 127: ashlar.v1.CertificateUpdateRequest
+	(*CertificateUpdateAnswer)(nil),  // 128: ashlar.v1.CertificateUpdateAnswer
+	(*CertificateHttpsRequest)(nil),  // 129: ashlar.v1.CertificateHttpsRequest
+	(*CertificateHttpsAnswer)(nil),   // 130: ashlar.v1.CertificateHttpsAnswer
+	(*AuthorityChange)(nil),          // 131: ashlar.v1.AuthorityChange
+	(*ClusterStatusRequest)(nil),     // 132: ashlar.v1.ClusterStatusRequest
+	(*Counters)(nil),                 // 133: ashlar.v1.Counters
+	(*MetaMember)(nil),               // 134: ashlar.v1.MetaMember
+	(*ClusterStatus)(nil),            // 135: ashlar.v1.ClusterStatus
+	(*Ack)(nil),                      // 136: ashlar.v1.Ack
+	(*TouchRequest)(nil),             // 137: ashlar.v1.TouchRequest
+	(*TouchAnswer)(nil),              // 138: ashlar.v1.TouchAnswer
+	(*InventoryItem)(nil),            // 139: ashlar.v1.InventoryItem
+	(*InventoryPage)(nil),            // 140: ashlar.v1.InventoryPage
+	(*DiskStatus)(nil),               // 141: ashlar.v1.DiskStatus
+	(*ForgetDiskRequest)(nil),        // 142: ashlar.v1.ForgetDiskRequest
+	(*ForgetDiskAnswer)(nil),         // 143: ashlar.v1.ForgetDiskAnswer
+	(*BlockserverStatus)(nil),        // 144: ashlar.v1.BlockserverStatus
+	(*Order)(nil),                    // 145: ashlar.v1.Order
+	(*OrdersRequest)(nil),            // 146: ashlar.v1.OrdersRequest
+	(*OrderAnswer)(nil),              // 147: ashlar.v1.OrderAnswer
+	(*OrdersAnswer)(nil),             // 148: ashlar.v1.OrdersAnswer
+	(*ExplainRequest)(nil),           // 149: ashlar.v1.ExplainRequest
+	(*ExplainAnswer)(nil),            // 150: ashlar.v1.ExplainAnswer
+	(*Holder)(nil),                   // 151: ashlar.v1.Holder
+	(*WorkRow)(nil),                  // 152: ashlar.v1.WorkRow
+	(*WorkListRequest)(nil),          // 153: ashlar.v1.WorkListRequest
+	(*WorkListAnswer)(nil),           // 154: ashlar.v1.WorkListAnswer
+	(*WorkBackupRequest)(nil),        // 155: ashlar.v1.WorkBackupRequest
+	(*WorkBackupAnswer)(nil),         // 156: ashlar.v1.WorkBackupAnswer
+	(*WorkSettings)(nil),             // 157: ashlar.v1.WorkSettings
+	(*WorkRetryRequest)(nil),         // 158: ashlar.v1.WorkRetryRequest
+	(*WorkRetryAnswer)(nil),          // 159: ashlar.v1.WorkRetryAnswer
+	(*WorkSetRequest)(nil),           // 160: ashlar.v1.WorkSetRequest
+	(*WorkSetAnswer)(nil),            // 161: ashlar.v1.WorkSetAnswer
+	(*ClusterSetRequest)(nil),        // 162: ashlar.v1.ClusterSetRequest
+	(*ClusterSetAnswer)(nil),         // 163: ashlar.v1.ClusterSetAnswer
+	(*RedundancySettings)(nil),       // 164: ashlar.v1.RedundancySettings
+	(*WorkPlanRequest)(nil),          // 165: ashlar.v1.WorkPlanRequest
+	(*WorkPlanAnswer)(nil),           // 166: ashlar.v1.WorkPlanAnswer
+	(*WorkWaiting)(nil),              // 167: ashlar.v1.WorkWaiting
+	(*Recipe)(nil),                   // 168: ashlar.v1.Recipe
+	(*RecipePiece)(nil),              // 169: ashlar.v1.RecipePiece
+	(*RecipeRequest)(nil),            // 170: ashlar.v1.RecipeRequest
+	(*RecipeAnswer)(nil),             // 171: ashlar.v1.RecipeAnswer
+	(*StripeInfo)(nil),               // 172: ashlar.v1.StripeInfo
+	(*PieceInfo)(nil),                // 173: ashlar.v1.PieceInfo
+	(*CodeUse)(nil),                  // 174: ashlar.v1.CodeUse
+	(*TrashedObject)(nil),            // 175: ashlar.v1.TrashedObject
+	(*UndeleteRequest)(nil),          // 176: ashlar.v1.UndeleteRequest
+	(*UndeleteAnswer)(nil),           // 177: ashlar.v1.UndeleteAnswer
+	(*TrashListRequest)(nil),         // 178: ashlar.v1.TrashListRequest
+	(*TrashListAnswer)(nil),          // 179: ashlar.v1.TrashListAnswer
+	(*TrashEmptyRequest)(nil),        // 180: ashlar.v1.TrashEmptyRequest
+	(*TrashEmptyAnswer)(nil),         // 181: ashlar.v1.TrashEmptyAnswer
+	(*Snapshot)(nil),                 // 182: ashlar.v1.Snapshot
+	(*SnapshotRef)(nil),              // 183: ashlar.v1.SnapshotRef
+	(*SnapshotSchedule)(nil),         // 184: ashlar.v1.SnapshotSchedule
+	(*CopyPastRequest)(nil),          // 185: ashlar.v1.CopyPastRequest
+	(*Restore)(nil),                  // 186: ashlar.v1.Restore
+	(*SnapshotCreateRequest)(nil),    // 187: ashlar.v1.SnapshotCreateRequest
+	(*SnapshotDeleteRequest)(nil),    // 188: ashlar.v1.SnapshotDeleteRequest
+	(*SnapshotAnswer)(nil),           // 189: ashlar.v1.SnapshotAnswer
+	(*SnapshotListRequest)(nil),      // 190: ashlar.v1.SnapshotListRequest
+	(*SnapshotListAnswer)(nil),       // 191: ashlar.v1.SnapshotListAnswer
+	(*PastVersionRequest)(nil),       // 192: ashlar.v1.PastVersionRequest
+	(*PastVersionAnswer)(nil),        // 193: ashlar.v1.PastVersionAnswer
+	(*BucketInfo)(nil),               // 194: ashlar.v1.BucketInfo
+	(*PublicAccessBlock)(nil),        // 195: ashlar.v1.PublicAccessBlock
+	(*BucketSetting)(nil),            // 196: ashlar.v1.BucketSetting
+	(*BucketChange)(nil),             // 197: ashlar.v1.BucketChange
+	(*BucketCreateRequest)(nil),      // 198: ashlar.v1.BucketCreateRequest
+	(*BucketUpdateRequest)(nil),      // 199: ashlar.v1.BucketUpdateRequest
+	(*BucketDeleteRequest)(nil),      // 200: ashlar.v1.BucketDeleteRequest
+	(*BucketChangeAnswer)(nil),       // 201: ashlar.v1.BucketChangeAnswer
+	(*BucketAdoptRequest)(nil),       // 202: ashlar.v1.BucketAdoptRequest
+	(*AdoptItem)(nil),                // 203: ashlar.v1.AdoptItem
+	(*BucketListRequest)(nil),        // 204: ashlar.v1.BucketListRequest
+	(*BucketListAnswer)(nil),         // 205: ashlar.v1.BucketListAnswer
+	(*Amount)(nil),                   // 206: ashlar.v1.Amount
+	(*BucketUsage)(nil),              // 207: ashlar.v1.BucketUsage
+	(*FeedEvent)(nil),                // 208: ashlar.v1.FeedEvent
+	(*FeedRequest)(nil),              // 209: ashlar.v1.FeedRequest
+	(*FeedAnswer)(nil),               // 210: ashlar.v1.FeedAnswer
+	(*FeedGetRequest)(nil),           // 211: ashlar.v1.FeedGetRequest
+	(*FeedInfo)(nil),                 // 212: ashlar.v1.FeedInfo
+	(*FeedReader)(nil),               // 213: ashlar.v1.FeedReader
+	(*FeedLag)(nil),                  // 214: ashlar.v1.FeedLag
+	(*FeedReaderRequest)(nil),        // 215: ashlar.v1.FeedReaderRequest
+	(*FeedReaderAnswer)(nil),         // 216: ashlar.v1.FeedReaderAnswer
+	(*Webhook)(nil),                  // 217: ashlar.v1.Webhook
+	(*Notifications)(nil),            // 218: ashlar.v1.Notifications
+	(*NotificationRule)(nil),         // 219: ashlar.v1.NotificationRule
+	(*WebhookSetRequest)(nil),        // 220: ashlar.v1.WebhookSetRequest
+	(*WebhookRemoveRequest)(nil),     // 221: ashlar.v1.WebhookRemoveRequest
+	(*WebhookSkipRequest)(nil),       // 222: ashlar.v1.WebhookSkipRequest
+	(*WebhookChangeAnswer)(nil),      // 223: ashlar.v1.WebhookChangeAnswer
+	(*WebhookListRequest)(nil),       // 224: ashlar.v1.WebhookListRequest
+	(*WebhookListAnswer)(nil),        // 225: ashlar.v1.WebhookListAnswer
+	(*WebhookInfo)(nil),              // 226: ashlar.v1.WebhookInfo
+	(*DeliveryInfo)(nil),             // 227: ashlar.v1.DeliveryInfo
+	(*UsageRequest)(nil),             // 228: ashlar.v1.UsageRequest
+	(*UsageAnswer)(nil),              // 229: ashlar.v1.UsageAnswer
+	(*QuotaCheckRequest)(nil),        // 230: ashlar.v1.QuotaCheckRequest
+	(*QuotaCheckAnswer)(nil),         // 231: ashlar.v1.QuotaCheckAnswer
+	(*BucketSetRequest)(nil),         // 232: ashlar.v1.BucketSetRequest
+	(*BucketSetAnswer)(nil),          // 233: ashlar.v1.BucketSetAnswer
+	(*BucketGetRequest)(nil),         // 234: ashlar.v1.BucketGetRequest
+	(*BucketGetAnswer)(nil),          // 235: ashlar.v1.BucketGetAnswer
+	(*DeletePrefixRequest)(nil),      // 236: ashlar.v1.DeletePrefixRequest
+	(*DeletePrefixAnswer)(nil),       // 237: ashlar.v1.DeletePrefixAnswer
+	(*CopyPrefixRequest)(nil),        // 238: ashlar.v1.CopyPrefixRequest
+	(*CopyPrefixAnswer)(nil),         // 239: ashlar.v1.CopyPrefixAnswer
+	(*PrefixCopy)(nil),               // 240: ashlar.v1.PrefixCopy
+	(*CopyFailure)(nil),              // 241: ashlar.v1.CopyFailure
+	(*PrefixListRequest)(nil),        // 242: ashlar.v1.PrefixListRequest
+	(*PrefixJobInfo)(nil),            // 243: ashlar.v1.PrefixJobInfo
+	(*PrefixListAnswer)(nil),         // 244: ashlar.v1.PrefixListAnswer
+	(*PrefixCancelRequest)(nil),      // 245: ashlar.v1.PrefixCancelRequest
+	(*PrefixCancelAnswer)(nil),       // 246: ashlar.v1.PrefixCancelAnswer
+	(*AuditRow)(nil),                 // 247: ashlar.v1.AuditRow
+	(*AuditSetting)(nil),             // 248: ashlar.v1.AuditSetting
+	(*AuditObject)(nil),              // 249: ashlar.v1.AuditObject
+	(*AuditRequest)(nil),             // 250: ashlar.v1.AuditRequest
+	(*AuditAnswer)(nil),              // 251: ashlar.v1.AuditAnswer
+	(*Grant)(nil),                    // 252: ashlar.v1.Grant
+	(*KeyInfo)(nil),                  // 253: ashlar.v1.KeyInfo
+	(*KeyCreateRequest)(nil),         // 254: ashlar.v1.KeyCreateRequest
+	(*KeyCreateAnswer)(nil),          // 255: ashlar.v1.KeyCreateAnswer
+	(*KeyImportRequest)(nil),         // 256: ashlar.v1.KeyImportRequest
+	(*KeyImportAnswer)(nil),          // 257: ashlar.v1.KeyImportAnswer
+	(*KeyListRequest)(nil),           // 258: ashlar.v1.KeyListRequest
+	(*KeyListAnswer)(nil),            // 259: ashlar.v1.KeyListAnswer
+	(*KeyRotateRequest)(nil),         // 260: ashlar.v1.KeyRotateRequest
+	(*KeyRotateAnswer)(nil),          // 261: ashlar.v1.KeyRotateAnswer
+	(*KeySigningRequest)(nil),        // 262: ashlar.v1.KeySigningRequest
+	(*KeySigningAnswer)(nil),         // 263: ashlar.v1.KeySigningAnswer
+	(*KeyTicketRequest)(nil),         // 264: ashlar.v1.KeyTicketRequest
+	(*KeyTicketAnswer)(nil),          // 265: ashlar.v1.KeyTicketAnswer
+	(*KeyOwnersRequest)(nil),         // 266: ashlar.v1.KeyOwnersRequest
+	(*KeyOwnersAnswer)(nil),          // 267: ashlar.v1.KeyOwnersAnswer
+	(*KeyVerifyRequest)(nil),         // 268: ashlar.v1.KeyVerifyRequest
+	(*KeyVerifyAnswer)(nil),          // 269: ashlar.v1.KeyVerifyAnswer
+	(*KeyCanRequest)(nil),            // 270: ashlar.v1.KeyCanRequest
+	(*KeyCanAnswer)(nil),             // 271: ashlar.v1.KeyCanAnswer
+	(*KeyRevokeRequest)(nil),         // 272: ashlar.v1.KeyRevokeRequest
+	(*KeyRevokeAnswer)(nil),          // 273: ashlar.v1.KeyRevokeAnswer
+	(*NodeChange)(nil),               // 274: ashlar.v1.NodeChange
+	(*NodeListRequest)(nil),          // 275: ashlar.v1.NodeListRequest
+	(*NodeInfo)(nil),                 // 276: ashlar.v1.NodeInfo
+	(*NodeListAnswer)(nil),           // 277: ashlar.v1.NodeListAnswer
+	(*NodeStopRequest)(nil),          // 278: ashlar.v1.NodeStopRequest
+	(*NodeStopAnswer)(nil),           // 279: ashlar.v1.NodeStopAnswer
+	(*NodeSetRequest)(nil),           // 280: ashlar.v1.NodeSetRequest
+	(*NodeSetAnswer)(nil),            // 281: ashlar.v1.NodeSetAnswer
+	(*NodeRemoveRequest)(nil),        // 282: ashlar.v1.NodeRemoveRequest
+	(*NodeRemoveAnswer)(nil),         // 283: ashlar.v1.NodeRemoveAnswer
+	(*LayoutPlanRequest)(nil),        // 284: ashlar.v1.LayoutPlanRequest
+	(*LayoutPlanAnswer)(nil),         // 285: ashlar.v1.LayoutPlanAnswer
+	(*LayoutShare)(nil),              // 286: ashlar.v1.LayoutShare
+	(*LayoutApplyRequest)(nil),       // 287: ashlar.v1.LayoutApplyRequest
+	(*LayoutApplyAnswer)(nil),        // 288: ashlar.v1.LayoutApplyAnswer
+	(*LayoutHistoryRequest)(nil),     // 289: ashlar.v1.LayoutHistoryRequest
+	(*LayoutHistoryAnswer)(nil),      // 290: ashlar.v1.LayoutHistoryAnswer
+	(*LayoutEvent)(nil),              // 291: ashlar.v1.LayoutEvent
+	(*JobListRequest)(nil),           // 292: ashlar.v1.JobListRequest
+	(*JobInfo)(nil),                  // 293: ashlar.v1.JobInfo
+	(*JobListAnswer)(nil),            // 294: ashlar.v1.JobListAnswer
+	(*JobCancelRequest)(nil),         // 295: ashlar.v1.JobCancelRequest
+	(*JobCancelAnswer)(nil),          // 296: ashlar.v1.JobCancelAnswer
+	(*MemberListRequest)(nil),        // 297: ashlar.v1.MemberListRequest
+	(*MemberListAnswer)(nil),         // 298: ashlar.v1.MemberListAnswer
+	(*MemberRemoveRequest)(nil),      // 299: ashlar.v1.MemberRemoveRequest
+	(*MemberRemoveAnswer)(nil),       // 300: ashlar.v1.MemberRemoveAnswer
+	(*MemberTransferRequest)(nil),    // 301: ashlar.v1.MemberTransferRequest
+	(*MemberTransferAnswer)(nil),     // 302: ashlar.v1.MemberTransferAnswer
+	(*FindingsRequest)(nil),          // 303: ashlar.v1.FindingsRequest
+	(*FindingsAnswer)(nil),           // 304: ashlar.v1.FindingsAnswer
+	(*Survival)(nil),                 // 305: ashlar.v1.Survival
+	(*LossOutcome)(nil),              // 306: ashlar.v1.LossOutcome
+	(*Finding)(nil),                  // 307: ashlar.v1.Finding
+	(*BatchRequest)(nil),             // 308: ashlar.v1.BatchRequest
+	(*BatchAnswer)(nil),              // 309: ashlar.v1.BatchAnswer
+	(*BatchOutcome)(nil),             // 310: ashlar.v1.BatchOutcome
 }
 var file_wire_proto_depIdxs = []int32{
-	13,  // 0: ashlar.v1.Precondition.kind:type_name -> ashlar.v1.Precondition.Kind
-	22,  // 1: ashlar.v1.Precondition.version:type_name -> ashlar.v1.Version
-	26,  // 2: ashlar.v1.Precondition.own:type_name -> ashlar.v1.Precondition
-	22,  // 3: ashlar.v1.Call.oldest_upload:type_name -> ashlar.v1.Version
-	22,  // 4: ashlar.v1.Call.opened:type_name -> ashlar.v1.Version
+	15,  // 0: ashlar.v1.Precondition.kind:type_name -> ashlar.v1.Precondition.Kind
+	24,  // 1: ashlar.v1.Precondition.version:type_name -> ashlar.v1.Version
+	28,  // 2: ashlar.v1.Precondition.own:type_name -> ashlar.v1.Precondition
+	24,  // 3: ashlar.v1.Call.oldest_upload:type_name -> ashlar.v1.Version
+	24,  // 4: ashlar.v1.Call.opened:type_name -> ashlar.v1.Version
 	1,   // 5: ashlar.v1.BlockNode.state:type_name -> ashlar.v1.NodeState
-	30,  // 6: ashlar.v1.BlockNode.scrub:type_name -> ashlar.v1.Scrub
-	14,  // 7: ashlar.v1.ScrubRequest.action:type_name -> ashlar.v1.ScrubRequest.Action
-	29,  // 8: ashlar.v1.Layout.nodes:type_name -> ashlar.v1.BlockNode
-	22,  // 9: ashlar.v1.Layout.version:type_name -> ashlar.v1.Version
-	34,  // 10: ashlar.v1.Layout.own:type_name -> ashlar.v1.LayoutTable
-	22,  // 11: ashlar.v1.PrepareAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 12: ashlar.v1.SessionOpenAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 13: ashlar.v1.SessionCloseAnswer.version:type_name -> ashlar.v1.Version
-	27,  // 14: ashlar.v1.CommitRequest.call:type_name -> ashlar.v1.Call
-	26,  // 15: ashlar.v1.CommitRequest.precondition:type_name -> ashlar.v1.Precondition
-	25,  // 16: ashlar.v1.CommitRequest.user_metadata:type_name -> ashlar.v1.Meta
-	24,  // 17: ashlar.v1.CommitRequest.blocks:type_name -> ashlar.v1.Blocks
-	23,  // 18: ashlar.v1.CommitRequest.claims:type_name -> ashlar.v1.Claim
-	79,  // 19: ashlar.v1.CommitRequest.removes:type_name -> ashlar.v1.ObjectVersion
-	78,  // 20: ashlar.v1.CommitRequest.labels:type_name -> ashlar.v1.Labels
-	43,  // 21: ashlar.v1.CommitRequest.attributes:type_name -> ashlar.v1.Attributes
-	79,  // 22: ashlar.v1.CommitRequest.attributes_from:type_name -> ashlar.v1.ObjectVersion
-	42,  // 23: ashlar.v1.CommitRequest.in_bucket:type_name -> ashlar.v1.BucketCondition
-	58,  // 24: ashlar.v1.CommitRequest.lock:type_name -> ashlar.v1.LockChange
-	60,  // 25: ashlar.v1.CommitRequest.import:type_name -> ashlar.v1.Import
-	22,  // 26: ashlar.v1.BucketCondition.created:type_name -> ashlar.v1.Version
-	44,  // 27: ashlar.v1.Attributes.tags:type_name -> ashlar.v1.Tags
-	51,  // 28: ashlar.v1.Attributes.acl:type_name -> ashlar.v1.ACL
-	25,  // 29: ashlar.v1.Tags.tags:type_name -> ashlar.v1.Meta
-	46,  // 30: ashlar.v1.Lifecycle.rules:type_name -> ashlar.v1.LifecycleRule
-	25,  // 31: ashlar.v1.LifecycleRule.tags:type_name -> ashlar.v1.Meta
-	48,  // 32: ashlar.v1.LifecyclePreviewRequest.after:type_name -> ashlar.v1.LifecycleCursor
-	22,  // 33: ashlar.v1.LifecycleCursor.first:type_name -> ashlar.v1.Version
-	50,  // 34: ashlar.v1.LifecyclePreviewAnswer.items:type_name -> ashlar.v1.Expiry
-	48,  // 35: ashlar.v1.LifecyclePreviewAnswer.next:type_name -> ashlar.v1.LifecycleCursor
-	22,  // 36: ashlar.v1.LifecyclePreviewAnswer.version:type_name -> ashlar.v1.Version
+	32,  // 6: ashlar.v1.BlockNode.scrub:type_name -> ashlar.v1.Scrub
+	16,  // 7: ashlar.v1.ScrubRequest.action:type_name -> ashlar.v1.ScrubRequest.Action
+	31,  // 8: ashlar.v1.Layout.nodes:type_name -> ashlar.v1.BlockNode
+	24,  // 9: ashlar.v1.Layout.version:type_name -> ashlar.v1.Version
+	36,  // 10: ashlar.v1.Layout.own:type_name -> ashlar.v1.LayoutTable
+	24,  // 11: ashlar.v1.PrepareAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 12: ashlar.v1.SessionOpenAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 13: ashlar.v1.SessionCloseAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 14: ashlar.v1.CommitRequest.call:type_name -> ashlar.v1.Call
+	28,  // 15: ashlar.v1.CommitRequest.precondition:type_name -> ashlar.v1.Precondition
+	27,  // 16: ashlar.v1.CommitRequest.user_metadata:type_name -> ashlar.v1.Meta
+	26,  // 17: ashlar.v1.CommitRequest.blocks:type_name -> ashlar.v1.Blocks
+	25,  // 18: ashlar.v1.CommitRequest.claims:type_name -> ashlar.v1.Claim
+	81,  // 19: ashlar.v1.CommitRequest.removes:type_name -> ashlar.v1.ObjectVersion
+	80,  // 20: ashlar.v1.CommitRequest.labels:type_name -> ashlar.v1.Labels
+	45,  // 21: ashlar.v1.CommitRequest.attributes:type_name -> ashlar.v1.Attributes
+	81,  // 22: ashlar.v1.CommitRequest.attributes_from:type_name -> ashlar.v1.ObjectVersion
+	44,  // 23: ashlar.v1.CommitRequest.in_bucket:type_name -> ashlar.v1.BucketCondition
+	60,  // 24: ashlar.v1.CommitRequest.lock:type_name -> ashlar.v1.LockChange
+	62,  // 25: ashlar.v1.CommitRequest.import:type_name -> ashlar.v1.Import
+	24,  // 26: ashlar.v1.BucketCondition.created:type_name -> ashlar.v1.Version
+	46,  // 27: ashlar.v1.Attributes.tags:type_name -> ashlar.v1.Tags
+	53,  // 28: ashlar.v1.Attributes.acl:type_name -> ashlar.v1.ACL
+	27,  // 29: ashlar.v1.Tags.tags:type_name -> ashlar.v1.Meta
+	48,  // 30: ashlar.v1.Lifecycle.rules:type_name -> ashlar.v1.LifecycleRule
+	27,  // 31: ashlar.v1.LifecycleRule.tags:type_name -> ashlar.v1.Meta
+	50,  // 32: ashlar.v1.LifecyclePreviewRequest.after:type_name -> ashlar.v1.LifecycleCursor
+	24,  // 33: ashlar.v1.LifecycleCursor.first:type_name -> ashlar.v1.Version
+	52,  // 34: ashlar.v1.LifecyclePreviewAnswer.items:type_name -> ashlar.v1.Expiry
+	50,  // 35: ashlar.v1.LifecyclePreviewAnswer.next:type_name -> ashlar.v1.LifecycleCursor
+	24,  // 36: ashlar.v1.LifecyclePreviewAnswer.version:type_name -> ashlar.v1.Version
 	2,   // 37: ashlar.v1.Expiry.action:type_name -> ashlar.v1.ExpiryAction
-	52,  // 38: ashlar.v1.ACL.entries:type_name -> ashlar.v1.ACLEntry
-	44,  // 39: ashlar.v1.AttributeChange.tags:type_name -> ashlar.v1.Tags
-	51,  // 40: ashlar.v1.AttributeChange.acl:type_name -> ashlar.v1.ACL
-	27,  // 41: ashlar.v1.AttributesRequest.call:type_name -> ashlar.v1.Call
-	22,  // 42: ashlar.v1.AttributesRequest.if_version:type_name -> ashlar.v1.Version
-	53,  // 43: ashlar.v1.AttributesRequest.change:type_name -> ashlar.v1.AttributeChange
-	22,  // 44: ashlar.v1.AttributesAnswer.version:type_name -> ashlar.v1.Version
+	54,  // 38: ashlar.v1.ACL.entries:type_name -> ashlar.v1.ACLEntry
+	46,  // 39: ashlar.v1.AttributeChange.tags:type_name -> ashlar.v1.Tags
+	53,  // 40: ashlar.v1.AttributeChange.acl:type_name -> ashlar.v1.ACL
+	29,  // 41: ashlar.v1.AttributesRequest.call:type_name -> ashlar.v1.Call
+	24,  // 42: ashlar.v1.AttributesRequest.if_version:type_name -> ashlar.v1.Version
+	55,  // 43: ashlar.v1.AttributesRequest.change:type_name -> ashlar.v1.AttributeChange
+	24,  // 44: ashlar.v1.AttributesAnswer.version:type_name -> ashlar.v1.Version
 	3,   // 45: ashlar.v1.ObjectLock.mode:type_name -> ashlar.v1.LockMode
 	3,   // 46: ashlar.v1.Retention.mode:type_name -> ashlar.v1.LockMode
-	57,  // 47: ashlar.v1.LockChange.retention:type_name -> ashlar.v1.Retention
-	27,  // 48: ashlar.v1.LockRequest.call:type_name -> ashlar.v1.Call
-	58,  // 49: ashlar.v1.LockRequest.change:type_name -> ashlar.v1.LockChange
-	22,  // 50: ashlar.v1.Import.after:type_name -> ashlar.v1.Version
-	61,  // 51: ashlar.v1.Import.cursor:type_name -> ashlar.v1.CursorMove
-	22,  // 52: ashlar.v1.CursorMove.from:type_name -> ashlar.v1.Version
-	27,  // 53: ashlar.v1.ImportRequest.call:type_name -> ashlar.v1.Call
-	15,  // 54: ashlar.v1.ImportRequest.step:type_name -> ashlar.v1.ImportRequest.Step
-	60,  // 55: ashlar.v1.ImportRequest.import:type_name -> ashlar.v1.Import
-	53,  // 56: ashlar.v1.ImportRequest.attributes:type_name -> ashlar.v1.AttributeChange
-	58,  // 57: ashlar.v1.ImportRequest.lock:type_name -> ashlar.v1.LockChange
-	22,  // 58: ashlar.v1.ImportAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 59: ashlar.v1.ImportCursor.version:type_name -> ashlar.v1.Version
-	22,  // 60: ashlar.v1.Replica.source_bucket:type_name -> ashlar.v1.Version
-	22,  // 61: ashlar.v1.Replica.began:type_name -> ashlar.v1.Version
-	22,  // 62: ashlar.v1.Replica.rejoined:type_name -> ashlar.v1.Version
-	22,  // 63: ashlar.v1.Replica.position:type_name -> ashlar.v1.Version
-	22,  // 64: ashlar.v1.Replica.complete:type_name -> ashlar.v1.Version
-	66,  // 65: ashlar.v1.Replica.report:type_name -> ashlar.v1.ReplicaReport
-	22,  // 66: ashlar.v1.ReplicaLane.position:type_name -> ashlar.v1.Version
-	64,  // 67: ashlar.v1.CursorListAnswer.cursors:type_name -> ashlar.v1.ImportCursor
-	22,  // 68: ashlar.v1.LockAnswer.version:type_name -> ashlar.v1.Version
-	56,  // 69: ashlar.v1.LockRefusal.lock:type_name -> ashlar.v1.ObjectLock
+	59,  // 47: ashlar.v1.LockChange.retention:type_name -> ashlar.v1.Retention
+	29,  // 48: ashlar.v1.LockRequest.call:type_name -> ashlar.v1.Call
+	60,  // 49: ashlar.v1.LockRequest.change:type_name -> ashlar.v1.LockChange
+	24,  // 50: ashlar.v1.Import.after:type_name -> ashlar.v1.Version
+	63,  // 51: ashlar.v1.Import.cursor:type_name -> ashlar.v1.CursorMove
+	24,  // 52: ashlar.v1.CursorMove.from:type_name -> ashlar.v1.Version
+	29,  // 53: ashlar.v1.ImportRequest.call:type_name -> ashlar.v1.Call
+	17,  // 54: ashlar.v1.ImportRequest.step:type_name -> ashlar.v1.ImportRequest.Step
+	62,  // 55: ashlar.v1.ImportRequest.import:type_name -> ashlar.v1.Import
+	55,  // 56: ashlar.v1.ImportRequest.attributes:type_name -> ashlar.v1.AttributeChange
+	60,  // 57: ashlar.v1.ImportRequest.lock:type_name -> ashlar.v1.LockChange
+	24,  // 58: ashlar.v1.ImportAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 59: ashlar.v1.ImportCursor.version:type_name -> ashlar.v1.Version
+	24,  // 60: ashlar.v1.Replica.source_bucket:type_name -> ashlar.v1.Version
+	24,  // 61: ashlar.v1.Replica.began:type_name -> ashlar.v1.Version
+	24,  // 62: ashlar.v1.Replica.rejoined:type_name -> ashlar.v1.Version
+	24,  // 63: ashlar.v1.Replica.position:type_name -> ashlar.v1.Version
+	24,  // 64: ashlar.v1.Replica.complete:type_name -> ashlar.v1.Version
+	68,  // 65: ashlar.v1.Replica.report:type_name -> ashlar.v1.ReplicaReport
+	24,  // 66: ashlar.v1.ReplicaLane.position:type_name -> ashlar.v1.Version
+	66,  // 67: ashlar.v1.CursorListAnswer.cursors:type_name -> ashlar.v1.ImportCursor
+	24,  // 68: ashlar.v1.LockAnswer.version:type_name -> ashlar.v1.Version
+	58,  // 69: ashlar.v1.LockRefusal.lock:type_name -> ashlar.v1.ObjectLock
 	3,   // 70: ashlar.v1.DefaultRetention.mode:type_name -> ashlar.v1.LockMode
-	22,  // 71: ashlar.v1.LastResortAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 72: ashlar.v1.LockStatus.first:type_name -> ashlar.v1.Version
-	22,  // 73: ashlar.v1.FirstLockRequest.first:type_name -> ashlar.v1.Version
-	22,  // 74: ashlar.v1.Labels.origin:type_name -> ashlar.v1.Version
-	22,  // 75: ashlar.v1.ObjectVersion.version:type_name -> ashlar.v1.Version
-	22,  // 76: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 77: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
-	27,  // 78: ashlar.v1.UploadCreateRequest.call:type_name -> ashlar.v1.Call
-	22,  // 79: ashlar.v1.UploadCreateAnswer.version:type_name -> ashlar.v1.Version
-	27,  // 80: ashlar.v1.UploadAppendRequest.call:type_name -> ashlar.v1.Call
-	24,  // 81: ashlar.v1.UploadAppendRequest.blocks:type_name -> ashlar.v1.Blocks
-	23,  // 82: ashlar.v1.UploadAppendRequest.claims:type_name -> ashlar.v1.Claim
-	22,  // 83: ashlar.v1.UploadAppendAnswer.version:type_name -> ashlar.v1.Version
-	27,  // 84: ashlar.v1.UploadCopyRequest.call:type_name -> ashlar.v1.Call
-	86,  // 85: ashlar.v1.UploadCopyRequest.sources:type_name -> ashlar.v1.CopySource
-	22,  // 86: ashlar.v1.CopySource.version:type_name -> ashlar.v1.Version
-	22,  // 87: ashlar.v1.CopySource.at:type_name -> ashlar.v1.Version
-	27,  // 88: ashlar.v1.UploadAbortRequest.call:type_name -> ashlar.v1.Call
-	22,  // 89: ashlar.v1.UploadAbortAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 90: ashlar.v1.HoldRequest.version:type_name -> ashlar.v1.Version
-	24,  // 91: ashlar.v1.HoldRequest.blocks:type_name -> ashlar.v1.Blocks
-	22,  // 92: ashlar.v1.HoldRequest.at:type_name -> ashlar.v1.Version
-	22,  // 93: ashlar.v1.HoldAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 71: ashlar.v1.LastResortAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 72: ashlar.v1.LockStatus.first:type_name -> ashlar.v1.Version
+	24,  // 73: ashlar.v1.FirstLockRequest.first:type_name -> ashlar.v1.Version
+	24,  // 74: ashlar.v1.Labels.origin:type_name -> ashlar.v1.Version
+	24,  // 75: ashlar.v1.ObjectVersion.version:type_name -> ashlar.v1.Version
+	24,  // 76: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 77: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
+	29,  // 78: ashlar.v1.UploadCreateRequest.call:type_name -> ashlar.v1.Call
+	24,  // 79: ashlar.v1.UploadCreateAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 80: ashlar.v1.UploadAppendRequest.call:type_name -> ashlar.v1.Call
+	26,  // 81: ashlar.v1.UploadAppendRequest.blocks:type_name -> ashlar.v1.Blocks
+	25,  // 82: ashlar.v1.UploadAppendRequest.claims:type_name -> ashlar.v1.Claim
+	24,  // 83: ashlar.v1.UploadAppendAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 84: ashlar.v1.UploadCopyRequest.call:type_name -> ashlar.v1.Call
+	88,  // 85: ashlar.v1.UploadCopyRequest.sources:type_name -> ashlar.v1.CopySource
+	24,  // 86: ashlar.v1.CopySource.version:type_name -> ashlar.v1.Version
+	24,  // 87: ashlar.v1.CopySource.at:type_name -> ashlar.v1.Version
+	29,  // 88: ashlar.v1.UploadAbortRequest.call:type_name -> ashlar.v1.Call
+	24,  // 89: ashlar.v1.UploadAbortAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 90: ashlar.v1.HoldRequest.version:type_name -> ashlar.v1.Version
+	26,  // 91: ashlar.v1.HoldRequest.blocks:type_name -> ashlar.v1.Blocks
+	24,  // 92: ashlar.v1.HoldRequest.at:type_name -> ashlar.v1.Version
+	24,  // 93: ashlar.v1.HoldAnswer.version:type_name -> ashlar.v1.Version
 	0,   // 94: ashlar.v1.LookupRequest.level:type_name -> ashlar.v1.Level
-	22,  // 95: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
-	22,  // 96: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
-	22,  // 97: ashlar.v1.LookupRequest.at:type_name -> ashlar.v1.Version
-	22,  // 98: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
-	25,  // 99: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
-	78,  // 100: ashlar.v1.ObjectInfo.labels:type_name -> ashlar.v1.Labels
-	43,  // 101: ashlar.v1.ObjectInfo.attributes:type_name -> ashlar.v1.Attributes
-	22,  // 102: ashlar.v1.ObjectInfo.first:type_name -> ashlar.v1.Version
-	56,  // 103: ashlar.v1.ObjectInfo.lock:type_name -> ashlar.v1.ObjectLock
-	93,  // 104: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
-	24,  // 105: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
-	94,  // 106: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
-	22,  // 107: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 108: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
+	24,  // 95: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
+	24,  // 96: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
+	24,  // 97: ashlar.v1.LookupRequest.at:type_name -> ashlar.v1.Version
+	24,  // 98: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
+	27,  // 99: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
+	80,  // 100: ashlar.v1.ObjectInfo.labels:type_name -> ashlar.v1.Labels
+	45,  // 101: ashlar.v1.ObjectInfo.attributes:type_name -> ashlar.v1.Attributes
+	24,  // 102: ashlar.v1.ObjectInfo.first:type_name -> ashlar.v1.Version
+	58,  // 103: ashlar.v1.ObjectInfo.lock:type_name -> ashlar.v1.ObjectLock
+	95,  // 104: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
+	26,  // 105: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
+	96,  // 106: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
+	24,  // 107: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 108: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
 	0,   // 109: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
-	22,  // 110: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
-	22,  // 111: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
-	93,  // 112: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
-	22,  // 113: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 114: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
+	24,  // 110: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
+	24,  // 111: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
+	95,  // 112: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
+	24,  // 113: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 114: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
 	0,   // 115: ashlar.v1.FindRequest.level:type_name -> ashlar.v1.Level
-	22,  // 116: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
-	25,  // 117: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
+	24,  // 116: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
+	27,  // 117: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
 	0,   // 118: ashlar.v1.VersionListRequest.level:type_name -> ashlar.v1.Level
-	22,  // 119: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
-	93,  // 120: ashlar.v1.VersionListAnswer.versions:type_name -> ashlar.v1.ObjectInfo
-	22,  // 121: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
-	27,  // 122: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
-	102, // 123: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
-	26,  // 124: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
-	22,  // 125: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
-	104, // 126: ashlar.v1.DeleteAnswer.versions:type_name -> ashlar.v1.DeletedVersion
-	71,  // 127: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
-	24,  // 128: ashlar.v1.ClaimsRequest.blocks:type_name -> ashlar.v1.Blocks
-	23,  // 129: ashlar.v1.ClaimsRequest.claims:type_name -> ashlar.v1.Claim
-	22,  // 130: ashlar.v1.ClaimsAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 119: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
+	95,  // 120: ashlar.v1.VersionListAnswer.versions:type_name -> ashlar.v1.ObjectInfo
+	24,  // 121: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 122: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
+	104, // 123: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
+	28,  // 124: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
+	24,  // 125: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
+	106, // 126: ashlar.v1.DeleteAnswer.versions:type_name -> ashlar.v1.DeletedVersion
+	73,  // 127: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
+	26,  // 128: ashlar.v1.ClaimsRequest.blocks:type_name -> ashlar.v1.Blocks
+	25,  // 129: ashlar.v1.ClaimsRequest.claims:type_name -> ashlar.v1.Claim
+	24,  // 130: ashlar.v1.ClaimsAnswer.version:type_name -> ashlar.v1.Version
 	0,   // 131: ashlar.v1.BlockListRequest.level:type_name -> ashlar.v1.Level
-	114, // 132: ashlar.v1.BlockListAnswer.blocks:type_name -> ashlar.v1.BlockInfoAnswer
-	22,  // 133: ashlar.v1.BlockListAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 134: ashlar.v1.BlockListAnswer.floor:type_name -> ashlar.v1.Version
-	149, // 135: ashlar.v1.DamagedAnswer.objects:type_name -> ashlar.v1.Holder
+	116, // 132: ashlar.v1.BlockListAnswer.blocks:type_name -> ashlar.v1.BlockInfoAnswer
+	24,  // 133: ashlar.v1.BlockListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 134: ashlar.v1.BlockListAnswer.floor:type_name -> ashlar.v1.Version
+	151, // 135: ashlar.v1.DamagedAnswer.objects:type_name -> ashlar.v1.Holder
 	0,   // 136: ashlar.v1.BlockInfoRequest.level:type_name -> ashlar.v1.Level
-	22,  // 137: ashlar.v1.BlockInfoAnswer.floor:type_name -> ashlar.v1.Version
-	115, // 138: ashlar.v1.BlockInfoAnswer.copies:type_name -> ashlar.v1.BlockCopy
-	115, // 139: ashlar.v1.BlockInfoAnswer.drops:type_name -> ashlar.v1.BlockCopy
-	22,  // 140: ashlar.v1.BlockInfoAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 141: ashlar.v1.BlockCopy.version:type_name -> ashlar.v1.Version
-	116, // 142: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
-	22,  // 143: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
-	22,  // 144: ashlar.v1.RegisterRequest.first_lock:type_name -> ashlar.v1.Version
-	22,  // 145: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 146: ashlar.v1.CertificateRevokeAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 147: ashlar.v1.AuthorityReplaceAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 148: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	22,  // 149: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	22,  // 150: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	22,  // 151: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
-	131, // 152: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
-	132, // 153: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	29,  // 154: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	22,  // 155: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	129, // 156: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	75,  // 157: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	22,  // 158: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
-	22,  // 159: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
-	134, // 160: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
-	22,  // 161: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
-	137, // 162: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
-	30,  // 163: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
-	139, // 164: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
-	22,  // 165: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
-	22,  // 166: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
-	4,   // 167: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
-	22,  // 168: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
-	143, // 169: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
-	5,   // 170: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
-	134, // 171: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
-	145, // 172: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
-	114, // 173: ashlar.v1.ExplainAnswer.block:type_name -> ashlar.v1.BlockInfoAnswer
-	149, // 174: ashlar.v1.ExplainAnswer.holders:type_name -> ashlar.v1.Holder
-	150, // 175: ashlar.v1.ExplainAnswer.work:type_name -> ashlar.v1.WorkRow
-	22,  // 176: ashlar.v1.Holder.version:type_name -> ashlar.v1.Version
-	150, // 177: ashlar.v1.WorkListAnswer.rows:type_name -> ashlar.v1.WorkRow
-	155, // 178: ashlar.v1.WorkListAnswer.settings:type_name -> ashlar.v1.WorkSettings
-	22,  // 179: ashlar.v1.WorkListAnswer.watermark:type_name -> ashlar.v1.Version
-	22,  // 180: ashlar.v1.WorkListAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 181: ashlar.v1.WorkListAnswer.backup_pins_after:type_name -> ashlar.v1.Version
-	22,  // 182: ashlar.v1.WorkBackupRequest.asked:type_name -> ashlar.v1.Version
-	22,  // 183: ashlar.v1.WorkBackupAnswer.asked:type_name -> ashlar.v1.Version
-	22,  // 184: ashlar.v1.WorkBackupAnswer.backup:type_name -> ashlar.v1.Version
-	22,  // 185: ashlar.v1.WorkRetryAnswer.version:type_name -> ashlar.v1.Version
-	155, // 186: ashlar.v1.WorkSetAnswer.settings:type_name -> ashlar.v1.WorkSettings
-	22,  // 187: ashlar.v1.WorkSetAnswer.version:type_name -> ashlar.v1.Version
-	162, // 188: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
-	162, // 189: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	22,  // 190: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	165, // 191: ashlar.v1.WorkPlanAnswer.waiting:type_name -> ashlar.v1.WorkWaiting
-	93,  // 192: ashlar.v1.TrashedObject.object:type_name -> ashlar.v1.ObjectInfo
-	6,   // 193: ashlar.v1.TrashedObject.cause:type_name -> ashlar.v1.TrashCause
-	27,  // 194: ashlar.v1.UndeleteRequest.call:type_name -> ashlar.v1.Call
-	22,  // 195: ashlar.v1.UndeleteRequest.version:type_name -> ashlar.v1.Version
-	26,  // 196: ashlar.v1.UndeleteRequest.precondition:type_name -> ashlar.v1.Precondition
-	22,  // 197: ashlar.v1.UndeleteAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 198: ashlar.v1.UndeleteAnswer.undeleted:type_name -> ashlar.v1.Version
-	22,  // 199: ashlar.v1.UndeleteAnswer.replaced_version:type_name -> ashlar.v1.Version
-	22,  // 200: ashlar.v1.TrashListRequest.after_version:type_name -> ashlar.v1.Version
-	0,   // 201: ashlar.v1.TrashListRequest.level:type_name -> ashlar.v1.Level
-	22,  // 202: ashlar.v1.TrashListRequest.min_version:type_name -> ashlar.v1.Version
-	166, // 203: ashlar.v1.TrashListAnswer.objects:type_name -> ashlar.v1.TrashedObject
-	22,  // 204: ashlar.v1.TrashListAnswer.next_version:type_name -> ashlar.v1.Version
-	22,  // 205: ashlar.v1.TrashListAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 206: ashlar.v1.TrashEmptyRequest.after_version:type_name -> ashlar.v1.Version
-	27,  // 207: ashlar.v1.TrashEmptyRequest.call:type_name -> ashlar.v1.Call
-	22,  // 208: ashlar.v1.TrashEmptyAnswer.next_version:type_name -> ashlar.v1.Version
-	22,  // 209: ashlar.v1.TrashEmptyAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 210: ashlar.v1.Snapshot.at:type_name -> ashlar.v1.Version
-	22,  // 211: ashlar.v1.SnapshotRef.at:type_name -> ashlar.v1.Version
-	27,  // 212: ashlar.v1.CopyPastRequest.call:type_name -> ashlar.v1.Call
-	22,  // 213: ashlar.v1.CopyPastRequest.at:type_name -> ashlar.v1.Version
-	177, // 214: ashlar.v1.CopyPastRequest.restore:type_name -> ashlar.v1.Restore
-	27,  // 215: ashlar.v1.SnapshotCreateRequest.call:type_name -> ashlar.v1.Call
-	22,  // 216: ashlar.v1.SnapshotCreateRequest.at:type_name -> ashlar.v1.Version
-	27,  // 217: ashlar.v1.SnapshotDeleteRequest.call:type_name -> ashlar.v1.Call
-	173, // 218: ashlar.v1.SnapshotAnswer.snapshot:type_name -> ashlar.v1.Snapshot
-	22,  // 219: ashlar.v1.SnapshotAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 220: ashlar.v1.SnapshotListRequest.level:type_name -> ashlar.v1.Level
-	22,  // 221: ashlar.v1.SnapshotListRequest.min_version:type_name -> ashlar.v1.Version
-	173, // 222: ashlar.v1.SnapshotListAnswer.snapshots:type_name -> ashlar.v1.Snapshot
-	22,  // 223: ashlar.v1.SnapshotListAnswer.horizon:type_name -> ashlar.v1.Version
-	22,  // 224: ashlar.v1.SnapshotListAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 225: ashlar.v1.PastVersionRequest.level:type_name -> ashlar.v1.Level
-	22,  // 226: ashlar.v1.PastVersionRequest.min_version:type_name -> ashlar.v1.Version
-	22,  // 227: ashlar.v1.PastVersionAnswer.at:type_name -> ashlar.v1.Version
-	22,  // 228: ashlar.v1.PastVersionAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 229: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
-	8,   // 230: ashlar.v1.BucketInfo.state:type_name -> ashlar.v1.BucketState
-	22,  // 231: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
-	187, // 232: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
-	22,  // 233: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
-	7,   // 234: ashlar.v1.BucketInfo.versioning:type_name -> ashlar.v1.Versioning
-	197, // 235: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
-	72,  // 236: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
-	174, // 237: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
-	175, // 238: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	9,   // 239: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
-	22,  // 240: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
-	26,  // 241: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
-	187, // 242: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
-	7,   // 243: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
-	72,  // 244: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
-	174, // 245: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
-	175, // 246: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	27,  // 247: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
-	188, // 248: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
-	27,  // 249: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
-	188, // 250: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
-	22,  // 251: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
-	27,  // 252: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
-	22,  // 253: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
-	185, // 254: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	22,  // 255: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
-	16,  // 256: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
-	194, // 257: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
-	22,  // 258: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
-	187, // 259: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
-	22,  // 260: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
-	53,  // 261: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
-	0,   // 262: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
-	22,  // 263: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
-	185, // 264: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
-	22,  // 265: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
-	197, // 266: ashlar.v1.BucketUsage.quota:type_name -> ashlar.v1.Amount
-	197, // 267: ashlar.v1.BucketUsage.total:type_name -> ashlar.v1.Amount
-	197, // 268: ashlar.v1.BucketUsage.current:type_name -> ashlar.v1.Amount
-	197, // 269: ashlar.v1.BucketUsage.noncurrent:type_name -> ashlar.v1.Amount
-	197, // 270: ashlar.v1.BucketUsage.delete_markers:type_name -> ashlar.v1.Amount
-	197, // 271: ashlar.v1.BucketUsage.trash:type_name -> ashlar.v1.Amount
-	197, // 272: ashlar.v1.BucketUsage.uploads:type_name -> ashlar.v1.Amount
-	197, // 273: ashlar.v1.BucketUsage.puts:type_name -> ashlar.v1.Amount
-	197, // 274: ashlar.v1.BucketUsage.snapshots:type_name -> ashlar.v1.Amount
-	22,  // 275: ashlar.v1.FeedEvent.version:type_name -> ashlar.v1.Version
-	10,  // 276: ashlar.v1.FeedEvent.kind:type_name -> ashlar.v1.FeedKind
-	22,  // 277: ashlar.v1.FeedEvent.first:type_name -> ashlar.v1.Version
-	6,   // 278: ashlar.v1.FeedEvent.cause:type_name -> ashlar.v1.TrashCause
-	199, // 279: ashlar.v1.FeedEvent.promoted:type_name -> ashlar.v1.FeedEvent
-	22,  // 280: ashlar.v1.FeedRequest.after:type_name -> ashlar.v1.Version
-	199, // 281: ashlar.v1.FeedAnswer.events:type_name -> ashlar.v1.FeedEvent
-	22,  // 282: ashlar.v1.FeedAnswer.cursor:type_name -> ashlar.v1.Version
-	22,  // 283: ashlar.v1.FeedGetRequest.lag_of:type_name -> ashlar.v1.Version
-	22,  // 284: ashlar.v1.FeedInfo.cursor:type_name -> ashlar.v1.Version
-	22,  // 285: ashlar.v1.FeedInfo.oldest:type_name -> ashlar.v1.Version
-	204, // 286: ashlar.v1.FeedInfo.readers:type_name -> ashlar.v1.FeedReader
-	205, // 287: ashlar.v1.FeedInfo.lag:type_name -> ashlar.v1.FeedLag
-	22,  // 288: ashlar.v1.FeedReader.cursor:type_name -> ashlar.v1.Version
-	205, // 289: ashlar.v1.FeedReader.lag:type_name -> ashlar.v1.FeedLag
-	17,  // 290: ashlar.v1.FeedReaderRequest.step:type_name -> ashlar.v1.FeedReaderRequest.Step
-	22,  // 291: ashlar.v1.FeedReaderRequest.cursor:type_name -> ashlar.v1.Version
-	22,  // 292: ashlar.v1.FeedReaderAnswer.version:type_name -> ashlar.v1.Version
-	210, // 293: ashlar.v1.Notifications.rules:type_name -> ashlar.v1.NotificationRule
-	208, // 294: ashlar.v1.WebhookSetRequest.webhook:type_name -> ashlar.v1.Webhook
-	22,  // 295: ashlar.v1.WebhookSkipRequest.upto:type_name -> ashlar.v1.Version
-	208, // 296: ashlar.v1.WebhookChangeAnswer.before:type_name -> ashlar.v1.Webhook
-	217, // 297: ashlar.v1.WebhookListAnswer.webhooks:type_name -> ashlar.v1.WebhookInfo
-	22,  // 298: ashlar.v1.WebhookListAnswer.version:type_name -> ashlar.v1.Version
-	208, // 299: ashlar.v1.WebhookInfo.webhook:type_name -> ashlar.v1.Webhook
-	218, // 300: ashlar.v1.WebhookInfo.deliveries:type_name -> ashlar.v1.DeliveryInfo
-	22,  // 301: ashlar.v1.DeliveryInfo.cursor:type_name -> ashlar.v1.Version
-	205, // 302: ashlar.v1.DeliveryInfo.lag:type_name -> ashlar.v1.FeedLag
-	22,  // 303: ashlar.v1.DeliveryInfo.failed:type_name -> ashlar.v1.Version
-	0,   // 304: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
-	22,  // 305: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
-	198, // 306: ashlar.v1.UsageAnswer.buckets:type_name -> ashlar.v1.BucketUsage
-	22,  // 307: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 308: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 309: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
-	185, // 310: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	22,  // 311: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 312: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
-	22,  // 313: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
-	9,   // 314: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
-	185, // 315: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	22,  // 316: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
-	27,  // 317: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
-	22,  // 318: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
-	27,  // 319: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
-	22,  // 320: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
-	232, // 321: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
-	22,  // 322: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
-	177, // 323: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
-	22,  // 324: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
-	22,  // 325: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
-	22,  // 326: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
-	231, // 327: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
-	234, // 328: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
-	22,  // 329: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 330: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
-	22,  // 331: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 332: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
-	12,  // 333: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
-	240, // 334: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
-	22,  // 335: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
-	22,  // 336: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
-	239, // 337: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
-	265, // 338: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
-	22,  // 339: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
-	22,  // 340: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
-	22,  // 341: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
-	12,  // 342: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
-	0,   // 343: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
-	238, // 344: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
-	22,  // 345: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
-	22,  // 346: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
-	22,  // 347: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
-	243, // 348: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
-	22,  // 349: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
-	22,  // 350: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
-	243, // 351: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
-	244, // 352: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	22,  // 353: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
-	243, // 354: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
-	244, // 355: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
-	244, // 356: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
-	22,  // 357: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
-	244, // 358: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	22,  // 359: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 360: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
-	244, // 361: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	22,  // 362: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
-	244, // 363: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
-	22,  // 364: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
-	18,  // 365: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
-	243, // 366: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
-	22,  // 367: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
-	25,  // 368: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
-	22,  // 369: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 370: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
-	19,  // 371: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
-	0,   // 372: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
-	29,  // 373: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
-	267, // 374: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
-	22,  // 375: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 376: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
-	1,   // 377: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
-	22,  // 378: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 379: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
-	265, // 380: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
-	265, // 381: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
-	277, // 382: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
-	265, // 383: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
-	22,  // 384: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
-	282, // 385: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
-	265, // 386: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
-	22,  // 387: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
-	22,  // 388: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
-	284, // 389: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
-	22,  // 390: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
-	22,  // 391: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 392: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	132, // 393: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	0,   // 394: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	298, // 395: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	22,  // 396: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	296, // 397: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	296, // 398: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	297, // 399: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	297, // 400: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	297, // 401: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	297, // 402: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	20,  // 403: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	21,  // 404: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	301, // 405: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
-	406, // [406:406] is the sub-list for method output_type
-	406, // [406:406] is the sub-list for method input_type
-	406, // [406:406] is the sub-list for extension type_name
-	406, // [406:406] is the sub-list for extension extendee
-	0,   // [0:406] is the sub-list for field type_name
+	24,  // 137: ashlar.v1.BlockInfoAnswer.floor:type_name -> ashlar.v1.Version
+	117, // 138: ashlar.v1.BlockInfoAnswer.copies:type_name -> ashlar.v1.BlockCopy
+	117, // 139: ashlar.v1.BlockInfoAnswer.drops:type_name -> ashlar.v1.BlockCopy
+	24,  // 140: ashlar.v1.BlockInfoAnswer.version:type_name -> ashlar.v1.Version
+	172, // 141: ashlar.v1.BlockInfoAnswer.stripes:type_name -> ashlar.v1.StripeInfo
+	24,  // 142: ashlar.v1.BlockCopy.version:type_name -> ashlar.v1.Version
+	118, // 143: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
+	24,  // 144: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
+	24,  // 145: ashlar.v1.RegisterRequest.first_lock:type_name -> ashlar.v1.Version
+	24,  // 146: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 147: ashlar.v1.CertificateRevokeAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 148: ashlar.v1.AuthorityReplaceAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 149: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	24,  // 150: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	24,  // 151: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	24,  // 152: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	133, // 153: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
+	134, // 154: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
+	31,  // 155: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	24,  // 156: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	131, // 157: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	77,  // 158: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	174, // 159: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	24,  // 160: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
+	24,  // 161: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
+	136, // 162: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
+	24,  // 163: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
+	139, // 164: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
+	32,  // 165: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
+	141, // 166: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
+	24,  // 167: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
+	24,  // 168: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
+	4,   // 169: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
+	24,  // 170: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
+	168, // 171: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
+	145, // 172: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
+	5,   // 173: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
+	136, // 174: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
+	168, // 175: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
+	147, // 176: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
+	116, // 177: ashlar.v1.ExplainAnswer.block:type_name -> ashlar.v1.BlockInfoAnswer
+	151, // 178: ashlar.v1.ExplainAnswer.holders:type_name -> ashlar.v1.Holder
+	152, // 179: ashlar.v1.ExplainAnswer.work:type_name -> ashlar.v1.WorkRow
+	24,  // 180: ashlar.v1.Holder.version:type_name -> ashlar.v1.Version
+	152, // 181: ashlar.v1.WorkListAnswer.rows:type_name -> ashlar.v1.WorkRow
+	157, // 182: ashlar.v1.WorkListAnswer.settings:type_name -> ashlar.v1.WorkSettings
+	24,  // 183: ashlar.v1.WorkListAnswer.watermark:type_name -> ashlar.v1.Version
+	24,  // 184: ashlar.v1.WorkListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 185: ashlar.v1.WorkListAnswer.backup_pins_after:type_name -> ashlar.v1.Version
+	24,  // 186: ashlar.v1.WorkBackupRequest.asked:type_name -> ashlar.v1.Version
+	24,  // 187: ashlar.v1.WorkBackupAnswer.asked:type_name -> ashlar.v1.Version
+	24,  // 188: ashlar.v1.WorkBackupAnswer.backup:type_name -> ashlar.v1.Version
+	24,  // 189: ashlar.v1.WorkRetryAnswer.version:type_name -> ashlar.v1.Version
+	157, // 190: ashlar.v1.WorkSetAnswer.settings:type_name -> ashlar.v1.WorkSettings
+	24,  // 191: ashlar.v1.WorkSetAnswer.version:type_name -> ashlar.v1.Version
+	164, // 192: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
+	164, // 193: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
+	24,  // 194: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	167, // 195: ashlar.v1.WorkPlanAnswer.waiting:type_name -> ashlar.v1.WorkWaiting
+	169, // 196: ashlar.v1.Recipe.pieces:type_name -> ashlar.v1.RecipePiece
+	0,   // 197: ashlar.v1.RecipeRequest.level:type_name -> ashlar.v1.Level
+	168, // 198: ashlar.v1.RecipeAnswer.recipes:type_name -> ashlar.v1.Recipe
+	24,  // 199: ashlar.v1.RecipeAnswer.version:type_name -> ashlar.v1.Version
+	6,   // 200: ashlar.v1.StripeInfo.state:type_name -> ashlar.v1.StripeState
+	173, // 201: ashlar.v1.StripeInfo.pieces:type_name -> ashlar.v1.PieceInfo
+	117, // 202: ashlar.v1.PieceInfo.copy:type_name -> ashlar.v1.BlockCopy
+	7,   // 203: ashlar.v1.PieceInfo.use:type_name -> ashlar.v1.PieceUse
+	95,  // 204: ashlar.v1.TrashedObject.object:type_name -> ashlar.v1.ObjectInfo
+	8,   // 205: ashlar.v1.TrashedObject.cause:type_name -> ashlar.v1.TrashCause
+	29,  // 206: ashlar.v1.UndeleteRequest.call:type_name -> ashlar.v1.Call
+	24,  // 207: ashlar.v1.UndeleteRequest.version:type_name -> ashlar.v1.Version
+	28,  // 208: ashlar.v1.UndeleteRequest.precondition:type_name -> ashlar.v1.Precondition
+	24,  // 209: ashlar.v1.UndeleteAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 210: ashlar.v1.UndeleteAnswer.undeleted:type_name -> ashlar.v1.Version
+	24,  // 211: ashlar.v1.UndeleteAnswer.replaced_version:type_name -> ashlar.v1.Version
+	24,  // 212: ashlar.v1.TrashListRequest.after_version:type_name -> ashlar.v1.Version
+	0,   // 213: ashlar.v1.TrashListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 214: ashlar.v1.TrashListRequest.min_version:type_name -> ashlar.v1.Version
+	175, // 215: ashlar.v1.TrashListAnswer.objects:type_name -> ashlar.v1.TrashedObject
+	24,  // 216: ashlar.v1.TrashListAnswer.next_version:type_name -> ashlar.v1.Version
+	24,  // 217: ashlar.v1.TrashListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 218: ashlar.v1.TrashEmptyRequest.after_version:type_name -> ashlar.v1.Version
+	29,  // 219: ashlar.v1.TrashEmptyRequest.call:type_name -> ashlar.v1.Call
+	24,  // 220: ashlar.v1.TrashEmptyAnswer.next_version:type_name -> ashlar.v1.Version
+	24,  // 221: ashlar.v1.TrashEmptyAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 222: ashlar.v1.Snapshot.at:type_name -> ashlar.v1.Version
+	24,  // 223: ashlar.v1.SnapshotRef.at:type_name -> ashlar.v1.Version
+	29,  // 224: ashlar.v1.CopyPastRequest.call:type_name -> ashlar.v1.Call
+	24,  // 225: ashlar.v1.CopyPastRequest.at:type_name -> ashlar.v1.Version
+	186, // 226: ashlar.v1.CopyPastRequest.restore:type_name -> ashlar.v1.Restore
+	29,  // 227: ashlar.v1.SnapshotCreateRequest.call:type_name -> ashlar.v1.Call
+	24,  // 228: ashlar.v1.SnapshotCreateRequest.at:type_name -> ashlar.v1.Version
+	29,  // 229: ashlar.v1.SnapshotDeleteRequest.call:type_name -> ashlar.v1.Call
+	182, // 230: ashlar.v1.SnapshotAnswer.snapshot:type_name -> ashlar.v1.Snapshot
+	24,  // 231: ashlar.v1.SnapshotAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 232: ashlar.v1.SnapshotListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 233: ashlar.v1.SnapshotListRequest.min_version:type_name -> ashlar.v1.Version
+	182, // 234: ashlar.v1.SnapshotListAnswer.snapshots:type_name -> ashlar.v1.Snapshot
+	24,  // 235: ashlar.v1.SnapshotListAnswer.horizon:type_name -> ashlar.v1.Version
+	24,  // 236: ashlar.v1.SnapshotListAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 237: ashlar.v1.PastVersionRequest.level:type_name -> ashlar.v1.Level
+	24,  // 238: ashlar.v1.PastVersionRequest.min_version:type_name -> ashlar.v1.Version
+	24,  // 239: ashlar.v1.PastVersionAnswer.at:type_name -> ashlar.v1.Version
+	24,  // 240: ashlar.v1.PastVersionAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 241: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
+	10,  // 242: ashlar.v1.BucketInfo.state:type_name -> ashlar.v1.BucketState
+	24,  // 243: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
+	196, // 244: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
+	24,  // 245: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
+	9,   // 246: ashlar.v1.BucketInfo.versioning:type_name -> ashlar.v1.Versioning
+	206, // 247: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
+	74,  // 248: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
+	183, // 249: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
+	184, // 250: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	11,  // 251: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
+	24,  // 252: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
+	28,  // 253: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
+	196, // 254: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
+	9,   // 255: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
+	74,  // 256: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
+	183, // 257: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
+	184, // 258: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	29,  // 259: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
+	197, // 260: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
+	29,  // 261: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
+	197, // 262: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
+	24,  // 263: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
+	29,  // 264: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
+	24,  // 265: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
+	194, // 266: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 267: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
+	18,  // 268: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
+	203, // 269: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
+	24,  // 270: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
+	196, // 271: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
+	24,  // 272: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
+	55,  // 273: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
+	0,   // 274: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 275: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
+	194, // 276: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
+	24,  // 277: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
+	206, // 278: ashlar.v1.BucketUsage.quota:type_name -> ashlar.v1.Amount
+	206, // 279: ashlar.v1.BucketUsage.total:type_name -> ashlar.v1.Amount
+	206, // 280: ashlar.v1.BucketUsage.current:type_name -> ashlar.v1.Amount
+	206, // 281: ashlar.v1.BucketUsage.noncurrent:type_name -> ashlar.v1.Amount
+	206, // 282: ashlar.v1.BucketUsage.delete_markers:type_name -> ashlar.v1.Amount
+	206, // 283: ashlar.v1.BucketUsage.trash:type_name -> ashlar.v1.Amount
+	206, // 284: ashlar.v1.BucketUsage.uploads:type_name -> ashlar.v1.Amount
+	206, // 285: ashlar.v1.BucketUsage.puts:type_name -> ashlar.v1.Amount
+	206, // 286: ashlar.v1.BucketUsage.snapshots:type_name -> ashlar.v1.Amount
+	24,  // 287: ashlar.v1.FeedEvent.version:type_name -> ashlar.v1.Version
+	12,  // 288: ashlar.v1.FeedEvent.kind:type_name -> ashlar.v1.FeedKind
+	24,  // 289: ashlar.v1.FeedEvent.first:type_name -> ashlar.v1.Version
+	8,   // 290: ashlar.v1.FeedEvent.cause:type_name -> ashlar.v1.TrashCause
+	208, // 291: ashlar.v1.FeedEvent.promoted:type_name -> ashlar.v1.FeedEvent
+	24,  // 292: ashlar.v1.FeedRequest.after:type_name -> ashlar.v1.Version
+	208, // 293: ashlar.v1.FeedAnswer.events:type_name -> ashlar.v1.FeedEvent
+	24,  // 294: ashlar.v1.FeedAnswer.cursor:type_name -> ashlar.v1.Version
+	24,  // 295: ashlar.v1.FeedGetRequest.lag_of:type_name -> ashlar.v1.Version
+	24,  // 296: ashlar.v1.FeedInfo.cursor:type_name -> ashlar.v1.Version
+	24,  // 297: ashlar.v1.FeedInfo.oldest:type_name -> ashlar.v1.Version
+	213, // 298: ashlar.v1.FeedInfo.readers:type_name -> ashlar.v1.FeedReader
+	214, // 299: ashlar.v1.FeedInfo.lag:type_name -> ashlar.v1.FeedLag
+	24,  // 300: ashlar.v1.FeedReader.cursor:type_name -> ashlar.v1.Version
+	214, // 301: ashlar.v1.FeedReader.lag:type_name -> ashlar.v1.FeedLag
+	19,  // 302: ashlar.v1.FeedReaderRequest.step:type_name -> ashlar.v1.FeedReaderRequest.Step
+	24,  // 303: ashlar.v1.FeedReaderRequest.cursor:type_name -> ashlar.v1.Version
+	24,  // 304: ashlar.v1.FeedReaderAnswer.version:type_name -> ashlar.v1.Version
+	219, // 305: ashlar.v1.Notifications.rules:type_name -> ashlar.v1.NotificationRule
+	217, // 306: ashlar.v1.WebhookSetRequest.webhook:type_name -> ashlar.v1.Webhook
+	24,  // 307: ashlar.v1.WebhookSkipRequest.upto:type_name -> ashlar.v1.Version
+	217, // 308: ashlar.v1.WebhookChangeAnswer.before:type_name -> ashlar.v1.Webhook
+	226, // 309: ashlar.v1.WebhookListAnswer.webhooks:type_name -> ashlar.v1.WebhookInfo
+	24,  // 310: ashlar.v1.WebhookListAnswer.version:type_name -> ashlar.v1.Version
+	217, // 311: ashlar.v1.WebhookInfo.webhook:type_name -> ashlar.v1.Webhook
+	227, // 312: ashlar.v1.WebhookInfo.deliveries:type_name -> ashlar.v1.DeliveryInfo
+	24,  // 313: ashlar.v1.DeliveryInfo.cursor:type_name -> ashlar.v1.Version
+	214, // 314: ashlar.v1.DeliveryInfo.lag:type_name -> ashlar.v1.FeedLag
+	24,  // 315: ashlar.v1.DeliveryInfo.failed:type_name -> ashlar.v1.Version
+	0,   // 316: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
+	24,  // 317: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
+	207, // 318: ashlar.v1.UsageAnswer.buckets:type_name -> ashlar.v1.BucketUsage
+	24,  // 319: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 320: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 321: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
+	194, // 322: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 323: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 324: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
+	24,  // 325: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
+	11,  // 326: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
+	194, // 327: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 328: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 329: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
+	24,  // 330: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
+	29,  // 331: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
+	24,  // 332: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
+	241, // 333: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
+	24,  // 334: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
+	186, // 335: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
+	24,  // 336: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
+	24,  // 337: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
+	24,  // 338: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
+	240, // 339: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
+	243, // 340: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
+	24,  // 341: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 342: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
+	24,  // 343: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 344: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
+	14,  // 345: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
+	249, // 346: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
+	24,  // 347: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
+	24,  // 348: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
+	248, // 349: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
+	274, // 350: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 351: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
+	24,  // 352: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
+	24,  // 353: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
+	14,  // 354: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
+	0,   // 355: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
+	247, // 356: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
+	24,  // 357: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
+	24,  // 358: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
+	24,  // 359: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
+	252, // 360: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
+	24,  // 361: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
+	24,  // 362: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
+	252, // 363: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
+	253, // 364: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 365: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
+	252, // 366: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
+	253, // 367: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
+	253, // 368: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
+	24,  // 369: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
+	253, // 370: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	24,  // 371: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 372: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
+	253, // 373: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 374: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
+	253, // 375: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 376: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
+	20,  // 377: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
+	252, // 378: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
+	24,  // 379: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
+	27,  // 380: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
+	24,  // 381: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 382: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
+	21,  // 383: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
+	0,   // 384: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
+	31,  // 385: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
+	276, // 386: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
+	24,  // 387: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 388: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
+	1,   // 389: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
+	24,  // 390: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 391: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
+	274, // 392: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
+	274, // 393: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
+	286, // 394: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
+	274, // 395: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 396: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
+	291, // 397: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
+	274, // 398: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 399: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
+	24,  // 400: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
+	293, // 401: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
+	24,  // 402: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 403: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 404: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	134, // 405: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	0,   // 406: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	307, // 407: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	24,  // 408: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	305, // 409: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	305, // 410: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	306, // 411: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	306, // 412: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	306, // 413: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	306, // 414: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	22,  // 415: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	23,  // 416: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	310, // 417: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
+	418, // [418:418] is the sub-list for method output_type
+	418, // [418:418] is the sub-list for method input_type
+	418, // [418:418] is the sub-list for extension type_name
+	418, // [418:418] is the sub-list for extension extendee
+	0,   // [0:418] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -25494,17 +26548,17 @@ func file_wire_proto_init() {
 	file_wire_proto_msgTypes[36].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[76].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[136].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[151].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[166].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[201].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[225].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[158].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[173].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[208].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[232].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
-			NumEnums:      22,
-			NumMessages:   280,
+			NumEnums:      24,
+			NumMessages:   287,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -74,7 +74,7 @@ func (x Block_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Block_Phase.Descriptor instead.
 func (Block_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{89, 0}
+	return file_record_proto_rawDescGZIP(), []int{94, 0}
 }
 
 type Sweep_State int32
@@ -126,7 +126,7 @@ func (x Sweep_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Sweep_State.Descriptor instead.
 func (Sweep_State) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{101, 0}
+	return file_record_proto_rawDescGZIP(), []int{109, 0}
 }
 
 type PrefixJob_State int32
@@ -175,7 +175,7 @@ func (x PrefixJob_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PrefixJob_State.Descriptor instead.
 func (PrefixJob_State) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{118, 0}
+	return file_record_proto_rawDescGZIP(), []int{126, 0}
 }
 
 // Entry is one log entry: commands applied in order in one atomic batch.
@@ -327,6 +327,11 @@ type Command struct {
 	//	*Command_ReleaseBackup
 	//	*Command_ImportKey
 	//	*Command_SetRedundancy
+	//	*Command_AddStripes
+	//	*Command_PlacePieces
+	//	*Command_SealStripes
+	//	*Command_EndStripes
+	//	*Command_DissolveStripes
 	Body isCommand_Body `protobuf_oneof:"body"`
 	// The id of the authority that has issued the sender's certificate, if the command makes
 	// something with which the sender could get another certificate or key.
@@ -1184,6 +1189,51 @@ func (x *Command) GetSetRedundancy() *SetRedundancy {
 	return nil
 }
 
+func (x *Command) GetAddStripes() *AddStripes {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AddStripes); ok {
+			return x.AddStripes
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPlacePieces() *PlacePieces {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PlacePieces); ok {
+			return x.PlacePieces
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSealStripes() *StripeList {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SealStripes); ok {
+			return x.SealStripes
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetEndStripes() *StripeList {
+	if x != nil {
+		if x, ok := x.Body.(*Command_EndStripes); ok {
+			return x.EndStripes
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDissolveStripes() *StripeList {
+	if x != nil {
+		if x, ok := x.Body.(*Command_DissolveStripes); ok {
+			return x.DissolveStripes
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetByAuthority() []byte {
 	if x != nil {
 		return x.ByAuthority
@@ -1543,6 +1593,26 @@ type Command_SetRedundancy struct {
 	SetRedundancy *SetRedundancy `protobuf:"bytes,110,opt,name=set_redundancy,json=setRedundancy,proto3,oneof"`
 }
 
+type Command_AddStripes struct {
+	AddStripes *AddStripes `protobuf:"bytes,300,opt,name=add_stripes,json=addStripes,proto3,oneof"`
+}
+
+type Command_PlacePieces struct {
+	PlacePieces *PlacePieces `protobuf:"bytes,301,opt,name=place_pieces,json=placePieces,proto3,oneof"`
+}
+
+type Command_SealStripes struct {
+	SealStripes *StripeList `protobuf:"bytes,302,opt,name=seal_stripes,json=sealStripes,proto3,oneof"`
+}
+
+type Command_EndStripes struct {
+	EndStripes *StripeList `protobuf:"bytes,303,opt,name=end_stripes,json=endStripes,proto3,oneof"`
+}
+
+type Command_DissolveStripes struct {
+	DissolveStripes *StripeList `protobuf:"bytes,304,opt,name=dissolve_stripes,json=dissolveStripes,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Body() {}
 
 func (*Command_OpenSession) isCommand_Body() {}
@@ -1709,6 +1779,16 @@ func (*Command_ImportKey) isCommand_Body() {}
 
 func (*Command_SetRedundancy) isCommand_Body() {}
 
+func (*Command_AddStripes) isCommand_Body() {}
+
+func (*Command_PlacePieces) isCommand_Body() {}
+
+func (*Command_SealStripes) isCommand_Body() {}
+
+func (*Command_EndStripes) isCommand_Body() {}
+
+func (*Command_DissolveStripes) isCommand_Body() {}
+
 // Bootstrap is the first entry of a cluster's log.
 type Bootstrap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1789,9 +1869,12 @@ type Settings struct {
 	AutoQuorum     bool `protobuf:"varint,31,opt,name=auto_quorum,json=autoQuorum,proto3" json:"auto_quorum,omitempty"`
 	AlwaysByZones  bool `protobuf:"varint,32,opt,name=always_by_zones,json=alwaysByZones,proto3" json:"always_by_zones,omitempty"`
 	// Derived from the nodes: in how many zones a quorum must lie. 0: zones do not count.
-	QuorumZones   uint32 `protobuf:"varint,33,opt,name=quorum_zones,json=quorumZones,proto3" json:"quorum_zones,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	QuorumZones uint32 `protobuf:"varint,33,opt,name=quorum_zones,json=quorumZones,proto3" json:"quorum_zones,omitempty"`
+	// From feature level 3 on, as in WorkSettings; 0 means the defaults.
+	CodeAfterMs    uint64 `protobuf:"varint,100,opt,name=code_after_ms,json=codeAfterMs,proto3" json:"code_after_ms,omitempty"`
+	RecodeWithinMs uint64 `protobuf:"varint,101,opt,name=recode_within_ms,json=recodeWithinMs,proto3" json:"recode_within_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Settings) Reset() {
@@ -1925,6 +2008,20 @@ func (x *Settings) GetAlwaysByZones() bool {
 func (x *Settings) GetQuorumZones() uint32 {
 	if x != nil {
 		return x.QuorumZones
+	}
+	return 0
+}
+
+func (x *Settings) GetCodeAfterMs() uint64 {
+	if x != nil {
+		return x.CodeAfterMs
+	}
+	return 0
+}
+
+func (x *Settings) GetRecodeWithinMs() uint64 {
+	if x != nil {
+		return x.RecodeWithinMs
 	}
 	return 0
 }
@@ -3519,10 +3616,13 @@ type PutBucket struct {
 	Bucket      string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	TrashKeepMs uint64                 `protobuf:"varint,2,opt,name=trash_keep_ms,json=trashKeepMs,proto3" json:"trash_keep_ms,omitempty"`
 	// The row's version that this was decided on; zero: there was none.
-	IfVersion     *pb.Version `protobuf:"bytes,3,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
-	Redundancy    uint32      `protobuf:"varint,4,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	IfVersion  *pb.Version `protobuf:"bytes,3,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
+	Redundancy uint32      `protobuf:"varint,4,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
+	// From feature level 3 on, as in BucketSetRequest. With a code, redundancy is 0.
+	Code           uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
+	AcceptZoneLoss bool   `protobuf:"varint,101,opt,name=accept_zone_loss,json=acceptZoneLoss,proto3" json:"accept_zone_loss,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PutBucket) Reset() {
@@ -3581,6 +3681,20 @@ func (x *PutBucket) GetRedundancy() uint32 {
 		return x.Redundancy
 	}
 	return 0
+}
+
+func (x *PutBucket) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *PutBucket) GetAcceptZoneLoss() bool {
+	if x != nil {
+		return x.AcceptZoneLoss
+	}
+	return false
 }
 
 // EmptyTrash takes trashed objects out of the trash for good.
@@ -5246,6 +5360,254 @@ func (x *ExpireResult) GetActions() []pb.ExpiryAction {
 	return nil
 }
 
+type AddStripes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stripes       []*NewStripe           `protobuf:"bytes,1,rep,name=stripes,proto3" json:"stripes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddStripes) Reset() {
+	*x = AddStripes{}
+	mi := &file_record_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddStripes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddStripes) ProtoMessage() {}
+
+func (x *AddStripes) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddStripes.ProtoReflect.Descriptor instead.
+func (*AddStripes) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{61}
+}
+
+func (x *AddStripes) GetStripes() []*NewStripe {
+	if x != nil {
+		return x.Stripes
+	}
+	return nil
+}
+
+type NewStripe struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The answer to a survey.
+	Recipe    *pb.Recipe `protobuf:"bytes,1,opt,name=recipe,proto3" json:"recipe,omitempty"`
+	Partition uint32     `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The node that has given it.
+	Surveyor      uint32 `protobuf:"varint,3,opt,name=surveyor,proto3" json:"surveyor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NewStripe) Reset() {
+	*x = NewStripe{}
+	mi := &file_record_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NewStripe) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NewStripe) ProtoMessage() {}
+
+func (x *NewStripe) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NewStripe.ProtoReflect.Descriptor instead.
+func (*NewStripe) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *NewStripe) GetRecipe() *pb.Recipe {
+	if x != nil {
+		return x.Recipe
+	}
+	return nil
+}
+
+func (x *NewStripe) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *NewStripe) GetSurveyor() uint32 {
+	if x != nil {
+		return x.Surveyor
+	}
+	return 0
+}
+
+// PlacePieces counts the answers to orders about pieces. Only the leader proposes it, because the seal of
+// a client's claim does not cover a form.
+type PlacePieces struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Items         []*PieceClaim          `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlacePieces) Reset() {
+	*x = PlacePieces{}
+	mi := &file_record_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlacePieces) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlacePieces) ProtoMessage() {}
+
+func (x *PlacePieces) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlacePieces.ProtoReflect.Descriptor instead.
+func (*PlacePieces) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *PlacePieces) GetItems() []*PieceClaim {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+type PieceClaim struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stripe        uint64                 `protobuf:"fixed64,1,opt,name=stripe,proto3" json:"stripe,omitempty"`
+	Ack           *pb.Ack                `protobuf:"bytes,2,opt,name=ack,proto3" json:"ack,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PieceClaim) Reset() {
+	*x = PieceClaim{}
+	mi := &file_record_proto_msgTypes[64]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PieceClaim) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PieceClaim) ProtoMessage() {}
+
+func (x *PieceClaim) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[64]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PieceClaim.ProtoReflect.Descriptor instead.
+func (*PieceClaim) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{64}
+}
+
+func (x *PieceClaim) GetStripe() uint64 {
+	if x != nil {
+		return x.Stripe
+	}
+	return 0
+}
+
+func (x *PieceClaim) GetAck() *pb.Ack {
+	if x != nil {
+		return x.Ack
+	}
+	return nil
+}
+
+type StripeList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stripes       []uint64               `protobuf:"fixed64,1,rep,packed,name=stripes,proto3" json:"stripes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StripeList) Reset() {
+	*x = StripeList{}
+	mi := &file_record_proto_msgTypes[65]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StripeList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StripeList) ProtoMessage() {}
+
+func (x *StripeList) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[65]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StripeList.ProtoReflect.Descriptor instead.
+func (*StripeList) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{65}
+}
+
+func (x *StripeList) GetStripes() []uint64 {
+	if x != nil {
+		return x.Stripes
+	}
+	return nil
+}
+
 // PutJoinToken adds a token with which servers and operators get certificates.
 type PutJoinToken struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5263,7 +5625,7 @@ type PutJoinToken struct {
 
 func (x *PutJoinToken) Reset() {
 	*x = PutJoinToken{}
-	mi := &file_record_proto_msgTypes[61]
+	mi := &file_record_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5275,7 +5637,7 @@ func (x *PutJoinToken) String() string {
 func (*PutJoinToken) ProtoMessage() {}
 
 func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[61]
+	mi := &file_record_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5288,7 +5650,7 @@ func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutJoinToken.ProtoReflect.Descriptor instead.
 func (*PutJoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{61}
+	return file_record_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *PutJoinToken) GetId() []byte {
@@ -5341,7 +5703,7 @@ type UseJoinToken struct {
 
 func (x *UseJoinToken) Reset() {
 	*x = UseJoinToken{}
-	mi := &file_record_proto_msgTypes[62]
+	mi := &file_record_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5353,7 +5715,7 @@ func (x *UseJoinToken) String() string {
 func (*UseJoinToken) ProtoMessage() {}
 
 func (x *UseJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[62]
+	mi := &file_record_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5366,7 +5728,7 @@ func (x *UseJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseJoinToken.ProtoReflect.Descriptor instead.
 func (*UseJoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{62}
+	return file_record_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *UseJoinToken) GetId() []byte {
@@ -5406,7 +5768,7 @@ type RemoveJoinToken struct {
 
 func (x *RemoveJoinToken) Reset() {
 	*x = RemoveJoinToken{}
-	mi := &file_record_proto_msgTypes[63]
+	mi := &file_record_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5418,7 +5780,7 @@ func (x *RemoveJoinToken) String() string {
 func (*RemoveJoinToken) ProtoMessage() {}
 
 func (x *RemoveJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[63]
+	mi := &file_record_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5431,7 +5793,7 @@ func (x *RemoveJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveJoinToken.ProtoReflect.Descriptor instead.
 func (*RemoveJoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{63}
+	return file_record_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RemoveJoinToken) GetId() []byte {
@@ -5460,7 +5822,7 @@ type PutKey struct {
 
 func (x *PutKey) Reset() {
 	*x = PutKey{}
-	mi := &file_record_proto_msgTypes[64]
+	mi := &file_record_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5472,7 +5834,7 @@ func (x *PutKey) String() string {
 func (*PutKey) ProtoMessage() {}
 
 func (x *PutKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[64]
+	mi := &file_record_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5485,7 +5847,7 @@ func (x *PutKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutKey.ProtoReflect.Descriptor instead.
 func (*PutKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{64}
+	return file_record_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *PutKey) GetId() string {
@@ -5561,7 +5923,7 @@ type ImportKey struct {
 
 func (x *ImportKey) Reset() {
 	*x = ImportKey{}
-	mi := &file_record_proto_msgTypes[65]
+	mi := &file_record_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5573,7 +5935,7 @@ func (x *ImportKey) String() string {
 func (*ImportKey) ProtoMessage() {}
 
 func (x *ImportKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[65]
+	mi := &file_record_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5586,7 +5948,7 @@ func (x *ImportKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportKey.ProtoReflect.Descriptor instead.
 func (*ImportKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{65}
+	return file_record_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ImportKey) GetId() string {
@@ -5678,7 +6040,7 @@ type AccessCheck struct {
 
 func (x *AccessCheck) Reset() {
 	*x = AccessCheck{}
-	mi := &file_record_proto_msgTypes[66]
+	mi := &file_record_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5690,7 +6052,7 @@ func (x *AccessCheck) String() string {
 func (*AccessCheck) ProtoMessage() {}
 
 func (x *AccessCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[66]
+	mi := &file_record_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5703,7 +6065,7 @@ func (x *AccessCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessCheck.ProtoReflect.Descriptor instead.
 func (*AccessCheck) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{66}
+	return file_record_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *AccessCheck) GetAt() *pb.Version {
@@ -5761,7 +6123,7 @@ type CheckedObject struct {
 
 func (x *CheckedObject) Reset() {
 	*x = CheckedObject{}
-	mi := &file_record_proto_msgTypes[67]
+	mi := &file_record_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5773,7 +6135,7 @@ func (x *CheckedObject) String() string {
 func (*CheckedObject) ProtoMessage() {}
 
 func (x *CheckedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[67]
+	mi := &file_record_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5786,7 +6148,7 @@ func (x *CheckedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedObject.ProtoReflect.Descriptor instead.
 func (*CheckedObject) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{67}
+	return file_record_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *CheckedObject) GetBucket() string {
@@ -5831,7 +6193,7 @@ type RotateKey struct {
 
 func (x *RotateKey) Reset() {
 	*x = RotateKey{}
-	mi := &file_record_proto_msgTypes[68]
+	mi := &file_record_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5843,7 +6205,7 @@ func (x *RotateKey) String() string {
 func (*RotateKey) ProtoMessage() {}
 
 func (x *RotateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[68]
+	mi := &file_record_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5856,7 +6218,7 @@ func (x *RotateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKey.ProtoReflect.Descriptor instead.
 func (*RotateKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{68}
+	return file_record_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RotateKey) GetId() string {
@@ -5896,7 +6258,7 @@ type RemoveKey struct {
 
 func (x *RemoveKey) Reset() {
 	*x = RemoveKey{}
-	mi := &file_record_proto_msgTypes[69]
+	mi := &file_record_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5908,7 +6270,7 @@ func (x *RemoveKey) String() string {
 func (*RemoveKey) ProtoMessage() {}
 
 func (x *RemoveKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[69]
+	mi := &file_record_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5921,7 +6283,7 @@ func (x *RemoveKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveKey.ProtoReflect.Descriptor instead.
 func (*RemoveKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{69}
+	return file_record_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RemoveKey) GetId() string {
@@ -5941,7 +6303,7 @@ type NoteKeyUses struct {
 
 func (x *NoteKeyUses) Reset() {
 	*x = NoteKeyUses{}
-	mi := &file_record_proto_msgTypes[70]
+	mi := &file_record_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5953,7 +6315,7 @@ func (x *NoteKeyUses) String() string {
 func (*NoteKeyUses) ProtoMessage() {}
 
 func (x *NoteKeyUses) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[70]
+	mi := &file_record_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5966,7 +6328,7 @@ func (x *NoteKeyUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteKeyUses.ProtoReflect.Descriptor instead.
 func (*NoteKeyUses) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{70}
+	return file_record_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *NoteKeyUses) GetUses() []*KeyUse {
@@ -5986,7 +6348,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_record_proto_msgTypes[71]
+	mi := &file_record_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5998,7 +6360,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[71]
+	mi := &file_record_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6011,7 +6373,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{71}
+	return file_record_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *KeyUse) GetId() string {
@@ -6061,7 +6423,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_record_proto_msgTypes[72]
+	mi := &file_record_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6073,7 +6435,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[72]
+	mi := &file_record_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6086,7 +6448,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{72}
+	return file_record_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Result) GetKind() uint32 {
@@ -6366,7 +6728,7 @@ type EffectResult struct {
 
 func (x *EffectResult) Reset() {
 	*x = EffectResult{}
-	mi := &file_record_proto_msgTypes[73]
+	mi := &file_record_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6378,7 +6740,7 @@ func (x *EffectResult) String() string {
 func (*EffectResult) ProtoMessage() {}
 
 func (x *EffectResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[73]
+	mi := &file_record_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6391,7 +6753,7 @@ func (x *EffectResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EffectResult.ProtoReflect.Descriptor instead.
 func (*EffectResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{73}
+	return file_record_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *EffectResult) GetApplied() uint32 {
@@ -6424,7 +6786,7 @@ type EmptyTrashResult struct {
 
 func (x *EmptyTrashResult) Reset() {
 	*x = EmptyTrashResult{}
-	mi := &file_record_proto_msgTypes[74]
+	mi := &file_record_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6436,7 +6798,7 @@ func (x *EmptyTrashResult) String() string {
 func (*EmptyTrashResult) ProtoMessage() {}
 
 func (x *EmptyTrashResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[74]
+	mi := &file_record_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6449,7 +6811,7 @@ func (x *EmptyTrashResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EmptyTrashResult.ProtoReflect.Descriptor instead.
 func (*EmptyTrashResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{74}
+	return file_record_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *EmptyTrashResult) GetApplied() uint32 {
@@ -6503,7 +6865,7 @@ type PrefixStepResult struct {
 
 func (x *PrefixStepResult) Reset() {
 	*x = PrefixStepResult{}
-	mi := &file_record_proto_msgTypes[75]
+	mi := &file_record_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6515,7 +6877,7 @@ func (x *PrefixStepResult) String() string {
 func (*PrefixStepResult) ProtoMessage() {}
 
 func (x *PrefixStepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[75]
+	mi := &file_record_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6528,7 +6890,7 @@ func (x *PrefixStepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixStepResult.ProtoReflect.Descriptor instead.
 func (*PrefixStepResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{75}
+	return file_record_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *PrefixStepResult) GetStale() bool {
@@ -6569,7 +6931,7 @@ type UnreferenceResult struct {
 
 func (x *UnreferenceResult) Reset() {
 	*x = UnreferenceResult{}
-	mi := &file_record_proto_msgTypes[76]
+	mi := &file_record_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6581,7 +6943,7 @@ func (x *UnreferenceResult) String() string {
 func (*UnreferenceResult) ProtoMessage() {}
 
 func (x *UnreferenceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[76]
+	mi := &file_record_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6594,7 +6956,7 @@ func (x *UnreferenceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreferenceResult.ProtoReflect.Descriptor instead.
 func (*UnreferenceResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{76}
+	return file_record_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *UnreferenceResult) GetApplied() uint32 {
@@ -6625,7 +6987,7 @@ type DigestResult struct {
 
 func (x *DigestResult) Reset() {
 	*x = DigestResult{}
-	mi := &file_record_proto_msgTypes[77]
+	mi := &file_record_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6637,7 +6999,7 @@ func (x *DigestResult) String() string {
 func (*DigestResult) ProtoMessage() {}
 
 func (x *DigestResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[77]
+	mi := &file_record_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6650,7 +7012,7 @@ func (x *DigestResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResult.ProtoReflect.Descriptor instead.
 func (*DigestResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{77}
+	return file_record_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DigestResult) GetMark() *pb.Version {
@@ -6783,13 +7145,15 @@ type Cluster struct {
 	// From feature level 3 on: how many buckets show a snapshot, and how many have a snapshot schedule.
 	PublishedBuckets uint32 `protobuf:"varint,260,opt,name=published_buckets,json=publishedBuckets,proto3" json:"published_buckets,omitempty"`
 	ScheduledBuckets uint32 `protobuf:"varint,261,opt,name=scheduled_buckets,json=scheduledBuckets,proto3" json:"scheduled_buckets,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// From feature level 3 on: the codes that buckets have asked for, ascending.
+	Codes         []*pb.CodeUse `protobuf:"bytes,100,rep,name=codes,proto3" json:"codes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_record_proto_msgTypes[78]
+	mi := &file_record_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6801,7 +7165,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[78]
+	mi := &file_record_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6814,7 +7178,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{78}
+	return file_record_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Cluster) GetCluster() []byte {
@@ -7209,6 +7573,13 @@ func (x *Cluster) GetScheduledBuckets() uint32 {
 	return 0
 }
 
+func (x *Cluster) GetCodes() []*pb.CodeUse {
+	if x != nil {
+		return x.Codes
+	}
+	return nil
+}
+
 // BackupPin says which garbage the automatic backups may name (reclamation.md, Backup).
 type BackupPin struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7225,7 +7596,7 @@ type BackupPin struct {
 
 func (x *BackupPin) Reset() {
 	*x = BackupPin{}
-	mi := &file_record_proto_msgTypes[79]
+	mi := &file_record_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7237,7 +7608,7 @@ func (x *BackupPin) String() string {
 func (*BackupPin) ProtoMessage() {}
 
 func (x *BackupPin) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[79]
+	mi := &file_record_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7250,7 +7621,7 @@ func (x *BackupPin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPin.ProtoReflect.Descriptor instead.
 func (*BackupPin) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{79}
+	return file_record_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *BackupPin) GetAfter() *pb.Version {
@@ -7292,7 +7663,7 @@ type Locks struct {
 
 func (x *Locks) Reset() {
 	*x = Locks{}
-	mi := &file_record_proto_msgTypes[80]
+	mi := &file_record_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7304,7 +7675,7 @@ func (x *Locks) String() string {
 func (*Locks) ProtoMessage() {}
 
 func (x *Locks) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[80]
+	mi := &file_record_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7317,7 +7688,7 @@ func (x *Locks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Locks.ProtoReflect.Descriptor instead.
 func (*Locks) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{80}
+	return file_record_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Locks) GetBuckets() uint32 {
@@ -7372,7 +7743,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_record_proto_msgTypes[81]
+	mi := &file_record_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7384,7 +7755,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[81]
+	mi := &file_record_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7397,7 +7768,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{81}
+	return file_record_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Suspect) GetNode() uint32 {
@@ -7427,7 +7798,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_record_proto_msgTypes[82]
+	mi := &file_record_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7439,7 +7810,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[82]
+	mi := &file_record_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7452,7 +7823,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{82}
+	return file_record_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Work) GetAttempts() uint32 {
@@ -7518,7 +7889,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_record_proto_msgTypes[83]
+	mi := &file_record_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7530,7 +7901,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[83]
+	mi := &file_record_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7543,7 +7914,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{83}
+	return file_record_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Object) GetVersion() *pb.Version {
@@ -7710,7 +8081,7 @@ type Imported struct {
 
 func (x *Imported) Reset() {
 	*x = Imported{}
-	mi := &file_record_proto_msgTypes[84]
+	mi := &file_record_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7722,7 +8093,7 @@ func (x *Imported) String() string {
 func (*Imported) ProtoMessage() {}
 
 func (x *Imported) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[84]
+	mi := &file_record_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7735,7 +8106,7 @@ func (x *Imported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Imported.ProtoReflect.Descriptor instead.
 func (*Imported) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{84}
+	return file_record_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Imported) GetId() string {
@@ -7759,7 +8130,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_record_proto_msgTypes[85]
+	mi := &file_record_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7771,7 +8142,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[85]
+	mi := &file_record_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7784,7 +8155,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{85}
+	return file_record_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Lock) GetMode() pb.LockMode {
@@ -7828,7 +8199,7 @@ type Replacement struct {
 
 func (x *Replacement) Reset() {
 	*x = Replacement{}
-	mi := &file_record_proto_msgTypes[86]
+	mi := &file_record_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7840,7 +8211,7 @@ func (x *Replacement) String() string {
 func (*Replacement) ProtoMessage() {}
 
 func (x *Replacement) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[86]
+	mi := &file_record_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7853,7 +8224,7 @@ func (x *Replacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replacement.ProtoReflect.Descriptor instead.
 func (*Replacement) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{86}
+	return file_record_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Replacement) GetVersion() *pb.Version {
@@ -7895,7 +8266,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_record_proto_msgTypes[87]
+	mi := &file_record_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7907,7 +8278,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[87]
+	mi := &file_record_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7920,7 +8291,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{87}
+	return file_record_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Upload) GetSession() []byte {
@@ -7987,7 +8358,7 @@ type UploadPage struct {
 
 func (x *UploadPage) Reset() {
 	*x = UploadPage{}
-	mi := &file_record_proto_msgTypes[88]
+	mi := &file_record_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7999,7 +8370,7 @@ func (x *UploadPage) String() string {
 func (*UploadPage) ProtoMessage() {}
 
 func (x *UploadPage) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[88]
+	mi := &file_record_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8012,7 +8383,7 @@ func (x *UploadPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPage.ProtoReflect.Descriptor instead.
 func (*UploadPage) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{88}
+	return file_record_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *UploadPage) GetBlocks() *pb.Blocks {
@@ -8065,13 +8436,15 @@ type Block struct {
 	// From feature level 3 on: when an unreferenced block lost its last reference, if there
 	// was a BackupPin then.
 	UnreferencedAt *pb.Version `protobuf:"bytes,20,opt,name=unreferenced_at,json=unreferencedAt,proto3" json:"unreferenced_at,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// From feature level 3 on: at most two, the older one first. They keep the block live without refs.
+	Stripes       []*StripeLink `protobuf:"bytes,100,rep,name=stripes,proto3" json:"stripes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_record_proto_msgTypes[89]
+	mi := &file_record_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8083,7 +8456,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[89]
+	mi := &file_record_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8096,7 +8469,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{89}
+	return file_record_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Block) GetRefs() uint64 {
@@ -8176,7 +8549,15 @@ func (x *Block) GetUnreferencedAt() *pb.Version {
 	return nil
 }
 
-// Level counts the references of a block that ask for one redundancy.
+func (x *Block) GetStripes() []*StripeLink {
+	if x != nil {
+		return x.Stripes
+	}
+	return nil
+}
+
+// Level counts the references of a block that ask for one redundancy. From feature level 3 on, that of a
+// reference may be a protocol.Code: here, and in Object, Upload, UploadPage and Job.
 type Level struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Redundancy    uint32                 `protobuf:"varint,1,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
@@ -8187,7 +8568,7 @@ type Level struct {
 
 func (x *Level) Reset() {
 	*x = Level{}
-	mi := &file_record_proto_msgTypes[90]
+	mi := &file_record_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8199,7 +8580,7 @@ func (x *Level) String() string {
 func (*Level) ProtoMessage() {}
 
 func (x *Level) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[90]
+	mi := &file_record_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8212,7 +8593,7 @@ func (x *Level) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Level.ProtoReflect.Descriptor instead.
 func (*Level) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{90}
+	return file_record_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Level) GetRedundancy() uint32 {
@@ -8229,6 +8610,276 @@ func (x *Level) GetRefs() uint64 {
 	return 0
 }
 
+// StripeLink repeats what a stripe's row says about one block, so that the block's work follows from its
+// record alone.
+type StripeLink struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Stripe    uint64                 `protobuf:"fixed64,1,opt,name=stripe,proto3" json:"stripe,omitempty"`
+	Code      uint32                 `protobuf:"varint,2,opt,name=code,proto3" json:"code,omitempty"`
+	State     pb.StripeState         `protobuf:"varint,3,opt,name=state,proto3,enum=ashlar.v1.StripeState" json:"state,omitempty"`
+	Partition uint32                 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
+	Position  uint32                 `protobuf:"varint,5,opt,name=position,proto3" json:"position,omitempty"`
+	// The node of the piece; 0 while it is missing.
+	Node          uint32 `protobuf:"varint,6,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StripeLink) Reset() {
+	*x = StripeLink{}
+	mi := &file_record_proto_msgTypes[96]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StripeLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StripeLink) ProtoMessage() {}
+
+func (x *StripeLink) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[96]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StripeLink.ProtoReflect.Descriptor instead.
+func (*StripeLink) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{96}
+}
+
+func (x *StripeLink) GetStripe() uint64 {
+	if x != nil {
+		return x.Stripe
+	}
+	return 0
+}
+
+func (x *StripeLink) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *StripeLink) GetState() pb.StripeState {
+	if x != nil {
+		return x.State
+	}
+	return pb.StripeState(0)
+}
+
+func (x *StripeLink) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *StripeLink) GetPosition() uint32 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
+func (x *StripeLink) GetNode() uint32 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+// Stripe is k data blocks and their m parity blocks. Its id is the key of the row.
+type Stripe struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Code      uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	State     pb.StripeState         `protobuf:"varint,2,opt,name=state,proto3,enum=ashlar.v1.StripeState" json:"state,omitempty"`
+	Partition uint32                 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The data blocks, and then the parity.
+	Pieces []*Piece `protobuf:"bytes,4,rep,name=pieces,proto3" json:"pieces,omitempty"`
+	// Only while it is forming: as in NewStripe, and the version at which a piece last got a node.
+	Surveyor      uint32      `protobuf:"varint,5,opt,name=surveyor,proto3" json:"surveyor,omitempty"`
+	Placed        *pb.Version `protobuf:"bytes,6,opt,name=placed,proto3" json:"placed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Stripe) Reset() {
+	*x = Stripe{}
+	mi := &file_record_proto_msgTypes[97]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Stripe) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Stripe) ProtoMessage() {}
+
+func (x *Stripe) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[97]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Stripe.ProtoReflect.Descriptor instead.
+func (*Stripe) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{97}
+}
+
+func (x *Stripe) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *Stripe) GetState() pb.StripeState {
+	if x != nil {
+		return x.State
+	}
+	return pb.StripeState(0)
+}
+
+func (x *Stripe) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *Stripe) GetPieces() []*Piece {
+	if x != nil {
+		return x.Pieces
+	}
+	return nil
+}
+
+func (x *Stripe) GetSurveyor() uint32 {
+	if x != nil {
+		return x.Surveyor
+	}
+	return 0
+}
+
+func (x *Stripe) GetPlaced() *pb.Version {
+	if x != nil {
+		return x.Placed
+	}
+	return nil
+}
+
+// Piece is a block of a stripe, and the one counted copy on which the stripe relies.
+type Piece struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in RecipePiece.
+	Hash []byte `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
+	Form []byte `protobuf:"bytes,2,opt,name=form,proto3" json:"form,omitempty"`
+	Size uint32 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	// 0 while the piece is missing.
+	Node uint32 `protobuf:"varint,4,opt,name=node,proto3" json:"node,omitempty"`
+	// The version of the last claim that named the form. The copy's may be higher.
+	Generation    uint32      `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
+	Counter       uint64      `protobuf:"varint,6,opt,name=counter,proto3" json:"counter,omitempty"`
+	Use           pb.PieceUse `protobuf:"varint,7,opt,name=use,proto3,enum=ashlar.v1.PieceUse" json:"use,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Piece) Reset() {
+	*x = Piece{}
+	mi := &file_record_proto_msgTypes[98]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Piece) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Piece) ProtoMessage() {}
+
+func (x *Piece) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[98]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Piece.ProtoReflect.Descriptor instead.
+func (*Piece) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{98}
+}
+
+func (x *Piece) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *Piece) GetForm() []byte {
+	if x != nil {
+		return x.Form
+	}
+	return nil
+}
+
+func (x *Piece) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Piece) GetNode() uint32 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *Piece) GetGeneration() uint32 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *Piece) GetCounter() uint64 {
+	if x != nil {
+		return x.Counter
+	}
+	return 0
+}
+
+func (x *Piece) GetUse() pb.PieceUse {
+	if x != nil {
+		return x.Use
+	}
+	return pb.PieceUse(0)
+}
+
 type Held struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -8240,7 +8891,7 @@ type Held struct {
 
 func (x *Held) Reset() {
 	*x = Held{}
-	mi := &file_record_proto_msgTypes[91]
+	mi := &file_record_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8252,7 +8903,7 @@ func (x *Held) String() string {
 func (*Held) ProtoMessage() {}
 
 func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[91]
+	mi := &file_record_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8265,7 +8916,7 @@ func (x *Held) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Held.ProtoReflect.Descriptor instead.
 func (*Held) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{91}
+	return file_record_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Held) GetNode() uint32 {
@@ -8314,7 +8965,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_record_proto_msgTypes[92]
+	mi := &file_record_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8326,7 +8977,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[92]
+	mi := &file_record_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8339,7 +8990,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{92}
+	return file_record_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Session) GetHighest() uint64 {
@@ -8448,14 +9099,17 @@ type Node struct {
 	RegisteredZone string `protobuf:"bytes,26,opt,name=registered_zone,json=registeredZone,proto3" json:"registered_zone,omitempty"`
 	// From feature level 3 on: the id of the certificate that it registered with, or got for
 	// a join token, whichever was last. Only this one is renewed after it has expired.
-	Certificate   []byte `protobuf:"bytes,70,opt,name=certificate,proto3" json:"certificate,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Certificate []byte `protobuf:"bytes,70,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	// From feature level 3 on: [s] counts the sealed and ending stripes of strength s with a piece here.
+	// It does not end with a zero.
+	StripesByStrength []uint64 `protobuf:"varint,100,rep,packed,name=stripes_by_strength,json=stripesByStrength,proto3" json:"stripes_by_strength,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_record_proto_msgTypes[93]
+	mi := &file_record_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8467,7 +9121,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[93]
+	mi := &file_record_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8480,7 +9134,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{93}
+	return file_record_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Node) GetIdentity() []byte {
@@ -8623,6 +9277,13 @@ func (x *Node) GetCertificate() []byte {
 	return nil
 }
 
+func (x *Node) GetStripesByStrength() []uint64 {
+	if x != nil {
+		return x.StripesByStrength
+	}
+	return nil
+}
+
 type Disk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Disk  []byte                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
@@ -8636,7 +9297,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_record_proto_msgTypes[94]
+	mi := &file_record_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8648,7 +9309,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[94]
+	mi := &file_record_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8661,7 +9322,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{94}
+	return file_record_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Disk) GetDisk() []byte {
@@ -8707,7 +9368,7 @@ type MetaMember struct {
 
 func (x *MetaMember) Reset() {
 	*x = MetaMember{}
-	mi := &file_record_proto_msgTypes[95]
+	mi := &file_record_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8719,7 +9380,7 @@ func (x *MetaMember) String() string {
 func (*MetaMember) ProtoMessage() {}
 
 func (x *MetaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[95]
+	mi := &file_record_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8732,7 +9393,7 @@ func (x *MetaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetaMember.ProtoReflect.Descriptor instead.
 func (*MetaMember) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{95}
+	return file_record_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *MetaMember) GetId() string {
@@ -8797,7 +9458,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_record_proto_msgTypes[96]
+	mi := &file_record_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8809,7 +9470,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[96]
+	mi := &file_record_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8822,7 +9483,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{96}
+	return file_record_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Job) GetBlocks() *pb.Blocks {
@@ -8889,7 +9550,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_record_proto_msgTypes[97]
+	mi := &file_record_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8901,7 +9562,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[97]
+	mi := &file_record_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8914,7 +9575,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{97}
+	return file_record_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Hold) GetBucket() string {
@@ -8992,7 +9653,7 @@ type ReleaseHold struct {
 
 func (x *ReleaseHold) Reset() {
 	*x = ReleaseHold{}
-	mi := &file_record_proto_msgTypes[98]
+	mi := &file_record_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9004,7 +9665,7 @@ func (x *ReleaseHold) String() string {
 func (*ReleaseHold) ProtoMessage() {}
 
 func (x *ReleaseHold) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[98]
+	mi := &file_record_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9017,7 +9678,7 @@ func (x *ReleaseHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHold.ProtoReflect.Descriptor instead.
 func (*ReleaseHold) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{98}
+	return file_record_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ReleaseHold) GetHold() []byte {
@@ -9066,7 +9727,7 @@ type Layout struct {
 
 func (x *Layout) Reset() {
 	*x = Layout{}
-	mi := &file_record_proto_msgTypes[99]
+	mi := &file_record_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9078,7 +9739,7 @@ func (x *Layout) String() string {
 func (*Layout) ProtoMessage() {}
 
 func (x *Layout) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[99]
+	mi := &file_record_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9091,7 +9752,7 @@ func (x *Layout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layout.ProtoReflect.Descriptor instead.
 func (*Layout) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{99}
+	return file_record_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Layout) GetLayoutVersion() uint64 {
@@ -9171,7 +9832,7 @@ func (x *Layout) GetOwn() []*OwnTable {
 	return nil
 }
 
-// OwnTable is the partition table of one redundancy, as Layout has the cluster's.
+// OwnTable is the partition table of one redundancy or protocol.Code, as Layout has the cluster's.
 type OwnTable struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Redundancy    uint32                 `protobuf:"varint,1,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
@@ -9183,7 +9844,7 @@ type OwnTable struct {
 
 func (x *OwnTable) Reset() {
 	*x = OwnTable{}
-	mi := &file_record_proto_msgTypes[100]
+	mi := &file_record_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9195,7 +9856,7 @@ func (x *OwnTable) String() string {
 func (*OwnTable) ProtoMessage() {}
 
 func (x *OwnTable) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[100]
+	mi := &file_record_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9208,7 +9869,7 @@ func (x *OwnTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnTable.ProtoReflect.Descriptor instead.
 func (*OwnTable) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{100}
+	return file_record_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *OwnTable) GetRedundancy() uint32 {
@@ -9259,7 +9920,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_record_proto_msgTypes[101]
+	mi := &file_record_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9271,7 +9932,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[101]
+	mi := &file_record_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9284,7 +9945,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{101}
+	return file_record_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Sweep) GetCause() uint32 {
@@ -9423,13 +10084,15 @@ type Bucket struct {
 	// Set while it has a schedule, with the cluster's count of time when that was turned on.
 	SnapshotSchedule *pb.SnapshotSchedule `protobuf:"bytes,86,opt,name=snapshot_schedule,json=snapshotSchedule,proto3" json:"snapshot_schedule,omitempty"`
 	ScheduledSinceMs int64                `protobuf:"varint,87,opt,name=scheduled_since_ms,json=scheduledSinceMs,proto3" json:"scheduled_since_ms,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// From feature level 3 on: the protocol.Code of objects that come; redundancy is 0 then.
+	Code          uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_record_proto_msgTypes[102]
+	mi := &file_record_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9441,7 +10104,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[102]
+	mi := &file_record_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9454,7 +10117,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{102}
+	return file_record_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Bucket) GetTrashKeepMs() uint64 {
@@ -9611,6 +10274,13 @@ func (x *Bucket) GetScheduledSinceMs() int64 {
 	return 0
 }
 
+func (x *Bucket) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
 // LifecycleStart says when lifecycle rules were stored. It turns their dates into counted time.
 type LifecycleStart struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -9626,7 +10296,7 @@ type LifecycleStart struct {
 
 func (x *LifecycleStart) Reset() {
 	*x = LifecycleStart{}
-	mi := &file_record_proto_msgTypes[103]
+	mi := &file_record_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9638,7 +10308,7 @@ func (x *LifecycleStart) String() string {
 func (*LifecycleStart) ProtoMessage() {}
 
 func (x *LifecycleStart) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[103]
+	mi := &file_record_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9651,7 +10321,7 @@ func (x *LifecycleStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LifecycleStart.ProtoReflect.Descriptor instead.
 func (*LifecycleStart) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{103}
+	return file_record_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *LifecycleStart) GetVersion() *pb.Version {
@@ -9693,7 +10363,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_record_proto_msgTypes[104]
+	mi := &file_record_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9705,7 +10375,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[104]
+	mi := &file_record_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9718,7 +10388,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{104}
+	return file_record_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Setting) GetValue() []byte {
@@ -9746,7 +10416,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_record_proto_msgTypes[105]
+	mi := &file_record_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9758,7 +10428,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[105]
+	mi := &file_record_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9771,7 +10441,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{105}
+	return file_record_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Usage) GetNumbers() []uint64 {
@@ -9802,7 +10472,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_record_proto_msgTypes[106]
+	mi := &file_record_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9814,7 +10484,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[106]
+	mi := &file_record_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9827,7 +10497,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{106}
+	return file_record_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *JoinToken) GetRole() string {
@@ -9902,7 +10572,7 @@ type ReplaceAuthority struct {
 
 func (x *ReplaceAuthority) Reset() {
 	*x = ReplaceAuthority{}
-	mi := &file_record_proto_msgTypes[107]
+	mi := &file_record_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9914,7 +10584,7 @@ func (x *ReplaceAuthority) String() string {
 func (*ReplaceAuthority) ProtoMessage() {}
 
 func (x *ReplaceAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[107]
+	mi := &file_record_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9927,7 +10597,7 @@ func (x *ReplaceAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthority.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthority) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{107}
+	return file_record_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ReplaceAuthority) GetCertificates() [][]byte {
@@ -9978,7 +10648,7 @@ type DropOldAuthority struct {
 
 func (x *DropOldAuthority) Reset() {
 	*x = DropOldAuthority{}
-	mi := &file_record_proto_msgTypes[108]
+	mi := &file_record_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9990,7 +10660,7 @@ func (x *DropOldAuthority) String() string {
 func (*DropOldAuthority) ProtoMessage() {}
 
 func (x *DropOldAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[108]
+	mi := &file_record_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10003,7 +10673,7 @@ func (x *DropOldAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropOldAuthority.ProtoReflect.Descriptor instead.
 func (*DropOldAuthority) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{108}
+	return file_record_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *DropOldAuthority) GetIfVersion() *pb.Version {
@@ -10047,7 +10717,7 @@ type Authorities struct {
 
 func (x *Authorities) Reset() {
 	*x = Authorities{}
-	mi := &file_record_proto_msgTypes[109]
+	mi := &file_record_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10059,7 +10729,7 @@ func (x *Authorities) String() string {
 func (*Authorities) ProtoMessage() {}
 
 func (x *Authorities) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[109]
+	mi := &file_record_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10072,7 +10742,7 @@ func (x *Authorities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorities.ProtoReflect.Descriptor instead.
 func (*Authorities) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{109}
+	return file_record_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Authorities) GetCertificates() [][]byte {
@@ -10123,7 +10793,7 @@ type RecoveryKey struct {
 
 func (x *RecoveryKey) Reset() {
 	*x = RecoveryKey{}
-	mi := &file_record_proto_msgTypes[110]
+	mi := &file_record_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10135,7 +10805,7 @@ func (x *RecoveryKey) String() string {
 func (*RecoveryKey) ProtoMessage() {}
 
 func (x *RecoveryKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[110]
+	mi := &file_record_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10148,7 +10818,7 @@ func (x *RecoveryKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryKey.ProtoReflect.Descriptor instead.
 func (*RecoveryKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{110}
+	return file_record_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *RecoveryKey) GetPublicKey() []byte {
@@ -10178,7 +10848,7 @@ type Secrets struct {
 
 func (x *Secrets) Reset() {
 	*x = Secrets{}
-	mi := &file_record_proto_msgTypes[111]
+	mi := &file_record_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10190,7 +10860,7 @@ func (x *Secrets) String() string {
 func (*Secrets) ProtoMessage() {}
 
 func (x *Secrets) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[111]
+	mi := &file_record_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10203,7 +10873,7 @@ func (x *Secrets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secrets.ProtoReflect.Descriptor instead.
 func (*Secrets) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{111}
+	return file_record_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Secrets) GetAuthority() []byte {
@@ -10246,7 +10916,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_record_proto_msgTypes[112]
+	mi := &file_record_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10258,7 +10928,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[112]
+	mi := &file_record_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10271,7 +10941,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{112}
+	return file_record_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Key) GetName() string {
@@ -10390,7 +11060,7 @@ type Trashed struct {
 
 func (x *Trashed) Reset() {
 	*x = Trashed{}
-	mi := &file_record_proto_msgTypes[113]
+	mi := &file_record_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10402,7 +11072,7 @@ func (x *Trashed) String() string {
 func (*Trashed) ProtoMessage() {}
 
 func (x *Trashed) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[113]
+	mi := &file_record_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10415,7 +11085,7 @@ func (x *Trashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trashed.ProtoReflect.Descriptor instead.
 func (*Trashed) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{113}
+	return file_record_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Trashed) GetObject() *Object {
@@ -10478,7 +11148,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_record_proto_msgTypes[114]
+	mi := &file_record_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10490,7 +11160,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[114]
+	mi := &file_record_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10503,7 +11173,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{114}
+	return file_record_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Span) GetObject() *Object {
@@ -10560,7 +11230,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_record_proto_msgTypes[115]
+	mi := &file_record_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10572,7 +11242,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[115]
+	mi := &file_record_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10585,7 +11255,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{115}
+	return file_record_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Timeline) GetHorizon() *Moment {
@@ -10613,7 +11283,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_record_proto_msgTypes[116]
+	mi := &file_record_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10625,7 +11295,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[116]
+	mi := &file_record_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10638,7 +11308,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{116}
+	return file_record_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Moment) GetVersion() *pb.Version {
@@ -10672,7 +11342,7 @@ type Past struct {
 
 func (x *Past) Reset() {
 	*x = Past{}
-	mi := &file_record_proto_msgTypes[117]
+	mi := &file_record_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10684,7 +11354,7 @@ func (x *Past) String() string {
 func (*Past) ProtoMessage() {}
 
 func (x *Past) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[117]
+	mi := &file_record_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10697,7 +11367,7 @@ func (x *Past) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Past.ProtoReflect.Descriptor instead.
 func (*Past) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{117}
+	return file_record_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Past) GetSince() *Moment {
@@ -10771,7 +11441,7 @@ type PrefixJob struct {
 
 func (x *PrefixJob) Reset() {
 	*x = PrefixJob{}
-	mi := &file_record_proto_msgTypes[118]
+	mi := &file_record_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10783,7 +11453,7 @@ func (x *PrefixJob) String() string {
 func (*PrefixJob) ProtoMessage() {}
 
 func (x *PrefixJob) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[118]
+	mi := &file_record_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10796,7 +11466,7 @@ func (x *PrefixJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJob.ProtoReflect.Descriptor instead.
 func (*PrefixJob) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{118}
+	return file_record_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *PrefixJob) GetBucket() string {
@@ -10929,7 +11599,7 @@ type PendingCopy struct {
 
 func (x *PendingCopy) Reset() {
 	*x = PendingCopy{}
-	mi := &file_record_proto_msgTypes[119]
+	mi := &file_record_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10941,7 +11611,7 @@ func (x *PendingCopy) String() string {
 func (*PendingCopy) ProtoMessage() {}
 
 func (x *PendingCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[119]
+	mi := &file_record_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10954,7 +11624,7 @@ func (x *PendingCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingCopy.ProtoReflect.Descriptor instead.
 func (*PendingCopy) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{119}
+	return file_record_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *PendingCopy) GetVersion() *pb.Version {
@@ -10992,7 +11662,7 @@ const file_record_proto_rawDesc = "" +
 	"\frecord.proto\x12\x10ashlar.record.v1\x1a\n" +
 	"wire.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\x91.\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xea0\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -11100,13 +11770,20 @@ const file_record_proto_rawDesc = "" +
 	"\x0erelease_backup\x18f \x01(\v2\x1f.ashlar.record.v1.ReleaseBackupH\x00R\rreleaseBackup\x12=\n" +
 	"\n" +
 	"import_key\x18\x82\x01 \x01(\v2\x1b.ashlar.record.v1.ImportKeyH\x00R\timportKey\x12H\n" +
-	"\x0eset_redundancy\x18n \x01(\v2\x1f.ashlar.record.v1.SetRedundancyH\x00R\rsetRedundancy\x12!\n" +
+	"\x0eset_redundancy\x18n \x01(\v2\x1f.ashlar.record.v1.SetRedundancyH\x00R\rsetRedundancy\x12@\n" +
+	"\vadd_stripes\x18\xac\x02 \x01(\v2\x1c.ashlar.record.v1.AddStripesH\x00R\n" +
+	"addStripes\x12C\n" +
+	"\fplace_pieces\x18\xad\x02 \x01(\v2\x1d.ashlar.record.v1.PlacePiecesH\x00R\vplacePieces\x12B\n" +
+	"\fseal_stripes\x18\xae\x02 \x01(\v2\x1c.ashlar.record.v1.StripeListH\x00R\vsealStripes\x12@\n" +
+	"\vend_stripes\x18\xaf\x02 \x01(\v2\x1c.ashlar.record.v1.StripeListH\x00R\n" +
+	"endStripes\x12J\n" +
+	"\x10dissolve_stripes\x18\xb0\x02 \x01(\v2\x1c.ashlar.record.v1.StripeListH\x00R\x0fdissolveStripes\x12!\n" +
 	"\fby_authority\x18L \x01(\fR\vbyAuthority\x126\n" +
 	"\x06access\x18\xaa\x01 \x01(\v2\x1d.ashlar.record.v1.AccessCheckR\x06accessB\x06\n" +
 	"\x04body\"]\n" +
 	"\tBootstrap\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x126\n" +
-	"\bsettings\x18\x02 \x01(\v2\x1a.ashlar.record.v1.SettingsR\bsettings\"\xa8\x04\n" +
+	"\bsettings\x18\x02 \x01(\v2\x1a.ashlar.record.v1.SettingsR\bsettings\"\xf6\x04\n" +
 	"\bSettings\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +
@@ -11126,7 +11803,9 @@ const file_record_proto_rawDesc = "" +
 	"\vauto_quorum\x18\x1f \x01(\bR\n" +
 	"autoQuorum\x12&\n" +
 	"\x0falways_by_zones\x18  \x01(\bR\ralwaysByZones\x12!\n" +
-	"\fquorum_zones\x18! \x01(\rR\vquorumZones\"\x9e\x01\n" +
+	"\fquorum_zones\x18! \x01(\rR\vquorumZones\x12\"\n" +
+	"\rcode_after_ms\x18d \x01(\x04R\vcodeAfterMs\x12(\n" +
+	"\x10recode_within_ms\x18e \x01(\x04R\x0erecodeWithinMs\"\x9e\x01\n" +
 	"\rSetRedundancy\x121\n" +
 	"\n" +
 	"if_version\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x122\n" +
@@ -11226,7 +11905,7 @@ const file_record_proto_rawDesc = "" +
 	"\rCompareDigest\x12&\n" +
 	"\x04mark\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x04mark\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\x04R\x05index\"\x9a\x01\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\"\xd8\x01\n" +
 	"\tPutBucket\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x02 \x01(\x04R\vtrashKeepMs\x121\n" +
@@ -11234,7 +11913,9 @@ const file_record_proto_rawDesc = "" +
 	"if_version\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x04 \x01(\rR\n" +
-	"redundancy\"\xe3\x01\n" +
+	"redundancy\x12\x12\n" +
+	"\x04code\x18d \x01(\rR\x04code\x12(\n" +
+	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\"\xe3\x01\n" +
 	"\n" +
 	"EmptyTrash\x121\n" +
 	"\x05items\x18\x01 \x03(\v2\x1b.ashlar.record.v1.TrashItemR\x05items\x12#\n" +
@@ -11345,7 +12026,23 @@ const file_record_proto_rawDesc = "" +
 	"\x05first\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x05first\x12\x16\n" +
 	"\x06upload\x18\x03 \x01(\bR\x06upload\"A\n" +
 	"\fExpireResult\x121\n" +
-	"\aactions\x18\x01 \x03(\x0e2\x17.ashlar.v1.ExpiryActionR\aactions\"\x80\x01\n" +
+	"\aactions\x18\x01 \x03(\x0e2\x17.ashlar.v1.ExpiryActionR\aactions\"C\n" +
+	"\n" +
+	"AddStripes\x125\n" +
+	"\astripes\x18\x01 \x03(\v2\x1b.ashlar.record.v1.NewStripeR\astripes\"p\n" +
+	"\tNewStripe\x12)\n" +
+	"\x06recipe\x18\x01 \x01(\v2\x11.ashlar.v1.RecipeR\x06recipe\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x1a\n" +
+	"\bsurveyor\x18\x03 \x01(\rR\bsurveyor\"A\n" +
+	"\vPlacePieces\x122\n" +
+	"\x05items\x18\x01 \x03(\v2\x1c.ashlar.record.v1.PieceClaimR\x05items\"F\n" +
+	"\n" +
+	"PieceClaim\x12\x16\n" +
+	"\x06stripe\x18\x01 \x01(\x06R\x06stripe\x12 \n" +
+	"\x03ack\x18\x02 \x01(\v2\x0e.ashlar.v1.AckR\x03ack\"&\n" +
+	"\n" +
+	"StripeList\x12\x18\n" +
+	"\astripes\x18\x01 \x03(\x06R\astripes\"\x80\x01\n" +
 	"\fPutJoinToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1f\n" +
@@ -11454,7 +12151,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04mark\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x04mark\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x1a\n" +
 	"\bmismatch\x18\x03 \x01(\bR\bmismatch\x12\x14\n" +
-	"\x05index\x18\x04 \x01(\x04R\x05index\"\x96\x12\n" +
+	"\x05index\x18\x04 \x01(\x04R\x05index\"\xc0\x12\n" +
 	"\aCluster\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1e\n" +
 	"\n" +
@@ -11522,7 +12219,8 @@ const file_record_proto_rawDesc = "" +
 	"\x05locks\x182 \x01(\v2\x17.ashlar.record.v1.LocksR\x05locks\x12(\n" +
 	"\x10imported_log_ids\x18I \x01(\bR\x0eimportedLogIds\x12,\n" +
 	"\x11published_buckets\x18\x84\x02 \x01(\rR\x10publishedBuckets\x12,\n" +
-	"\x11scheduled_buckets\x18\x85\x02 \x01(\rR\x10scheduledBuckets\"\x7f\n" +
+	"\x11scheduled_buckets\x18\x85\x02 \x01(\rR\x10scheduledBuckets\x12(\n" +
+	"\x05codes\x18d \x03(\v2\x12.ashlar.v1.CodeUseR\x05codes\"\x7f\n" +
 	"\tBackupPin\x12(\n" +
 	"\x05after\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x05after\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12,\n" +
@@ -11602,7 +12300,7 @@ const file_record_proto_rawDesc = "" +
 	"firstBlock\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x04 \x01(\rR\n" +
-	"redundancy\"\xf6\x03\n" +
+	"redundancy\"\xae\x04\n" +
 	"\x05Block\x12\x12\n" +
 	"\x04refs\x18\x01 \x01(\x04R\x04refs\x123\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1d.ashlar.record.v1.Block.PhaseR\x05phase\x12(\n" +
@@ -11617,7 +12315,8 @@ const file_record_proto_rawDesc = "" +
 	"\x06moving\x18\t \x01(\rR\x06moving\x12/\n" +
 	"\x06levels\x18\n" +
 	" \x03(\v2\x17.ashlar.record.v1.LevelR\x06levels\x12;\n" +
-	"\x0funreferenced_at\x18\x14 \x01(\v2\x12.ashlar.v1.VersionR\x0eunreferencedAt\"<\n" +
+	"\x0funreferenced_at\x18\x14 \x01(\v2\x12.ashlar.v1.VersionR\x0eunreferencedAt\x126\n" +
+	"\astripes\x18d \x03(\v2\x1c.ashlar.record.v1.StripeLinkR\astripes\"<\n" +
 	"\x05Phase\x12\b\n" +
 	"\x04NONE\x10\x00\x12\b\n" +
 	"\x04LIVE\x10\x01\x12\x10\n" +
@@ -11627,7 +12326,32 @@ const file_record_proto_rawDesc = "" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +
 	"redundancy\x12\x12\n" +
-	"\x04refs\x18\x02 \x01(\x04R\x04refs\"T\n" +
+	"\x04refs\x18\x02 \x01(\x04R\x04refs\"\xb4\x01\n" +
+	"\n" +
+	"StripeLink\x12\x16\n" +
+	"\x06stripe\x18\x01 \x01(\x06R\x06stripe\x12\x12\n" +
+	"\x04code\x18\x02 \x01(\rR\x04code\x12,\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x16.ashlar.v1.StripeStateR\x05state\x12\x1c\n" +
+	"\tpartition\x18\x04 \x01(\rR\tpartition\x12\x1a\n" +
+	"\bposition\x18\x05 \x01(\rR\bposition\x12\x12\n" +
+	"\x04node\x18\x06 \x01(\rR\x04node\"\xe1\x01\n" +
+	"\x06Stripe\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\rR\x04code\x12,\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x16.ashlar.v1.StripeStateR\x05state\x12\x1c\n" +
+	"\tpartition\x18\x03 \x01(\rR\tpartition\x12/\n" +
+	"\x06pieces\x18\x04 \x03(\v2\x17.ashlar.record.v1.PieceR\x06pieces\x12\x1a\n" +
+	"\bsurveyor\x18\x05 \x01(\rR\bsurveyor\x12*\n" +
+	"\x06placed\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\x06placed\"\xb8\x01\n" +
+	"\x05Piece\x12\x12\n" +
+	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x12\n" +
+	"\x04form\x18\x02 \x01(\fR\x04form\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\rR\x04size\x12\x12\n" +
+	"\x04node\x18\x04 \x01(\rR\x04node\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x05 \x01(\rR\n" +
+	"generation\x12\x18\n" +
+	"\acounter\x18\x06 \x01(\x04R\acounter\x12%\n" +
+	"\x03use\x18\a \x01(\x0e2\x13.ashlar.v1.PieceUseR\x03use\"T\n" +
 	"\x04Held\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x1e\n" +
 	"\n" +
@@ -11645,7 +12369,7 @@ const file_record_proto_rawDesc = "" +
 	"\x0enone_uploading\x18\b \x01(\bR\rnoneUploading\x12*\n" +
 	"\x06opened\x18\t \x01(\v2\x12.ashlar.v1.VersionR\x06opened\x12\x14\n" +
 	"\x05owner\x18\n" +
-	" \x01(\tR\x05owner\"\xb3\x05\n" +
+	" \x01(\tR\x05owner\"\xe3\x05\n" +
 	"\x04Node\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\fR\bidentity\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -11668,7 +12392,8 @@ const file_record_proto_rawDesc = "" +
 	"\fowed_deletes\x18\x18 \x01(\x04R\vowedDeletes\x12-\n" +
 	"\x13state_since_unix_ms\x18\x19 \x01(\x03R\x10stateSinceUnixMs\x12'\n" +
 	"\x0fregistered_zone\x18\x1a \x01(\tR\x0eregisteredZone\x12 \n" +
-	"\vcertificate\x18F \x01(\fR\vcertificate\"t\n" +
+	"\vcertificate\x18F \x01(\fR\vcertificate\x12.\n" +
+	"\x13stripes_by_strength\x18d \x03(\x04R\x11stripesByStrength\"t\n" +
 	"\x04Disk\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x12\n" +
 	"\x04acks\x18\x02 \x01(\x04R\x04acks\x12%\n" +
@@ -11749,7 +12474,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04DONE\x10\x01\x12\f\n" +
 	"\bCANCELED\x10\x02\x12\x0e\n" +
 	"\n" +
-	"SUPERSEDED\x10\x03\"\xc8\a\n" +
+	"SUPERSEDED\x10\x03\"\xdc\a\n" +
 	"\x06Bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x01 \x01(\x04R\vtrashKeepMs\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1e\n" +
@@ -11780,7 +12505,8 @@ const file_record_proto_rawDesc = "" +
 	"\x11default_retention\x183 \x01(\v2\x1b.ashlar.v1.DefaultRetentionR\x10defaultRetention\x12,\n" +
 	"\x05shows\x18U \x01(\v2\x16.ashlar.v1.SnapshotRefR\x05shows\x12H\n" +
 	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\x12,\n" +
-	"\x12scheduled_since_ms\x18W \x01(\x03R\x10scheduledSinceMs\"\xaa\x01\n" +
+	"\x12scheduled_since_ms\x18W \x01(\x03R\x10scheduledSinceMs\x12\x12\n" +
+	"\x04code\x18d \x01(\rR\x04code\"\xaa\x01\n" +
 	"\x0eLifecycleStart\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12\x1d\n" +
@@ -11917,7 +12643,7 @@ func file_record_proto_rawDescGZIP() []byte {
 }
 
 var file_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 120)
+var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 128)
 var file_record_proto_goTypes = []any{
 	(Block_Phase)(0),                    // 0: ashlar.record.v1.Block.Phase
 	(Sweep_State)(0),                    // 1: ashlar.record.v1.Sweep.State
@@ -11983,140 +12709,152 @@ var file_record_proto_goTypes = []any{
 	(*Expire)(nil),                      // 61: ashlar.record.v1.Expire
 	(*ExpireItem)(nil),                  // 62: ashlar.record.v1.ExpireItem
 	(*ExpireResult)(nil),                // 63: ashlar.record.v1.ExpireResult
-	(*PutJoinToken)(nil),                // 64: ashlar.record.v1.PutJoinToken
-	(*UseJoinToken)(nil),                // 65: ashlar.record.v1.UseJoinToken
-	(*RemoveJoinToken)(nil),             // 66: ashlar.record.v1.RemoveJoinToken
-	(*PutKey)(nil),                      // 67: ashlar.record.v1.PutKey
-	(*ImportKey)(nil),                   // 68: ashlar.record.v1.ImportKey
-	(*AccessCheck)(nil),                 // 69: ashlar.record.v1.AccessCheck
-	(*CheckedObject)(nil),               // 70: ashlar.record.v1.CheckedObject
-	(*RotateKey)(nil),                   // 71: ashlar.record.v1.RotateKey
-	(*RemoveKey)(nil),                   // 72: ashlar.record.v1.RemoveKey
-	(*NoteKeyUses)(nil),                 // 73: ashlar.record.v1.NoteKeyUses
-	(*KeyUse)(nil),                      // 74: ashlar.record.v1.KeyUse
-	(*Result)(nil),                      // 75: ashlar.record.v1.Result
-	(*EffectResult)(nil),                // 76: ashlar.record.v1.EffectResult
-	(*EmptyTrashResult)(nil),            // 77: ashlar.record.v1.EmptyTrashResult
-	(*PrefixStepResult)(nil),            // 78: ashlar.record.v1.PrefixStepResult
-	(*UnreferenceResult)(nil),           // 79: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 80: ashlar.record.v1.DigestResult
-	(*Cluster)(nil),                     // 81: ashlar.record.v1.Cluster
-	(*BackupPin)(nil),                   // 82: ashlar.record.v1.BackupPin
-	(*Locks)(nil),                       // 83: ashlar.record.v1.Locks
-	(*Suspect)(nil),                     // 84: ashlar.record.v1.Suspect
-	(*Work)(nil),                        // 85: ashlar.record.v1.Work
-	(*Object)(nil),                      // 86: ashlar.record.v1.Object
-	(*Imported)(nil),                    // 87: ashlar.record.v1.Imported
-	(*Lock)(nil),                        // 88: ashlar.record.v1.Lock
-	(*Replacement)(nil),                 // 89: ashlar.record.v1.Replacement
-	(*Upload)(nil),                      // 90: ashlar.record.v1.Upload
-	(*UploadPage)(nil),                  // 91: ashlar.record.v1.UploadPage
-	(*Block)(nil),                       // 92: ashlar.record.v1.Block
-	(*Level)(nil),                       // 93: ashlar.record.v1.Level
-	(*Held)(nil),                        // 94: ashlar.record.v1.Held
-	(*Session)(nil),                     // 95: ashlar.record.v1.Session
-	(*Node)(nil),                        // 96: ashlar.record.v1.Node
-	(*Disk)(nil),                        // 97: ashlar.record.v1.Disk
-	(*MetaMember)(nil),                  // 98: ashlar.record.v1.MetaMember
-	(*Job)(nil),                         // 99: ashlar.record.v1.Job
-	(*Hold)(nil),                        // 100: ashlar.record.v1.Hold
-	(*ReleaseHold)(nil),                 // 101: ashlar.record.v1.ReleaseHold
-	(*Layout)(nil),                      // 102: ashlar.record.v1.Layout
-	(*OwnTable)(nil),                    // 103: ashlar.record.v1.OwnTable
-	(*Sweep)(nil),                       // 104: ashlar.record.v1.Sweep
-	(*Bucket)(nil),                      // 105: ashlar.record.v1.Bucket
-	(*LifecycleStart)(nil),              // 106: ashlar.record.v1.LifecycleStart
-	(*Setting)(nil),                     // 107: ashlar.record.v1.Setting
-	(*Usage)(nil),                       // 108: ashlar.record.v1.Usage
-	(*JoinToken)(nil),                   // 109: ashlar.record.v1.JoinToken
-	(*ReplaceAuthority)(nil),            // 110: ashlar.record.v1.ReplaceAuthority
-	(*DropOldAuthority)(nil),            // 111: ashlar.record.v1.DropOldAuthority
-	(*Authorities)(nil),                 // 112: ashlar.record.v1.Authorities
-	(*RecoveryKey)(nil),                 // 113: ashlar.record.v1.RecoveryKey
-	(*Secrets)(nil),                     // 114: ashlar.record.v1.Secrets
-	(*Key)(nil),                         // 115: ashlar.record.v1.Key
-	(*Trashed)(nil),                     // 116: ashlar.record.v1.Trashed
-	(*Span)(nil),                        // 117: ashlar.record.v1.Span
-	(*Timeline)(nil),                    // 118: ashlar.record.v1.Timeline
-	(*Moment)(nil),                      // 119: ashlar.record.v1.Moment
-	(*Past)(nil),                        // 120: ashlar.record.v1.Past
-	(*PrefixJob)(nil),                   // 121: ashlar.record.v1.PrefixJob
-	(*PendingCopy)(nil),                 // 122: ashlar.record.v1.PendingCopy
-	(*pb.Version)(nil),                  // 123: ashlar.v1.Version
-	(*pb.CommitRequest)(nil),            // 124: ashlar.v1.CommitRequest
-	(*pb.DeleteRequest)(nil),            // 125: ashlar.v1.DeleteRequest
-	(*pb.UploadAppendRequest)(nil),      // 126: ashlar.v1.UploadAppendRequest
-	(*pb.UploadAbortRequest)(nil),       // 127: ashlar.v1.UploadAbortRequest
-	(*pb.ClaimsRequest)(nil),            // 128: ashlar.v1.ClaimsRequest
-	(*pb.RegisterRequest)(nil),          // 129: ashlar.v1.RegisterRequest
-	(*pb.FeedReaderRequest)(nil),        // 130: ashlar.v1.FeedReaderRequest
-	(*pb.WebhookRemoveRequest)(nil),     // 131: ashlar.v1.WebhookRemoveRequest
-	(*pb.WebhookSkipRequest)(nil),       // 132: ashlar.v1.WebhookSkipRequest
-	(*pb.BucketCreateRequest)(nil),      // 133: ashlar.v1.BucketCreateRequest
-	(*pb.BucketUpdateRequest)(nil),      // 134: ashlar.v1.BucketUpdateRequest
-	(*pb.BucketDeleteRequest)(nil),      // 135: ashlar.v1.BucketDeleteRequest
-	(*pb.BucketAdoptRequest)(nil),       // 136: ashlar.v1.BucketAdoptRequest
-	(*pb.AttributesRequest)(nil),        // 137: ashlar.v1.AttributesRequest
-	(*pb.UndeleteRequest)(nil),          // 138: ashlar.v1.UndeleteRequest
-	(*pb.LockRequest)(nil),              // 139: ashlar.v1.LockRequest
-	(*pb.LastResortRequest)(nil),        // 140: ashlar.v1.LastResortRequest
-	(*pb.ImportRequest)(nil),            // 141: ashlar.v1.ImportRequest
-	(*pb.SnapshotCreateRequest)(nil),    // 142: ashlar.v1.SnapshotCreateRequest
-	(*pb.SnapshotDeleteRequest)(nil),    // 143: ashlar.v1.SnapshotDeleteRequest
-	(*pb.CopyPastRequest)(nil),          // 144: ashlar.v1.CopyPastRequest
-	(*pb.DeletePrefixRequest)(nil),      // 145: ashlar.v1.DeletePrefixRequest
-	(*pb.UploadCopyRequest)(nil),        // 146: ashlar.v1.UploadCopyRequest
-	(*pb.CertificateRevokeRequest)(nil), // 147: ashlar.v1.CertificateRevokeRequest
-	(*pb.CopyPrefixRequest)(nil),        // 148: ashlar.v1.CopyPrefixRequest
-	(*pb.HoldRequest)(nil),              // 149: ashlar.v1.HoldRequest
-	(*pb.ClusterSetRequest)(nil),        // 150: ashlar.v1.ClusterSetRequest
-	(*pb.Call)(nil),                     // 151: ashlar.v1.Call
-	(*pb.Ack)(nil),                      // 152: ashlar.v1.Ack
-	(*pb.TrashEmptyRequest)(nil),        // 153: ashlar.v1.TrashEmptyRequest
-	(*pb.FeedReader)(nil),               // 154: ashlar.v1.FeedReader
-	(*pb.FeedEvent)(nil),                // 155: ashlar.v1.FeedEvent
-	(*pb.Webhook)(nil),                  // 156: ashlar.v1.Webhook
-	(*pb.NotificationRule)(nil),         // 157: ashlar.v1.NotificationRule
-	(*pb.NodeChange)(nil),               // 158: ashlar.v1.NodeChange
-	(pb.NodeState)(0),                   // 159: ashlar.v1.NodeState
-	(*pb.LifecycleCursor)(nil),          // 160: ashlar.v1.LifecycleCursor
-	(pb.ExpiryAction)(0),                // 161: ashlar.v1.ExpiryAction
-	(*pb.Grant)(nil),                    // 162: ashlar.v1.Grant
-	(*pb.CommitAnswer)(nil),             // 163: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 164: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 165: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 166: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 167: ashlar.v1.ClaimsAnswer
-	(*pb.UndeleteAnswer)(nil),           // 168: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 169: ashlar.v1.BucketChangeAnswer
-	(*pb.SnapshotAnswer)(nil),           // 170: ashlar.v1.SnapshotAnswer
-	(*pb.Counters)(nil),                 // 171: ashlar.v1.Counters
-	(*pb.Meta)(nil),                     // 172: ashlar.v1.Meta
-	(*pb.Blocks)(nil),                   // 173: ashlar.v1.Blocks
-	(*pb.Labels)(nil),                   // 174: ashlar.v1.Labels
-	(*pb.Attributes)(nil),               // 175: ashlar.v1.Attributes
-	(pb.LockMode)(0),                    // 176: ashlar.v1.LockMode
-	(pb.Versioning)(0),                  // 177: ashlar.v1.Versioning
-	(*pb.DefaultRetention)(nil),         // 178: ashlar.v1.DefaultRetention
-	(*pb.SnapshotRef)(nil),              // 179: ashlar.v1.SnapshotRef
-	(*pb.SnapshotSchedule)(nil),         // 180: ashlar.v1.SnapshotSchedule
-	(pb.TrashCause)(0),                  // 181: ashlar.v1.TrashCause
-	(*pb.PrefixCopy)(nil),               // 182: ashlar.v1.PrefixCopy
+	(*AddStripes)(nil),                  // 64: ashlar.record.v1.AddStripes
+	(*NewStripe)(nil),                   // 65: ashlar.record.v1.NewStripe
+	(*PlacePieces)(nil),                 // 66: ashlar.record.v1.PlacePieces
+	(*PieceClaim)(nil),                  // 67: ashlar.record.v1.PieceClaim
+	(*StripeList)(nil),                  // 68: ashlar.record.v1.StripeList
+	(*PutJoinToken)(nil),                // 69: ashlar.record.v1.PutJoinToken
+	(*UseJoinToken)(nil),                // 70: ashlar.record.v1.UseJoinToken
+	(*RemoveJoinToken)(nil),             // 71: ashlar.record.v1.RemoveJoinToken
+	(*PutKey)(nil),                      // 72: ashlar.record.v1.PutKey
+	(*ImportKey)(nil),                   // 73: ashlar.record.v1.ImportKey
+	(*AccessCheck)(nil),                 // 74: ashlar.record.v1.AccessCheck
+	(*CheckedObject)(nil),               // 75: ashlar.record.v1.CheckedObject
+	(*RotateKey)(nil),                   // 76: ashlar.record.v1.RotateKey
+	(*RemoveKey)(nil),                   // 77: ashlar.record.v1.RemoveKey
+	(*NoteKeyUses)(nil),                 // 78: ashlar.record.v1.NoteKeyUses
+	(*KeyUse)(nil),                      // 79: ashlar.record.v1.KeyUse
+	(*Result)(nil),                      // 80: ashlar.record.v1.Result
+	(*EffectResult)(nil),                // 81: ashlar.record.v1.EffectResult
+	(*EmptyTrashResult)(nil),            // 82: ashlar.record.v1.EmptyTrashResult
+	(*PrefixStepResult)(nil),            // 83: ashlar.record.v1.PrefixStepResult
+	(*UnreferenceResult)(nil),           // 84: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 85: ashlar.record.v1.DigestResult
+	(*Cluster)(nil),                     // 86: ashlar.record.v1.Cluster
+	(*BackupPin)(nil),                   // 87: ashlar.record.v1.BackupPin
+	(*Locks)(nil),                       // 88: ashlar.record.v1.Locks
+	(*Suspect)(nil),                     // 89: ashlar.record.v1.Suspect
+	(*Work)(nil),                        // 90: ashlar.record.v1.Work
+	(*Object)(nil),                      // 91: ashlar.record.v1.Object
+	(*Imported)(nil),                    // 92: ashlar.record.v1.Imported
+	(*Lock)(nil),                        // 93: ashlar.record.v1.Lock
+	(*Replacement)(nil),                 // 94: ashlar.record.v1.Replacement
+	(*Upload)(nil),                      // 95: ashlar.record.v1.Upload
+	(*UploadPage)(nil),                  // 96: ashlar.record.v1.UploadPage
+	(*Block)(nil),                       // 97: ashlar.record.v1.Block
+	(*Level)(nil),                       // 98: ashlar.record.v1.Level
+	(*StripeLink)(nil),                  // 99: ashlar.record.v1.StripeLink
+	(*Stripe)(nil),                      // 100: ashlar.record.v1.Stripe
+	(*Piece)(nil),                       // 101: ashlar.record.v1.Piece
+	(*Held)(nil),                        // 102: ashlar.record.v1.Held
+	(*Session)(nil),                     // 103: ashlar.record.v1.Session
+	(*Node)(nil),                        // 104: ashlar.record.v1.Node
+	(*Disk)(nil),                        // 105: ashlar.record.v1.Disk
+	(*MetaMember)(nil),                  // 106: ashlar.record.v1.MetaMember
+	(*Job)(nil),                         // 107: ashlar.record.v1.Job
+	(*Hold)(nil),                        // 108: ashlar.record.v1.Hold
+	(*ReleaseHold)(nil),                 // 109: ashlar.record.v1.ReleaseHold
+	(*Layout)(nil),                      // 110: ashlar.record.v1.Layout
+	(*OwnTable)(nil),                    // 111: ashlar.record.v1.OwnTable
+	(*Sweep)(nil),                       // 112: ashlar.record.v1.Sweep
+	(*Bucket)(nil),                      // 113: ashlar.record.v1.Bucket
+	(*LifecycleStart)(nil),              // 114: ashlar.record.v1.LifecycleStart
+	(*Setting)(nil),                     // 115: ashlar.record.v1.Setting
+	(*Usage)(nil),                       // 116: ashlar.record.v1.Usage
+	(*JoinToken)(nil),                   // 117: ashlar.record.v1.JoinToken
+	(*ReplaceAuthority)(nil),            // 118: ashlar.record.v1.ReplaceAuthority
+	(*DropOldAuthority)(nil),            // 119: ashlar.record.v1.DropOldAuthority
+	(*Authorities)(nil),                 // 120: ashlar.record.v1.Authorities
+	(*RecoveryKey)(nil),                 // 121: ashlar.record.v1.RecoveryKey
+	(*Secrets)(nil),                     // 122: ashlar.record.v1.Secrets
+	(*Key)(nil),                         // 123: ashlar.record.v1.Key
+	(*Trashed)(nil),                     // 124: ashlar.record.v1.Trashed
+	(*Span)(nil),                        // 125: ashlar.record.v1.Span
+	(*Timeline)(nil),                    // 126: ashlar.record.v1.Timeline
+	(*Moment)(nil),                      // 127: ashlar.record.v1.Moment
+	(*Past)(nil),                        // 128: ashlar.record.v1.Past
+	(*PrefixJob)(nil),                   // 129: ashlar.record.v1.PrefixJob
+	(*PendingCopy)(nil),                 // 130: ashlar.record.v1.PendingCopy
+	(*pb.Version)(nil),                  // 131: ashlar.v1.Version
+	(*pb.CommitRequest)(nil),            // 132: ashlar.v1.CommitRequest
+	(*pb.DeleteRequest)(nil),            // 133: ashlar.v1.DeleteRequest
+	(*pb.UploadAppendRequest)(nil),      // 134: ashlar.v1.UploadAppendRequest
+	(*pb.UploadAbortRequest)(nil),       // 135: ashlar.v1.UploadAbortRequest
+	(*pb.ClaimsRequest)(nil),            // 136: ashlar.v1.ClaimsRequest
+	(*pb.RegisterRequest)(nil),          // 137: ashlar.v1.RegisterRequest
+	(*pb.FeedReaderRequest)(nil),        // 138: ashlar.v1.FeedReaderRequest
+	(*pb.WebhookRemoveRequest)(nil),     // 139: ashlar.v1.WebhookRemoveRequest
+	(*pb.WebhookSkipRequest)(nil),       // 140: ashlar.v1.WebhookSkipRequest
+	(*pb.BucketCreateRequest)(nil),      // 141: ashlar.v1.BucketCreateRequest
+	(*pb.BucketUpdateRequest)(nil),      // 142: ashlar.v1.BucketUpdateRequest
+	(*pb.BucketDeleteRequest)(nil),      // 143: ashlar.v1.BucketDeleteRequest
+	(*pb.BucketAdoptRequest)(nil),       // 144: ashlar.v1.BucketAdoptRequest
+	(*pb.AttributesRequest)(nil),        // 145: ashlar.v1.AttributesRequest
+	(*pb.UndeleteRequest)(nil),          // 146: ashlar.v1.UndeleteRequest
+	(*pb.LockRequest)(nil),              // 147: ashlar.v1.LockRequest
+	(*pb.LastResortRequest)(nil),        // 148: ashlar.v1.LastResortRequest
+	(*pb.ImportRequest)(nil),            // 149: ashlar.v1.ImportRequest
+	(*pb.SnapshotCreateRequest)(nil),    // 150: ashlar.v1.SnapshotCreateRequest
+	(*pb.SnapshotDeleteRequest)(nil),    // 151: ashlar.v1.SnapshotDeleteRequest
+	(*pb.CopyPastRequest)(nil),          // 152: ashlar.v1.CopyPastRequest
+	(*pb.DeletePrefixRequest)(nil),      // 153: ashlar.v1.DeletePrefixRequest
+	(*pb.UploadCopyRequest)(nil),        // 154: ashlar.v1.UploadCopyRequest
+	(*pb.CertificateRevokeRequest)(nil), // 155: ashlar.v1.CertificateRevokeRequest
+	(*pb.CopyPrefixRequest)(nil),        // 156: ashlar.v1.CopyPrefixRequest
+	(*pb.HoldRequest)(nil),              // 157: ashlar.v1.HoldRequest
+	(*pb.ClusterSetRequest)(nil),        // 158: ashlar.v1.ClusterSetRequest
+	(*pb.Call)(nil),                     // 159: ashlar.v1.Call
+	(*pb.Ack)(nil),                      // 160: ashlar.v1.Ack
+	(*pb.TrashEmptyRequest)(nil),        // 161: ashlar.v1.TrashEmptyRequest
+	(*pb.FeedReader)(nil),               // 162: ashlar.v1.FeedReader
+	(*pb.FeedEvent)(nil),                // 163: ashlar.v1.FeedEvent
+	(*pb.Webhook)(nil),                  // 164: ashlar.v1.Webhook
+	(*pb.NotificationRule)(nil),         // 165: ashlar.v1.NotificationRule
+	(*pb.NodeChange)(nil),               // 166: ashlar.v1.NodeChange
+	(pb.NodeState)(0),                   // 167: ashlar.v1.NodeState
+	(*pb.LifecycleCursor)(nil),          // 168: ashlar.v1.LifecycleCursor
+	(pb.ExpiryAction)(0),                // 169: ashlar.v1.ExpiryAction
+	(*pb.Recipe)(nil),                   // 170: ashlar.v1.Recipe
+	(*pb.Grant)(nil),                    // 171: ashlar.v1.Grant
+	(*pb.CommitAnswer)(nil),             // 172: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 173: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 174: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 175: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 176: ashlar.v1.ClaimsAnswer
+	(*pb.UndeleteAnswer)(nil),           // 177: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 178: ashlar.v1.BucketChangeAnswer
+	(*pb.SnapshotAnswer)(nil),           // 179: ashlar.v1.SnapshotAnswer
+	(*pb.Counters)(nil),                 // 180: ashlar.v1.Counters
+	(*pb.CodeUse)(nil),                  // 181: ashlar.v1.CodeUse
+	(*pb.Meta)(nil),                     // 182: ashlar.v1.Meta
+	(*pb.Blocks)(nil),                   // 183: ashlar.v1.Blocks
+	(*pb.Labels)(nil),                   // 184: ashlar.v1.Labels
+	(*pb.Attributes)(nil),               // 185: ashlar.v1.Attributes
+	(pb.LockMode)(0),                    // 186: ashlar.v1.LockMode
+	(pb.StripeState)(0),                 // 187: ashlar.v1.StripeState
+	(pb.PieceUse)(0),                    // 188: ashlar.v1.PieceUse
+	(pb.Versioning)(0),                  // 189: ashlar.v1.Versioning
+	(*pb.DefaultRetention)(nil),         // 190: ashlar.v1.DefaultRetention
+	(*pb.SnapshotRef)(nil),              // 191: ashlar.v1.SnapshotRef
+	(*pb.SnapshotSchedule)(nil),         // 192: ashlar.v1.SnapshotSchedule
+	(pb.TrashCause)(0),                  // 193: ashlar.v1.TrashCause
+	(*pb.PrefixCopy)(nil),               // 194: ashlar.v1.PrefixCopy
 }
 var file_record_proto_depIdxs = []int32{
 	4,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
-	123, // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
+	131, // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
 	5,   // 2: ashlar.record.v1.Command.bootstrap:type_name -> ashlar.record.v1.Bootstrap
 	9,   // 3: ashlar.record.v1.Command.open_session:type_name -> ashlar.record.v1.OpenSession
 	10,  // 4: ashlar.record.v1.Command.close_session:type_name -> ashlar.record.v1.CloseSession
-	124, // 5: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
-	125, // 6: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
+	132, // 5: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
+	133, // 6: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
 	11,  // 7: ashlar.record.v1.Command.create_upload:type_name -> ashlar.record.v1.CreateUpload
-	126, // 8: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
-	127, // 9: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
+	134, // 8: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
+	135, // 9: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
 	12,  // 10: ashlar.record.v1.Command.unreference:type_name -> ashlar.record.v1.Unreference
-	128, // 11: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
-	129, // 12: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
+	136, // 11: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
+	137, // 12: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
 	14,  // 13: ashlar.record.v1.Command.put_meta_member:type_name -> ashlar.record.v1.PutMetaMember
 	15,  // 14: ashlar.record.v1.Command.remove_meta_member:type_name -> ashlar.record.v1.RemoveMetaMember
 	8,   // 15: ashlar.record.v1.Command.put_settings:type_name -> ashlar.record.v1.PutSettings
@@ -12136,30 +12874,30 @@ var file_record_proto_depIdxs = []int32{
 	33,  // 29: ashlar.record.v1.Command.reindex:type_name -> ashlar.record.v1.Reindex
 	36,  // 30: ashlar.record.v1.Command.put_bucket:type_name -> ashlar.record.v1.PutBucket
 	61,  // 31: ashlar.record.v1.Command.expire:type_name -> ashlar.record.v1.Expire
-	130, // 32: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
+	138, // 32: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
 	41,  // 33: ashlar.record.v1.Command.trim_feed:type_name -> ashlar.record.v1.TrimFeed
 	47,  // 34: ashlar.record.v1.Command.put_webhook:type_name -> ashlar.record.v1.Webhook
-	131, // 35: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
+	139, // 35: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
 	50,  // 36: ashlar.record.v1.Command.advance_delivery:type_name -> ashlar.record.v1.AdvanceDelivery
-	132, // 37: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
-	133, // 38: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
-	134, // 39: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
-	135, // 40: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
-	136, // 41: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
-	137, // 42: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
-	125, // 43: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
-	138, // 44: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
-	139, // 45: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
-	140, // 46: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
-	141, // 47: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
+	140, // 37: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
+	141, // 38: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
+	142, // 39: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
+	143, // 40: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
+	144, // 41: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
+	145, // 42: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
+	133, // 43: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
+	146, // 44: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
+	147, // 45: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
+	148, // 46: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
+	149, // 47: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
 	37,  // 48: ashlar.record.v1.Command.empty_trash:type_name -> ashlar.record.v1.EmptyTrash
-	142, // 49: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
-	143, // 50: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
+	150, // 49: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
+	151, // 50: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
 	44,  // 51: ashlar.record.v1.Command.trim_past:type_name -> ashlar.record.v1.TrimPast
-	144, // 52: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
+	152, // 52: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
 	42,  // 53: ashlar.record.v1.Command.run_schedule:type_name -> ashlar.record.v1.RunSchedule
 	51,  // 54: ashlar.record.v1.Command.count_usage:type_name -> ashlar.record.v1.CountUsage
-	145, // 55: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
+	153, // 55: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
 	52,  // 56: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
 	54,  // 57: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
 	55,  // 58: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
@@ -12168,204 +12906,220 @@ var file_record_proto_depIdxs = []int32{
 	58,  // 61: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
 	59,  // 62: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
 	60,  // 63: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
-	64,  // 64: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
-	65,  // 65: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
-	66,  // 66: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
-	67,  // 67: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
-	71,  // 68: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
-	72,  // 69: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
-	73,  // 70: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
-	146, // 71: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
-	147, // 72: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
-	110, // 73: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
-	111, // 74: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
-	113, // 75: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
-	148, // 76: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
+	69,  // 64: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
+	70,  // 65: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
+	71,  // 66: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
+	72,  // 67: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
+	76,  // 68: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
+	77,  // 69: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
+	78,  // 70: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
+	154, // 71: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
+	155, // 72: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
+	118, // 73: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
+	119, // 74: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
+	121, // 75: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
+	156, // 76: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
 	53,  // 77: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
-	149, // 78: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
-	101, // 79: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
+	157, // 78: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
+	109, // 79: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
 	17,  // 80: ashlar.record.v1.Command.begin_backup:type_name -> ashlar.record.v1.BeginBackup
 	18,  // 81: ashlar.record.v1.Command.complete_backup:type_name -> ashlar.record.v1.CompleteBackup
 	19,  // 82: ashlar.record.v1.Command.release_backup:type_name -> ashlar.record.v1.ReleaseBackup
-	68,  // 83: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
+	73,  // 83: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
 	7,   // 84: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
-	69,  // 85: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	6,   // 86: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
-	123, // 87: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
-	150, // 88: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
-	6,   // 89: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
-	123, // 90: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
-	151, // 91: ashlar.record.v1.CreateUpload.call:type_name -> ashlar.v1.Call
-	13,  // 92: ashlar.record.v1.Unreference.steps:type_name -> ashlar.record.v1.UnreferenceStep
-	123, // 93: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
-	98,  // 94: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
-	123, // 95: ashlar.record.v1.CompleteBackup.begun:type_name -> ashlar.v1.Version
-	123, // 96: ashlar.record.v1.ReleaseBackup.if_version:type_name -> ashlar.v1.Version
-	123, // 97: ashlar.record.v1.NodeBlock.version:type_name -> ashlar.v1.Version
-	20,  // 98: ashlar.record.v1.Drop.items:type_name -> ashlar.record.v1.NodeBlock
-	23,  // 99: ashlar.record.v1.Deleted.items:type_name -> ashlar.record.v1.DeletedItem
-	20,  // 100: ashlar.record.v1.DeletedItem.order:type_name -> ashlar.record.v1.NodeBlock
-	152, // 101: ashlar.record.v1.DeletedItem.kept:type_name -> ashlar.v1.Ack
-	123, // 102: ashlar.record.v1.Reap.upto:type_name -> ashlar.v1.Version
-	20,  // 103: ashlar.record.v1.Lost.items:type_name -> ashlar.record.v1.NodeBlock
-	123, // 104: ashlar.record.v1.InventoryTaken.due:type_name -> ashlar.v1.Version
-	31,  // 105: ashlar.record.v1.Postpone.items:type_name -> ashlar.record.v1.PostponeItem
-	123, // 106: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
-	123, // 107: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
-	38,  // 108: ashlar.record.v1.EmptyTrash.items:type_name -> ashlar.record.v1.TrashItem
-	153, // 109: ashlar.record.v1.EmptyTrash.asked:type_name -> ashlar.v1.TrashEmptyRequest
-	123, // 110: ashlar.record.v1.EmptyTrash.next_version:type_name -> ashlar.v1.Version
-	123, // 111: ashlar.record.v1.TrashItem.version:type_name -> ashlar.v1.Version
-	123, // 112: ashlar.record.v1.Feed.floor:type_name -> ashlar.v1.Version
-	123, // 113: ashlar.record.v1.Feed.last:type_name -> ashlar.v1.Version
-	123, // 114: ashlar.record.v1.Feed.trimmed:type_name -> ashlar.v1.Version
-	154, // 115: ashlar.record.v1.Feed.readers:type_name -> ashlar.v1.FeedReader
-	155, // 116: ashlar.record.v1.FeedRow.event:type_name -> ashlar.v1.FeedEvent
-	45,  // 117: ashlar.record.v1.TrimPast.spans:type_name -> ashlar.record.v1.SpanItem
-	46,  // 118: ashlar.record.v1.TrimPast.released:type_name -> ashlar.record.v1.ReleasedPin
-	123, // 119: ashlar.record.v1.SpanItem.version:type_name -> ashlar.v1.Version
-	123, // 120: ashlar.record.v1.ReleasedPin.at:type_name -> ashlar.v1.Version
-	156, // 121: ashlar.record.v1.Webhook.target:type_name -> ashlar.v1.Webhook
-	123, // 122: ashlar.record.v1.Webhook.version:type_name -> ashlar.v1.Version
-	123, // 123: ashlar.record.v1.Delivery.cursor:type_name -> ashlar.v1.Version
-	49,  // 124: ashlar.record.v1.Delivery.periods:type_name -> ashlar.record.v1.RulePeriod
-	123, // 125: ashlar.record.v1.Delivery.changed:type_name -> ashlar.v1.Version
-	123, // 126: ashlar.record.v1.RulePeriod.after:type_name -> ashlar.v1.Version
-	157, // 127: ashlar.record.v1.RulePeriod.rules:type_name -> ashlar.v1.NotificationRule
-	123, // 128: ashlar.record.v1.AdvanceDelivery.cursor:type_name -> ashlar.v1.Version
-	123, // 129: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
-	123, // 130: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
-	123, // 131: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
-	158, // 132: ashlar.record.v1.ChangeLayout.changes:type_name -> ashlar.v1.NodeChange
-	159, // 133: ashlar.record.v1.SetNodeState.state:type_name -> ashlar.v1.NodeState
-	159, // 134: ashlar.record.v1.SetNodeState.if_state:type_name -> ashlar.v1.NodeState
-	62,  // 135: ashlar.record.v1.Expire.items:type_name -> ashlar.record.v1.ExpireItem
-	160, // 136: ashlar.record.v1.Expire.cursor:type_name -> ashlar.v1.LifecycleCursor
-	123, // 137: ashlar.record.v1.ExpireItem.first:type_name -> ashlar.v1.Version
-	161, // 138: ashlar.record.v1.ExpireResult.actions:type_name -> ashlar.v1.ExpiryAction
-	162, // 139: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
-	162, // 140: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
-	123, // 141: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
-	123, // 142: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
-	70,  // 143: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
-	123, // 144: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
-	74,  // 145: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
-	123, // 146: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	163, // 147: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	164, // 148: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	165, // 149: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	166, // 150: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	167, // 151: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	79,  // 152: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	80,  // 153: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	76,  // 154: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	168, // 155: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	169, // 156: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	77,  // 157: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	170, // 158: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	43,  // 159: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	63,  // 160: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	78,  // 161: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	123, // 162: ashlar.record.v1.EmptyTrashResult.next_version:type_name -> ashlar.v1.Version
-	123, // 163: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
-	123, // 164: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	123, // 165: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	6,   // 166: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	123, // 167: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	171, // 168: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	123, // 169: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	84,  // 170: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	6,   // 171: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	123, // 172: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	123, // 173: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	123, // 174: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	123, // 175: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	120, // 176: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	123, // 177: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	82,  // 178: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	123, // 179: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	6,   // 180: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	123, // 181: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	123, // 182: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	83,  // 183: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	123, // 184: ashlar.record.v1.BackupPin.after:type_name -> ashlar.v1.Version
-	123, // 185: ashlar.record.v1.BackupPin.version:type_name -> ashlar.v1.Version
-	123, // 186: ashlar.record.v1.Locks.first:type_name -> ashlar.v1.Version
-	123, // 187: ashlar.record.v1.Suspect.below:type_name -> ashlar.v1.Version
-	123, // 188: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
-	172, // 189: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
-	173, // 190: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
-	174, // 191: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
-	175, // 192: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
-	123, // 193: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
-	123, // 194: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
-	89,  // 195: ashlar.record.v1.Object.replaced:type_name -> ashlar.record.v1.Replacement
-	123, // 196: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
-	88,  // 197: ashlar.record.v1.Object.lock:type_name -> ashlar.record.v1.Lock
-	87,  // 198: ashlar.record.v1.Object.imported:type_name -> ashlar.record.v1.Imported
-	176, // 199: ashlar.record.v1.Lock.mode:type_name -> ashlar.v1.LockMode
-	123, // 200: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
-	173, // 201: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
-	0,   // 202: ashlar.record.v1.Block.phase:type_name -> ashlar.record.v1.Block.Phase
-	123, // 203: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
-	94,  // 204: ashlar.record.v1.Block.copies:type_name -> ashlar.record.v1.Held
-	94,  // 205: ashlar.record.v1.Block.drops:type_name -> ashlar.record.v1.Held
-	93,  // 206: ashlar.record.v1.Block.levels:type_name -> ashlar.record.v1.Level
-	123, // 207: ashlar.record.v1.Block.unreferenced_at:type_name -> ashlar.v1.Version
-	123, // 208: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
-	123, // 209: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
-	159, // 210: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
-	97,  // 211: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
-	123, // 212: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
-	173, // 213: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
-	123, // 214: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
-	99,  // 215: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
-	123, // 216: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
-	123, // 217: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
-	123, // 218: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
-	158, // 219: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
-	103, // 220: ashlar.record.v1.Layout.own:type_name -> ashlar.record.v1.OwnTable
-	1,   // 221: ashlar.record.v1.Sweep.state:type_name -> ashlar.record.v1.Sweep.State
-	123, // 222: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
-	123, // 223: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
-	123, // 224: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
-	123, // 225: ashlar.record.v1.Bucket.adopted:type_name -> ashlar.v1.Version
-	123, // 226: ashlar.record.v1.Bucket.created:type_name -> ashlar.v1.Version
-	106, // 227: ashlar.record.v1.Bucket.lifecycle:type_name -> ashlar.record.v1.LifecycleStart
-	177, // 228: ashlar.record.v1.Bucket.versioning:type_name -> ashlar.v1.Versioning
-	123, // 229: ashlar.record.v1.Bucket.access_changed:type_name -> ashlar.v1.Version
-	178, // 230: ashlar.record.v1.Bucket.default_retention:type_name -> ashlar.v1.DefaultRetention
-	179, // 231: ashlar.record.v1.Bucket.shows:type_name -> ashlar.v1.SnapshotRef
-	180, // 232: ashlar.record.v1.Bucket.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	123, // 233: ashlar.record.v1.LifecycleStart.version:type_name -> ashlar.v1.Version
-	160, // 234: ashlar.record.v1.LifecycleStart.cursor:type_name -> ashlar.v1.LifecycleCursor
-	123, // 235: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
-	123, // 236: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
-	123, // 237: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
-	123, // 238: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
-	162, // 239: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
-	123, // 240: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
-	123, // 241: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
-	86,  // 242: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
-	181, // 243: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
-	123, // 244: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
-	86,  // 245: ashlar.record.v1.Span.object:type_name -> ashlar.record.v1.Object
-	123, // 246: ashlar.record.v1.Span.ended:type_name -> ashlar.v1.Version
-	123, // 247: ashlar.record.v1.Span.pin:type_name -> ashlar.v1.Version
-	119, // 248: ashlar.record.v1.Timeline.horizon:type_name -> ashlar.record.v1.Moment
-	123, // 249: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
-	119, // 250: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
-	123, // 251: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
-	123, // 252: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
-	2,   // 253: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
-	123, // 254: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
-	182, // 255: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
-	123, // 256: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
-	257, // [257:257] is the sub-list for method output_type
-	257, // [257:257] is the sub-list for method input_type
-	257, // [257:257] is the sub-list for extension type_name
-	257, // [257:257] is the sub-list for extension extendee
-	0,   // [0:257] is the sub-list for field type_name
+	64,  // 85: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
+	66,  // 86: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
+	68,  // 87: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
+	68,  // 88: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
+	68,  // 89: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
+	74,  // 90: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	6,   // 91: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
+	131, // 92: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
+	158, // 93: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
+	6,   // 94: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
+	131, // 95: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
+	159, // 96: ashlar.record.v1.CreateUpload.call:type_name -> ashlar.v1.Call
+	13,  // 97: ashlar.record.v1.Unreference.steps:type_name -> ashlar.record.v1.UnreferenceStep
+	131, // 98: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
+	106, // 99: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
+	131, // 100: ashlar.record.v1.CompleteBackup.begun:type_name -> ashlar.v1.Version
+	131, // 101: ashlar.record.v1.ReleaseBackup.if_version:type_name -> ashlar.v1.Version
+	131, // 102: ashlar.record.v1.NodeBlock.version:type_name -> ashlar.v1.Version
+	20,  // 103: ashlar.record.v1.Drop.items:type_name -> ashlar.record.v1.NodeBlock
+	23,  // 104: ashlar.record.v1.Deleted.items:type_name -> ashlar.record.v1.DeletedItem
+	20,  // 105: ashlar.record.v1.DeletedItem.order:type_name -> ashlar.record.v1.NodeBlock
+	160, // 106: ashlar.record.v1.DeletedItem.kept:type_name -> ashlar.v1.Ack
+	131, // 107: ashlar.record.v1.Reap.upto:type_name -> ashlar.v1.Version
+	20,  // 108: ashlar.record.v1.Lost.items:type_name -> ashlar.record.v1.NodeBlock
+	131, // 109: ashlar.record.v1.InventoryTaken.due:type_name -> ashlar.v1.Version
+	31,  // 110: ashlar.record.v1.Postpone.items:type_name -> ashlar.record.v1.PostponeItem
+	131, // 111: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
+	131, // 112: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
+	38,  // 113: ashlar.record.v1.EmptyTrash.items:type_name -> ashlar.record.v1.TrashItem
+	161, // 114: ashlar.record.v1.EmptyTrash.asked:type_name -> ashlar.v1.TrashEmptyRequest
+	131, // 115: ashlar.record.v1.EmptyTrash.next_version:type_name -> ashlar.v1.Version
+	131, // 116: ashlar.record.v1.TrashItem.version:type_name -> ashlar.v1.Version
+	131, // 117: ashlar.record.v1.Feed.floor:type_name -> ashlar.v1.Version
+	131, // 118: ashlar.record.v1.Feed.last:type_name -> ashlar.v1.Version
+	131, // 119: ashlar.record.v1.Feed.trimmed:type_name -> ashlar.v1.Version
+	162, // 120: ashlar.record.v1.Feed.readers:type_name -> ashlar.v1.FeedReader
+	163, // 121: ashlar.record.v1.FeedRow.event:type_name -> ashlar.v1.FeedEvent
+	45,  // 122: ashlar.record.v1.TrimPast.spans:type_name -> ashlar.record.v1.SpanItem
+	46,  // 123: ashlar.record.v1.TrimPast.released:type_name -> ashlar.record.v1.ReleasedPin
+	131, // 124: ashlar.record.v1.SpanItem.version:type_name -> ashlar.v1.Version
+	131, // 125: ashlar.record.v1.ReleasedPin.at:type_name -> ashlar.v1.Version
+	164, // 126: ashlar.record.v1.Webhook.target:type_name -> ashlar.v1.Webhook
+	131, // 127: ashlar.record.v1.Webhook.version:type_name -> ashlar.v1.Version
+	131, // 128: ashlar.record.v1.Delivery.cursor:type_name -> ashlar.v1.Version
+	49,  // 129: ashlar.record.v1.Delivery.periods:type_name -> ashlar.record.v1.RulePeriod
+	131, // 130: ashlar.record.v1.Delivery.changed:type_name -> ashlar.v1.Version
+	131, // 131: ashlar.record.v1.RulePeriod.after:type_name -> ashlar.v1.Version
+	165, // 132: ashlar.record.v1.RulePeriod.rules:type_name -> ashlar.v1.NotificationRule
+	131, // 133: ashlar.record.v1.AdvanceDelivery.cursor:type_name -> ashlar.v1.Version
+	131, // 134: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
+	131, // 135: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
+	131, // 136: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
+	166, // 137: ashlar.record.v1.ChangeLayout.changes:type_name -> ashlar.v1.NodeChange
+	167, // 138: ashlar.record.v1.SetNodeState.state:type_name -> ashlar.v1.NodeState
+	167, // 139: ashlar.record.v1.SetNodeState.if_state:type_name -> ashlar.v1.NodeState
+	62,  // 140: ashlar.record.v1.Expire.items:type_name -> ashlar.record.v1.ExpireItem
+	168, // 141: ashlar.record.v1.Expire.cursor:type_name -> ashlar.v1.LifecycleCursor
+	131, // 142: ashlar.record.v1.ExpireItem.first:type_name -> ashlar.v1.Version
+	169, // 143: ashlar.record.v1.ExpireResult.actions:type_name -> ashlar.v1.ExpiryAction
+	65,  // 144: ashlar.record.v1.AddStripes.stripes:type_name -> ashlar.record.v1.NewStripe
+	170, // 145: ashlar.record.v1.NewStripe.recipe:type_name -> ashlar.v1.Recipe
+	67,  // 146: ashlar.record.v1.PlacePieces.items:type_name -> ashlar.record.v1.PieceClaim
+	160, // 147: ashlar.record.v1.PieceClaim.ack:type_name -> ashlar.v1.Ack
+	171, // 148: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
+	171, // 149: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
+	131, // 150: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
+	131, // 151: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
+	75,  // 152: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
+	131, // 153: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
+	79,  // 154: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
+	131, // 155: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	172, // 156: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	173, // 157: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	174, // 158: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	175, // 159: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	176, // 160: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	84,  // 161: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	85,  // 162: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	81,  // 163: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	177, // 164: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	178, // 165: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	82,  // 166: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	179, // 167: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	43,  // 168: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	63,  // 169: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	83,  // 170: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	131, // 171: ashlar.record.v1.EmptyTrashResult.next_version:type_name -> ashlar.v1.Version
+	131, // 172: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
+	131, // 173: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	131, // 174: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	6,   // 175: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	131, // 176: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	180, // 177: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	131, // 178: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	89,  // 179: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	6,   // 180: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	131, // 181: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	131, // 182: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	131, // 183: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	131, // 184: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	128, // 185: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	131, // 186: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	87,  // 187: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	131, // 188: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	6,   // 189: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	131, // 190: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	131, // 191: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	88,  // 192: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	181, // 193: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	131, // 194: ashlar.record.v1.BackupPin.after:type_name -> ashlar.v1.Version
+	131, // 195: ashlar.record.v1.BackupPin.version:type_name -> ashlar.v1.Version
+	131, // 196: ashlar.record.v1.Locks.first:type_name -> ashlar.v1.Version
+	131, // 197: ashlar.record.v1.Suspect.below:type_name -> ashlar.v1.Version
+	131, // 198: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
+	182, // 199: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
+	183, // 200: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
+	184, // 201: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
+	185, // 202: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
+	131, // 203: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
+	131, // 204: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
+	94,  // 205: ashlar.record.v1.Object.replaced:type_name -> ashlar.record.v1.Replacement
+	131, // 206: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
+	93,  // 207: ashlar.record.v1.Object.lock:type_name -> ashlar.record.v1.Lock
+	92,  // 208: ashlar.record.v1.Object.imported:type_name -> ashlar.record.v1.Imported
+	186, // 209: ashlar.record.v1.Lock.mode:type_name -> ashlar.v1.LockMode
+	131, // 210: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
+	183, // 211: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
+	0,   // 212: ashlar.record.v1.Block.phase:type_name -> ashlar.record.v1.Block.Phase
+	131, // 213: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
+	102, // 214: ashlar.record.v1.Block.copies:type_name -> ashlar.record.v1.Held
+	102, // 215: ashlar.record.v1.Block.drops:type_name -> ashlar.record.v1.Held
+	98,  // 216: ashlar.record.v1.Block.levels:type_name -> ashlar.record.v1.Level
+	131, // 217: ashlar.record.v1.Block.unreferenced_at:type_name -> ashlar.v1.Version
+	99,  // 218: ashlar.record.v1.Block.stripes:type_name -> ashlar.record.v1.StripeLink
+	187, // 219: ashlar.record.v1.StripeLink.state:type_name -> ashlar.v1.StripeState
+	187, // 220: ashlar.record.v1.Stripe.state:type_name -> ashlar.v1.StripeState
+	101, // 221: ashlar.record.v1.Stripe.pieces:type_name -> ashlar.record.v1.Piece
+	131, // 222: ashlar.record.v1.Stripe.placed:type_name -> ashlar.v1.Version
+	188, // 223: ashlar.record.v1.Piece.use:type_name -> ashlar.v1.PieceUse
+	131, // 224: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
+	131, // 225: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
+	167, // 226: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
+	105, // 227: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
+	131, // 228: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
+	183, // 229: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
+	131, // 230: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
+	107, // 231: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
+	131, // 232: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
+	131, // 233: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
+	131, // 234: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
+	166, // 235: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
+	111, // 236: ashlar.record.v1.Layout.own:type_name -> ashlar.record.v1.OwnTable
+	1,   // 237: ashlar.record.v1.Sweep.state:type_name -> ashlar.record.v1.Sweep.State
+	131, // 238: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
+	131, // 239: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
+	131, // 240: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
+	131, // 241: ashlar.record.v1.Bucket.adopted:type_name -> ashlar.v1.Version
+	131, // 242: ashlar.record.v1.Bucket.created:type_name -> ashlar.v1.Version
+	114, // 243: ashlar.record.v1.Bucket.lifecycle:type_name -> ashlar.record.v1.LifecycleStart
+	189, // 244: ashlar.record.v1.Bucket.versioning:type_name -> ashlar.v1.Versioning
+	131, // 245: ashlar.record.v1.Bucket.access_changed:type_name -> ashlar.v1.Version
+	190, // 246: ashlar.record.v1.Bucket.default_retention:type_name -> ashlar.v1.DefaultRetention
+	191, // 247: ashlar.record.v1.Bucket.shows:type_name -> ashlar.v1.SnapshotRef
+	192, // 248: ashlar.record.v1.Bucket.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	131, // 249: ashlar.record.v1.LifecycleStart.version:type_name -> ashlar.v1.Version
+	168, // 250: ashlar.record.v1.LifecycleStart.cursor:type_name -> ashlar.v1.LifecycleCursor
+	131, // 251: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
+	131, // 252: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
+	131, // 253: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
+	131, // 254: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
+	171, // 255: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
+	131, // 256: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
+	131, // 257: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
+	91,  // 258: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
+	193, // 259: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
+	131, // 260: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
+	91,  // 261: ashlar.record.v1.Span.object:type_name -> ashlar.record.v1.Object
+	131, // 262: ashlar.record.v1.Span.ended:type_name -> ashlar.v1.Version
+	131, // 263: ashlar.record.v1.Span.pin:type_name -> ashlar.v1.Version
+	127, // 264: ashlar.record.v1.Timeline.horizon:type_name -> ashlar.record.v1.Moment
+	131, // 265: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
+	127, // 266: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
+	131, // 267: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
+	131, // 268: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
+	2,   // 269: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
+	131, // 270: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
+	194, // 271: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
+	131, // 272: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
+	273, // [273:273] is the sub-list for method output_type
+	273, // [273:273] is the sub-list for method input_type
+	273, // [273:273] is the sub-list for extension type_name
+	273, // [273:273] is the sub-list for extension extendee
+	0,   // [0:273] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -12457,9 +13211,14 @@ func file_record_proto_init() {
 		(*Command_ReleaseBackup)(nil),
 		(*Command_ImportKey)(nil),
 		(*Command_SetRedundancy)(nil),
+		(*Command_AddStripes)(nil),
+		(*Command_PlacePieces)(nil),
+		(*Command_SealStripes)(nil),
+		(*Command_EndStripes)(nil),
+		(*Command_DissolveStripes)(nil),
 	}
-	file_record_proto_msgTypes[66].OneofWrappers = []any{}
-	file_record_proto_msgTypes[72].OneofWrappers = []any{
+	file_record_proto_msgTypes[71].OneofWrappers = []any{}
+	file_record_proto_msgTypes[77].OneofWrappers = []any{
 		(*Result_Commit)(nil),
 		(*Result_Delete)(nil),
 		(*Result_CreateUpload)(nil),
@@ -12482,7 +13241,7 @@ func file_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_proto_rawDesc), len(file_record_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   120,
+			NumMessages:   128,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

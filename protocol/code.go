@@ -1,0 +1,79 @@
+package protocol
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Limits of erasure codes.
+const (
+	// MinDataBlocks and MaxDataBlocks bound the data blocks of a stripe (k).
+	MinDataBlocks = 2
+	MaxDataBlocks = 16
+	// MaxParityBlocks bounds its parity blocks (m). No code survives more than MaxRedundancy copies do.
+	MaxParityBlocks = MaxRedundancy - 1
+	// MaxPieces bounds all blocks of a stripe.
+	MaxPieces = MaxDataBlocks + MaxParityBlocks
+	// MaxCodes bounds the different codes of one cluster, because the layout has a table for each.
+	MaxCodes = 8
+	// MinCodedSize and MaxCodedSize bound the stored bytes of a block that is coded. Other blocks keep their copies.
+	MinCodedSize = 32 << 10
+	MaxCodedSize = 15 << 20
+	// FormSize is the length of a Form.
+	FormSize = 16
+)
+
+// Code is an erasure code of k data blocks and m parity blocks, stored as 256k + m. Zero means none. Every
+// code is above MaxRedundancy, so one number can be a code or a number of copies.
+type Code uint32
+
+// NewCode returns the code k+m, or an InvalidArgument error.
+func NewCode(k, m int) (Code, error) {
+	if k < MinDataBlocks || k > MaxDataBlocks || m < 1 || m > MaxParityBlocks {
+		return 0, Errorf(InvalidArgument, "a code has %d to %d data blocks and 1 to %d parity blocks, such as 6+3, not %d+%d", MinDataBlocks, MaxDataBlocks, MaxParityBlocks, k, m)
+	}
+	return Code(k<<8 | m), nil
+}
+
+// ParseCode reads a code such as "6+3".
+func ParseCode(text string) (Code, error) {
+	data, parity, _ := strings.Cut(text, "+")
+	k, errData := strconv.ParseUint(data, 10, 16)
+	m, errParity := strconv.ParseUint(parity, 10, 16)
+	if errData != nil || errParity != nil {
+		return 0, Errorf(InvalidArgument, "%s is not a code; write data and parity blocks, such as 6+3", Quote(text))
+	}
+	return NewCode(int(k), int(m))
+}
+
+// Check returns an InvalidArgument error unless NewCode can return c.
+func (c Code) Check() error {
+	_, err := NewCode(c.Data(), c.Parity())
+	return err
+}
+
+// Data returns k: how many pieces are enough to compute the others.
+func (c Code) Data() int { return int(c >> 8) }
+
+// Parity returns m: how many pieces may be lost.
+func (c Code) Parity() int { return int(c & 0xff) }
+
+// Pieces returns k+m.
+func (c Code) Pieces() int { return c.Data() + c.Parity() }
+
+// Strength returns how many copies a stripe with this many pieces is worth. It is 0 below k pieces.
+func (c Code) Strength(pieces int) int { return max(pieces-c.Data()+1, 0) }
+
+// String returns the form that ParseCode reads.
+func (c Code) String() string { return fmt.Sprintf("%d+%d", c.Data(), c.Parity()) }
+
+// Form is the digest of a file's zstd frames. Good copies of one block can have different forms, and parity
+// fits only one.
+type Form [FormSize]byte
+
+// FormOf returns the first bytes of the BLAKE3 hash of the frames.
+func FormOf(frames []byte) Form {
+	sum := HashOf(frames)
+	return Form(sum[:FormSize])
+}
