@@ -19,8 +19,10 @@ const (
 	LatestBackup = "latest"
 	// BackupSlots is how many backups are kept. The next one replaces the oldest.
 	BackupSlots = 3
-	// MaxManifest bounds a Manifest's text in bytes, which is enough for 190,000 blocks.
+	// MaxManifest bounds a Manifest's text in bytes.
 	MaxManifest = MaxBlockSize
+	// MaxManifestBlocks is the most blocks that a Manifest lists itself. A larger backup has an index.
+	MaxManifestBlocks = 190_000
 )
 
 // Manifest lists the blocks that contain a backup of the metadata. Blockservers store it,
@@ -35,11 +37,16 @@ const (
 //	size BYTES                            of the backup
 //	block HASH BYTES                      once for each block, in order
 //	end HASH                              of all lines before
+//
+// If a backup has too many blocks for that, its block lines are stored in blocks themselves, the
+// index. The manifest then has format 2, and a line "index HASH BYTES" for each of those.
 type Manifest struct {
 	Cluster ID
 	Version Version
 	Time    time.Time
-	Blocks  []ManifestBlock
+	// Either Blocks or Index is empty. With Index, IndexedSize is the length of the backup.
+	Blocks, Index []ManifestBlock
+	IndexedSize   uint64
 }
 
 // ManifestBlock is one block of a backup.
@@ -47,6 +54,37 @@ type ManifestBlock struct {
 	Hash Hash
 	// Size is the number of plain bytes.
 	Size uint32
+}
+
+// AppendLine appends the line that lists b in a manifest or its index.
+func (b ManifestBlock) AppendLine(text []byte) []byte { return b.appendLine(text, "block") }
+
+func (b ManifestBlock) appendLine(text []byte, key string) []byte {
+	text = append(text, key+" "+b.Hash.String()+" "...)
+	return append(strconv.AppendUint(text, uint64(b.Size), 10), '\n')
+}
+
+// ParseIndexLine parses one line of an index, without its line feed. Anything else is Corrupt.
+func ParseIndexLine(line string) (ManifestBlock, error) {
+	value, ours := strings.CutPrefix(line, "block ")
+	b, err := parseManifestBlock(value)
+	if !ours || err != nil {
+		return ManifestBlock{}, Errorf(Corrupt, "the index of a backup has the line %s", quoteShort(line))
+	}
+	return b, nil
+}
+
+func parseManifestBlock(value string) (b ManifestBlock, err error) {
+	hash, size, _ := strings.Cut(value, " ")
+	if b.Hash, err = ParseHash(hash); err != nil {
+		return b, err
+	}
+	n, err := strconv.ParseUint(size, 10, 32)
+	if err != nil || n == 0 || n > MaxBlockSize {
+		return b, Errorf(Corrupt, "a block has 1 to %d bytes, not %s", MaxBlockSize, Quote(size))
+	}
+	b.Size = uint32(n)
+	return b, nil
 }
 
 // FormatLatestBackup returns the content of the object LatestBackup: the slot and the
@@ -69,6 +107,9 @@ const manifestHead = "ashlar-metadata "
 
 // Size is the length of the backup in bytes.
 func (m Manifest) Size() uint64 {
+	if len(m.Index) > 0 {
+		return m.IndexedSize
+	}
 	var sum uint64
 	for _, b := range m.Blocks {
 		sum += uint64(b.Size)
@@ -78,14 +119,17 @@ func (m Manifest) Size() uint64 {
 
 // Text returns the manifest in the form that blockservers store.
 func (m Manifest) Text() []byte {
-	b := []byte(manifestHead + "1\ncluster " + m.Cluster.String() + "\nversion " + m.Version.String() + "\ntime ")
+	format, key, listed := "1", "block", m.Blocks
+	if len(m.Index) > 0 {
+		format, key, listed = "2", "index", m.Index
+	}
+	b := []byte(manifestHead + format + "\ncluster " + m.Cluster.String() + "\nversion " + m.Version.String() + "\ntime ")
 	b = m.Time.UTC().AppendFormat(b, time.RFC3339)
 	b = strconv.AppendUint(append(b, "\nsize "...), m.Size(), 10)
-	for _, x := range m.Blocks {
-		b = append(b, "\nblock "+x.Hash.String()+" "...)
-		b = strconv.AppendUint(b, uint64(x.Size), 10)
-	}
 	b = append(b, '\n')
+	for _, x := range listed {
+		b = x.appendLine(b, key)
+	}
 	return append(b, "end "+HashOf(b).String()+"\n"...)
 }
 
@@ -94,8 +138,8 @@ func (m Manifest) Text() []byte {
 func ParseManifest(text []byte) (Manifest, error) {
 	lines := strings.Split(string(text), "\n")
 	format, ours := strings.CutPrefix(lines[0], manifestHead)
-	if ours && format != "1" && len(format) < 8 {
-		return Manifest{}, Errorf(Unsupported, "a manifest of metadata has format %s; this program reads format 1", Quote(format))
+	if ours && format != "1" && format != "2" && len(format) < 8 {
+		return Manifest{}, Errorf(Unsupported, "a manifest of metadata has format %s; this program reads formats 1 and 2", Quote(format))
 	}
 	var m Manifest
 	for _, line := range lines[1:] {
@@ -103,7 +147,10 @@ func ParseManifest(text []byte) (Manifest, error) {
 			return Manifest{}, Errorf(Corrupt, "a manifest of metadata cannot be read: %w", err)
 		}
 	}
-	if !bytes.Equal(m.Text(), text) || m.Cluster.IsZero() || len(m.Blocks) == 0 {
+	if len(m.Index) == 0 {
+		m.IndexedSize = 0
+	}
+	if !bytes.Equal(m.Text(), text) || m.Cluster.IsZero() || m.Size() == 0 {
 		return Manifest{}, Errorf(Corrupt, "a manifest of metadata is not as it was written")
 	}
 	return m, nil
@@ -111,6 +158,7 @@ func ParseManifest(text []byte) (Manifest, error) {
 
 // readLine parses one line into m. The caller checks that all lines are there, in order.
 func (m *Manifest) readLine(line string) (err error) {
+	var b ManifestBlock
 	key, value, _ := strings.Cut(line, " ")
 	switch key {
 	case "cluster":
@@ -119,18 +167,14 @@ func (m *Manifest) readLine(line string) (err error) {
 		m.Version, err = ParseVersion(value)
 	case "time":
 		m.Time, err = time.Parse(time.RFC3339, value)
+	case "size":
+		m.IndexedSize, err = strconv.ParseUint(value, 10, 64)
 	case "block":
-		hash, size, _ := strings.Cut(value, " ")
-		var b ManifestBlock
-		if b.Hash, err = ParseHash(hash); err != nil {
-			return err
-		}
-		n, bad := strconv.ParseUint(size, 10, 32)
-		if bad != nil || n == 0 || n > MaxBlockSize {
-			return Errorf(Corrupt, "a block has 1 to %d bytes, not %s", MaxBlockSize, Quote(size))
-		}
-		b.Size = uint32(n)
+		b, err = parseManifestBlock(value)
 		m.Blocks = append(m.Blocks, b)
+	case "index":
+		b, err = parseManifestBlock(value)
+		m.Index = append(m.Index, b)
 	}
 	return err
 }

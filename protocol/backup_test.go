@@ -2,6 +2,9 @@ package protocol
 
 import (
 	"bytes"
+	"reflect"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -51,8 +54,63 @@ func TestManifestRefuses(t *testing.T) {
 			t.Fatalf("cut at byte %d: %v", i, err)
 		}
 	}
-	if _, err := ParseManifest([]byte("ashlar-metadata 2\n")); KindOf(err) != Unsupported {
+	if _, err := ParseManifest([]byte("ashlar-metadata 3\n")); KindOf(err) != Unsupported {
 		t.Errorf("a later format: %v", err)
+	}
+}
+
+func indexedManifest() Manifest {
+	m := testManifest()
+	m.Blocks, m.Index, m.IndexedSize = nil, m.Blocks[:2], 1<<40
+	return m
+}
+
+func TestManifestWithIndex(t *testing.T) {
+	const lines = `ashlar-metadata 2
+cluster 01020000000000000000000000000000
+version 2.77
+time 2023-11-14T22:13:20Z
+size 1099511627776
+index 17762fddd969a453925d65717ac3eea21320b66b54342fde15128d6caf21215f 1
+index c0c2373a42840ac99572d6d72850acb51e0f6c6d08364c4a862b424e53cceab3 2
+`
+	ended := func(lines string) []byte { return []byte(lines + "end " + HashOf([]byte(lines)).String() + "\n") }
+	m := indexedManifest()
+	if got := m.Text(); !bytes.Equal(got, ended(lines)) {
+		t.Errorf("the text is\n%s", got)
+	}
+	if back, err := ParseManifest(ended(lines)); err != nil || !reflect.DeepEqual(back.Index, m.Index) || back.Size() != 1<<40 || len(back.Blocks) > 0 {
+		t.Errorf("read back: %+v, %v", back, err)
+	}
+	for what, bad := range map[string]string{
+		"both kinds of lines":    strings.Replace(lines, "index", "block", 1),
+		"an index in format 1":   strings.Replace(lines, "metadata 2", "metadata 1", 1),
+		"format 2 with no index": strings.ReplaceAll(lines, "index", "block"),
+	} {
+		if _, err := ParseManifest(ended(bad)); KindOf(err) != Corrupt {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+}
+
+func TestIndexLine(t *testing.T) {
+	b := ManifestBlock{HashOf([]byte("a")), 7}
+	line := strings.TrimSuffix(string(b.AppendLine(nil)), "\n")
+	if back, err := ParseIndexLine(line); err != nil || back != b {
+		t.Errorf("%q is read as %v, %v", line, back, err)
+	}
+	for _, bad := range []string{"", line[len("block "):], line[:len(line)-1], line + "x", "index" + line[len("block"):]} {
+		if _, err := ParseIndexLine(bad); KindOf(err) != Corrupt {
+			t.Errorf("%q: %v", bad, err)
+		}
+	}
+}
+
+func TestLongestManifestFits(t *testing.T) {
+	m := testManifest()
+	m.Blocks = slices.Repeat([]ManifestBlock{{Size: MaxBlockSize}}, MaxManifestBlocks)
+	if n := len(m.Text()); n > MaxManifest {
+		t.Errorf("%d blocks take %d bytes", MaxManifestBlocks, n)
 	}
 }
 
@@ -70,6 +128,7 @@ func TestLatestBackup(t *testing.T) {
 
 func FuzzManifest(f *testing.F) {
 	f.Add(testManifest().Text())
+	f.Add(indexedManifest().Text())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if m, err := ParseManifest(b); err == nil && !bytes.Equal(m.Text(), b) {
 			t.Errorf("%q is read as %q", b, m.Text())

@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"cmp"
 	"context"
+	"io"
 
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -10,7 +12,24 @@ import (
 // Begin looks up the present objects of a slot, as a leader does before it makes a backup.
 // finish makes the backup, which succeeds only if these objects have not changed.
 func Begin(ctx context.Context, s *metaserver.Server, slot int, v protocol.Version) (finish func() error, err error) {
-	k := keeper{server: s}
+	k := newKeeper(s, nil)
 	p, err := k.placeOf(ctx, slot)
 	return func() error { return k.backUp(ctx, p, v) }, err
+}
+
+// Options replace what a leader uses, as far as they are not zero.
+type Options struct {
+	Write                 func(context.Context, io.Writer) error
+	BlockSize, MostListed int
+}
+
+// Make makes a backup in a slot, and returns its manifest.
+func Make(ctx context.Context, s *metaserver.Server, slot int, o Options) (protocol.Manifest, error) {
+	k := newKeeper(s, nil)
+	if o.Write != nil {
+		k.write = o.Write
+	}
+	k.blockSize, k.mostListed = cmp.Or(o.BlockSize, k.blockSize), cmp.Or(o.MostListed, k.mostListed)
+	err := k.attempt(ctx, slot, false)
+	return k.made, err
 }

@@ -34,7 +34,9 @@ func Find(ctx context.Context, sources []inventory.Source) ([]protocol.Manifest,
 			if err != nil {
 				return nil, protocol.Errorf(protocol.KindOf(err), "%s: %w", s.Name(), err)
 			}
-			same := func(o protocol.Manifest) bool { return o.Version == m.Version && slices.Equal(o.Blocks, m.Blocks) }
+			same := func(o protocol.Manifest) bool {
+				return o.Version == m.Version && slices.Equal(o.Blocks, m.Blocks) && slices.Equal(o.Index, m.Index)
+			}
 			if !slices.ContainsFunc(found, same) {
 				found = append(found, m)
 			}
@@ -57,8 +59,13 @@ func Save(ctx context.Context, sources []inventory.Source, m protocol.Manifest, 
 			err = errors.Join(err, os.Remove(path))
 		}
 	}()
-	for _, b := range m.Blocks {
-		plain, err := fetchBlock(ctx, sources, b)
+	from := &fetcher{sources: sources}
+	blocks, err := from.listBackupBlocks(ctx, m)
+	if err != nil {
+		return err
+	}
+	for _, b := range blocks {
+		plain, err := from.fetchBlock(ctx, b)
 		if err != nil {
 			return err
 		}
@@ -76,15 +83,27 @@ func Save(ctx context.Context, sources []inventory.Source, m protocol.Manifest, 
 	return errors.Join(err, f.Sync())
 }
 
-// fetchBlock reads a block from the first source that has a good copy.
-func fetchBlock(ctx context.Context, sources []inventory.Source, b protocol.ManifestBlock) ([]byte, error) {
+// fetcher reads blocks without knowing a layout.
+type fetcher struct {
+	sources []inventory.Source
+	// lastHit is the source that had the last block of each partition. It mostly has the next one too, so
+	// that the number of requests does not grow with the number of nodes.
+	lastHit [protocol.Partitions]int
+}
+
+// fetchBlock reads a block from a source that has a good copy.
+func (f *fetcher) fetchBlock(ctx context.Context, b protocol.ManifestBlock) ([]byte, error) {
 	var last error
-	for _, s := range sources {
+	hit := &f.lastHit[int(b.Hash[0])<<4|int(b.Hash[1])>>4]
+	for i := range f.sources {
+		at := (*hit + i) % len(f.sources)
+		s := f.sources[at]
 		plain, err := s.ReadBlock(ctx, b.Hash)
 		if err == nil && len(plain) != int(b.Size) {
 			err = protocol.Errorf(protocol.Corrupt, "%s has %d bytes of block %s, not %d", s.Name(), len(plain), b.Hash.Short(), b.Size)
 		}
 		if err == nil {
+			*hit = at
 			return plain, nil
 		}
 		if ctx.Err() != nil {

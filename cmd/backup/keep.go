@@ -38,6 +38,10 @@ const (
 type keeper struct {
 	server *metaserver.Server
 	logger *slog.Logger
+	// write writes the stream of a backup, which is cut into blocks of at most blockSize bytes. With more than
+	// mostListed of them, it gets an index.
+	write                 func(context.Context, io.Writer) error
+	blockSize, mostListed int
 	pace
 	// made describes the last backup. sent is how many bytes of new blocks were sent for
 	// it. told is how many blockservers have its manifest.
@@ -46,11 +50,17 @@ type keeper struct {
 	told int
 }
 
+func newKeeper(s *metaserver.Server, logger *slog.Logger) *keeper {
+	return &keeper{server: s, logger: logger, write: s.Backup, blockSize: blockSize, mostListed: protocol.MaxManifestBlocks}
+}
+
 // attempt makes a backup in a slot. logged says that the log pins blocks for backups.
 func (k *keeper) attempt(ctx context.Context, slot int, logged bool) error {
 	log := k.server.Backups()
-	if err := k.clear(ctx, slot); err != nil {
-		return err
+	for _, name := range objectNames(slot) {
+		if err := k.clear(ctx, name); err != nil {
+			return err
+		}
 	}
 	p, err := k.placeOf(ctx, slot)
 	if err != nil {
@@ -79,16 +89,16 @@ func (k *keeper) attempt(ctx context.Context, slot int, logged bool) error {
 	return err
 }
 
-// clear deletes the backup in a slot, which is the oldest.
-func (k *keeper) clear(ctx context.Context, slot int) error {
-	ans, err := k.server.Lookup(ctx, &pb.LookupRequest{Bucket: protocol.BackupBucket, Name: objectName(slot)})
+// clear deletes an object of the oldest backup.
+func (k *keeper) clear(ctx context.Context, name string) error {
+	ans, err := k.server.Lookup(ctx, &pb.LookupRequest{Bucket: protocol.BackupBucket, Name: name})
 	if protocol.KindOf(err) == protocol.NotFound {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return k.server.Backups().Clear(ctx, objectName(slot), ans.GetObject().GetVersion())
+	return k.server.Backups().Clear(ctx, name, ans.GetObject().GetVersion())
 }
 
 // lacksSpace reports whether a full disk is among the causes of err, even if other nodes have failed
@@ -98,17 +108,20 @@ func lacksSpace(err error) bool { return errors.Is(err, client.ErrFull) }
 // place says where a backup is stored, and under which preconditions.
 type place struct {
 	slot int
-	// object is the precondition for storing the backup, and latest the one for
+	// object, index and latest are the preconditions for storing the backup, its index and
 	// LatestBackup: the stored object must not have changed since the backup began.
 	// Otherwise a deposed leader that ends its backup late could replace a later one, whose
 	// manifests the blockservers have.
-	object, latest client.Option
-	baseline       state.Baseline
+	object, index, latest client.Option
+	baseline              state.Baseline
 }
 
 func (k *keeper) placeOf(ctx context.Context, slot int) (p place, err error) {
 	p.slot = slot
 	if p.object, err = k.unchanged(ctx, objectName(slot)); err != nil {
+		return p, err
+	}
+	if p.index, err = k.unchanged(ctx, indexName(slot)); err != nil {
 		return p, err
 	}
 	p.latest, err = k.unchanged(ctx, protocol.LatestBackup)
@@ -129,6 +142,11 @@ func (k *keeper) unchanged(ctx context.Context, name string) (client.Option, err
 // objectName returns the name of the object that has the backup of a slot.
 func objectName(slot int) string { return "backup-" + strconv.Itoa(slot) }
 
+// indexName returns the name of the object that has the index of that backup, if it needs one.
+func indexName(slot int) string { return "index-" + strconv.Itoa(slot) }
+
+func objectNames(slot int) []string { return []string{objectName(slot), indexName(slot)} }
+
 func (k *keeper) openClient(ctx context.Context) (*client.Client, error) {
 	return client.Open(ctx, client.Config{
 		Endpoints: []string{k.server.ClientAddr()}, Cluster: k.server.Cluster(), MemoryBudget: memory, CloseTimeout: time.Second,
@@ -148,18 +166,16 @@ func (k *keeper) backUp(ctx context.Context, p place, version protocol.Version) 
 		return err
 	}
 	var stats client.Stats
-	from, to := io.Pipe()
-	go func() { _ = to.CloseWithError(k.server.Backup(ctx, to)) }()
-	object, err := c.Put(ctx, protocol.BackupBucket, objectName(p.slot), from, p.object,
-		client.WithContentType(protocol.TypeBackup), client.CutByContent(), client.WithBlockSize(blockSize), client.WithStats(&stats))
-	_ = from.Close()
+	blocks, err := k.store(ctx, c, objectName(p.slot), func(w io.Writer) error { return k.write(ctx, w) },
+		p.object, client.CutByContent(), client.WithBlockSize(k.blockSize), client.WithStats(&stats))
 	if err != nil {
 		return err
 	}
-	m := protocol.Manifest{Cluster: k.server.Cluster(), Version: version, Time: time.Now()}
-	q := &pb.LookupRequest{Bucket: object.Bucket, Name: object.Name, IfVersion: &pb.Version{Generation: object.Version.Generation, Counter: object.Version.Counter}}
-	if m.Blocks, err = listBlocks(q, func(q *pb.LookupRequest) (*pb.LookupAnswer, error) { return k.server.Lookup(ctx, q) }); err != nil {
-		return err
+	m := protocol.Manifest{Cluster: k.server.Cluster(), Version: version, Time: time.Now(), Blocks: blocks}
+	if len(blocks) > k.mostListed {
+		if m, err = k.storeIndex(ctx, c, p, m); err != nil {
+			return err
+		}
 	}
 	status, err := c.Status(ctx)
 	if err != nil {
@@ -174,6 +190,19 @@ func (k *keeper) backUp(ctx context.Context, p place, version protocol.Version) 
 		made.Baseline = p.baseline
 	}
 	return putLatest(ctx, c, made, p.latest)
+}
+
+// store makes an object in the reserved bucket of what write writes, and returns its blocks.
+func (k *keeper) store(ctx context.Context, c *client.Client, name string, write func(io.Writer) error, opts ...client.Option) ([]protocol.ManifestBlock, error) {
+	from, to := io.Pipe()
+	go func() { _ = to.CloseWithError(write(to)) }()
+	object, err := c.Put(ctx, protocol.BackupBucket, name, from, append(opts, client.WithContentType(protocol.TypeBackup))...)
+	_ = from.Close()
+	if err != nil {
+		return nil, err
+	}
+	q := &pb.LookupRequest{Bucket: object.Bucket, Name: object.Name, IfVersion: &pb.Version{Generation: object.Version.Generation, Counter: object.Version.Counter}}
+	return listBlocks(q, func(q *pb.LookupRequest) (*pb.LookupAnswer, error) { return k.server.Lookup(ctx, q) })
 }
 
 // renew gives the last backup the present time if it lacks no change, and reports whether it has.
@@ -220,9 +249,6 @@ func listBlocks(q *pb.LookupRequest, lookup func(*pb.LookupRequest) (*pb.LookupA
 // a cluster that is smaller than that.
 func sendManifests(ctx context.Context, source *trust.Source, status *pb.ClusterStatus, slot int, m protocol.Manifest) (int, error) {
 	text := m.Text()
-	if len(text) > protocol.MaxManifest {
-		return 0, protocol.Errorf(protocol.TooLarge, "the metadata has %d blocks, whose manifest is larger than the %d bytes that blockservers take", len(m.Blocks), protocol.MaxManifest)
-	}
 	c := rpc.NewClient(rpc.ClientConfig{Cluster: m.Cluster, Timeout: manifestTimeout, Trust: source, Servers: trust.Block})
 	defer c.Close()
 	var (

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -77,7 +78,7 @@ func FindLosses(ctx context.Context, file string, sources []inventory.Source, kn
 			loss.Nodes++
 		}
 	}
-	own, err := listOwnBlocks(view, known)
+	own, err := listOwnBlocks(ctx, view, sources, known)
 	if err != nil {
 		return loss, err
 	}
@@ -176,20 +177,28 @@ func findUnreadable(view state.Reader, missing map[protocol.Hash]bool, found fun
 
 // listOwnBlocks returns the blocks of backups: those in the manifests of known, and those
 // of the reserved bucket in the backup itself. No user's object needs them.
-func listOwnBlocks(view state.Reader, known []protocol.Manifest) (map[protocol.Hash]bool, error) {
+func listOwnBlocks(ctx context.Context, view state.Reader, sources []inventory.Source, known []protocol.Manifest) (map[protocol.Hash]bool, error) {
 	own := map[protocol.Hash]bool{}
+	from := &fetcher{sources: sources}
 	for _, m := range known {
-		for _, b := range m.Blocks {
+		// The index of an old backup may be gone. What is left of its blocks then counts as newer.
+		blocks, err := from.listBackupBlocks(ctx, m)
+		if err != nil && protocol.KindOf(err) != protocol.NotFound {
+			return nil, err
+		}
+		for _, b := range slices.Concat(m.Index, blocks) {
 			own[b.Hash] = true
 		}
 	}
 	for slot := range protocol.BackupSlots {
-		blocks, err := listBlocks(&pb.LookupRequest{Bucket: protocol.BackupBucket, Name: objectName(slot)}, func(q *pb.LookupRequest) (*pb.LookupAnswer, error) { return state.LookupObject(view, q) })
-		if err != nil && protocol.KindOf(err) != protocol.NotFound {
-			return nil, err
-		}
-		for _, b := range blocks {
-			own[b.Hash] = true
+		for _, name := range objectNames(slot) {
+			blocks, err := listBlocks(&pb.LookupRequest{Bucket: protocol.BackupBucket, Name: name}, func(q *pb.LookupRequest) (*pb.LookupAnswer, error) { return state.LookupObject(view, q) })
+			if err != nil && protocol.KindOf(err) != protocol.NotFound {
+				return nil, err
+			}
+			for _, b := range blocks {
+				own[b.Hash] = true
+			}
 		}
 	}
 	return own, nil

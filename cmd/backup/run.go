@@ -31,7 +31,7 @@ const (
 // that time after s has become the leader. A backup begins earlier if garbage or an operator
 // waits for it. It is skipped if nothing has changed.
 func Run(ctx context.Context, s *metaserver.Server, every time.Duration, logger *slog.Logger) {
-	k := keeper{server: s, logger: logger}
+	k := newKeeper(s, logger)
 	tick := max(min(every/10, longestTick), time.Millisecond)
 	for ctx.Err() == nil {
 		wait := tick

@@ -1,0 +1,66 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"io"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// storeIndex stores the list of a backup's blocks as an object, and returns the manifest that names
+// the blocks of this index instead. The object's references keep them as long as the backup.
+func (k *keeper) storeIndex(ctx context.Context, c *client.Client, p place, m protocol.Manifest) (protocol.Manifest, error) {
+	listed := m.Blocks
+	index, err := k.store(ctx, c, indexName(p.slot), func(w io.Writer) error { return writeIndex(w, listed) }, p.index, client.WithBlockSize(k.blockSize))
+	if err != nil {
+		return m, err
+	}
+	m.IndexedSize = m.Size()
+	m.Blocks, m.Index = nil, index
+	return m, nil
+}
+
+func writeIndex(w io.Writer, blocks []protocol.ManifestBlock) error {
+	out := bufio.NewWriter(w)
+	for _, b := range blocks {
+		if _, err := out.Write(b.AppendLine(out.AvailableBuffer())); err != nil {
+			return err
+		}
+	}
+	return out.Flush()
+}
+
+// listBackupBlocks returns the blocks of a backup, in order. It returns NotFound if no source has a
+// block of its index.
+func (f *fetcher) listBackupBlocks(ctx context.Context, m protocol.Manifest) ([]protocol.ManifestBlock, error) {
+	if len(m.Index) == 0 {
+		return m.Blocks, nil
+	}
+	var listed protocol.Manifest
+	var text []byte // begins with the part of a line that the last block has left
+	for _, part := range m.Index {
+		plain, err := f.fetchBlock(ctx, part)
+		if err != nil {
+			return nil, err
+		}
+		text = append(text, plain...)
+		for {
+			line, rest, whole := bytes.Cut(text, []byte("\n"))
+			if !whole {
+				break
+			}
+			b, err := protocol.ParseIndexLine(string(line))
+			if err != nil {
+				return nil, err
+			}
+			listed.Blocks, text = append(listed.Blocks, b), rest
+		}
+	}
+	if len(text) > 0 || listed.Size() != m.Size() {
+		return nil, protocol.Errorf(protocol.Corrupt, "the index of the backup lists %d bytes, and its manifest says %d", listed.Size(), m.Size())
+	}
+	return listed.Blocks, nil
+}
