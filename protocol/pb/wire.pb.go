@@ -2793,7 +2793,9 @@ type PrepareAnswer struct {
 	Redundancy uint32 `protobuf:"varint,4,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
 	Quorum     uint32 `protobuf:"varint,5,opt,name=quorum,proto3" json:"quorum,omitempty"`
 	// The bucket has a quota, so a long put may ask early whether it fits.
-	HasQuota      bool `protobuf:"varint,35,opt,name=has_quota,json=hasQuota,proto3" json:"has_quota,omitempty"`
+	HasQuota bool `protobuf:"varint,35,opt,name=has_quota,json=hasQuota,proto3" json:"has_quota,omitempty"`
+	// As in BucketInfo.
+	BlockSize     uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2868,6 +2870,13 @@ func (x *PrepareAnswer) GetHasQuota() bool {
 		return x.HasQuota
 	}
 	return false
+}
+
+func (x *PrepareAnswer) GetBlockSize() uint32 {
+	if x != nil {
+		return x.BlockSize
+	}
+	return 0
 }
 
 type SessionOpenRequest struct {
@@ -10277,9 +10286,11 @@ type ClusterStatus struct {
 	// Absent if the cluster has never had object lock.
 	Locks *LockStatus `protobuf:"bytes,50,opt,name=locks,proto3" json:"locks,omitempty"`
 	// The codes that buckets have asked for, ascending.
-	Codes         []*CodeUse `protobuf:"bytes,100,rep,name=codes,proto3" json:"codes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Codes []*CodeUse `protobuf:"bytes,100,rep,name=codes,proto3" json:"codes,omitempty"`
+	// Some bucket has had a block size, so a client should ask for that of its bucket.
+	BlockSizesUsed bool `protobuf:"varint,140,opt,name=block_sizes_used,json=blockSizesUsed,proto3" json:"block_sizes_used,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ClusterStatus) Reset() {
@@ -10513,6 +10524,13 @@ func (x *ClusterStatus) GetCodes() []*CodeUse {
 		return x.Codes
 	}
 	return nil
+}
+
+func (x *ClusterStatus) GetBlockSizesUsed() bool {
+	if x != nil {
+		return x.BlockSizesUsed
+	}
+	return false
 }
 
 // Ack is a blockserver's acknowledgement of a store, touch or copy.
@@ -15055,7 +15073,9 @@ type BucketInfo struct {
 	Shows            *SnapshotRef      `protobuf:"bytes,85,opt,name=shows,proto3" json:"shows,omitempty"`
 	SnapshotSchedule *SnapshotSchedule `protobuf:"bytes,86,opt,name=snapshot_schedule,json=snapshotSchedule,proto3" json:"snapshot_schedule,omitempty"`
 	// The protocol.Code of the bucket's new objects; redundancy is 0 then.
-	Code          uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
+	Code uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
+	// The size of the blocks that clients should cut new objects into; 0: their default.
+	BlockSize     uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15219,6 +15239,13 @@ func (x *BucketInfo) GetSnapshotSchedule() *SnapshotSchedule {
 func (x *BucketInfo) GetCode() uint32 {
 	if x != nil {
 		return x.Code
+	}
+	return 0
+}
+
+func (x *BucketInfo) GetBlockSize() uint32 {
+	if x != nil {
+		return x.BlockSize
 	}
 	return 0
 }
@@ -15393,8 +15420,10 @@ type BucketChange struct {
 	Shows *SnapshotRef `protobuf:"bytes,85,opt,name=shows,proto3" json:"shows,omitempty"`
 	// An empty one ends the schedule.
 	SnapshotSchedule *SnapshotSchedule `protobuf:"bytes,86,opt,name=snapshot_schedule,json=snapshotSchedule,proto3" json:"snapshot_schedule,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// 1 to 8 MiB, or 0 for the default.
+	BlockSize     *uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3,oneof" json:"block_size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BucketChange) Reset() {
@@ -15495,6 +15524,13 @@ func (x *BucketChange) GetSnapshotSchedule() *SnapshotSchedule {
 		return x.SnapshotSchedule
 	}
 	return nil
+}
+
+func (x *BucketChange) GetBlockSize() uint32 {
+	if x != nil && x.BlockSize != nil {
+		return *x.BlockSize
+	}
+	return 0
 }
 
 // BucketCreateRequest makes a bucket that exists even without objects. It needs feature level
@@ -23801,7 +23837,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05table\x18\x03 \x03(\rR\x05table\"@\n" +
 	"\x0ePrepareRequest\x12\x16\n" +
 	"\x06hashes\x18\x01 \x01(\fR\x06hashes\x12\x16\n" +
-	"\x06bucket\x18\x02 \x01(\tR\x06bucket\"\xcd\x01\n" +
+	"\x06bucket\x18\x02 \x01(\tR\x06bucket\"\xed\x01\n" +
 	"\rPrepareAnswer\x12\x12\n" +
 	"\x04live\x18\x01 \x03(\bR\x04live\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12%\n" +
@@ -23810,7 +23846,9 @@ const file_wire_proto_rawDesc = "" +
 	"redundancy\x18\x04 \x01(\rR\n" +
 	"redundancy\x12\x16\n" +
 	"\x06quorum\x18\x05 \x01(\rR\x06quorum\x12\x1b\n" +
-	"\thas_quota\x18# \x01(\bR\bhasQuota\".\n" +
+	"\thas_quota\x18# \x01(\bR\bhasQuota\x12\x1e\n" +
+	"\n" +
+	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\".\n" +
 	"\x12SessionOpenRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\fR\asession\"s\n" +
 	"\x11SessionOpenAnswer\x12\x18\n" +
@@ -24453,7 +24491,7 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"why_silent\x18\t \x01(\tR\twhySilent\x12\x18\n" +
 	"\amachine\x18\n" +
-	" \x01(\tR\amachine\"\xa3\t\n" +
+	" \x01(\tR\amachine\"\xce\t\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -24490,7 +24528,8 @@ const file_wire_proto_rawDesc = "" +
 	"autoQuorum\x12!\n" +
 	"\fquorum_zones\x18H \x01(\rR\vquorumZones\x12+\n" +
 	"\x05locks\x182 \x01(\v2\x15.ashlar.v1.LockStatusR\x05locks\x12(\n" +
-	"\x05codes\x18d \x03(\v2\x12.ashlar.v1.CodeUseR\x05codes\"\x9f\x02\n" +
+	"\x05codes\x18d \x03(\v2\x12.ashlar.v1.CodeUseR\x05codes\x12)\n" +
+	"\x10block_sizes_used\x18\x8c\x01 \x01(\bR\x0eblockSizesUsed\"\x9f\x02\n" +
 	"\x03Ack\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12 \n" +
@@ -24877,7 +24916,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x11PastVersionAnswer\x12\"\n" +
 	"\x02at\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12,\n" +
-	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xba\x06\n" +
+	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xda\x06\n" +
 	"\n" +
 	"BucketInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
@@ -24905,7 +24944,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x11default_retention\x183 \x01(\v2\x1b.ashlar.v1.DefaultRetentionR\x10defaultRetention\x12,\n" +
 	"\x05shows\x18U \x01(\v2\x16.ashlar.v1.SnapshotRefR\x05shows\x12H\n" +
 	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\x12\x12\n" +
-	"\x04code\x18d \x01(\rR\x04code\"\xd5\x01\n" +
+	"\x04code\x18d \x01(\rR\x04code\x12\x1e\n" +
+	"\n" +
+	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\"\xd5\x01\n" +
 	"\x11PublicAccessBlock\x12*\n" +
 	"\x11block_public_acls\x18\x01 \x01(\bR\x0fblockPublicAcls\x12,\n" +
 	"\x12ignore_public_acls\x18\x02 \x01(\bR\x10ignorePublicAcls\x12.\n" +
@@ -24916,7 +24957,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12,\n" +
 	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x16\n" +
 	"\x06remove\x18\x04 \x01(\bR\x06remove\x12;\n" +
-	"\fprecondition\x18\x05 \x01(\v2\x17.ashlar.v1.PreconditionR\fprecondition\"\xad\x04\n" +
+	"\fprecondition\x18\x05 \x01(\v2\x17.ashlar.v1.PreconditionR\fprecondition\"\xe1\x04\n" +
 	"\fBucketChange\x12\x19\n" +
 	"\x05owner\x18\x01 \x01(\tH\x00R\x05owner\x88\x01\x01\x124\n" +
 	"\bsettings\x18\x02 \x03(\v2\x18.ashlar.v1.BucketSettingR\bsettings\x125\n" +
@@ -24932,11 +24973,14 @@ const file_wire_proto_rawDesc = "" +
 	"objectLock\x12H\n" +
 	"\x11default_retention\x183 \x01(\v2\x1b.ashlar.v1.DefaultRetentionR\x10defaultRetention\x12,\n" +
 	"\x05shows\x18U \x01(\v2\x16.ashlar.v1.SnapshotRefR\x05shows\x12H\n" +
-	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotScheduleB\b\n" +
+	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\x12#\n" +
+	"\n" +
+	"block_size\x18\x8c\x01 \x01(\rH\x04R\tblockSize\x88\x01\x01B\b\n" +
 	"\x06_ownerB\x0e\n" +
 	"\f_quota_bytesB\x10\n" +
 	"\x0e_quota_objectsB\x0f\n" +
-	"\r_feed_keep_ms\"\x83\x01\n" +
+	"\r_feed_keep_msB\r\n" +
+	"\v_block_size\"\x83\x01\n" +
 	"\x13BucketCreateRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12/\n" +

@@ -1061,6 +1061,13 @@ func (m *PrepareAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.BlockSize != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BlockSize))
+		i--
+		dAtA[i] = 0x8
+		i--
+		dAtA[i] = 0xe0
+	}
 	if m.HasQuota {
 		i--
 		if m.HasQuota {
@@ -8028,6 +8035,18 @@ func (m *ClusterStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.BlockSizesUsed {
+		i--
+		if m.BlockSizesUsed {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x8
+		i--
+		dAtA[i] = 0xe0
+	}
 	if len(m.Codes) > 0 {
 		for iNdEx := len(m.Codes) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Codes[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -12394,6 +12413,13 @@ func (m *BucketInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.BlockSize != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BlockSize))
+		i--
+		dAtA[i] = 0x8
+		i--
+		dAtA[i] = 0xe0
+	}
 	if m.Code != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Code))
 		i--
@@ -12740,6 +12766,13 @@ func (m *BucketChange) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.BlockSize != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.BlockSize))
+		i--
+		dAtA[i] = 0x8
+		i--
+		dAtA[i] = 0xe0
 	}
 	if m.SnapshotSchedule != nil {
 		size, err := m.SnapshotSchedule.MarshalToSizedBufferVT(dAtA[:i])
@@ -20872,6 +20905,9 @@ func (m *PrepareAnswer) SizeVT() (n int) {
 	if m.HasQuota {
 		n += 3
 	}
+	if m.BlockSize != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BlockSize))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -23679,6 +23715,9 @@ func (m *ClusterStatus) SizeVT() (n int) {
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.BlockSizesUsed {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -25379,6 +25418,9 @@ func (m *BucketInfo) SizeVT() (n int) {
 	if m.Code != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.Code))
 	}
+	if m.BlockSize != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BlockSize))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -25475,6 +25517,9 @@ func (m *BucketChange) SizeVT() (n int) {
 	if m.SnapshotSchedule != nil {
 		l = m.SnapshotSchedule.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.BlockSize != nil {
+		n += 2 + protohelpers.SizeOfVarint(uint64(*m.BlockSize))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -31352,6 +31397,25 @@ func (m *PrepareAnswer) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.HasQuota = bool(v != 0)
+		case 140:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BlockSize", wireType)
+			}
+			m.BlockSize = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BlockSize |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -50220,6 +50284,26 @@ func (m *ClusterStatus) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 140:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BlockSizesUsed", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.BlockSizesUsed = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -61491,6 +61575,25 @@ func (m *BucketInfo) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 140:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BlockSize", wireType)
+			}
+			m.BlockSize = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BlockSize |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -62143,6 +62246,26 @@ func (m *BucketChange) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 140:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BlockSize", wireType)
+			}
+			var v uint32
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.BlockSize = &v
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

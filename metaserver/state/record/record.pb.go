@@ -7146,9 +7146,11 @@ type Cluster struct {
 	PublishedBuckets uint32 `protobuf:"varint,260,opt,name=published_buckets,json=publishedBuckets,proto3" json:"published_buckets,omitempty"`
 	ScheduledBuckets uint32 `protobuf:"varint,261,opt,name=scheduled_buckets,json=scheduledBuckets,proto3" json:"scheduled_buckets,omitempty"`
 	// From feature level 3 on: the codes that buckets have asked for, ascending.
-	Codes         []*pb.CodeUse `protobuf:"bytes,100,rep,name=codes,proto3" json:"codes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Codes []*pb.CodeUse `protobuf:"bytes,100,rep,name=codes,proto3" json:"codes,omitempty"`
+	// Some bucket has had a block size.
+	BlockSizesUsed bool `protobuf:"varint,140,opt,name=block_sizes_used,json=blockSizesUsed,proto3" json:"block_sizes_used,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -7578,6 +7580,13 @@ func (x *Cluster) GetCodes() []*pb.CodeUse {
 		return x.Codes
 	}
 	return nil
+}
+
+func (x *Cluster) GetBlockSizesUsed() bool {
+	if x != nil {
+		return x.BlockSizesUsed
+	}
+	return false
 }
 
 // BackupPin says which garbage the automatic backups may name (reclamation.md, Backup).
@@ -9914,8 +9923,12 @@ type Sweep struct {
 	StartedUnixMs int64       `protobuf:"varint,12,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"`
 	Ended         *pb.Version `protobuf:"bytes,13,opt,name=ended,proto3" json:"ended,omitempty"`
 	EndedUnixMs   int64       `protobuf:"varint,14,opt,name=ended_unix_ms,json=endedUnixMs,proto3" json:"ended_unix_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// From feature level 3 on: the partitions that are visited before the cursor moves, in order, each
+	// in 16 bits, big endian. In the first of them, records up to early_cursor were looked at.
+	EarlyPartitions []byte `protobuf:"bytes,140,opt,name=early_partitions,json=earlyPartitions,proto3" json:"early_partitions,omitempty"`
+	EarlyCursor     []byte `protobuf:"bytes,141,opt,name=early_cursor,json=earlyCursor,proto3" json:"early_cursor,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Sweep) Reset() {
@@ -10046,6 +10059,20 @@ func (x *Sweep) GetEndedUnixMs() int64 {
 	return 0
 }
 
+func (x *Sweep) GetEarlyPartitions() []byte {
+	if x != nil {
+		return x.EarlyPartitions
+	}
+	return nil
+}
+
+func (x *Sweep) GetEarlyCursor() []byte {
+	if x != nil {
+		return x.EarlyCursor
+	}
+	return nil
+}
+
 // Bucket is a bucket's settings; without a row there are none.
 type Bucket struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -10085,7 +10112,9 @@ type Bucket struct {
 	SnapshotSchedule *pb.SnapshotSchedule `protobuf:"bytes,86,opt,name=snapshot_schedule,json=snapshotSchedule,proto3" json:"snapshot_schedule,omitempty"`
 	ScheduledSinceMs int64                `protobuf:"varint,87,opt,name=scheduled_since_ms,json=scheduledSinceMs,proto3" json:"scheduled_since_ms,omitempty"`
 	// From feature level 3 on: the protocol.Code of objects that come; redundancy is 0 then.
-	Code          uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
+	Code uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
+	// 0: the default of clients.
+	BlockSize     uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10277,6 +10306,13 @@ func (x *Bucket) GetScheduledSinceMs() int64 {
 func (x *Bucket) GetCode() uint32 {
 	if x != nil {
 		return x.Code
+	}
+	return 0
+}
+
+func (x *Bucket) GetBlockSize() uint32 {
+	if x != nil {
+		return x.BlockSize
 	}
 	return 0
 }
@@ -12151,7 +12187,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04mark\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x04mark\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x1a\n" +
 	"\bmismatch\x18\x03 \x01(\bR\bmismatch\x12\x14\n" +
-	"\x05index\x18\x04 \x01(\x04R\x05index\"\xc0\x12\n" +
+	"\x05index\x18\x04 \x01(\x04R\x05index\"\xeb\x12\n" +
 	"\aCluster\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1e\n" +
 	"\n" +
@@ -12220,7 +12256,8 @@ const file_record_proto_rawDesc = "" +
 	"\x10imported_log_ids\x18I \x01(\bR\x0eimportedLogIds\x12,\n" +
 	"\x11published_buckets\x18\x84\x02 \x01(\rR\x10publishedBuckets\x12,\n" +
 	"\x11scheduled_buckets\x18\x85\x02 \x01(\rR\x10scheduledBuckets\x12(\n" +
-	"\x05codes\x18d \x03(\v2\x12.ashlar.v1.CodeUseR\x05codes\"\x7f\n" +
+	"\x05codes\x18d \x03(\v2\x12.ashlar.v1.CodeUseR\x05codes\x12)\n" +
+	"\x10block_sizes_used\x18\x8c\x01 \x01(\bR\x0eblockSizesUsed\"\x7f\n" +
 	"\tBackupPin\x12(\n" +
 	"\x05after\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x05after\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12,\n" +
@@ -12451,7 +12488,7 @@ const file_record_proto_rawDesc = "" +
 	"redundancy\x18\x01 \x01(\rR\n" +
 	"redundancy\x12\x14\n" +
 	"\x05width\x18\x02 \x01(\rR\x05width\x12\x14\n" +
-	"\x05table\x18\x03 \x01(\fR\x05table\"\xab\x04\n" +
+	"\x05table\x18\x03 \x01(\fR\x05table\"\xfb\x04\n" +
 	"\x05Sweep\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\rR\x05cause\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12%\n" +
@@ -12468,13 +12505,15 @@ const file_record_proto_rawDesc = "" +
 	"\astarted\x18\v \x01(\v2\x12.ashlar.v1.VersionR\astarted\x12&\n" +
 	"\x0fstarted_unix_ms\x18\f \x01(\x03R\rstartedUnixMs\x12(\n" +
 	"\x05ended\x18\r \x01(\v2\x12.ashlar.v1.VersionR\x05ended\x12\"\n" +
-	"\rended_unix_ms\x18\x0e \x01(\x03R\vendedUnixMs\"<\n" +
+	"\rended_unix_ms\x18\x0e \x01(\x03R\vendedUnixMs\x12*\n" +
+	"\x10early_partitions\x18\x8c\x01 \x01(\fR\x0fearlyPartitions\x12\"\n" +
+	"\fearly_cursor\x18\x8d\x01 \x01(\fR\vearlyCursor\"<\n" +
 	"\x05State\x12\v\n" +
 	"\aRUNNING\x10\x00\x12\b\n" +
 	"\x04DONE\x10\x01\x12\f\n" +
 	"\bCANCELED\x10\x02\x12\x0e\n" +
 	"\n" +
-	"SUPERSEDED\x10\x03\"\xdc\a\n" +
+	"SUPERSEDED\x10\x03\"\xfc\a\n" +
 	"\x06Bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x01 \x01(\x04R\vtrashKeepMs\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1e\n" +
@@ -12506,7 +12545,9 @@ const file_record_proto_rawDesc = "" +
 	"\x05shows\x18U \x01(\v2\x16.ashlar.v1.SnapshotRefR\x05shows\x12H\n" +
 	"\x11snapshot_schedule\x18V \x01(\v2\x1b.ashlar.v1.SnapshotScheduleR\x10snapshotSchedule\x12,\n" +
 	"\x12scheduled_since_ms\x18W \x01(\x03R\x10scheduledSinceMs\x12\x12\n" +
-	"\x04code\x18d \x01(\rR\x04code\"\xaa\x01\n" +
+	"\x04code\x18d \x01(\rR\x04code\x12\x1e\n" +
+	"\n" +
+	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\"\xaa\x01\n" +
 	"\x0eLifecycleStart\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12\x1d\n" +

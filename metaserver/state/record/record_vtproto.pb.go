@@ -7964,6 +7964,18 @@ func (m *Cluster) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xa8
 	}
+	if m.BlockSizesUsed {
+		i--
+		if m.BlockSizesUsed {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x8
+		i--
+		dAtA[i] = 0xe0
+	}
 	if len(m.Codes) > 0 {
 		for iNdEx := len(m.Codes) - 1; iNdEx >= 0; iNdEx-- {
 			if vtmsg, ok := interface{}(m.Codes[iNdEx]).(interface {
@@ -10959,6 +10971,24 @@ func (m *Sweep) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.EarlyCursor) > 0 {
+		i -= len(m.EarlyCursor)
+		copy(dAtA[i:], m.EarlyCursor)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.EarlyCursor)))
+		i--
+		dAtA[i] = 0x8
+		i--
+		dAtA[i] = 0xea
+	}
+	if len(m.EarlyPartitions) > 0 {
+		i -= len(m.EarlyPartitions)
+		copy(dAtA[i:], m.EarlyPartitions)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.EarlyPartitions)))
+		i--
+		dAtA[i] = 0x8
+		i--
+		dAtA[i] = 0xe2
+	}
 	if m.EndedUnixMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.EndedUnixMs))
 		i--
@@ -11102,6 +11132,13 @@ func (m *Bucket) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.BlockSize != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BlockSize))
+		i--
+		dAtA[i] = 0x8
+		i--
+		dAtA[i] = 0xe0
 	}
 	if m.Code != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Code))
@@ -16611,6 +16648,9 @@ func (m *Cluster) SizeVT() (n int) {
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.BlockSizesUsed {
+		n += 3
+	}
 	if m.UsageCounted {
 		n += 3
 	}
@@ -17705,6 +17745,14 @@ func (m *Sweep) SizeVT() (n int) {
 	if m.EndedUnixMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.EndedUnixMs))
 	}
+	l = len(m.EarlyPartitions)
+	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	l = len(m.EarlyCursor)
+	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -17836,6 +17884,9 @@ func (m *Bucket) SizeVT() (n int) {
 	}
 	if m.Code != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.Code))
+	}
+	if m.BlockSize != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BlockSize))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -36355,6 +36406,26 @@ func (m *Cluster) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			iNdEx = postIndex
+		case 140:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BlockSizesUsed", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.BlockSizesUsed = bool(v != 0)
 		case 165:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field UsageCounted", wireType)
@@ -42695,6 +42766,74 @@ func (m *Sweep) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 140:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EarlyPartitions", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.EarlyPartitions = append(m.EarlyPartitions[:0], dAtA[iNdEx:postIndex]...)
+			if m.EarlyPartitions == nil {
+				m.EarlyPartitions = []byte{}
+			}
+			iNdEx = postIndex
+		case 141:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EarlyCursor", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.EarlyCursor = append(m.EarlyCursor[:0], dAtA[iNdEx:postIndex]...)
+			if m.EarlyCursor == nil {
+				m.EarlyCursor = []byte{}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -43412,6 +43551,25 @@ func (m *Bucket) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Code |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 140:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BlockSize", wireType)
+			}
+			m.BlockSize = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BlockSize |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
