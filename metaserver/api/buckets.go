@@ -6,6 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -23,10 +24,19 @@ func (a *API) bucketSet(ctx context.Context, q *pb.BucketSetRequest) (*pb.Bucket
 		info.TrashKeepMs = q.GetTrashKeepMs()
 	}
 	if q.Redundancy != nil {
+		info.Redundancy, info.Code = q.GetRedundancy(), 0
+	}
+	if q.Code != nil {
+		info.Code = q.GetCode()
+	}
+	if q.GetCode() != 0 {
 		info.Redundancy = q.GetRedundancy()
+		if err := a.requireCodes(ctx); err != nil {
+			return nil, err
+		}
 	}
 	cmd := &record.PutBucket{
-		Bucket: info.Bucket, TrashKeepMs: info.TrashKeepMs, Redundancy: info.Redundancy,
+		Bucket: info.Bucket, TrashKeepMs: info.TrashKeepMs, Redundancy: info.Redundancy, Code: info.Code, AcceptZoneLoss: q.GetAcceptZoneLoss(),
 		IfVersion: cmp.Or(q.GetIfVersion(), present.GetBucket().GetVersion()),
 	}
 	res, err := a.propose(ctx, &record.Command{Body: &record.Command_PutBucket{PutBucket: cmd}})
@@ -43,6 +53,15 @@ func (a *API) bucketSet(ctx context.Context, q *pb.BucketSetRequest) (*pb.Bucket
 		info.Version = cmd.IfVersion
 	}
 	return &pb.BucketSetAnswer{Bucket: info, Version: res.GetVersion()}, nil
+}
+
+// requireCodes refuses a request about codes below feature level 3, where apply would not see its fields.
+func (a *API) requireCodes(ctx context.Context) error {
+	cluster, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, clusterRow)
+	if level := cluster.GetSettings().GetFeatureLevel(); err == nil && level < 3 {
+		return protocol.Errorf(protocol.Unsupported, "codes need feature level 3, and the cluster is at %d; upgrade all metaservers", level)
+	}
+	return err
 }
 
 // hasDefaultSettings reports whether the bucket has no settings of its own.

@@ -44,7 +44,8 @@ func damagedObjects(r state.Reader, after []byte) (state.HolderPage, error) {
 	if err != nil {
 		return state.HolderPage{}, err
 	}
-	if byCopies := cluster.GetCounters().GetReferencedByCopies(); len(byCopies) == 0 || byCopies[0] == 0 {
+	noneAtZero := func(counts []uint64) bool { return len(counts) == 0 || counts[0] == 0 }
+	if c := cluster.GetCounters(); noneAtZero(c.GetReferencedByCopies()) && noneAtZero(c.GetStripesByStrength()) {
 		return state.HolderPage{}, nil
 	}
 	return state.FindDamagedObjects(r, after, damagedPage)

@@ -91,6 +91,7 @@ func workSettings(s *record.Settings) *pb.WorkSettings {
 		PausedClasses: s.GetPausedClasses(), TranquilityPercent: s.GetTranquilityPercent(),
 		GraceMs: s.GetGraceMs(), OrdersPerNode: s.GetOrdersPerNode(), AutoLayout: s.GetAutoLayout(), AuditKeepRows: state.AuditRowsKept(s),
 		DownAfterMs: uint64(health.DownAfter(s).Milliseconds()), AwayAfterMs: uint64(health.AwayAfter(s).Milliseconds()),
+		CodeAfterMs: cmp.Or(s.GetCodeAfterMs(), state.DefaultCodeAfterMs), RecodeWithinMs: cmp.Or(s.GetRecodeWithinMs(), state.DefaultRecodeWithinMs),
 	}
 }
 
@@ -138,6 +139,17 @@ func (a *API) workSet(ctx context.Context, q *pb.WorkSetRequest) (*pb.WorkSetAns
 	}
 	if q.AutoLayout != nil {
 		s.AutoLayout = q.GetAutoLayout()
+	}
+	if q.CodeAfterMs != nil {
+		s.CodeAfterMs = q.GetCodeAfterMs()
+	}
+	if q.RecodeWithinMs != nil {
+		s.RecodeWithinMs = q.GetRecodeWithinMs()
+	}
+	if q.GetCodeAfterMs() != 0 || q.GetRecodeWithinMs() != 0 {
+		if err := a.requireCodes(ctx); err != nil {
+			return nil, err
+		}
 	}
 	res, err := a.propose(ctx, &record.Command{Body: &record.Command_PutSettings{PutSettings: &record.PutSettings{
 		Settings: s, IfVersion: cluster.GetSettingsVersion(),

@@ -45,7 +45,7 @@ func (a *applier) countBlockClaims(d *draft, claims []heldClaim) (believed uint3
 	}
 	floor := floorOf(a.cluster, d.row)
 	for _, c := range claims {
-		if c.version.Less(floor) && a.m.enforces(FloorOnCopied) || !a.acceptsCopyOn(d, c.node) {
+		if c.version.Less(floor) && a.m.enforces(FloorOnCopied) || !a.acceptsCopyOn(d, c.node) || a.isUncheckedParity(d.row, c.node) {
 			continue
 		}
 		var changed bool

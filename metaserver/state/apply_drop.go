@@ -22,25 +22,38 @@ func (a *applier) dropCopies(q *record.Drop) *record.Result {
 	t := a.upcomingVersion()
 	for _, item := range q.Items {
 		d := a.openDraft(item.Hash)
-		if e.countItem(a.isMember(item.Node) && a.isSurplus(&d, item.Node) && a.dropCopy(&d, item.Node, t)) {
+		if e.countItem(a.isMember(item.Node) && a.isSurplus(&d, item.Node) && a.dropCopy(&d, item.Node, t)) && !reliesOnSealed(d.row) {
 			dropped, nodes = append(dropped, d.hash...), append(nodes, item.Node)
 		}
 	}
-	return a.finishAuditedBatch(e, e.applied > 0, pb.AuditKind_AUDIT_KIND_DROP, dropped, nodes)
+	if len(dropped) == 0 {
+		return a.finishBatch(e, e.applied > 0)
+	}
+	return a.finishAuditedBatch(e, true, pb.AuditKind_AUDIT_KIND_DROP, dropped, nodes)
 }
+
+// reliesOnSealed reports whether the audit has the seal of a block's stripe in place of its drops, which would
+// push out the deletes of objects.
+func reliesOnSealed(b *record.Block) bool { return IsCoded(b) || b.Refs == 0 && isSealedIn(b) }
 
 // isSurplus reports whether the block can do without a copy on this node. The block must be
 // live and have at least R trusted copies on other nodes where it belongs (placing.go). R
 // is the block's redundancy. Enough of these nodes must be up (CopiesUpAfterDrop).
+// A piece is never surplus, and a stripe counts only while it is whole (CopiesForDrop).
 func (a *applier) isSurplus(d *draft, node uint32) bool {
-	if d.row.Phase != record.Block_LIVE {
+	if d.row.Phase != record.Block_LIVE || HasPieceOn(d.row, node) && a.m.enforces(PieceStays) {
 		return false
 	}
 	redundancy := a.placing().RedundancyOf(d.row)
+	if len(d.row.Stripes) > 0 && a.m.enforces(DropNeedsWhole) {
+		var err error
+		redundancy, err = a.placing().CopiesForDrop(a, a.cluster, d.row)
+		a.noteError(err)
+	}
 	if !a.m.enforces(DropByHighest) {
 		redundancy = a.cluster.Settings.Redundancy
 	}
-	places := a.placing().wantedFor(d.hash, redundancy)
+	places := a.placing().WantedFor(d.hash, redundancy)
 	if !a.m.enforces(DropTargets) {
 		places = heldNodes(d.row.Copies)
 	}

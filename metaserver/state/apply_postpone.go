@@ -29,8 +29,22 @@ func validatePostpone(q *record.Postpone) error {
 	return nil
 }
 
+func levelOfPostpone(q *record.Postpone) (level uint32) {
+	for _, item := range q.Items {
+		level = max(level, levelOfClass(item.GetClass()))
+	}
+	return level
+}
+
+func levelOfClass(class uint32) uint32 {
+	if class >= ClassCode && class < classEnd {
+		return 3
+	}
+	return 0
+}
+
 func validateClass(class uint32) error {
-	if class == 0 || class >= classEnd {
+	if class == 0 || class > ClassScrub && class < ClassCode || class >= classEnd {
 		return protocol.Errorf(protocol.InvalidArgument, "there is no class %d of work", class)
 	}
 	return nil

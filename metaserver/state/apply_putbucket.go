@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -13,30 +15,33 @@ func validatePutBucket(q *record.PutBucket) error {
 	if q.TrashKeepMs > protocol.MaxTrashKeepMs {
 		return protocol.Errorf(protocol.InvalidArgument, "a bucket keeps what is deleted for at most %d ms, not %d", uint64(protocol.MaxTrashKeepMs), q.TrashKeepMs)
 	}
-	return validateRedundancy(q.Redundancy)
+	return cmp.Or(validateRedundancy(q.Redundancy), validateBucketCode(q))
 }
 
-// putBucket sets a bucket's trash and redundancy, if its settings are still those that the change
+// putBucket sets a bucket's trash, redundancy and code, if its settings are still those that the change
 // was based on. So a late copy of a change is refused as Changed. New settings apply to objects that
 // are written or deleted from now on. Objects in the trash keep their due time, and existing objects
 // keep their redundancy.
 func (a *applier) putBucket(q *record.PutBucket) *record.Result {
 	row := a.bucketRow(q.Bucket)
-	if err := a.checkBucketVersion(row, q.IfVersion); err != nil {
+	if err := cmp.Or(a.checkBucketVersion(row, q.IfVersion), a.guardCode(row, q)); err != nil {
 		return a.refuseWith(err)
 	}
 	changes := []*pb.AuditSetting{
 		{Name: "trash_keep_ms", Before: row.TrashKeepMs, After: q.TrashKeepMs},
 		{Name: "redundancy", Before: uint64(row.Redundancy), After: uint64(q.Redundancy)},
+		{Name: "code", Before: uint64(row.Code), After: uint64(q.Code)},
+		{Name: "accept_zone_loss", After: numberOf(q.AcceptZoneLoss && q.Code != 0)},
 	}
 	switchesTrash := (row.TrashKeepMs > 0) != (q.TrashKeepMs > 0)
-	row.TrashKeepMs, row.Redundancy = q.TrashKeepMs, q.Redundancy
+	row.TrashKeepMs, row.Redundancy, row.Code = q.TrashKeepMs, q.Redundancy, q.Code
 	if row.Version == nil && !needsRow(row) {
 		return a.success()
 	}
 	if q.TrashKeepMs > 0 || q.Redundancy > 0 {
 		a.addOwnTable(q.Redundancy)
 	}
+	a.addCode(q)
 	a.storeBucket(q.Bucket, row)
 	if switchesTrash && a.level() >= 3 {
 		a.switchHorizon(q.Bucket, q.TrashKeepMs > 0)

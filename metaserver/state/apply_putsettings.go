@@ -15,11 +15,14 @@ func validateSettings(s *record.Settings) error {
 	if q < 1 || q > r || r > protocol.MaxRedundancy {
 		return protocol.Errorf(protocol.InvalidArgument, "quorum and redundancy hold 1 <= quorum (%d) <= redundancy (%d) <= %d", q, r, protocol.MaxRedundancy)
 	}
-	if s.TranquilityPercent > MaxTranquilityPercent || s.OrdersPerNode > MaxOrdersPerNode || s.PausedClasses>>(PausedLifecycle+1) != 0 {
-		return protocol.Errorf(protocol.InvalidArgument, "tranquility is at most %d percent, orders for one node at most %d, and paused classes are bits below %d", MaxTranquilityPercent, MaxOrdersPerNode, PausedLifecycle+1)
+	if s.TranquilityPercent > MaxTranquilityPercent || s.OrdersPerNode > MaxOrdersPerNode || s.PausedClasses>>classEnd != 0 {
+		return protocol.Errorf(protocol.InvalidArgument, "tranquility is at most %d percent, orders for one node at most %d, and paused classes are bits below %d", MaxTranquilityPercent, MaxOrdersPerNode, classEnd)
 	}
 	if s.AuditKeepRows > protocol.MaxAuditRows {
 		return protocol.Errorf(protocol.InvalidArgument, "the audit keeps at most %d rows, not %d", protocol.MaxAuditRows, s.AuditKeepRows)
+	}
+	if s.CodeAfterMs > protocol.MaxGraceMs || s.RecodeWithinMs > protocol.MaxGraceMs {
+		return protocol.Errorf(protocol.InvalidArgument, "blocks and stripes wait for at most %d ms", uint64(protocol.MaxGraceMs))
 	}
 	if s.DownAfterMs > MaxDownAfterMs || s.AwayAfterMs > MaxDownAfterMs {
 		return protocol.Errorf(protocol.InvalidArgument, "a node is taken for down, or away, after at most %d ms", uint64(MaxDownAfterMs))
@@ -52,6 +55,7 @@ func knownSettingsFields(s *record.Settings) *record.Settings {
 		AuditKeepRows: s.AuditKeepRows,
 		DownAfterMs:   s.DownAfterMs, AwayAfterMs: s.AwayAfterMs, AutoLayout: s.AutoLayout,
 		AutoRedundancy: s.AutoRedundancy, AutoQuorum: s.AutoQuorum, AlwaysByZones: s.AlwaysByZones, QuorumZones: s.QuorumZones,
+		CodeAfterMs: s.CodeAfterMs, RecodeWithinMs: s.RecodeWithinMs,
 	}
 }
 
@@ -119,6 +123,8 @@ func (a *applier) auditSettings(before, after *record.Settings) {
 		{Name: "auto_redundancy", Before: numberOf(before.AutoRedundancy), After: numberOf(after.AutoRedundancy)},
 		{Name: "auto_quorum", Before: numberOf(before.AutoQuorum), After: numberOf(after.AutoQuorum)},
 		{Name: "quorum_zones", Before: uint64(before.QuorumZones), After: uint64(after.QuorumZones)},
+		{Name: "code_after_ms", Before: before.CodeAfterMs, After: after.CodeAfterMs},
+		{Name: "recode_within_ms", Before: before.RecodeWithinMs, After: after.RecodeWithinMs},
 	})
 }
 

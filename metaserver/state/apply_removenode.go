@@ -54,6 +54,12 @@ func (a *applier) guardNeededNode(q *record.RemoveNode) error {
 			return err
 		}
 	}
+	if !a.m.enforces(RemoveCountsStripes) {
+		n := a.node(q.Node)
+		counts := n.StripesByStrength
+		n.StripesByStrength = nil
+		defer func() { n.StripesByStrength = counts }()
+	}
 	return guardRemoval(a.cluster, a.m.nodes, q.Node)
 }
 
@@ -93,7 +99,7 @@ func guardLowerQuorum(cluster *record.Cluster, nodes []*record.Node, id, quorum 
 	if few > 0 {
 		return protocol.Errorf(protocol.PreconditionFailed, "%d referenced blocks have only one copy, which may be on node %d; after `ashlar cluster set --quorum %d`, `ashlar node may-stop %d` lists those that are", few, id, quorum, id)
 	}
-	return nil
+	return guardWeakStripes(nodes[id-1], id, quorum)
 }
 
 // guardRunningNode refuses to remove a node that answers if it holds copies, or if too few
@@ -130,7 +136,7 @@ func guardCritical(cluster *record.Cluster, n *record.Node, id uint32) error {
 	if n.CriticalBlocks > 0 {
 		return protocol.Errorf(protocol.PreconditionFailed, "%d referenced blocks would keep fewer copies than writes wait for (%d, or the redundancy of their buckets where that is less) without node %d", n.CriticalBlocks, cluster.Settings.GetQuorum(), id)
 	}
-	return nil
+	return guardWeakStripes(n, id, cluster.Settings.GetQuorum())
 }
 
 // guardTrustedCopies returns an error unless all counted copies on other nodes are trusted.

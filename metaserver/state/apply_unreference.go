@@ -82,7 +82,7 @@ func (a *applier) runJobStep(key []byte, job *record.Job, count uint64, ended *[
 	count = min(count, job.BlockCount-job.Cursor)
 	countJob(a.cluster.Counters, job.BlockCount-job.Cursor, ^uint64(0))
 	end := job.Cursor + count
-	for job.Cursor < end && a.err == nil && a.hasRoom(rowsOfReference) {
+	for job.Cursor < end && a.err == nil && a.hasRoomForReference() {
 		if len(job.Upload) > 0 {
 			a.takeBackPageReferences(job, end, ended)
 			continue
@@ -111,7 +111,7 @@ func (a *applier) takeBackPageReferences(job *record.Job, end uint64, ended *[]b
 		return
 	}
 	pageEnd := page.FirstBlock + uint64(len(page.Blocks.GetPlainSizes()))
-	for ; job.Cursor < min(end, pageEnd) && a.err == nil && a.hasRoom(rowsOfReference); job.Cursor++ {
+	for ; job.Cursor < min(end, pageEnd) && a.err == nil && a.hasRoomForReference(); job.Cursor++ {
 		a.takeBackReference(hashAt(page.Blocks.Hashes, int(job.Cursor-page.FirstBlock)), page.Redundancy, ended)
 	}
 	if job.Cursor == pageEnd {
@@ -125,9 +125,17 @@ func (a *applier) takeBackPageReferences(job *record.Job, end uint64, ended *[]b
 // and the nodes for which the block was critical.
 const rowsOfReference = 2 + 2 + 2 + protocol.MaxRedundancy
 
+// hasRoomForReference also leaves room for a block's stripes and its work for a code, if the cluster has codes.
+func (a *applier) hasRoomForReference() bool {
+	if len(a.cluster.Codes) > 0 {
+		return a.hasRoom(rowsOfReference + maxLinks*rowsOfStripe + 2*rowsOfFreshWork)
+	}
+	return a.hasRoom(rowsOfReference)
+}
+
 // takeBackReference removes one reference from a block; redundancy is what this reference
 // asked for. Without references the block becomes unreferenced, and its grace period
-// begins.
+// begins, unless a stripe keeps it (stripes.md, StripeHolds).
 func (a *applier) takeBackReference(hash []byte, redundancy uint32, ended *[]byte) {
 	d := a.openDraft(hash)
 	if d.row.Phase != record.Block_LIVE || !loseReference(d.row, redundancy) {
@@ -135,9 +143,12 @@ func (a *applier) takeBackReference(hash []byte, redundancy uint32, ended *[]byt
 		return
 	}
 	if d.row.Refs == 0 {
+		d.row.LeftOver = false
+		*ended = append(*ended, hash...)
+	}
+	if d.row.Refs == 0 && (len(d.row.Stripes) == 0 || !a.m.enforces(StripeHolds)) {
 		d.row.Phase = record.Block_UNREFERENCED
 		a.noteUnreferenced(d.row)
-		*ended = append(*ended, hash...)
 	}
 	a.storeDraft(&d, a.diffFootprint(&d, a.refreshFootprint(&d)))
 }

@@ -47,7 +47,7 @@ func IsCreated(row *record.Bucket) bool { return row.GetAdopted() != nil }
 
 // needsRow reports whether a bucket differs from one without a row.
 func needsRow(row *record.Bucket) bool {
-	return IsCreated(row) || row.Frozen || row.FormerOwner != "" || row.TrashKeepMs > 0 || row.Redundancy > 0 || hasQuota(row)
+	return IsCreated(row) || row.Frozen || row.FormerOwner != "" || row.TrashKeepMs > 0 || askedByBucket(row) > 0 || hasQuota(row)
 }
 
 // storeBucket writes or deletes the row of a bucket, at a version of its own.
@@ -110,7 +110,7 @@ func hasRows(r Reader, prefix []byte) (found bool, err error) {
 // marker of a gateway and for objects.
 func describeBucket(r Reader, c *record.Cluster, bucket string, row *record.Bucket) (*pb.BucketInfo, error) {
 	info := &pb.BucketInfo{
-		Bucket: bucket, TrashKeepMs: row.TrashKeepMs, Redundancy: row.Redundancy, Version: VersionToPB(bucketVersion(c, row)),
+		Bucket: bucket, TrashKeepMs: row.TrashKeepMs, Redundancy: row.Redundancy, Code: row.Code, Version: VersionToPB(bucketVersion(c, row)),
 		State: pb.BucketState_BUCKET_STATE_CREATED, Created: row.Created, CreatedUnixMs: row.CreatedUnixMs, AdoptionCursor: row.AdoptionCursor,
 	}
 	for _, f := range bucketFields {

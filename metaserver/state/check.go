@@ -19,10 +19,10 @@ func Check(r Reader) error {
 		return err
 	}
 	invariants := []func(*world) error{
-		checkPhases, checkFloors, checkDrops, checkNodes, checkReferences, checkSchedule, checkCritical, checkLayout, checkKeptLayouts, checkSweeps,
+		checkPhases, checkFloors, checkDrops, checkNodes, checkReferences, checkStripes, checkSchedule, checkCritical, checkLayout, checkKeptLayouts, checkSweeps,
 		checkMarks, checkObjects, checkUploads, checkPages, checkJobs, checkSessions, checkTrash, checkVersions, checkImports, checkBuckets, checkSettings, checkLifecycles, checkAttributes, checkPrefixJobs, checkPendingCopies,
 		checkUsage, checkTagIndex, checkFeeds, checkWebhooks, checkAuditRows, checkJoinTokens, checkKeys, checkHolds, checkLocks, checkAutoSettings,
-		checkSnapshots, checkPublished, checkSpans, checkShadows, checkDates,
+		checkSnapshots, checkPublished, checkSpans, checkShadows, checkDates, checkCodes, checkStripeCounts,
 	}
 	for _, invariant := range invariants {
 		if err := invariant(w); err != nil {
@@ -37,7 +37,7 @@ func brokenInvariant(invariant, format string, args ...any) error {
 	return fmt.Errorf("state: invariant %s: %s", invariant, fmt.Sprintf(format, args...))
 }
 
-// checkPhases checks that a block is live if and only if it is referenced. A condemned
+// checkPhases checks that a block is live if and only if it is referenced or in a stripe. A condemned
 // block has neither copies nor drops. Only a condemned block has pending nodes. These lists
 // are sorted and name each node once.
 func checkPhases(w *world) error {
@@ -46,7 +46,7 @@ func checkPhases(w *world) error {
 		switch {
 		case b.row.Phase < record.Block_LIVE || b.row.Phase > record.Block_CONDEMNED:
 			return brokenInvariant("phases", "block %x has phase %d", b.key, b.row.Phase)
-		case (b.row.Phase == record.Block_LIVE) != (b.row.Refs > 0):
+		case (b.row.Phase == record.Block_LIVE) != (b.row.Refs > 0 || len(b.row.Stripes) > 0):
 			return brokenInvariant("phases", "block %x is %s with %d references", b.key, phaseName(b.row.Phase), b.row.Refs)
 		case condemned && len(b.row.Copies)+len(b.row.Drops) > 0:
 			return brokenInvariant("phases", "block %x is condemned and has copies or drops", b.key)
@@ -185,12 +185,12 @@ func checkReferences(w *world) error {
 	slices.SortFunc(held, func(x, y heldReference) int { return bytes.Compare(x.hash, y.hash) })
 	at := 0
 	for _, b := range w.blocks {
-		var found byRedundancy
+		found := &record.Block{}
 		for ; at < len(held) && bytes.Equal(held[at].hash, b.key); at++ {
-			found[held[at].redundancy]++
+			gainReferences(found, held[at].redundancy, 1)
 		}
-		if counted := countByRedundancy(b.row); counted != found {
-			return brokenInvariant("references", "block %x counts %d references by redundancy and %d are held", b.key, counted, found)
+		if b.row.Refs != found.Refs || !slices.EqualFunc(b.row.Levels, found.Levels, func(x, y *record.Level) bool { return x.Redundancy == y.Redundancy && x.Refs == y.Refs }) {
+			return brokenInvariant("references", "block %x counts %d references, by redundancy %v, and %d are held, %v", b.key, b.row.Refs, b.row.Levels, found.Refs, found.Levels)
 		}
 	}
 	if at < len(held) {
@@ -213,7 +213,7 @@ func heldReferences(w *world) []heldReference {
 	var held []heldReference
 	hold := func(packed []byte, from uint64, redundancy uint32) {
 		for i := int(from); i < len(packed)/protocol.HashSize; i++ {
-			held = append(held, heldReference{hashAt(packed, i), min(redundancy, protocol.MaxRedundancy)})
+			held = append(held, heldReference{hashAt(packed, i), redundancy})
 		}
 	}
 	eachObject(w, func(o *record.Object) { hold(o.Blocks.GetHashes(), 0, o.Redundancy) })
@@ -263,7 +263,7 @@ func checkCounters(r Reader, w *world) error {
 func checkLevels(b *record.Block) error {
 	last := uint32(0)
 	for _, l := range b.Levels {
-		if l.Redundancy <= last || l.Redundancy > protocol.MaxRedundancy || l.Refs == 0 {
+		if l.Redundancy <= last || l.Redundancy > protocol.MaxRedundancy && protocol.Code(l.Redundancy).Check() != nil || l.Refs == 0 {
 			return fmt.Errorf("counts %d references of redundancy %d after %d", l.Refs, l.Redundancy, last)
 		}
 		last = l.Redundancy

@@ -24,6 +24,9 @@ func Recount(r Reader) (*pb.Counters, error) {
 			})
 		},
 		func() error {
+			return scanRows(r, []byte{tableStripes}, func(_ []byte, s *record.Stripe) bool { f := stripeFootprintOf(s); f.count(c, 1); return true })
+		},
+		func() error {
 			return scanRows(r, []byte{tableObjects}, func(_ []byte, o *record.Object) bool { countObject(c, AreaCurrent, o, 1); return true })
 		},
 		func() error {

@@ -6,28 +6,27 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
 )
 
-// checkSchedule checks that the schedule index has exactly the rows that the block records
+// checkSchedule checks that the schedule index has exactly the rows that blocks and stripes
 // imply, by the settings that apply to each record. Every due time other than 0 can be
 // found by hash.
 func checkSchedule(w *world) error {
 	works := slices.Clone(w.works)
 	slices.SortFunc(works, compareWork)
 	at, postponed := 0, 0
-	for _, b := range w.blocks {
-		for _, implied := range impliedWork(b.row, thresholdsFor(w.cluster, b.key).forBlock(b.row), nil) {
-			if at == len(works) || !bytes.Equal(works[at].Hash[:], b.key) || works[at].Class != implied.class || works[at].Lane != implied.lane {
-				return brokenInvariant("schedule", "block %x implies class %d lane %d, which has no row", b.key, implied.class, implied.lane)
-			}
-			if err := checkDueTime(w, works[at]); err != nil {
-				return err
-			}
-			if works[at].DueUnixMs != 0 {
-				postponed++
-			}
-			at++
+	for _, implied := range listImpliedWork(w) {
+		if at == len(works) || compareWork(works[at], implied) != 0 {
+			return brokenInvariant("schedule", "block %x implies class %d lane %d, which has no row", implied.Hash[:], implied.Class, implied.Lane)
 		}
+		if err := checkDueTime(w, works[at]); err != nil {
+			return err
+		}
+		if works[at].DueUnixMs != 0 {
+			postponed++
+		}
+		at++
 	}
 	if at < len(works) {
 		return brokenInvariant("schedule", "class %d lane %d has a row for block %x, which no record implies", works[at].Class, works[at].Lane, works[at].Hash)
@@ -36,6 +35,23 @@ func checkSchedule(w *world) error {
 		return brokenInvariant("schedule", "%d rows are not due at once and %d due times are kept", postponed, len(w.dues))
 	}
 	return nil
+}
+
+// listImpliedWork lists the work of all blocks and stripes, in the order of compareWork.
+func listImpliedWork(w *world) (all []DueWork) {
+	add := func(h protocol.Hash, works []work) {
+		for _, implied := range works {
+			all = append(all, DueWork{Hash: h, Class: implied.class, Lane: implied.lane})
+		}
+	}
+	for _, b := range w.blocks {
+		add(protocol.Hash(b.key), impliedWork(b.row, thresholdsFor(w.cluster, b.key).forBlock(b.row), nil))
+	}
+	for _, s := range w.stripes {
+		add(StripeWorkHash(binary.BigEndian.Uint64(s.key)), stripeFootprintOf(s.row).works)
+	}
+	slices.SortFunc(all, compareWork)
+	return all
 }
 
 func compareWork(x, y DueWork) int {
@@ -57,7 +73,7 @@ func checkDueTime(w *world, row DueWork) error {
 	if ok != (row.DueUnixMs != 0) || ok && (len(kept) != 8 || int64(binary.BigEndian.Uint64(kept)) != row.DueUnixMs) {
 		return brokenInvariant("schedule", "class %d lane %d of block %x is due at %d and %x is kept", row.Class, row.Lane, row.Hash, row.DueUnixMs, kept)
 	}
-	if row.Attempts == 0 && row.DueUnixMs != 0 && row.Class != ClassCondemn {
+	if row.Attempts == 0 && row.DueUnixMs != 0 && !(work{row.Class, row.Lane}).waitsFirst() {
 		return brokenInvariant("schedule", "class %d lane %d of block %x waits and has not failed", row.Class, row.Lane, row.Hash)
 	}
 	return nil

@@ -16,6 +16,7 @@ type world struct {
 	layouts        []keyed[keptLayout]
 	sweeps         []keyed[*record.Sweep]
 	blocks         []keyed[*record.Block]
+	stripes        []keyed[*record.Stripe]
 	nodes          []keyed[*record.Node]
 	objects        []keyed[*record.Object]
 	history        []keyed[*record.Object]
@@ -82,6 +83,8 @@ func (w *world) decodeRow(key, value []byte) error {
 	switch id := key[1:]; key[0] {
 	case tableBlocks:
 		return addRow(&w.blocks, key, value, protocol.HashSize)
+	case tableStripes:
+		return addRow(&w.stripes, key, value, 8)
 	case tableBuckets:
 		return addRow(&w.buckets, key, value, len(id))
 	case tableSettings:

@@ -182,6 +182,29 @@ var commands = []command{
 		rows: func(q *record.Lost) int { return 2*fewRows + rowsOfItem*len(q.Items) },
 	},
 
+	// Stripes.
+	&kind[record.AddStripes]{
+		name: "add-stripes", level: 3, body: (*record.Command).GetAddStripes, validate: validateAddStripes, apply: (*applier).addStripes,
+		rows: func(q *record.AddStripes) int { return 2*fewRows + rowsOfStripeItem*len(q.Stripes) },
+	},
+	&kind[record.PlacePieces]{
+		name: "place-pieces", level: 3, body: (*record.Command).GetPlacePieces, validate: validatePlacePieces, apply: (*applier).placePieces,
+		rows: func(q *record.PlacePieces) int { return 2*fewRows + (rowsOfItem+rowsOfStripe)*len(q.Items) },
+	},
+	&kind[record.StripeList]{
+		name: "seal-stripes", level: 3, body: (*record.Command).GetSealStripes, validate: validateStripeList, apply: (*applier).sealStripes, rows: rowsOfStripeList,
+	},
+	&kind[record.StripeList]{
+		name: "end-stripes", level: 3, body: (*record.Command).GetEndStripes, validate: validateStripeList, apply: (*applier).endStripes, rows: rowsOfStripeList,
+	},
+	&kind[record.StripeList]{
+		name: "dissolve-stripes", level: 3, body: (*record.Command).GetDissolveStripes, validate: validateStripeList, apply: (*applier).dissolveStripes, rows: rowsOfStripeList,
+	},
+	&kind[record.LeaveOver]{
+		name: "leave-over", level: 3, body: (*record.Command).GetLeaveOver, validate: validateLeaveOver, apply: (*applier).leaveOver,
+		rows: func(q *record.LeaveOver) int { return 2*fewRows + rowsOfItem*len(q.Hashes)/protocol.HashSize },
+	},
+
 	// Automatic backups, and the garbage that is kept for them.
 	&kind[record.BeginBackup]{name: "begin-backup", level: 3, body: (*record.Command).GetBeginBackup, apply: (*applier).beginBackup},
 	&kind[record.CompleteBackup]{name: "complete-backup", level: 3, body: (*record.Command).GetCompleteBackup, apply: (*applier).completeBackup},
@@ -189,12 +212,13 @@ var commands = []command{
 
 	// The schedule of background work.
 	&kind[record.Postpone]{
-		name: "postpone", body: (*record.Command).GetPostpone, validate: validatePostpone, apply: (*applier).postponeWork,
+		name: "postpone", body: (*record.Command).GetPostpone, validate: validatePostpone, apply: (*applier).postponeWork, levelOf: levelOfPostpone,
 		rows: func(q *record.Postpone) int { return 2*fewRows + rowsOfMove*len(q.Items) },
 	},
 	&kind[record.RetryNow]{
 		name: "retry-now", body: (*record.Command).GetRetryNow, validate: validateRetryNow, apply: (*applier).retryNow,
-		rows: func(q *record.RetryNow) int { return 2*fewRows + rowsOfMove*int(min(q.Limit, MaxBatch)+1) },
+		levelOf: func(q *record.RetryNow) uint32 { return levelOfClass(q.Class) },
+		rows:    func(q *record.RetryNow) int { return 2*fewRows + rowsOfMove*int(min(q.Limit, MaxBatch)+1) },
 	},
 	&kind[record.Reindex]{
 		name: "reindex", body: (*record.Command).GetReindex, validate: validateReindex, apply: (*applier).reindex,

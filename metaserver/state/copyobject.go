@@ -286,10 +286,11 @@ func (s *copyStep) checkQuorums(p pendingCopy, end uint64) blocksState {
 		for i, size := range blocks.PlainSizes {
 			row := &record.Block{}
 			s.load(keyBlock(hashAt(blocks.Hashes, i)), row)
-			if !slices.ContainsFunc(row.Copies, func(c *record.Held) bool { return s.isMember(c.Node) }) {
+			if exists, err := isRecoverable(s.applier, row, s.isMember); !exists {
+				s.noteError(err)
 				return blocksLost
 			}
-			if !s.hasQuorum(row, settingsOf(s.cluster).forBlock(row).quorum) && s.m.enforces(CopyAwaitsQuorum) {
+			if !s.hasQuorum(row, settingsOf(s.cluster).quorumOf(row)) && s.m.enforces(CopyAwaitsQuorum) {
 				s.lacking = true
 				return blocksPending
 			}

@@ -13,10 +13,13 @@ type tally struct {
 	plainBytes, fileBytes uint64
 	moving                bool
 	asked                 byRedundancy
+	coding
+	// sealed says that the block is in a sealed stripe.
+	sealed bool
 }
 
 func tallyOf(b *record.Block) tally {
-	return tally{b.Phase, b.Refs, uint64(len(b.Copies)), uint64(b.PlainSize), uint64(b.StoredSize), b.Moving != 0, countByRedundancy(b)}
+	return tally{b.Phase, b.Refs, uint64(len(b.Copies)), uint64(b.PlainSize), uint64(b.StoredSize), b.Moving != 0, countByRedundancy(b), codingOf(b), isSealedIn(b)}
 }
 
 // countBlock adds a record's tally to the counters, or subtracts it if sign is ^0 (minus
@@ -44,7 +47,11 @@ func countBlock(c *pb.Counters, t tally, sign uint64) {
 	}
 	c.CountedCopies += sign * t.copies
 	c.CopiesStoredBytes += sign * t.copies * t.fileBytes
-	if t.refs > 0 {
+	countCoding(c, &t, sign)
+	if t.sealed {
+		t.copies = max(t.copies, 1) // it is not lost; the leader ends a stripe with too few pieces
+	}
+	if t.refs > 0 && !t.coded {
 		c.ReferencedByCopies[min(t.copies, protocol.MaxRedundancy)] += sign
 	}
 }

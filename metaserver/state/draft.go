@@ -30,6 +30,7 @@ type footprint struct {
 	critical bool
 	// redundancy is the wanted number of copies (R) of a live block, else 0.
 	redundancy uint32
+	links      []linkUse
 }
 
 // openDraft reads the block record of a hash.
@@ -42,17 +43,18 @@ func (a *applier) openDraft(hash []byte) draft {
 
 // footprintOf derives a record's footprint. limits are the R and Q of this block.
 func footprintOf(b *record.Block, limits thresholds) footprint {
-	f := footprint{tally: tallyOf(b), works: impliedWork(b, limits, nil), copies: heldNodes(b.Copies)}
+	f := footprint{tally: tallyOf(b), works: impliedWork(b, limits, nil), copies: heldNodes(b.Copies), links: linkUsesOf(b)}
 	if b.Phase == record.Block_LIVE {
 		// A referenced block with at most Q counted copies is critical (reclamation.md,
-		// Remove).
-		f.critical, f.redundancy = uint32(len(b.Copies)) <= limits.quorum, limits.redundancy
+		// Remove). If it needs only its pieces, its stripes are counted instead.
+		f.critical, f.redundancy = limits.redundancy > 0 && uint32(len(b.Copies)) <= limits.quorum, limits.redundancy
 	}
 	return f
 }
 
 // refreshFootprint updates the mark of the changed record and returns the new footprint.
 func (a *applier) refreshFootprint(d *draft) footprint {
+	a.endLostPieces(d.row)
 	limits := thresholdsFor(a.cluster, d.hash).forBlock(d.row)
 	redundancy := limits.redundancy
 	if a.level() >= 3 {
@@ -78,6 +80,8 @@ type change struct {
 	after footprint
 	gone  []dueRow
 	fresh []work
+	// stripes has the block's links if the rows of its stripes may change.
+	stripes []linkUse
 }
 
 // dueRow is a row of the schedule index and its due time.
@@ -91,33 +95,41 @@ type dueRow struct {
 // keeps its number of attempts and its due time.
 func (a *applier) diffFootprint(d *draft, after footprint) change {
 	c := change{after: after}
-	x, y := d.before.works, after.works
+	c.gone, c.fresh = a.diffWork(d.hash, d.before.works, after.works)
+	if !slices.Equal(d.before.links, after.links) {
+		c.stripes = after.links
+	}
+	return c
+}
+
+// diffWork returns the rows of the schedule index that only x has, and those that only y has.
+func (a *applier) diffWork(hash []byte, x, y []work) (gone []dueRow, fresh []work) {
 	for len(x) > 0 || len(y) > 0 {
 		switch {
 		case len(y) == 0 || len(x) > 0 && x[0].less(y[0]):
-			due, err := readDueTime(a, x[0], d.hash)
+			due, err := readDueTime(a, x[0], hash)
 			a.noteError(err)
-			c.gone = append(c.gone, dueRow{x[0], due})
+			gone = append(gone, dueRow{x[0], due})
 			x = x[1:]
 		case len(x) == 0 || y[0].less(x[0]):
-			c.fresh = append(c.fresh, y[0])
+			fresh = append(fresh, y[0])
 			y = y[1:]
 		default:
 			x, y = x[1:], y[1:]
 		}
 	}
-	return c
+	return gone, fresh
 }
 
 // countRows counts the rows that the change touches, except rows of nodes.
 func (c *change) countRows() int {
-	rows := 1
+	rows := 1 + len(c.stripes)*rowsOfStripe
 	for _, w := range c.gone {
 		rows += rowsOfWorkAt(w.due)
 	}
 	for _, w := range c.fresh {
 		rows++
-		if w.class == ClassCondemn {
+		if w.waitsFirst() {
 			rows++
 		}
 	}
@@ -126,7 +138,7 @@ func (c *change) countRows() int {
 
 // boundNodes returns an upper bound on the number of nodes whose rows the change touches.
 func (c *change) boundNodes(d *draft) int {
-	return len(d.before.copies) + len(c.after.copies) + len(c.gone) + len(c.fresh)
+	return len(d.before.copies) + len(c.after.copies) + len(c.gone) + len(c.fresh) + len(c.stripes)*protocol.MaxPieces
 }
 
 // eachNode calls its argument, name, with the number of each node whose row the change may
@@ -170,6 +182,7 @@ func (a *applier) storeDraft(d *draft, c change) {
 	countBlock(a.cluster.Counters, d.before.tally, ^uint64(0))
 	countBlock(a.cluster.Counters, c.after.tally, 1)
 	a.updateDerived(d, c)
+	a.followLinks(c.stripes)
 	if d.row.Phase == record.Block_NONE {
 		a.delete(d.key)
 	} else {
@@ -180,18 +193,22 @@ func (a *applier) storeDraft(d *draft, c change) {
 
 // updateDerived updates the schedule index and the counts of each node.
 func (a *applier) updateDerived(d *draft, c change) {
-	for _, w := range c.gone {
-		a.unscheduleWork(d.hash, w)
-		a.countWork(w.work, ^uint64(0))
-	}
-	for _, w := range c.fresh {
-		a.scheduleWork(d.hash, dueRow{w, a.firstDueTime(w.class)}, nil)
-		a.countWork(w, 1)
-	}
+	a.replaceWork(d.hash, c.gone, c.fresh)
 	x, y := &d.before, &c.after
 	if x.critical != y.critical || x.tally.fileBytes != y.tally.fileBytes || !slices.Equal(x.copies, y.copies) {
 		a.countHolders(x, ^uint64(0))
 		a.countHolders(y, 1)
+	}
+}
+
+func (a *applier) replaceWork(hash []byte, gone []dueRow, fresh []work) {
+	for _, w := range gone {
+		a.unscheduleWork(hash, w)
+		a.countWork(w.work, ^uint64(0))
+	}
+	for _, w := range fresh {
+		a.scheduleWork(hash, dueRow{w, a.firstDueTime(w)}, nil)
+		a.countWork(w, 1)
 	}
 }
 

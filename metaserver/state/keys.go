@@ -56,10 +56,11 @@ import (
 //	'u' upload(16)                   record.Upload
 //	'v' session(16) upload(16)       empty: the open uploads of a session
 //	'w' hash class byte lane uint32  due uint64, for rows of 'q' whose due is not 0
+//	'x' id uint64                    record.Stripe
 //	'y' kind byte ...                empty: the spans by what they wait for (span.go)
 //	'z' bucket 0x00 name             pb.Snapshot
 //
-// The schedule index is derived from the block records (workindex.go). It has at most one
+// The schedule index is derived from blocks and stripes (workindex.go). It has at most one
 // row for each hash, class and lane. One seek finds the page that holds a given offset of
 // an object: it is the first page whose key is above the offset.
 const (
@@ -109,6 +110,7 @@ const (
 	tableUploads        = 'u'
 	tableSessionUploads = 'v'
 	tableWorkDue        = 'w'
+	tableStripes        = 'x'
 	tableSpanWaits      = 'y'
 	tableSnapshots      = 'z'
 )

@@ -41,6 +41,7 @@ import (
 //	   versions of other stores can be imported, with a cursor (import.go)
 //	   redundancy and quorum can be changed, or follow the nodes and their zones (apply_setredundancy.go);
 //	   a drop leaves copies on nodes that are up (apply_drop.go)
+//	   buckets can have a code, and blocks stripes (codes.go, apply_addstripes.go)
 const FeatureLevel = 3
 
 // Level returns the present feature level; 0 before Bootstrap.

@@ -14,6 +14,7 @@ import (
 // spreads copies over zones for that number of copies. Using the first two of three places
 // would be neither balanced nor well spread. So a layout has one table for each redundancy
 // that any bucket has asked for. A block is placed by the table for its own redundancy.
+// Each code has a table too, with k+m wanted places.
 
 // packedTableFor returns the table for blocks of this redundancy, packed as in
 // Layout.table.
@@ -41,6 +42,9 @@ func ownRedundancies(c *record.Cluster) (out []uint32) {
 			out = append(out, r)
 		}
 	}
+	for _, use := range c.Codes {
+		out = append(out, use.Code)
+	}
 	return out
 }
 
@@ -60,8 +64,11 @@ func computeOwnTables(c *record.Cluster, l *record.Layout, main placement.Input,
 func computeOwnTable(redundancy uint32, before *record.OwnTable, main placement.Input, table placement.Table) *record.OwnTable {
 	in := main
 	in.Redundancy, in.Previous, in.PreviousRedundancy = int(redundancy), table, main.Redundancy
+	if _, code := SplitRedundancy(redundancy); code != 0 {
+		in.Redundancy, in.Spares = code.Pieces(), max(code.Parity(), spareNodes)
+	}
 	if before != nil && main.Previous.Width > 0 {
-		in.Previous, in.PreviousRedundancy = unpackTable(before.Table, before.Width), int(redundancy)
+		in.Previous, in.PreviousRedundancy = unpackTable(before.Table, before.Width), in.Redundancy
 	}
 	own := placement.Compute(in)
 	return &record.OwnTable{Redundancy: redundancy, Width: uint32(own.Width), Table: packTable(own)}
@@ -80,6 +87,11 @@ func (a *applier) addOwnTable(redundancy uint32) {
 		return
 	}
 	a.cluster.AskedRedundancies |= 1 << redundancy
+	a.insertOwnTable(redundancy)
+}
+
+// insertOwnTable adds the table for a redundancy or a code that the cluster's row has just got.
+func (a *applier) insertOwnTable(redundancy uint32) {
 	at, needed := slices.BinarySearch(ownRedundancies(a.cluster), redundancy)
 	if !needed {
 		return
@@ -116,9 +128,12 @@ func LayoutDigest(r Reader) (protocol.Hash, error) {
 	return digestOf(l), nil
 }
 
-// ownTableInfos converts the extra tables to the form of the protocol.
+// ownTableInfos converts the extra tables to the form of the protocol. Clients need none of a code.
 func ownTableInfos(l *record.Layout) (out []*pb.LayoutTable) {
 	for _, own := range l.Own {
+		if own.Redundancy > protocol.MaxRedundancy {
+			break
+		}
 		out = append(out, &pb.LayoutTable{Redundancy: own.Redundancy, Width: own.Width, Table: unpackTable(own.Table, own.Width).Places})
 	}
 	return out

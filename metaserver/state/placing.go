@@ -64,7 +64,7 @@ func WantedNodes(l *record.Layout, away []uint32, redundancy uint32, hash []byte
 func nodeAtPlace(table []byte, i int) uint32 { return binary.BigEndian.Uint32(table[i*placeSize:]) }
 
 // RedundancyOf returns the redundancy of a block, or the cluster's if the block has no
-// record.
+// record. It is 0 for a block that needs only its pieces.
 func (p *Placing) RedundancyOf(b *record.Block) uint32 {
 	if b == nil {
 		return p.Redundancy
@@ -85,10 +85,11 @@ func (p *Placing) CountPlaceable() (count int) {
 
 // WantedNodes returns the nodes where a block belongs. b is nil if the block has no record.
 func (p *Placing) WantedNodes(hash []byte, b *record.Block) []uint32 {
-	return p.wantedFor(hash, p.RedundancyOf(b))
+	return p.WantedFor(hash, p.RedundancyOf(b))
 }
 
-func (p *Placing) wantedFor(hash []byte, redundancy uint32) []uint32 {
+// WantedFor returns the nodes where a block belongs if it has this many copies.
+func (p *Placing) WantedFor(hash []byte, redundancy uint32) []uint32 {
 	if p.ByZones && len(p.Away) > 0 {
 		return p.wantedAcrossZones(hash, redundancy)
 	}
@@ -110,12 +111,15 @@ type Standing struct {
 	Targets, Lacking []uint32
 	// Elsewhere lists other members with a counted copy. Nodes that are down and away are
 	// left out: they may return with their copies, and cannot delete them until then.
+	// So are the nodes of the block's pieces.
 	Elsewhere []uint32
 	// Counting is how many counted copies are on nodes that count for placement.
 	Counting int
 	// Short says that there are fewer targets than the block needs copies, so no copy can
 	// be dropped.
 	Short bool
+	// Misplaced has the links of the pieces that have to move. Only ReadStanding finds them.
+	Misplaced []*record.StripeLink
 }
 
 // StandingOf compares where a block's copies are with where they belong.
@@ -135,17 +139,17 @@ func (p *Placing) StandingOf(hash []byte, b *record.Block) Standing {
 		case !slices.Contains(p.Away, c.Node):
 			s.Counting++
 		}
-		if !slices.Contains(s.Targets, c.Node) {
+		if !slices.Contains(s.Targets, c.Node) && !HasPieceOn(b, c.Node) {
 			s.Elsewhere = append(s.Elsewhere, c.Node)
 		}
 	}
 	return s
 }
 
-// IsInPlace reports whether every target has a counted copy and no copy elsewhere could be
-// dropped.
+// IsInPlace reports whether every target has a counted copy, no copy elsewhere could be
+// dropped, and no piece has to move.
 func (s *Standing) IsInPlace() bool {
-	return len(s.Lacking) == 0 && (len(s.Elsewhere) == 0 || s.Short)
+	return len(s.Lacking)+len(s.Misplaced) == 0 && (len(s.Elsewhere) == 0 || s.Short)
 }
 
 // isAway reports whether a node's copies do not count for placement: the node is draining
@@ -191,8 +195,9 @@ func (a *applier) wantedMark(d *draft, all bool) uint32 {
 	if b.Phase != record.Block_LIVE || b.Moving == 0 && !all && len(a.cluster.Away) == 0 && a.m.sweep == nil {
 		return 0
 	}
-	s := a.placing().StandingOf(d.hash, b)
-	if s.IsInPlace() || b.Moving == 0 && !all && !a.hasCopyOnAwayNode(b) && (len(s.Elsewhere) == 0 || !a.hasSwept(d.hash)) {
+	s, err := a.placing().ReadStanding(a, d.hash, b)
+	a.noteError(err)
+	if s.IsInPlace() || b.Moving == 0 && !all && !a.hasCopyOnAwayNode(b) && (len(s.Elsewhere)+len(s.Misplaced) == 0 || !a.hasSwept(d.hash)) {
 		return 0
 	}
 	return 1 + uint32(s.Counting)

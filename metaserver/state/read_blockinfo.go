@@ -39,8 +39,8 @@ func BlockInfo(r Reader, q *pb.BlockInfoRequest) (*pb.BlockInfoAnswer, error) {
 		return nil, err
 	}
 	ans := recordInfo(cluster, q.Hash, b)
-	ans.Wanted = p.wantedFor(q.Hash, ans.Redundancy)
-	return ans, nil
+	ans.Wanted = p.WantedFor(q.Hash, ans.Redundancy)
+	return ans, fillStripes(ans, r, cluster, p, b)
 }
 
 func blockCopies(cluster *record.Cluster, held []*record.Held) []*pb.BlockCopy {

@@ -25,15 +25,17 @@ func ListBlocks(r Reader, q *pb.BlockListRequest) (*pb.BlockListAnswer, error) {
 	}
 	limit := int(min(cmp.Or(q.Limit, protocol.MaxInventoryPage), protocol.MaxInventoryPage))
 	ans := &pb.BlockListAnswer{Version: VersionToPB(PresentVersion(cluster)), Floor: VersionToPB(floorOf(cluster, &record.Block{}))}
+	var failed error
 	err = scanRowsBetween(r, lower, prefixEnd([]byte{tableBlocks}), func(key []byte, b *record.Block) bool {
 		if len(ans.Blocks) == limit {
 			ans.Next = ans.Blocks[limit-1].Hash
 			return false
 		}
-		ans.Blocks = append(ans.Blocks, recordInfo(cluster, append([]byte(nil), key[1:]...), b))
-		return true
+		info := recordInfo(cluster, append([]byte(nil), key[1:]...), b)
+		ans.Blocks, failed = append(ans.Blocks, info), fillStripes(info, r, cluster, nil, b)
+		return failed == nil
 	})
-	return ans, err
+	return ans, cmp.Or(err, failed)
 }
 
 // recordInfo converts a block's record to the form of the protocol.

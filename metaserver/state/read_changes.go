@@ -34,6 +34,9 @@ func TakeBaseline(r Reader) (Baseline, error) {
 	if noncurrent := c.GetCounters().GetNoncurrentObjects(); noncurrent > 0 {
 		digest = protocol.HashOf(fmt.Append(digest[:], noncurrent))
 	}
+	if c.PiecePlaced != nil {
+		digest = protocol.HashOf(fmt.Append(digest[:], VersionFromPB(c.PiecePlaced)))
+	}
 	add := func(key, value []byte) bool {
 		digest = protocol.HashOf(fmt.Appendf(digest[:], "%q%q", key, value))
 		return true

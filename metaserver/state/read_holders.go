@@ -3,7 +3,6 @@ package state
 import (
 	"bytes"
 	"errors"
-	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -44,7 +43,7 @@ func FindObjectsWith(r Reader, after []byte, limit int, wanted func(protocol.Has
 }
 
 // FindDamagedObjects does the same as FindObjectsWith for blocks of which no member has a
-// counted copy. Nobody can read such blocks unless their bytes are stored again.
+// counted copy, and no stripe enough pieces. Nobody can read them unless their bytes are stored again.
 func FindDamagedObjects(r Reader, after []byte, limit int) (HolderPage, error) {
 	nodes, err := readNodes(r)
 	if err != nil {
@@ -55,9 +54,8 @@ func FindDamagedObjects(r Reader, after []byte, limit int) (HolderPage, error) {
 		if err != nil || !found {
 			return !found, err
 		}
-		return !slices.ContainsFunc(b.Copies, func(c *record.Held) bool {
-			return int(c.Node) <= len(nodes) && nodes[c.Node-1].GetState() != pb.NodeState_NODE_STATE_REMOVED
-		}), nil
+		exists, err := isRecoverable(r, b, func(node uint32) bool { return IsMember(findNode(nodes, node)) })
+		return !exists, err
 	})
 }
 

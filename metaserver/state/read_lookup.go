@@ -68,10 +68,11 @@ func LookupObject(r Reader, q *pb.LookupRequest) (*pb.LookupAnswer, error) {
 }
 
 func objectInfo(bucket, name string, o *record.Object) *pb.ObjectInfo {
+	copies, code := SplitRedundancy(o.Redundancy)
 	return &pb.ObjectInfo{
 		Bucket: bucket, Name: name, Version: o.Version, Size: o.Size, ContentType: o.ContentType,
 		UserMetadata: o.UserMetadata, Digest: o.Digest, ModifiedUnixMs: o.ModifiedUnixMs,
-		IsInline: o.BlockCount == 0, BlockCount: o.BlockCount, Redundancy: o.Redundancy, Attributes: listedAttributes(o),
+		IsInline: o.BlockCount == 0, BlockCount: o.BlockCount, Redundancy: copies, Code: uint32(code), Attributes: listedAttributes(o),
 		VersionId: ownID(o), First: o.First, Imported: o.Imported != nil,
 	}
 }
@@ -122,7 +123,7 @@ func blocksInRange(page *record.UploadPage, offset, end uint64) (cut *pb.Blocks,
 	}, at, after
 }
 
-// copiesOfBlocks lists the counted copies of each block, by block and node.
+// copiesOfBlocks lists the counted copies of each block, by block and node. Its stand-ins follow them.
 func copiesOfBlocks(r Reader, cluster *record.Cluster, b *pb.Blocks) ([]*pb.Copy, error) {
 	var out []*pb.Copy
 	for i := range b.PlainSizes {
@@ -132,6 +133,13 @@ func copiesOfBlocks(r Reader, cluster *record.Cluster, b *pb.Blocks) ([]*pb.Copy
 		}
 		for _, c := range row.Copies {
 			out = append(out, &pb.Copy{Block: uint32(i), Node: c.Node, Trusted: !isSuspect(cluster, c.Node, HeldVersion(c))})
+		}
+		standIns, err := standInsOf(r, cluster, row)
+		if err != nil {
+			return nil, err
+		}
+		for _, node := range standIns {
+			out = append(out, &pb.Copy{Block: uint32(i), Node: node, StandIn: true})
 		}
 	}
 	return out, nil

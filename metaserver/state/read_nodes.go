@@ -13,11 +13,17 @@ func NodeInfos(r Reader, removed bool) ([]*pb.NodeInfo, error) {
 	if err != nil {
 		return nil, err
 	}
+	cluster, err := ClusterRow(r)
+	if err != nil {
+		return nil, err
+	}
 	places := countPlaces(clusterTable(p.Layout), int(p.Redundancy), len(p.Nodes))
 	var out []*pb.NodeInfo
 	for i, n := range p.Nodes {
 		if removed || IsMember(n) {
-			out = append(out, nodeInfo(uint32(i+1), n, places[i]))
+			info := nodeInfo(uint32(i+1), n, places[i])
+			info.CriticalBlocks += CriticalStripes(cluster, n)
+			out = append(out, info)
 		}
 	}
 	return out, nil

@@ -21,7 +21,7 @@ func Prepare(r Reader, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
 	if _, err := load(r, keyBucket(q.Bucket), bucket); err != nil {
 		return nil, err
 	}
-	asked := settingsOf(cluster).forReference(bucket.Redundancy)
+	asked := settingsOf(cluster).forReference(askedByBucket(bucket))
 	zones := &zoneReader{r: r}
 	live := make([]bool, len(q.Hashes)/protocol.HashSize)
 	for i := range live {
@@ -29,7 +29,7 @@ func Prepare(r Reader, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
 		if _, err := load(r, keyBlock(hashAt(q.Hashes, i)), b); err != nil {
 			return nil, err
 		}
-		if live[i], err = canReference(cluster, zones, b, bucket.Redundancy); err != nil {
+		if live[i], err = canReference(cluster, zones, b, askedByBucket(bucket)); err != nil {
 			return nil, err
 		}
 	}
@@ -43,13 +43,11 @@ func canReference(cluster *record.Cluster, zones *zoneReader, b *record.Block, r
 	if b.Phase != record.Block_LIVE && b.Phase != record.Block_UNREFERENCED {
 		return false, nil
 	}
-	trusted := make([]uint32, 0, protocol.MaxRedundancy)
-	for _, c := range b.Copies {
-		if !isSuspect(cluster, c.Node, HeldVersion(c)) {
-			trusted = append(trusted, c.Node)
-		}
-	}
 	quorum := quorumWith(settingsOf(cluster), b, redundancy)
+	if strength, err := strengthByStripes(zones.r, cluster, b, 0); err != nil || strength >= max(int(quorum), 1) {
+		return err == nil, err
+	}
+	trusted := trustedNodes(cluster, b)
 	if len(trusted) < int(quorum) {
 		return false, nil
 	}

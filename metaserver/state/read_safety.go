@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -37,7 +39,8 @@ func PlanRemoval(r Reader, id uint32, answers bool) (*record.RemoveNode, error) 
 }
 
 // FindCriticalBlocks lists referenced blocks that would keep fewer trusted copies than
-// their quorum without this node. An operator may have to accept their loss. It reads up to
+// their quorum without this node, and its pieces of critical stripes. An operator may have
+// to accept their loss. It reads up to
 // scan records with hashes above after, and returns the last hash that it has read. more
 // says that there may be more records.
 func FindCriticalBlocks(r Reader, node uint32, after protocol.Hash, scan int) (critical []protocol.Hash, last protocol.Hash, more bool, err error) {
@@ -45,16 +48,19 @@ func FindCriticalBlocks(r Reader, node uint32, after protocol.Hash, scan int) (c
 	if err != nil {
 		return nil, after, false, err
 	}
+	var failed error
 	seen := 0
 	last = after
 	err = ScanBlocks(r, after, scan, func(h protocol.Hash, b *record.Block) bool {
 		seen, last = seen+1, h
-		if _, holds := findHeld(b.Copies, node); holds && b.Phase == record.Block_LIVE && countTrustedElsewhere(cluster, b, node) < settingsOf(cluster).forBlock(b).quorum {
+		var weak bool
+		weak, failed = isCriticalPiece(r, cluster, b, node)
+		if _, holds := findHeld(b.Copies, node); weak || holds && b.Phase == record.Block_LIVE && countTrustedElsewhere(cluster, b, node) < settingsOf(cluster).forBlock(b).quorum {
 			critical = append(critical, h)
 		}
-		return true
+		return failed == nil
 	})
-	return critical, last, seen == scan, err
+	return critical, last, seen == scan, cmp.Or(err, failed)
 }
 
 // countTrustedElsewhere counts the trusted copies on other nodes.

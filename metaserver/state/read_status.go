@@ -27,7 +27,7 @@ func Status(r Reader) (*pb.ClusterStatus, error) {
 		Counters: c.Counters, Nodes: memberInfos(nodes), Digest: c.Digest, PausedClasses: c.Settings.GetPausedClasses(),
 		ElapsedMs: c.ElapsedMs, AutoRedundancy: c.Settings.GetAutoRedundancy(), AutoQuorum: c.Settings.GetAutoQuorum(), QuorumZones: c.Settings.GetQuorumZones(),
 	}
-	status.Locks = lockStatus(c)
+	status.Locks, status.Codes = lockStatus(c), c.Codes
 	authorities, err := Authorities(r)
 	if err != nil {
 		return nil, err

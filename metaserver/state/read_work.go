@@ -31,8 +31,6 @@ const (
 	// ClassScrub is reserved for checking blocks that nobody reads.
 	ClassScrub uint32 = 6
 
-	classEnd uint32 = 7
-
 	// PausedNames is not a class of the index, but a bit among the paused classes. While it
 	// is set, no object is deleted without a new request: neither by a job on a prefix
 	// that began before this generation (IsPrefixJobPaused), nor from the trash when its
@@ -44,6 +42,19 @@ const (
 
 	// PausedLifecycle is another such bit. It stops only lifecycle rules.
 	PausedLifecycle uint32 = 8
+
+	// ClassCode: a block waits for a stripe of its code. The lane is its CodeLane. The due time is the
+	// counted time at which it began to wait. This class and the next ones need feature level 3.
+	ClassCode uint32 = 9
+	// ClassRebuild: a sealed or ending stripe lacks a piece. The lane is its strength by counted pieces.
+	ClassRebuild uint32 = 10
+	// ClassRecode: a stripe has spent blocks, or is ending. In the lanes RecodeSoon and RecodeLater, the
+	// due time is the counted time at which it entered the lane.
+	ClassRecode uint32 = 11
+	// ClassSeal: a stripe is forming. The lane is SealLacking or SealComplete.
+	ClassSeal uint32 = 12
+
+	classEnd uint32 = 13
 )
 
 // HeldByRestore are the classes that stay paused after the metadata was restored, until an
@@ -159,7 +170,7 @@ func FindWork(r Reader, h protocol.Hash, class, lane uint32) (DueWork, bool, err
 	return w, err == nil, err
 }
 
-// ListBlockWork lists the rows of one block, by class and lane.
+// ListBlockWork lists the rows of one block by class and lane, and then those of its stripes.
 func ListBlockWork(r Reader, h protocol.Hash) ([]DueWork, error) {
 	b, ok, err := BlockRow(r, h)
 	if err != nil || !ok {
@@ -169,8 +180,16 @@ func ListBlockWork(r Reader, h protocol.Hash) ([]DueWork, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out []DueWork
-	for _, implied := range impliedWork(b, thresholdsFor(cluster, h[:]).forBlock(b), nil) {
+	own, err := appendFoundWork(nil, r, h, impliedWork(b, thresholdsFor(cluster, h[:]).forBlock(b), nil))
+	if err != nil {
+		return nil, err
+	}
+	ofStripes, err := listStripeWork(r, b)
+	return append(own, ofStripes...), err
+}
+
+func appendFoundWork(out []DueWork, r Reader, h protocol.Hash, works []work) ([]DueWork, error) {
+	for _, implied := range works {
 		w, ok, err := FindWork(r, h, implied.class, implied.lane)
 		if err != nil {
 			return nil, err

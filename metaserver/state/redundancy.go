@@ -14,7 +14,8 @@ import (
 // present one. Buckets share blocks, so a block's R is the highest that any of its
 // references asks for. It falls when the last such reference goes. A block's quorum (Q) is
 // the cluster's, or R if that is less, so 1 <= Q <= R holds for every block
-// (reclamation.md, Words).
+// (reclamation.md, Words). A reference may ask for a code instead (codes.go). R does not count the
+// pieces of stripes, so it is 0 for a block that needs nothing else.
 
 // thresholds are a redundancy (R) and a quorum (Q).
 type thresholds struct{ redundancy, quorum uint32 }
@@ -37,7 +38,19 @@ func (t thresholds) lacksCopies(b *record.Block) bool {
 // forReference returns the R and Q of a block if all its references ask for this
 // redundancy. 0 means the cluster's. t holds the cluster's R and Q.
 func (t thresholds) forReference(redundancy uint32) thresholds {
+	if _, code := SplitRedundancy(redundancy); code != 0 {
+		return thresholds{t.redundancy, min(t.quorum, copiesLike(code))}
+	}
 	return t.withRedundancy(cmp.Or(redundancy, t.redundancy))
+}
+
+// quorumOf returns the strength that a live block must have for a commit. t holds the cluster's R and Q.
+func (t thresholds) quorumOf(b *record.Block) uint32 {
+	quorum := t.forBlock(b).quorum
+	if code, _ := askedCode(b); code != 0 {
+		return max(quorum, t.forReference(uint32(code)).quorum)
+	}
+	return quorum
 }
 
 // settingsOf returns the cluster's present R and Q.
@@ -48,11 +61,15 @@ func thresholdsOf(s *record.Settings) thresholds { return thresholds{s.GetRedund
 // redundancyOf returns a block's R. The argument clusters is the redundancy of the cluster.
 func redundancyOf(b *record.Block, clusters uint32) uint32 {
 	highest := uint32(0)
-	if own := ownReferences(b); own < b.Refs || own == 0 {
+	if own := ownReferences(b); own < b.Refs || own == 0 && len(b.Stripes) == 0 {
 		highest = clusters
 	}
 	for _, l := range b.Levels {
-		highest = max(highest, l.Redundancy)
+		copies, code := SplitRedundancy(l.Redundancy)
+		if code != 0 {
+			copies = copiesForCode(b, clusters)
+		}
+		highest = max(highest, copies)
 	}
 	return highest
 }
@@ -104,7 +121,7 @@ func ownReferences(b *record.Block) (own uint64) {
 }
 
 // byRedundancy counts references by the redundancy that they ask for; 0 means the
-// cluster's.
+// cluster's, or a code.
 type byRedundancy [protocol.MaxRedundancy + 1]uint64
 
 func countByRedundancy(b *record.Block) (n byRedundancy) {
@@ -133,7 +150,7 @@ func HighestRedundancy(c *record.Cluster) uint32 {
 func (a *applier) bucketRedundancy(bucket string) uint32 {
 	row := &record.Bucket{}
 	a.load(keyBucket(bucket), row)
-	return row.Redundancy
+	return askedByBucket(row)
 }
 
 // validateRedundancy accepts a redundancy that a bucket may ask for.
@@ -147,8 +164,7 @@ func validateRedundancy(r uint32) error {
 // fillAskedRedundancies fills in how many references ask for each redundancy. It leaves the
 // field empty if all ask for the cluster's.
 func fillAskedRedundancies(ans *pb.BlockInfoAnswer, b *record.Block) {
-	if len(b.Levels) > 0 {
-		n := countByRedundancy(b)
+	if n := countByRedundancy(b); n[0] < b.Refs {
 		ans.ReferencesByRedundancy = n[:]
 	}
 }

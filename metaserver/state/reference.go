@@ -281,11 +281,11 @@ func (a *applier) neededQuorum(m *mention) uint32 {
 // quorumWith returns the quorum that a block has once it gets another reference, which asks
 // for this redundancy. limits are the cluster's R and Q.
 func quorumWith(limits thresholds, b *record.Block, redundancy uint32) uint32 {
-	r := limits.forReference(redundancy)
+	quorum := limits.forReference(redundancy).quorum
 	if b.Phase == record.Block_LIVE {
-		r = limits.withRedundancy(max(r.redundancy, limits.forBlock(b).redundancy))
+		return max(quorum, limits.quorumOf(b))
 	}
-	return r.quorum
+	return quorum
 }
 
 // believedClaims returns the claims at or above the block's floor, fl(h).
@@ -341,7 +341,7 @@ func copiesFromClaims(believed []heldClaim) []*record.Held {
 	return copies
 }
 
-// hasQuorum reports whether a block has a quorum of trusted copies.
+// hasQuorum reports whether a block has a quorum of trusted copies, or a stripe of that strength.
 func (a *applier) hasQuorum(b *record.Block, quorum uint32) bool {
 	nodes := make([]uint32, 0, protocol.MaxRedundancy)
 	for _, c := range b.Copies {
@@ -349,7 +349,7 @@ func (a *applier) hasQuorum(b *record.Block, quorum uint32) bool {
 			nodes = append(nodes, c.Node)
 		}
 	}
-	return len(nodes) >= int(quorum) && a.spansQuorumZones(nodes, quorum)
+	return len(nodes) >= int(quorum) && a.spansQuorumZones(nodes, quorum) || a.hasQuorumByStripe(b, quorum)
 }
 
 // isQuorum reports whether the believed claims on a block are a quorum.

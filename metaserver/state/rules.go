@@ -254,6 +254,30 @@ const (
 	RestoreKeepsLocks
 	// NodesRememberLocks: metadata from before the first object lock learns of it from the nodes.
 	NodesRememberLocks
+	// StripeHolds: a block stays live while it is in a stripe.
+	StripeHolds
+	// ParityTwice: parity counts only once another node has computed the hash of the survey.
+	ParityTwice
+	// PieceHasForm: only a claim that names the stripe's form makes a piece or raises its version.
+	PieceHasForm
+	// OnePiecePerNode: a node holds at most one piece of a stripe.
+	OnePiecePerNode
+	// SealNeedsWhole: a stripe is sealed only if all its pieces are trusted and on wanted nodes.
+	SealNeedsWhole
+	// Spread: a stripe is not sealed while one of several zones holds more than m pieces.
+	Spread
+	// PieceStays: a drop never removes a piece.
+	PieceStays
+	// DropNeedsWhole: a drop leaves the cluster's number of copies unless the block's stripe is sealed and whole.
+	DropNeedsWhole
+	// CommitByStrength: a commit on a coded block needs a stripe as strong as its quorum.
+	CommitByStrength
+	// LostEndsPiece: a piece ends with its copy.
+	LostEndsPiece
+	// RemoveCountsStripes: a node is not removed while a stripe would be weaker than a quorum without it.
+	RemoveCountsStripes
+	// DissolveGuard: a stripe is dissolved only if each block that objects use has its copies, or another whole stripe.
+	DissolveGuard
 
 	ruleEnd
 )

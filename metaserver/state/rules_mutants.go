@@ -55,6 +55,8 @@ var ruleNames = [ruleEnd]string{
 	ExtensionKeepsDue: "ExtensionKeepsDue", RetentionOnlyGrows: "RetentionOnlyGrows", ComplianceNeverYields: "ComplianceNeverYields", DefaultRetention: "DefaultRetention",
 	LockKeepsVersioning: "LockKeepsVersioning", LockKeepsRedundancy: "LockKeepsRedundancy", LockKeepsNodes: "LockKeepsNodes", RestoreKeepsLocks: "RestoreKeepsLocks",
 	NodesRememberLocks: "NodesRememberLocks",
+	StripeHolds:        "StripeHolds", ParityTwice: "ParityTwice", PieceHasForm: "PieceHasForm", OnePiecePerNode: "OnePiecePerNode", SealNeedsWhole: "SealNeedsWhole", Spread: "Spread",
+	PieceStays: "PieceStays", DropNeedsWhole: "DropNeedsWhole", CommitByStrength: "CommitByStrength", LostEndsPiece: "LostEndsPiece", RemoveCountsStripes: "RemoveCountsStripes", DissolveGuard: "DissolveGuard",
 }
 
 // String returns the rule's name.

@@ -8,8 +8,8 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// The schedule index lists the background work that block records imply (impliedWork).
-// draft.go updates it whenever a record changes. A row also stores how often its work has
+// The schedule index lists the background work that block records and stripes imply.
+// draft.go and stripedraft.go update it whenever one changes. A row also stores how often its work has
 // failed and when to try again. All other parts of it are derived.
 
 // workKeySize is the length of a key of the schedule index.
@@ -43,6 +43,9 @@ func impliedWork(b *record.Block, limits thresholds, out []work) []work {
 			out = append(out, work{ClassMove, b.Moving - 1})
 		}
 		out = appendDeletes(b.Drops, out)
+		if code := awaitedCode(b); code != 0 {
+			out = append(out, work{ClassCode, CodeLane(code, b.StoredSize)})
+		}
 	case record.Block_UNREFERENCED:
 		out = append(appendDeletes(b.Drops, out), work{ClassCondemn, 0})
 	case record.Block_CONDEMNED:
@@ -63,12 +66,21 @@ func appendDeletes(drops []*record.Held, out []work) []work {
 	return out
 }
 
+// waitsFirst reports whether new work of this kind has a due time.
+func (w work) waitsFirst() bool {
+	return w.class == ClassCondemn || w.class == ClassCode || w.class == ClassRecode && w.lane != RecodeDissolve
+}
+
 // firstDueTime returns when new work is due. An unreferenced block is due when its grace
 // period ends, measured by the time that the log counts (at feature level 1 by the
-// proposer's clock). All other work is due at once.
-func (a *applier) firstDueTime(class uint32) int64 {
-	if class != ClassCondemn {
+// proposer's clock). Work for codes has the time at which it began to wait, so a new setting
+// applies to it too. All other work is due at once.
+func (a *applier) firstDueTime(w work) int64 {
+	switch {
+	case !w.waitsFirst():
 		return 0
+	case w.class != ClassCondemn:
+		return max(int64(a.cluster.ElapsedMs), 1)
 	}
 	now := a.nowUnixMs
 	if a.level() >= 2 {

@@ -74,7 +74,7 @@ func (x Block_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Block_Phase.Descriptor instead.
 func (Block_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{94, 0}
+	return file_record_proto_rawDescGZIP(), []int{95, 0}
 }
 
 type Sweep_State int32
@@ -126,7 +126,7 @@ func (x Sweep_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Sweep_State.Descriptor instead.
 func (Sweep_State) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{109, 0}
+	return file_record_proto_rawDescGZIP(), []int{110, 0}
 }
 
 type PrefixJob_State int32
@@ -175,7 +175,7 @@ func (x PrefixJob_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PrefixJob_State.Descriptor instead.
 func (PrefixJob_State) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{126, 0}
+	return file_record_proto_rawDescGZIP(), []int{127, 0}
 }
 
 // Entry is one log entry: commands applied in order in one atomic batch.
@@ -332,6 +332,7 @@ type Command struct {
 	//	*Command_SealStripes
 	//	*Command_EndStripes
 	//	*Command_DissolveStripes
+	//	*Command_LeaveOver
 	Body isCommand_Body `protobuf_oneof:"body"`
 	// The id of the authority that has issued the sender's certificate, if the command makes
 	// something with which the sender could get another certificate or key.
@@ -1234,6 +1235,15 @@ func (x *Command) GetDissolveStripes() *StripeList {
 	return nil
 }
 
+func (x *Command) GetLeaveOver() *LeaveOver {
+	if x != nil {
+		if x, ok := x.Body.(*Command_LeaveOver); ok {
+			return x.LeaveOver
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetByAuthority() []byte {
 	if x != nil {
 		return x.ByAuthority
@@ -1613,6 +1623,10 @@ type Command_DissolveStripes struct {
 	DissolveStripes *StripeList `protobuf:"bytes,304,opt,name=dissolve_stripes,json=dissolveStripes,proto3,oneof"`
 }
 
+type Command_LeaveOver struct {
+	LeaveOver *LeaveOver `protobuf:"bytes,305,opt,name=leave_over,json=leaveOver,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Body() {}
 
 func (*Command_OpenSession) isCommand_Body() {}
@@ -1788,6 +1802,8 @@ func (*Command_SealStripes) isCommand_Body() {}
 func (*Command_EndStripes) isCommand_Body() {}
 
 func (*Command_DissolveStripes) isCommand_Body() {}
+
+func (*Command_LeaveOver) isCommand_Body() {}
 
 // Bootstrap is the first entry of a cluster's log.
 type Bootstrap struct {
@@ -5564,6 +5580,51 @@ func (x *PieceClaim) GetAck() *pb.Ack {
 	return nil
 }
 
+// LeaveOver names blocks that have found no partners for a stripe.
+type LeaveOver struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Hashes        []byte                 `protobuf:"bytes,1,opt,name=hashes,proto3" json:"hashes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeaveOver) Reset() {
+	*x = LeaveOver{}
+	mi := &file_record_proto_msgTypes[65]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeaveOver) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeaveOver) ProtoMessage() {}
+
+func (x *LeaveOver) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[65]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeaveOver.ProtoReflect.Descriptor instead.
+func (*LeaveOver) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{65}
+}
+
+func (x *LeaveOver) GetHashes() []byte {
+	if x != nil {
+		return x.Hashes
+	}
+	return nil
+}
+
 type StripeList struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stripes       []uint64               `protobuf:"fixed64,1,rep,packed,name=stripes,proto3" json:"stripes,omitempty"`
@@ -5573,7 +5634,7 @@ type StripeList struct {
 
 func (x *StripeList) Reset() {
 	*x = StripeList{}
-	mi := &file_record_proto_msgTypes[65]
+	mi := &file_record_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5585,7 +5646,7 @@ func (x *StripeList) String() string {
 func (*StripeList) ProtoMessage() {}
 
 func (x *StripeList) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[65]
+	mi := &file_record_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5598,7 +5659,7 @@ func (x *StripeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripeList.ProtoReflect.Descriptor instead.
 func (*StripeList) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{65}
+	return file_record_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StripeList) GetStripes() []uint64 {
@@ -5625,7 +5686,7 @@ type PutJoinToken struct {
 
 func (x *PutJoinToken) Reset() {
 	*x = PutJoinToken{}
-	mi := &file_record_proto_msgTypes[66]
+	mi := &file_record_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5637,7 +5698,7 @@ func (x *PutJoinToken) String() string {
 func (*PutJoinToken) ProtoMessage() {}
 
 func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[66]
+	mi := &file_record_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5650,7 +5711,7 @@ func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutJoinToken.ProtoReflect.Descriptor instead.
 func (*PutJoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{66}
+	return file_record_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *PutJoinToken) GetId() []byte {
@@ -5703,7 +5764,7 @@ type UseJoinToken struct {
 
 func (x *UseJoinToken) Reset() {
 	*x = UseJoinToken{}
-	mi := &file_record_proto_msgTypes[67]
+	mi := &file_record_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5715,7 +5776,7 @@ func (x *UseJoinToken) String() string {
 func (*UseJoinToken) ProtoMessage() {}
 
 func (x *UseJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[67]
+	mi := &file_record_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5728,7 +5789,7 @@ func (x *UseJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseJoinToken.ProtoReflect.Descriptor instead.
 func (*UseJoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{67}
+	return file_record_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *UseJoinToken) GetId() []byte {
@@ -5768,7 +5829,7 @@ type RemoveJoinToken struct {
 
 func (x *RemoveJoinToken) Reset() {
 	*x = RemoveJoinToken{}
-	mi := &file_record_proto_msgTypes[68]
+	mi := &file_record_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5780,7 +5841,7 @@ func (x *RemoveJoinToken) String() string {
 func (*RemoveJoinToken) ProtoMessage() {}
 
 func (x *RemoveJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[68]
+	mi := &file_record_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5793,7 +5854,7 @@ func (x *RemoveJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveJoinToken.ProtoReflect.Descriptor instead.
 func (*RemoveJoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{68}
+	return file_record_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RemoveJoinToken) GetId() []byte {
@@ -5822,7 +5883,7 @@ type PutKey struct {
 
 func (x *PutKey) Reset() {
 	*x = PutKey{}
-	mi := &file_record_proto_msgTypes[69]
+	mi := &file_record_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5834,7 +5895,7 @@ func (x *PutKey) String() string {
 func (*PutKey) ProtoMessage() {}
 
 func (x *PutKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[69]
+	mi := &file_record_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5847,7 +5908,7 @@ func (x *PutKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutKey.ProtoReflect.Descriptor instead.
 func (*PutKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{69}
+	return file_record_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *PutKey) GetId() string {
@@ -5923,7 +5984,7 @@ type ImportKey struct {
 
 func (x *ImportKey) Reset() {
 	*x = ImportKey{}
-	mi := &file_record_proto_msgTypes[70]
+	mi := &file_record_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5935,7 +5996,7 @@ func (x *ImportKey) String() string {
 func (*ImportKey) ProtoMessage() {}
 
 func (x *ImportKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[70]
+	mi := &file_record_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5948,7 +6009,7 @@ func (x *ImportKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportKey.ProtoReflect.Descriptor instead.
 func (*ImportKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{70}
+	return file_record_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ImportKey) GetId() string {
@@ -6040,7 +6101,7 @@ type AccessCheck struct {
 
 func (x *AccessCheck) Reset() {
 	*x = AccessCheck{}
-	mi := &file_record_proto_msgTypes[71]
+	mi := &file_record_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6052,7 +6113,7 @@ func (x *AccessCheck) String() string {
 func (*AccessCheck) ProtoMessage() {}
 
 func (x *AccessCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[71]
+	mi := &file_record_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6065,7 +6126,7 @@ func (x *AccessCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessCheck.ProtoReflect.Descriptor instead.
 func (*AccessCheck) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{71}
+	return file_record_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AccessCheck) GetAt() *pb.Version {
@@ -6123,7 +6184,7 @@ type CheckedObject struct {
 
 func (x *CheckedObject) Reset() {
 	*x = CheckedObject{}
-	mi := &file_record_proto_msgTypes[72]
+	mi := &file_record_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6135,7 +6196,7 @@ func (x *CheckedObject) String() string {
 func (*CheckedObject) ProtoMessage() {}
 
 func (x *CheckedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[72]
+	mi := &file_record_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6148,7 +6209,7 @@ func (x *CheckedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedObject.ProtoReflect.Descriptor instead.
 func (*CheckedObject) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{72}
+	return file_record_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CheckedObject) GetBucket() string {
@@ -6193,7 +6254,7 @@ type RotateKey struct {
 
 func (x *RotateKey) Reset() {
 	*x = RotateKey{}
-	mi := &file_record_proto_msgTypes[73]
+	mi := &file_record_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6205,7 +6266,7 @@ func (x *RotateKey) String() string {
 func (*RotateKey) ProtoMessage() {}
 
 func (x *RotateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[73]
+	mi := &file_record_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6218,7 +6279,7 @@ func (x *RotateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKey.ProtoReflect.Descriptor instead.
 func (*RotateKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{73}
+	return file_record_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RotateKey) GetId() string {
@@ -6258,7 +6319,7 @@ type RemoveKey struct {
 
 func (x *RemoveKey) Reset() {
 	*x = RemoveKey{}
-	mi := &file_record_proto_msgTypes[74]
+	mi := &file_record_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6270,7 +6331,7 @@ func (x *RemoveKey) String() string {
 func (*RemoveKey) ProtoMessage() {}
 
 func (x *RemoveKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[74]
+	mi := &file_record_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6283,7 +6344,7 @@ func (x *RemoveKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveKey.ProtoReflect.Descriptor instead.
 func (*RemoveKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{74}
+	return file_record_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RemoveKey) GetId() string {
@@ -6303,7 +6364,7 @@ type NoteKeyUses struct {
 
 func (x *NoteKeyUses) Reset() {
 	*x = NoteKeyUses{}
-	mi := &file_record_proto_msgTypes[75]
+	mi := &file_record_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6315,7 +6376,7 @@ func (x *NoteKeyUses) String() string {
 func (*NoteKeyUses) ProtoMessage() {}
 
 func (x *NoteKeyUses) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[75]
+	mi := &file_record_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6328,7 +6389,7 @@ func (x *NoteKeyUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteKeyUses.ProtoReflect.Descriptor instead.
 func (*NoteKeyUses) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{75}
+	return file_record_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *NoteKeyUses) GetUses() []*KeyUse {
@@ -6348,7 +6409,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_record_proto_msgTypes[76]
+	mi := &file_record_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6360,7 +6421,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[76]
+	mi := &file_record_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6373,7 +6434,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{76}
+	return file_record_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *KeyUse) GetId() string {
@@ -6423,7 +6484,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_record_proto_msgTypes[77]
+	mi := &file_record_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6435,7 +6496,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[77]
+	mi := &file_record_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6448,7 +6509,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{77}
+	return file_record_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Result) GetKind() uint32 {
@@ -6728,7 +6789,7 @@ type EffectResult struct {
 
 func (x *EffectResult) Reset() {
 	*x = EffectResult{}
-	mi := &file_record_proto_msgTypes[78]
+	mi := &file_record_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6740,7 +6801,7 @@ func (x *EffectResult) String() string {
 func (*EffectResult) ProtoMessage() {}
 
 func (x *EffectResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[78]
+	mi := &file_record_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6753,7 +6814,7 @@ func (x *EffectResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EffectResult.ProtoReflect.Descriptor instead.
 func (*EffectResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{78}
+	return file_record_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *EffectResult) GetApplied() uint32 {
@@ -6786,7 +6847,7 @@ type EmptyTrashResult struct {
 
 func (x *EmptyTrashResult) Reset() {
 	*x = EmptyTrashResult{}
-	mi := &file_record_proto_msgTypes[79]
+	mi := &file_record_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6798,7 +6859,7 @@ func (x *EmptyTrashResult) String() string {
 func (*EmptyTrashResult) ProtoMessage() {}
 
 func (x *EmptyTrashResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[79]
+	mi := &file_record_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6811,7 +6872,7 @@ func (x *EmptyTrashResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EmptyTrashResult.ProtoReflect.Descriptor instead.
 func (*EmptyTrashResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{79}
+	return file_record_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *EmptyTrashResult) GetApplied() uint32 {
@@ -6865,7 +6926,7 @@ type PrefixStepResult struct {
 
 func (x *PrefixStepResult) Reset() {
 	*x = PrefixStepResult{}
-	mi := &file_record_proto_msgTypes[80]
+	mi := &file_record_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6877,7 +6938,7 @@ func (x *PrefixStepResult) String() string {
 func (*PrefixStepResult) ProtoMessage() {}
 
 func (x *PrefixStepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[80]
+	mi := &file_record_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6890,7 +6951,7 @@ func (x *PrefixStepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixStepResult.ProtoReflect.Descriptor instead.
 func (*PrefixStepResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{80}
+	return file_record_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *PrefixStepResult) GetStale() bool {
@@ -6931,7 +6992,7 @@ type UnreferenceResult struct {
 
 func (x *UnreferenceResult) Reset() {
 	*x = UnreferenceResult{}
-	mi := &file_record_proto_msgTypes[81]
+	mi := &file_record_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6943,7 +7004,7 @@ func (x *UnreferenceResult) String() string {
 func (*UnreferenceResult) ProtoMessage() {}
 
 func (x *UnreferenceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[81]
+	mi := &file_record_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6956,7 +7017,7 @@ func (x *UnreferenceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreferenceResult.ProtoReflect.Descriptor instead.
 func (*UnreferenceResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{81}
+	return file_record_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *UnreferenceResult) GetApplied() uint32 {
@@ -6987,7 +7048,7 @@ type DigestResult struct {
 
 func (x *DigestResult) Reset() {
 	*x = DigestResult{}
-	mi := &file_record_proto_msgTypes[82]
+	mi := &file_record_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6999,7 +7060,7 @@ func (x *DigestResult) String() string {
 func (*DigestResult) ProtoMessage() {}
 
 func (x *DigestResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[82]
+	mi := &file_record_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7012,7 +7073,7 @@ func (x *DigestResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResult.ProtoReflect.Descriptor instead.
 func (*DigestResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{82}
+	return file_record_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DigestResult) GetMark() *pb.Version {
@@ -7149,13 +7210,15 @@ type Cluster struct {
 	Codes []*pb.CodeUse `protobuf:"bytes,100,rep,name=codes,proto3" json:"codes,omitempty"`
 	// Some bucket has had a block size.
 	BlockSizesUsed bool `protobuf:"varint,140,opt,name=block_sizes_used,json=blockSizesUsed,proto3" json:"block_sizes_used,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The last version at which a piece of any stripe got a node.
+	PiecePlaced   *pb.Version `protobuf:"bytes,101,opt,name=piece_placed,json=piecePlaced,proto3" json:"piece_placed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_record_proto_msgTypes[83]
+	mi := &file_record_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7167,7 +7230,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[83]
+	mi := &file_record_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7180,7 +7243,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{83}
+	return file_record_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Cluster) GetCluster() []byte {
@@ -7589,6 +7652,13 @@ func (x *Cluster) GetBlockSizesUsed() bool {
 	return false
 }
 
+func (x *Cluster) GetPiecePlaced() *pb.Version {
+	if x != nil {
+		return x.PiecePlaced
+	}
+	return nil
+}
+
 // BackupPin says which garbage the automatic backups may name (reclamation.md, Backup).
 type BackupPin struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7605,7 +7675,7 @@ type BackupPin struct {
 
 func (x *BackupPin) Reset() {
 	*x = BackupPin{}
-	mi := &file_record_proto_msgTypes[84]
+	mi := &file_record_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7617,7 +7687,7 @@ func (x *BackupPin) String() string {
 func (*BackupPin) ProtoMessage() {}
 
 func (x *BackupPin) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[84]
+	mi := &file_record_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7630,7 +7700,7 @@ func (x *BackupPin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPin.ProtoReflect.Descriptor instead.
 func (*BackupPin) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{84}
+	return file_record_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *BackupPin) GetAfter() *pb.Version {
@@ -7672,7 +7742,7 @@ type Locks struct {
 
 func (x *Locks) Reset() {
 	*x = Locks{}
-	mi := &file_record_proto_msgTypes[85]
+	mi := &file_record_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7684,7 +7754,7 @@ func (x *Locks) String() string {
 func (*Locks) ProtoMessage() {}
 
 func (x *Locks) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[85]
+	mi := &file_record_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7697,7 +7767,7 @@ func (x *Locks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Locks.ProtoReflect.Descriptor instead.
 func (*Locks) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{85}
+	return file_record_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Locks) GetBuckets() uint32 {
@@ -7752,7 +7822,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_record_proto_msgTypes[86]
+	mi := &file_record_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7764,7 +7834,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[86]
+	mi := &file_record_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7777,7 +7847,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{86}
+	return file_record_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Suspect) GetNode() uint32 {
@@ -7807,7 +7877,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_record_proto_msgTypes[87]
+	mi := &file_record_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7819,7 +7889,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[87]
+	mi := &file_record_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7832,7 +7902,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{87}
+	return file_record_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Work) GetAttempts() uint32 {
@@ -7898,7 +7968,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_record_proto_msgTypes[88]
+	mi := &file_record_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7910,7 +7980,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[88]
+	mi := &file_record_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7923,7 +7993,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{88}
+	return file_record_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Object) GetVersion() *pb.Version {
@@ -8090,7 +8160,7 @@ type Imported struct {
 
 func (x *Imported) Reset() {
 	*x = Imported{}
-	mi := &file_record_proto_msgTypes[89]
+	mi := &file_record_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8102,7 +8172,7 @@ func (x *Imported) String() string {
 func (*Imported) ProtoMessage() {}
 
 func (x *Imported) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[89]
+	mi := &file_record_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8115,7 +8185,7 @@ func (x *Imported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Imported.ProtoReflect.Descriptor instead.
 func (*Imported) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{89}
+	return file_record_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Imported) GetId() string {
@@ -8139,7 +8209,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_record_proto_msgTypes[90]
+	mi := &file_record_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8151,7 +8221,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[90]
+	mi := &file_record_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8164,7 +8234,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{90}
+	return file_record_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Lock) GetMode() pb.LockMode {
@@ -8208,7 +8278,7 @@ type Replacement struct {
 
 func (x *Replacement) Reset() {
 	*x = Replacement{}
-	mi := &file_record_proto_msgTypes[91]
+	mi := &file_record_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8220,7 +8290,7 @@ func (x *Replacement) String() string {
 func (*Replacement) ProtoMessage() {}
 
 func (x *Replacement) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[91]
+	mi := &file_record_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8233,7 +8303,7 @@ func (x *Replacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replacement.ProtoReflect.Descriptor instead.
 func (*Replacement) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{91}
+	return file_record_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Replacement) GetVersion() *pb.Version {
@@ -8275,7 +8345,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_record_proto_msgTypes[92]
+	mi := &file_record_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8287,7 +8357,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[92]
+	mi := &file_record_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8300,7 +8370,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{92}
+	return file_record_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Upload) GetSession() []byte {
@@ -8367,7 +8437,7 @@ type UploadPage struct {
 
 func (x *UploadPage) Reset() {
 	*x = UploadPage{}
-	mi := &file_record_proto_msgTypes[93]
+	mi := &file_record_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8379,7 +8449,7 @@ func (x *UploadPage) String() string {
 func (*UploadPage) ProtoMessage() {}
 
 func (x *UploadPage) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[93]
+	mi := &file_record_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8392,7 +8462,7 @@ func (x *UploadPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPage.ProtoReflect.Descriptor instead.
 func (*UploadPage) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{93}
+	return file_record_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *UploadPage) GetBlocks() *pb.Blocks {
@@ -8446,14 +8516,16 @@ type Block struct {
 	// was a BackupPin then.
 	UnreferencedAt *pb.Version `protobuf:"bytes,20,opt,name=unreferenced_at,json=unreferencedAt,proto3" json:"unreferenced_at,omitempty"`
 	// From feature level 3 on: at most two, the older one first. They keep the block live without refs.
-	Stripes       []*StripeLink `protobuf:"bytes,100,rep,name=stripes,proto3" json:"stripes,omitempty"`
+	Stripes []*StripeLink `protobuf:"bytes,100,rep,name=stripes,proto3" json:"stripes,omitempty"`
+	// It has found no stripe, or has lost its sealed one. So it has as many copies as its code is worth.
+	LeftOver      bool `protobuf:"varint,101,opt,name=left_over,json=leftOver,proto3" json:"left_over,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_record_proto_msgTypes[94]
+	mi := &file_record_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8465,7 +8537,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[94]
+	mi := &file_record_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8478,7 +8550,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{94}
+	return file_record_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Block) GetRefs() uint64 {
@@ -8565,6 +8637,13 @@ func (x *Block) GetStripes() []*StripeLink {
 	return nil
 }
 
+func (x *Block) GetLeftOver() bool {
+	if x != nil {
+		return x.LeftOver
+	}
+	return false
+}
+
 // Level counts the references of a block that ask for one redundancy. From feature level 3 on, that of a
 // reference may be a protocol.Code: here, and in Object, Upload, UploadPage and Job.
 type Level struct {
@@ -8577,7 +8656,7 @@ type Level struct {
 
 func (x *Level) Reset() {
 	*x = Level{}
-	mi := &file_record_proto_msgTypes[95]
+	mi := &file_record_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8589,7 +8668,7 @@ func (x *Level) String() string {
 func (*Level) ProtoMessage() {}
 
 func (x *Level) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[95]
+	mi := &file_record_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8602,7 +8681,7 @@ func (x *Level) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Level.ProtoReflect.Descriptor instead.
 func (*Level) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{95}
+	return file_record_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Level) GetRedundancy() uint32 {
@@ -8636,7 +8715,7 @@ type StripeLink struct {
 
 func (x *StripeLink) Reset() {
 	*x = StripeLink{}
-	mi := &file_record_proto_msgTypes[96]
+	mi := &file_record_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8648,7 +8727,7 @@ func (x *StripeLink) String() string {
 func (*StripeLink) ProtoMessage() {}
 
 func (x *StripeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[96]
+	mi := &file_record_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8661,7 +8740,7 @@ func (x *StripeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripeLink.ProtoReflect.Descriptor instead.
 func (*StripeLink) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{96}
+	return file_record_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *StripeLink) GetStripe() uint64 {
@@ -8723,7 +8802,7 @@ type Stripe struct {
 
 func (x *Stripe) Reset() {
 	*x = Stripe{}
-	mi := &file_record_proto_msgTypes[97]
+	mi := &file_record_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8735,7 +8814,7 @@ func (x *Stripe) String() string {
 func (*Stripe) ProtoMessage() {}
 
 func (x *Stripe) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[97]
+	mi := &file_record_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8748,7 +8827,7 @@ func (x *Stripe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stripe.ProtoReflect.Descriptor instead.
 func (*Stripe) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{97}
+	return file_record_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Stripe) GetCode() uint32 {
@@ -8812,7 +8891,7 @@ type Piece struct {
 
 func (x *Piece) Reset() {
 	*x = Piece{}
-	mi := &file_record_proto_msgTypes[98]
+	mi := &file_record_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8824,7 +8903,7 @@ func (x *Piece) String() string {
 func (*Piece) ProtoMessage() {}
 
 func (x *Piece) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[98]
+	mi := &file_record_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8837,7 +8916,7 @@ func (x *Piece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Piece.ProtoReflect.Descriptor instead.
 func (*Piece) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{98}
+	return file_record_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Piece) GetHash() []byte {
@@ -8900,7 +8979,7 @@ type Held struct {
 
 func (x *Held) Reset() {
 	*x = Held{}
-	mi := &file_record_proto_msgTypes[99]
+	mi := &file_record_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8912,7 +8991,7 @@ func (x *Held) String() string {
 func (*Held) ProtoMessage() {}
 
 func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[99]
+	mi := &file_record_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8925,7 +9004,7 @@ func (x *Held) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Held.ProtoReflect.Descriptor instead.
 func (*Held) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{99}
+	return file_record_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Held) GetNode() uint32 {
@@ -8974,7 +9053,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_record_proto_msgTypes[100]
+	mi := &file_record_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8986,7 +9065,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[100]
+	mi := &file_record_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8999,7 +9078,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{100}
+	return file_record_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Session) GetHighest() uint64 {
@@ -9118,7 +9197,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_record_proto_msgTypes[101]
+	mi := &file_record_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9130,7 +9209,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[101]
+	mi := &file_record_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9143,7 +9222,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{101}
+	return file_record_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Node) GetIdentity() []byte {
@@ -9306,7 +9385,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_record_proto_msgTypes[102]
+	mi := &file_record_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9318,7 +9397,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[102]
+	mi := &file_record_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9331,7 +9410,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{102}
+	return file_record_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Disk) GetDisk() []byte {
@@ -9377,7 +9456,7 @@ type MetaMember struct {
 
 func (x *MetaMember) Reset() {
 	*x = MetaMember{}
-	mi := &file_record_proto_msgTypes[103]
+	mi := &file_record_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9389,7 +9468,7 @@ func (x *MetaMember) String() string {
 func (*MetaMember) ProtoMessage() {}
 
 func (x *MetaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[103]
+	mi := &file_record_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9402,7 +9481,7 @@ func (x *MetaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetaMember.ProtoReflect.Descriptor instead.
 func (*MetaMember) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{103}
+	return file_record_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *MetaMember) GetId() string {
@@ -9467,7 +9546,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_record_proto_msgTypes[104]
+	mi := &file_record_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9479,7 +9558,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[104]
+	mi := &file_record_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9492,7 +9571,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{104}
+	return file_record_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Job) GetBlocks() *pb.Blocks {
@@ -9559,7 +9638,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_record_proto_msgTypes[105]
+	mi := &file_record_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9571,7 +9650,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[105]
+	mi := &file_record_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9584,7 +9663,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{105}
+	return file_record_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Hold) GetBucket() string {
@@ -9662,7 +9741,7 @@ type ReleaseHold struct {
 
 func (x *ReleaseHold) Reset() {
 	*x = ReleaseHold{}
-	mi := &file_record_proto_msgTypes[106]
+	mi := &file_record_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9674,7 +9753,7 @@ func (x *ReleaseHold) String() string {
 func (*ReleaseHold) ProtoMessage() {}
 
 func (x *ReleaseHold) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[106]
+	mi := &file_record_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9687,7 +9766,7 @@ func (x *ReleaseHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHold.ProtoReflect.Descriptor instead.
 func (*ReleaseHold) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{106}
+	return file_record_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ReleaseHold) GetHold() []byte {
@@ -9736,7 +9815,7 @@ type Layout struct {
 
 func (x *Layout) Reset() {
 	*x = Layout{}
-	mi := &file_record_proto_msgTypes[107]
+	mi := &file_record_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9748,7 +9827,7 @@ func (x *Layout) String() string {
 func (*Layout) ProtoMessage() {}
 
 func (x *Layout) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[107]
+	mi := &file_record_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9761,7 +9840,7 @@ func (x *Layout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layout.ProtoReflect.Descriptor instead.
 func (*Layout) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{107}
+	return file_record_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Layout) GetLayoutVersion() uint64 {
@@ -9853,7 +9932,7 @@ type OwnTable struct {
 
 func (x *OwnTable) Reset() {
 	*x = OwnTable{}
-	mi := &file_record_proto_msgTypes[108]
+	mi := &file_record_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9865,7 +9944,7 @@ func (x *OwnTable) String() string {
 func (*OwnTable) ProtoMessage() {}
 
 func (x *OwnTable) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[108]
+	mi := &file_record_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9878,7 +9957,7 @@ func (x *OwnTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnTable.ProtoReflect.Descriptor instead.
 func (*OwnTable) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{108}
+	return file_record_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *OwnTable) GetRedundancy() uint32 {
@@ -9933,7 +10012,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_record_proto_msgTypes[109]
+	mi := &file_record_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9945,7 +10024,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[109]
+	mi := &file_record_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9958,7 +10037,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{109}
+	return file_record_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Sweep) GetCause() uint32 {
@@ -10121,7 +10200,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_record_proto_msgTypes[110]
+	mi := &file_record_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10133,7 +10212,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[110]
+	mi := &file_record_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10146,7 +10225,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{110}
+	return file_record_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Bucket) GetTrashKeepMs() uint64 {
@@ -10332,7 +10411,7 @@ type LifecycleStart struct {
 
 func (x *LifecycleStart) Reset() {
 	*x = LifecycleStart{}
-	mi := &file_record_proto_msgTypes[111]
+	mi := &file_record_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10344,7 +10423,7 @@ func (x *LifecycleStart) String() string {
 func (*LifecycleStart) ProtoMessage() {}
 
 func (x *LifecycleStart) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[111]
+	mi := &file_record_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10357,7 +10436,7 @@ func (x *LifecycleStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LifecycleStart.ProtoReflect.Descriptor instead.
 func (*LifecycleStart) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{111}
+	return file_record_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *LifecycleStart) GetVersion() *pb.Version {
@@ -10399,7 +10478,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_record_proto_msgTypes[112]
+	mi := &file_record_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10411,7 +10490,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[112]
+	mi := &file_record_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10424,7 +10503,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{112}
+	return file_record_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Setting) GetValue() []byte {
@@ -10452,7 +10531,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_record_proto_msgTypes[113]
+	mi := &file_record_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10464,7 +10543,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[113]
+	mi := &file_record_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10477,7 +10556,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{113}
+	return file_record_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Usage) GetNumbers() []uint64 {
@@ -10508,7 +10587,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_record_proto_msgTypes[114]
+	mi := &file_record_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10520,7 +10599,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[114]
+	mi := &file_record_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10533,7 +10612,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{114}
+	return file_record_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *JoinToken) GetRole() string {
@@ -10608,7 +10687,7 @@ type ReplaceAuthority struct {
 
 func (x *ReplaceAuthority) Reset() {
 	*x = ReplaceAuthority{}
-	mi := &file_record_proto_msgTypes[115]
+	mi := &file_record_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10620,7 +10699,7 @@ func (x *ReplaceAuthority) String() string {
 func (*ReplaceAuthority) ProtoMessage() {}
 
 func (x *ReplaceAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[115]
+	mi := &file_record_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10633,7 +10712,7 @@ func (x *ReplaceAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthority.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthority) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{115}
+	return file_record_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ReplaceAuthority) GetCertificates() [][]byte {
@@ -10684,7 +10763,7 @@ type DropOldAuthority struct {
 
 func (x *DropOldAuthority) Reset() {
 	*x = DropOldAuthority{}
-	mi := &file_record_proto_msgTypes[116]
+	mi := &file_record_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10696,7 +10775,7 @@ func (x *DropOldAuthority) String() string {
 func (*DropOldAuthority) ProtoMessage() {}
 
 func (x *DropOldAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[116]
+	mi := &file_record_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10709,7 +10788,7 @@ func (x *DropOldAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropOldAuthority.ProtoReflect.Descriptor instead.
 func (*DropOldAuthority) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{116}
+	return file_record_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *DropOldAuthority) GetIfVersion() *pb.Version {
@@ -10753,7 +10832,7 @@ type Authorities struct {
 
 func (x *Authorities) Reset() {
 	*x = Authorities{}
-	mi := &file_record_proto_msgTypes[117]
+	mi := &file_record_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10765,7 +10844,7 @@ func (x *Authorities) String() string {
 func (*Authorities) ProtoMessage() {}
 
 func (x *Authorities) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[117]
+	mi := &file_record_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10778,7 +10857,7 @@ func (x *Authorities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorities.ProtoReflect.Descriptor instead.
 func (*Authorities) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{117}
+	return file_record_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Authorities) GetCertificates() [][]byte {
@@ -10829,7 +10908,7 @@ type RecoveryKey struct {
 
 func (x *RecoveryKey) Reset() {
 	*x = RecoveryKey{}
-	mi := &file_record_proto_msgTypes[118]
+	mi := &file_record_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10841,7 +10920,7 @@ func (x *RecoveryKey) String() string {
 func (*RecoveryKey) ProtoMessage() {}
 
 func (x *RecoveryKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[118]
+	mi := &file_record_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10854,7 +10933,7 @@ func (x *RecoveryKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryKey.ProtoReflect.Descriptor instead.
 func (*RecoveryKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{118}
+	return file_record_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *RecoveryKey) GetPublicKey() []byte {
@@ -10884,7 +10963,7 @@ type Secrets struct {
 
 func (x *Secrets) Reset() {
 	*x = Secrets{}
-	mi := &file_record_proto_msgTypes[119]
+	mi := &file_record_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10896,7 +10975,7 @@ func (x *Secrets) String() string {
 func (*Secrets) ProtoMessage() {}
 
 func (x *Secrets) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[119]
+	mi := &file_record_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10909,7 +10988,7 @@ func (x *Secrets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secrets.ProtoReflect.Descriptor instead.
 func (*Secrets) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{119}
+	return file_record_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Secrets) GetAuthority() []byte {
@@ -10952,7 +11031,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_record_proto_msgTypes[120]
+	mi := &file_record_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10964,7 +11043,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[120]
+	mi := &file_record_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10977,7 +11056,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{120}
+	return file_record_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Key) GetName() string {
@@ -11096,7 +11175,7 @@ type Trashed struct {
 
 func (x *Trashed) Reset() {
 	*x = Trashed{}
-	mi := &file_record_proto_msgTypes[121]
+	mi := &file_record_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11108,7 +11187,7 @@ func (x *Trashed) String() string {
 func (*Trashed) ProtoMessage() {}
 
 func (x *Trashed) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[121]
+	mi := &file_record_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11121,7 +11200,7 @@ func (x *Trashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trashed.ProtoReflect.Descriptor instead.
 func (*Trashed) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{121}
+	return file_record_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Trashed) GetObject() *Object {
@@ -11184,7 +11263,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_record_proto_msgTypes[122]
+	mi := &file_record_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11196,7 +11275,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[122]
+	mi := &file_record_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11209,7 +11288,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{122}
+	return file_record_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Span) GetObject() *Object {
@@ -11266,7 +11345,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_record_proto_msgTypes[123]
+	mi := &file_record_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11278,7 +11357,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[123]
+	mi := &file_record_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11291,7 +11370,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{123}
+	return file_record_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Timeline) GetHorizon() *Moment {
@@ -11319,7 +11398,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_record_proto_msgTypes[124]
+	mi := &file_record_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11331,7 +11410,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[124]
+	mi := &file_record_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11344,7 +11423,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{124}
+	return file_record_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Moment) GetVersion() *pb.Version {
@@ -11378,7 +11457,7 @@ type Past struct {
 
 func (x *Past) Reset() {
 	*x = Past{}
-	mi := &file_record_proto_msgTypes[125]
+	mi := &file_record_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11390,7 +11469,7 @@ func (x *Past) String() string {
 func (*Past) ProtoMessage() {}
 
 func (x *Past) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[125]
+	mi := &file_record_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11403,7 +11482,7 @@ func (x *Past) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Past.ProtoReflect.Descriptor instead.
 func (*Past) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{125}
+	return file_record_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Past) GetSince() *Moment {
@@ -11477,7 +11556,7 @@ type PrefixJob struct {
 
 func (x *PrefixJob) Reset() {
 	*x = PrefixJob{}
-	mi := &file_record_proto_msgTypes[126]
+	mi := &file_record_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11489,7 +11568,7 @@ func (x *PrefixJob) String() string {
 func (*PrefixJob) ProtoMessage() {}
 
 func (x *PrefixJob) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[126]
+	mi := &file_record_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11502,7 +11581,7 @@ func (x *PrefixJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJob.ProtoReflect.Descriptor instead.
 func (*PrefixJob) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{126}
+	return file_record_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *PrefixJob) GetBucket() string {
@@ -11635,7 +11714,7 @@ type PendingCopy struct {
 
 func (x *PendingCopy) Reset() {
 	*x = PendingCopy{}
-	mi := &file_record_proto_msgTypes[127]
+	mi := &file_record_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11647,7 +11726,7 @@ func (x *PendingCopy) String() string {
 func (*PendingCopy) ProtoMessage() {}
 
 func (x *PendingCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[127]
+	mi := &file_record_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11660,7 +11739,7 @@ func (x *PendingCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingCopy.ProtoReflect.Descriptor instead.
 func (*PendingCopy) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{127}
+	return file_record_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *PendingCopy) GetVersion() *pb.Version {
@@ -11698,7 +11777,7 @@ const file_record_proto_rawDesc = "" +
 	"\frecord.proto\x12\x10ashlar.record.v1\x1a\n" +
 	"wire.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xea0\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xa91\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -11813,7 +11892,9 @@ const file_record_proto_rawDesc = "" +
 	"\fseal_stripes\x18\xae\x02 \x01(\v2\x1c.ashlar.record.v1.StripeListH\x00R\vsealStripes\x12@\n" +
 	"\vend_stripes\x18\xaf\x02 \x01(\v2\x1c.ashlar.record.v1.StripeListH\x00R\n" +
 	"endStripes\x12J\n" +
-	"\x10dissolve_stripes\x18\xb0\x02 \x01(\v2\x1c.ashlar.record.v1.StripeListH\x00R\x0fdissolveStripes\x12!\n" +
+	"\x10dissolve_stripes\x18\xb0\x02 \x01(\v2\x1c.ashlar.record.v1.StripeListH\x00R\x0fdissolveStripes\x12=\n" +
+	"\n" +
+	"leave_over\x18\xb1\x02 \x01(\v2\x1b.ashlar.record.v1.LeaveOverH\x00R\tleaveOver\x12!\n" +
 	"\fby_authority\x18L \x01(\fR\vbyAuthority\x126\n" +
 	"\x06access\x18\xaa\x01 \x01(\v2\x1d.ashlar.record.v1.AccessCheckR\x06accessB\x06\n" +
 	"\x04body\"]\n" +
@@ -12075,7 +12156,9 @@ const file_record_proto_rawDesc = "" +
 	"\n" +
 	"PieceClaim\x12\x16\n" +
 	"\x06stripe\x18\x01 \x01(\x06R\x06stripe\x12 \n" +
-	"\x03ack\x18\x02 \x01(\v2\x0e.ashlar.v1.AckR\x03ack\"&\n" +
+	"\x03ack\x18\x02 \x01(\v2\x0e.ashlar.v1.AckR\x03ack\"#\n" +
+	"\tLeaveOver\x12\x16\n" +
+	"\x06hashes\x18\x01 \x01(\fR\x06hashes\"&\n" +
 	"\n" +
 	"StripeList\x12\x18\n" +
 	"\astripes\x18\x01 \x03(\x06R\astripes\"\x80\x01\n" +
@@ -12187,7 +12270,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04mark\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x04mark\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x1a\n" +
 	"\bmismatch\x18\x03 \x01(\bR\bmismatch\x12\x14\n" +
-	"\x05index\x18\x04 \x01(\x04R\x05index\"\xeb\x12\n" +
+	"\x05index\x18\x04 \x01(\x04R\x05index\"\xa2\x13\n" +
 	"\aCluster\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1e\n" +
 	"\n" +
@@ -12257,7 +12340,8 @@ const file_record_proto_rawDesc = "" +
 	"\x11published_buckets\x18\x84\x02 \x01(\rR\x10publishedBuckets\x12,\n" +
 	"\x11scheduled_buckets\x18\x85\x02 \x01(\rR\x10scheduledBuckets\x12(\n" +
 	"\x05codes\x18d \x03(\v2\x12.ashlar.v1.CodeUseR\x05codes\x12)\n" +
-	"\x10block_sizes_used\x18\x8c\x01 \x01(\bR\x0eblockSizesUsed\"\x7f\n" +
+	"\x10block_sizes_used\x18\x8c\x01 \x01(\bR\x0eblockSizesUsed\x125\n" +
+	"\fpiece_placed\x18e \x01(\v2\x12.ashlar.v1.VersionR\vpiecePlaced\"\x7f\n" +
 	"\tBackupPin\x12(\n" +
 	"\x05after\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x05after\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12,\n" +
@@ -12337,7 +12421,7 @@ const file_record_proto_rawDesc = "" +
 	"firstBlock\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x04 \x01(\rR\n" +
-	"redundancy\"\xae\x04\n" +
+	"redundancy\"\xcb\x04\n" +
 	"\x05Block\x12\x12\n" +
 	"\x04refs\x18\x01 \x01(\x04R\x04refs\x123\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1d.ashlar.record.v1.Block.PhaseR\x05phase\x12(\n" +
@@ -12353,7 +12437,8 @@ const file_record_proto_rawDesc = "" +
 	"\x06levels\x18\n" +
 	" \x03(\v2\x17.ashlar.record.v1.LevelR\x06levels\x12;\n" +
 	"\x0funreferenced_at\x18\x14 \x01(\v2\x12.ashlar.v1.VersionR\x0eunreferencedAt\x126\n" +
-	"\astripes\x18d \x03(\v2\x1c.ashlar.record.v1.StripeLinkR\astripes\"<\n" +
+	"\astripes\x18d \x03(\v2\x1c.ashlar.record.v1.StripeLinkR\astripes\x12\x1b\n" +
+	"\tleft_over\x18e \x01(\bR\bleftOver\"<\n" +
 	"\x05Phase\x12\b\n" +
 	"\x04NONE\x10\x00\x12\b\n" +
 	"\x04LIVE\x10\x01\x12\x10\n" +
@@ -12684,7 +12769,7 @@ func file_record_proto_rawDescGZIP() []byte {
 }
 
 var file_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 128)
+var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 129)
 var file_record_proto_goTypes = []any{
 	(Block_Phase)(0),                    // 0: ashlar.record.v1.Block.Phase
 	(Sweep_State)(0),                    // 1: ashlar.record.v1.Sweep.State
@@ -12754,148 +12839,149 @@ var file_record_proto_goTypes = []any{
 	(*NewStripe)(nil),                   // 65: ashlar.record.v1.NewStripe
 	(*PlacePieces)(nil),                 // 66: ashlar.record.v1.PlacePieces
 	(*PieceClaim)(nil),                  // 67: ashlar.record.v1.PieceClaim
-	(*StripeList)(nil),                  // 68: ashlar.record.v1.StripeList
-	(*PutJoinToken)(nil),                // 69: ashlar.record.v1.PutJoinToken
-	(*UseJoinToken)(nil),                // 70: ashlar.record.v1.UseJoinToken
-	(*RemoveJoinToken)(nil),             // 71: ashlar.record.v1.RemoveJoinToken
-	(*PutKey)(nil),                      // 72: ashlar.record.v1.PutKey
-	(*ImportKey)(nil),                   // 73: ashlar.record.v1.ImportKey
-	(*AccessCheck)(nil),                 // 74: ashlar.record.v1.AccessCheck
-	(*CheckedObject)(nil),               // 75: ashlar.record.v1.CheckedObject
-	(*RotateKey)(nil),                   // 76: ashlar.record.v1.RotateKey
-	(*RemoveKey)(nil),                   // 77: ashlar.record.v1.RemoveKey
-	(*NoteKeyUses)(nil),                 // 78: ashlar.record.v1.NoteKeyUses
-	(*KeyUse)(nil),                      // 79: ashlar.record.v1.KeyUse
-	(*Result)(nil),                      // 80: ashlar.record.v1.Result
-	(*EffectResult)(nil),                // 81: ashlar.record.v1.EffectResult
-	(*EmptyTrashResult)(nil),            // 82: ashlar.record.v1.EmptyTrashResult
-	(*PrefixStepResult)(nil),            // 83: ashlar.record.v1.PrefixStepResult
-	(*UnreferenceResult)(nil),           // 84: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 85: ashlar.record.v1.DigestResult
-	(*Cluster)(nil),                     // 86: ashlar.record.v1.Cluster
-	(*BackupPin)(nil),                   // 87: ashlar.record.v1.BackupPin
-	(*Locks)(nil),                       // 88: ashlar.record.v1.Locks
-	(*Suspect)(nil),                     // 89: ashlar.record.v1.Suspect
-	(*Work)(nil),                        // 90: ashlar.record.v1.Work
-	(*Object)(nil),                      // 91: ashlar.record.v1.Object
-	(*Imported)(nil),                    // 92: ashlar.record.v1.Imported
-	(*Lock)(nil),                        // 93: ashlar.record.v1.Lock
-	(*Replacement)(nil),                 // 94: ashlar.record.v1.Replacement
-	(*Upload)(nil),                      // 95: ashlar.record.v1.Upload
-	(*UploadPage)(nil),                  // 96: ashlar.record.v1.UploadPage
-	(*Block)(nil),                       // 97: ashlar.record.v1.Block
-	(*Level)(nil),                       // 98: ashlar.record.v1.Level
-	(*StripeLink)(nil),                  // 99: ashlar.record.v1.StripeLink
-	(*Stripe)(nil),                      // 100: ashlar.record.v1.Stripe
-	(*Piece)(nil),                       // 101: ashlar.record.v1.Piece
-	(*Held)(nil),                        // 102: ashlar.record.v1.Held
-	(*Session)(nil),                     // 103: ashlar.record.v1.Session
-	(*Node)(nil),                        // 104: ashlar.record.v1.Node
-	(*Disk)(nil),                        // 105: ashlar.record.v1.Disk
-	(*MetaMember)(nil),                  // 106: ashlar.record.v1.MetaMember
-	(*Job)(nil),                         // 107: ashlar.record.v1.Job
-	(*Hold)(nil),                        // 108: ashlar.record.v1.Hold
-	(*ReleaseHold)(nil),                 // 109: ashlar.record.v1.ReleaseHold
-	(*Layout)(nil),                      // 110: ashlar.record.v1.Layout
-	(*OwnTable)(nil),                    // 111: ashlar.record.v1.OwnTable
-	(*Sweep)(nil),                       // 112: ashlar.record.v1.Sweep
-	(*Bucket)(nil),                      // 113: ashlar.record.v1.Bucket
-	(*LifecycleStart)(nil),              // 114: ashlar.record.v1.LifecycleStart
-	(*Setting)(nil),                     // 115: ashlar.record.v1.Setting
-	(*Usage)(nil),                       // 116: ashlar.record.v1.Usage
-	(*JoinToken)(nil),                   // 117: ashlar.record.v1.JoinToken
-	(*ReplaceAuthority)(nil),            // 118: ashlar.record.v1.ReplaceAuthority
-	(*DropOldAuthority)(nil),            // 119: ashlar.record.v1.DropOldAuthority
-	(*Authorities)(nil),                 // 120: ashlar.record.v1.Authorities
-	(*RecoveryKey)(nil),                 // 121: ashlar.record.v1.RecoveryKey
-	(*Secrets)(nil),                     // 122: ashlar.record.v1.Secrets
-	(*Key)(nil),                         // 123: ashlar.record.v1.Key
-	(*Trashed)(nil),                     // 124: ashlar.record.v1.Trashed
-	(*Span)(nil),                        // 125: ashlar.record.v1.Span
-	(*Timeline)(nil),                    // 126: ashlar.record.v1.Timeline
-	(*Moment)(nil),                      // 127: ashlar.record.v1.Moment
-	(*Past)(nil),                        // 128: ashlar.record.v1.Past
-	(*PrefixJob)(nil),                   // 129: ashlar.record.v1.PrefixJob
-	(*PendingCopy)(nil),                 // 130: ashlar.record.v1.PendingCopy
-	(*pb.Version)(nil),                  // 131: ashlar.v1.Version
-	(*pb.CommitRequest)(nil),            // 132: ashlar.v1.CommitRequest
-	(*pb.DeleteRequest)(nil),            // 133: ashlar.v1.DeleteRequest
-	(*pb.UploadAppendRequest)(nil),      // 134: ashlar.v1.UploadAppendRequest
-	(*pb.UploadAbortRequest)(nil),       // 135: ashlar.v1.UploadAbortRequest
-	(*pb.ClaimsRequest)(nil),            // 136: ashlar.v1.ClaimsRequest
-	(*pb.RegisterRequest)(nil),          // 137: ashlar.v1.RegisterRequest
-	(*pb.FeedReaderRequest)(nil),        // 138: ashlar.v1.FeedReaderRequest
-	(*pb.WebhookRemoveRequest)(nil),     // 139: ashlar.v1.WebhookRemoveRequest
-	(*pb.WebhookSkipRequest)(nil),       // 140: ashlar.v1.WebhookSkipRequest
-	(*pb.BucketCreateRequest)(nil),      // 141: ashlar.v1.BucketCreateRequest
-	(*pb.BucketUpdateRequest)(nil),      // 142: ashlar.v1.BucketUpdateRequest
-	(*pb.BucketDeleteRequest)(nil),      // 143: ashlar.v1.BucketDeleteRequest
-	(*pb.BucketAdoptRequest)(nil),       // 144: ashlar.v1.BucketAdoptRequest
-	(*pb.AttributesRequest)(nil),        // 145: ashlar.v1.AttributesRequest
-	(*pb.UndeleteRequest)(nil),          // 146: ashlar.v1.UndeleteRequest
-	(*pb.LockRequest)(nil),              // 147: ashlar.v1.LockRequest
-	(*pb.LastResortRequest)(nil),        // 148: ashlar.v1.LastResortRequest
-	(*pb.ImportRequest)(nil),            // 149: ashlar.v1.ImportRequest
-	(*pb.SnapshotCreateRequest)(nil),    // 150: ashlar.v1.SnapshotCreateRequest
-	(*pb.SnapshotDeleteRequest)(nil),    // 151: ashlar.v1.SnapshotDeleteRequest
-	(*pb.CopyPastRequest)(nil),          // 152: ashlar.v1.CopyPastRequest
-	(*pb.DeletePrefixRequest)(nil),      // 153: ashlar.v1.DeletePrefixRequest
-	(*pb.UploadCopyRequest)(nil),        // 154: ashlar.v1.UploadCopyRequest
-	(*pb.CertificateRevokeRequest)(nil), // 155: ashlar.v1.CertificateRevokeRequest
-	(*pb.CopyPrefixRequest)(nil),        // 156: ashlar.v1.CopyPrefixRequest
-	(*pb.HoldRequest)(nil),              // 157: ashlar.v1.HoldRequest
-	(*pb.ClusterSetRequest)(nil),        // 158: ashlar.v1.ClusterSetRequest
-	(*pb.Call)(nil),                     // 159: ashlar.v1.Call
-	(*pb.Ack)(nil),                      // 160: ashlar.v1.Ack
-	(*pb.TrashEmptyRequest)(nil),        // 161: ashlar.v1.TrashEmptyRequest
-	(*pb.FeedReader)(nil),               // 162: ashlar.v1.FeedReader
-	(*pb.FeedEvent)(nil),                // 163: ashlar.v1.FeedEvent
-	(*pb.Webhook)(nil),                  // 164: ashlar.v1.Webhook
-	(*pb.NotificationRule)(nil),         // 165: ashlar.v1.NotificationRule
-	(*pb.NodeChange)(nil),               // 166: ashlar.v1.NodeChange
-	(pb.NodeState)(0),                   // 167: ashlar.v1.NodeState
-	(*pb.LifecycleCursor)(nil),          // 168: ashlar.v1.LifecycleCursor
-	(pb.ExpiryAction)(0),                // 169: ashlar.v1.ExpiryAction
-	(*pb.Recipe)(nil),                   // 170: ashlar.v1.Recipe
-	(*pb.Grant)(nil),                    // 171: ashlar.v1.Grant
-	(*pb.CommitAnswer)(nil),             // 172: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 173: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 174: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 175: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 176: ashlar.v1.ClaimsAnswer
-	(*pb.UndeleteAnswer)(nil),           // 177: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 178: ashlar.v1.BucketChangeAnswer
-	(*pb.SnapshotAnswer)(nil),           // 179: ashlar.v1.SnapshotAnswer
-	(*pb.Counters)(nil),                 // 180: ashlar.v1.Counters
-	(*pb.CodeUse)(nil),                  // 181: ashlar.v1.CodeUse
-	(*pb.Meta)(nil),                     // 182: ashlar.v1.Meta
-	(*pb.Blocks)(nil),                   // 183: ashlar.v1.Blocks
-	(*pb.Labels)(nil),                   // 184: ashlar.v1.Labels
-	(*pb.Attributes)(nil),               // 185: ashlar.v1.Attributes
-	(pb.LockMode)(0),                    // 186: ashlar.v1.LockMode
-	(pb.StripeState)(0),                 // 187: ashlar.v1.StripeState
-	(pb.PieceUse)(0),                    // 188: ashlar.v1.PieceUse
-	(pb.Versioning)(0),                  // 189: ashlar.v1.Versioning
-	(*pb.DefaultRetention)(nil),         // 190: ashlar.v1.DefaultRetention
-	(*pb.SnapshotRef)(nil),              // 191: ashlar.v1.SnapshotRef
-	(*pb.SnapshotSchedule)(nil),         // 192: ashlar.v1.SnapshotSchedule
-	(pb.TrashCause)(0),                  // 193: ashlar.v1.TrashCause
-	(*pb.PrefixCopy)(nil),               // 194: ashlar.v1.PrefixCopy
+	(*LeaveOver)(nil),                   // 68: ashlar.record.v1.LeaveOver
+	(*StripeList)(nil),                  // 69: ashlar.record.v1.StripeList
+	(*PutJoinToken)(nil),                // 70: ashlar.record.v1.PutJoinToken
+	(*UseJoinToken)(nil),                // 71: ashlar.record.v1.UseJoinToken
+	(*RemoveJoinToken)(nil),             // 72: ashlar.record.v1.RemoveJoinToken
+	(*PutKey)(nil),                      // 73: ashlar.record.v1.PutKey
+	(*ImportKey)(nil),                   // 74: ashlar.record.v1.ImportKey
+	(*AccessCheck)(nil),                 // 75: ashlar.record.v1.AccessCheck
+	(*CheckedObject)(nil),               // 76: ashlar.record.v1.CheckedObject
+	(*RotateKey)(nil),                   // 77: ashlar.record.v1.RotateKey
+	(*RemoveKey)(nil),                   // 78: ashlar.record.v1.RemoveKey
+	(*NoteKeyUses)(nil),                 // 79: ashlar.record.v1.NoteKeyUses
+	(*KeyUse)(nil),                      // 80: ashlar.record.v1.KeyUse
+	(*Result)(nil),                      // 81: ashlar.record.v1.Result
+	(*EffectResult)(nil),                // 82: ashlar.record.v1.EffectResult
+	(*EmptyTrashResult)(nil),            // 83: ashlar.record.v1.EmptyTrashResult
+	(*PrefixStepResult)(nil),            // 84: ashlar.record.v1.PrefixStepResult
+	(*UnreferenceResult)(nil),           // 85: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 86: ashlar.record.v1.DigestResult
+	(*Cluster)(nil),                     // 87: ashlar.record.v1.Cluster
+	(*BackupPin)(nil),                   // 88: ashlar.record.v1.BackupPin
+	(*Locks)(nil),                       // 89: ashlar.record.v1.Locks
+	(*Suspect)(nil),                     // 90: ashlar.record.v1.Suspect
+	(*Work)(nil),                        // 91: ashlar.record.v1.Work
+	(*Object)(nil),                      // 92: ashlar.record.v1.Object
+	(*Imported)(nil),                    // 93: ashlar.record.v1.Imported
+	(*Lock)(nil),                        // 94: ashlar.record.v1.Lock
+	(*Replacement)(nil),                 // 95: ashlar.record.v1.Replacement
+	(*Upload)(nil),                      // 96: ashlar.record.v1.Upload
+	(*UploadPage)(nil),                  // 97: ashlar.record.v1.UploadPage
+	(*Block)(nil),                       // 98: ashlar.record.v1.Block
+	(*Level)(nil),                       // 99: ashlar.record.v1.Level
+	(*StripeLink)(nil),                  // 100: ashlar.record.v1.StripeLink
+	(*Stripe)(nil),                      // 101: ashlar.record.v1.Stripe
+	(*Piece)(nil),                       // 102: ashlar.record.v1.Piece
+	(*Held)(nil),                        // 103: ashlar.record.v1.Held
+	(*Session)(nil),                     // 104: ashlar.record.v1.Session
+	(*Node)(nil),                        // 105: ashlar.record.v1.Node
+	(*Disk)(nil),                        // 106: ashlar.record.v1.Disk
+	(*MetaMember)(nil),                  // 107: ashlar.record.v1.MetaMember
+	(*Job)(nil),                         // 108: ashlar.record.v1.Job
+	(*Hold)(nil),                        // 109: ashlar.record.v1.Hold
+	(*ReleaseHold)(nil),                 // 110: ashlar.record.v1.ReleaseHold
+	(*Layout)(nil),                      // 111: ashlar.record.v1.Layout
+	(*OwnTable)(nil),                    // 112: ashlar.record.v1.OwnTable
+	(*Sweep)(nil),                       // 113: ashlar.record.v1.Sweep
+	(*Bucket)(nil),                      // 114: ashlar.record.v1.Bucket
+	(*LifecycleStart)(nil),              // 115: ashlar.record.v1.LifecycleStart
+	(*Setting)(nil),                     // 116: ashlar.record.v1.Setting
+	(*Usage)(nil),                       // 117: ashlar.record.v1.Usage
+	(*JoinToken)(nil),                   // 118: ashlar.record.v1.JoinToken
+	(*ReplaceAuthority)(nil),            // 119: ashlar.record.v1.ReplaceAuthority
+	(*DropOldAuthority)(nil),            // 120: ashlar.record.v1.DropOldAuthority
+	(*Authorities)(nil),                 // 121: ashlar.record.v1.Authorities
+	(*RecoveryKey)(nil),                 // 122: ashlar.record.v1.RecoveryKey
+	(*Secrets)(nil),                     // 123: ashlar.record.v1.Secrets
+	(*Key)(nil),                         // 124: ashlar.record.v1.Key
+	(*Trashed)(nil),                     // 125: ashlar.record.v1.Trashed
+	(*Span)(nil),                        // 126: ashlar.record.v1.Span
+	(*Timeline)(nil),                    // 127: ashlar.record.v1.Timeline
+	(*Moment)(nil),                      // 128: ashlar.record.v1.Moment
+	(*Past)(nil),                        // 129: ashlar.record.v1.Past
+	(*PrefixJob)(nil),                   // 130: ashlar.record.v1.PrefixJob
+	(*PendingCopy)(nil),                 // 131: ashlar.record.v1.PendingCopy
+	(*pb.Version)(nil),                  // 132: ashlar.v1.Version
+	(*pb.CommitRequest)(nil),            // 133: ashlar.v1.CommitRequest
+	(*pb.DeleteRequest)(nil),            // 134: ashlar.v1.DeleteRequest
+	(*pb.UploadAppendRequest)(nil),      // 135: ashlar.v1.UploadAppendRequest
+	(*pb.UploadAbortRequest)(nil),       // 136: ashlar.v1.UploadAbortRequest
+	(*pb.ClaimsRequest)(nil),            // 137: ashlar.v1.ClaimsRequest
+	(*pb.RegisterRequest)(nil),          // 138: ashlar.v1.RegisterRequest
+	(*pb.FeedReaderRequest)(nil),        // 139: ashlar.v1.FeedReaderRequest
+	(*pb.WebhookRemoveRequest)(nil),     // 140: ashlar.v1.WebhookRemoveRequest
+	(*pb.WebhookSkipRequest)(nil),       // 141: ashlar.v1.WebhookSkipRequest
+	(*pb.BucketCreateRequest)(nil),      // 142: ashlar.v1.BucketCreateRequest
+	(*pb.BucketUpdateRequest)(nil),      // 143: ashlar.v1.BucketUpdateRequest
+	(*pb.BucketDeleteRequest)(nil),      // 144: ashlar.v1.BucketDeleteRequest
+	(*pb.BucketAdoptRequest)(nil),       // 145: ashlar.v1.BucketAdoptRequest
+	(*pb.AttributesRequest)(nil),        // 146: ashlar.v1.AttributesRequest
+	(*pb.UndeleteRequest)(nil),          // 147: ashlar.v1.UndeleteRequest
+	(*pb.LockRequest)(nil),              // 148: ashlar.v1.LockRequest
+	(*pb.LastResortRequest)(nil),        // 149: ashlar.v1.LastResortRequest
+	(*pb.ImportRequest)(nil),            // 150: ashlar.v1.ImportRequest
+	(*pb.SnapshotCreateRequest)(nil),    // 151: ashlar.v1.SnapshotCreateRequest
+	(*pb.SnapshotDeleteRequest)(nil),    // 152: ashlar.v1.SnapshotDeleteRequest
+	(*pb.CopyPastRequest)(nil),          // 153: ashlar.v1.CopyPastRequest
+	(*pb.DeletePrefixRequest)(nil),      // 154: ashlar.v1.DeletePrefixRequest
+	(*pb.UploadCopyRequest)(nil),        // 155: ashlar.v1.UploadCopyRequest
+	(*pb.CertificateRevokeRequest)(nil), // 156: ashlar.v1.CertificateRevokeRequest
+	(*pb.CopyPrefixRequest)(nil),        // 157: ashlar.v1.CopyPrefixRequest
+	(*pb.HoldRequest)(nil),              // 158: ashlar.v1.HoldRequest
+	(*pb.ClusterSetRequest)(nil),        // 159: ashlar.v1.ClusterSetRequest
+	(*pb.Call)(nil),                     // 160: ashlar.v1.Call
+	(*pb.Ack)(nil),                      // 161: ashlar.v1.Ack
+	(*pb.TrashEmptyRequest)(nil),        // 162: ashlar.v1.TrashEmptyRequest
+	(*pb.FeedReader)(nil),               // 163: ashlar.v1.FeedReader
+	(*pb.FeedEvent)(nil),                // 164: ashlar.v1.FeedEvent
+	(*pb.Webhook)(nil),                  // 165: ashlar.v1.Webhook
+	(*pb.NotificationRule)(nil),         // 166: ashlar.v1.NotificationRule
+	(*pb.NodeChange)(nil),               // 167: ashlar.v1.NodeChange
+	(pb.NodeState)(0),                   // 168: ashlar.v1.NodeState
+	(*pb.LifecycleCursor)(nil),          // 169: ashlar.v1.LifecycleCursor
+	(pb.ExpiryAction)(0),                // 170: ashlar.v1.ExpiryAction
+	(*pb.Recipe)(nil),                   // 171: ashlar.v1.Recipe
+	(*pb.Grant)(nil),                    // 172: ashlar.v1.Grant
+	(*pb.CommitAnswer)(nil),             // 173: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 174: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 175: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 176: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 177: ashlar.v1.ClaimsAnswer
+	(*pb.UndeleteAnswer)(nil),           // 178: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 179: ashlar.v1.BucketChangeAnswer
+	(*pb.SnapshotAnswer)(nil),           // 180: ashlar.v1.SnapshotAnswer
+	(*pb.Counters)(nil),                 // 181: ashlar.v1.Counters
+	(*pb.CodeUse)(nil),                  // 182: ashlar.v1.CodeUse
+	(*pb.Meta)(nil),                     // 183: ashlar.v1.Meta
+	(*pb.Blocks)(nil),                   // 184: ashlar.v1.Blocks
+	(*pb.Labels)(nil),                   // 185: ashlar.v1.Labels
+	(*pb.Attributes)(nil),               // 186: ashlar.v1.Attributes
+	(pb.LockMode)(0),                    // 187: ashlar.v1.LockMode
+	(pb.StripeState)(0),                 // 188: ashlar.v1.StripeState
+	(pb.PieceUse)(0),                    // 189: ashlar.v1.PieceUse
+	(pb.Versioning)(0),                  // 190: ashlar.v1.Versioning
+	(*pb.DefaultRetention)(nil),         // 191: ashlar.v1.DefaultRetention
+	(*pb.SnapshotRef)(nil),              // 192: ashlar.v1.SnapshotRef
+	(*pb.SnapshotSchedule)(nil),         // 193: ashlar.v1.SnapshotSchedule
+	(pb.TrashCause)(0),                  // 194: ashlar.v1.TrashCause
+	(*pb.PrefixCopy)(nil),               // 195: ashlar.v1.PrefixCopy
 }
 var file_record_proto_depIdxs = []int32{
 	4,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
-	131, // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
+	132, // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
 	5,   // 2: ashlar.record.v1.Command.bootstrap:type_name -> ashlar.record.v1.Bootstrap
 	9,   // 3: ashlar.record.v1.Command.open_session:type_name -> ashlar.record.v1.OpenSession
 	10,  // 4: ashlar.record.v1.Command.close_session:type_name -> ashlar.record.v1.CloseSession
-	132, // 5: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
-	133, // 6: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
+	133, // 5: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
+	134, // 6: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
 	11,  // 7: ashlar.record.v1.Command.create_upload:type_name -> ashlar.record.v1.CreateUpload
-	134, // 8: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
-	135, // 9: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
+	135, // 8: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
+	136, // 9: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
 	12,  // 10: ashlar.record.v1.Command.unreference:type_name -> ashlar.record.v1.Unreference
-	136, // 11: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
-	137, // 12: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
+	137, // 11: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
+	138, // 12: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
 	14,  // 13: ashlar.record.v1.Command.put_meta_member:type_name -> ashlar.record.v1.PutMetaMember
 	15,  // 14: ashlar.record.v1.Command.remove_meta_member:type_name -> ashlar.record.v1.RemoveMetaMember
 	8,   // 15: ashlar.record.v1.Command.put_settings:type_name -> ashlar.record.v1.PutSettings
@@ -12915,30 +13001,30 @@ var file_record_proto_depIdxs = []int32{
 	33,  // 29: ashlar.record.v1.Command.reindex:type_name -> ashlar.record.v1.Reindex
 	36,  // 30: ashlar.record.v1.Command.put_bucket:type_name -> ashlar.record.v1.PutBucket
 	61,  // 31: ashlar.record.v1.Command.expire:type_name -> ashlar.record.v1.Expire
-	138, // 32: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
+	139, // 32: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
 	41,  // 33: ashlar.record.v1.Command.trim_feed:type_name -> ashlar.record.v1.TrimFeed
 	47,  // 34: ashlar.record.v1.Command.put_webhook:type_name -> ashlar.record.v1.Webhook
-	139, // 35: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
+	140, // 35: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
 	50,  // 36: ashlar.record.v1.Command.advance_delivery:type_name -> ashlar.record.v1.AdvanceDelivery
-	140, // 37: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
-	141, // 38: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
-	142, // 39: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
-	143, // 40: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
-	144, // 41: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
-	145, // 42: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
-	133, // 43: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
-	146, // 44: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
-	147, // 45: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
-	148, // 46: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
-	149, // 47: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
+	141, // 37: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
+	142, // 38: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
+	143, // 39: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
+	144, // 40: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
+	145, // 41: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
+	146, // 42: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
+	134, // 43: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
+	147, // 44: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
+	148, // 45: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
+	149, // 46: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
+	150, // 47: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
 	37,  // 48: ashlar.record.v1.Command.empty_trash:type_name -> ashlar.record.v1.EmptyTrash
-	150, // 49: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
-	151, // 50: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
+	151, // 49: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
+	152, // 50: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
 	44,  // 51: ashlar.record.v1.Command.trim_past:type_name -> ashlar.record.v1.TrimPast
-	152, // 52: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
+	153, // 52: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
 	42,  // 53: ashlar.record.v1.Command.run_schedule:type_name -> ashlar.record.v1.RunSchedule
 	51,  // 54: ashlar.record.v1.Command.count_usage:type_name -> ashlar.record.v1.CountUsage
-	153, // 55: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
+	154, // 55: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
 	52,  // 56: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
 	54,  // 57: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
 	55,  // 58: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
@@ -12947,220 +13033,222 @@ var file_record_proto_depIdxs = []int32{
 	58,  // 61: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
 	59,  // 62: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
 	60,  // 63: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
-	69,  // 64: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
-	70,  // 65: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
-	71,  // 66: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
-	72,  // 67: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
-	76,  // 68: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
-	77,  // 69: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
-	78,  // 70: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
-	154, // 71: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
-	155, // 72: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
-	118, // 73: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
-	119, // 74: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
-	121, // 75: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
-	156, // 76: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
+	70,  // 64: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
+	71,  // 65: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
+	72,  // 66: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
+	73,  // 67: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
+	77,  // 68: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
+	78,  // 69: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
+	79,  // 70: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
+	155, // 71: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
+	156, // 72: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
+	119, // 73: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
+	120, // 74: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
+	122, // 75: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
+	157, // 76: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
 	53,  // 77: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
-	157, // 78: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
-	109, // 79: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
+	158, // 78: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
+	110, // 79: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
 	17,  // 80: ashlar.record.v1.Command.begin_backup:type_name -> ashlar.record.v1.BeginBackup
 	18,  // 81: ashlar.record.v1.Command.complete_backup:type_name -> ashlar.record.v1.CompleteBackup
 	19,  // 82: ashlar.record.v1.Command.release_backup:type_name -> ashlar.record.v1.ReleaseBackup
-	73,  // 83: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
+	74,  // 83: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
 	7,   // 84: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
 	64,  // 85: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
 	66,  // 86: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
-	68,  // 87: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
-	68,  // 88: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
-	68,  // 89: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
-	74,  // 90: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	6,   // 91: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
-	131, // 92: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
-	158, // 93: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
-	6,   // 94: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
-	131, // 95: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
-	159, // 96: ashlar.record.v1.CreateUpload.call:type_name -> ashlar.v1.Call
-	13,  // 97: ashlar.record.v1.Unreference.steps:type_name -> ashlar.record.v1.UnreferenceStep
-	131, // 98: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
-	106, // 99: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
-	131, // 100: ashlar.record.v1.CompleteBackup.begun:type_name -> ashlar.v1.Version
-	131, // 101: ashlar.record.v1.ReleaseBackup.if_version:type_name -> ashlar.v1.Version
-	131, // 102: ashlar.record.v1.NodeBlock.version:type_name -> ashlar.v1.Version
-	20,  // 103: ashlar.record.v1.Drop.items:type_name -> ashlar.record.v1.NodeBlock
-	23,  // 104: ashlar.record.v1.Deleted.items:type_name -> ashlar.record.v1.DeletedItem
-	20,  // 105: ashlar.record.v1.DeletedItem.order:type_name -> ashlar.record.v1.NodeBlock
-	160, // 106: ashlar.record.v1.DeletedItem.kept:type_name -> ashlar.v1.Ack
-	131, // 107: ashlar.record.v1.Reap.upto:type_name -> ashlar.v1.Version
-	20,  // 108: ashlar.record.v1.Lost.items:type_name -> ashlar.record.v1.NodeBlock
-	131, // 109: ashlar.record.v1.InventoryTaken.due:type_name -> ashlar.v1.Version
-	31,  // 110: ashlar.record.v1.Postpone.items:type_name -> ashlar.record.v1.PostponeItem
-	131, // 111: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
-	131, // 112: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
-	38,  // 113: ashlar.record.v1.EmptyTrash.items:type_name -> ashlar.record.v1.TrashItem
-	161, // 114: ashlar.record.v1.EmptyTrash.asked:type_name -> ashlar.v1.TrashEmptyRequest
-	131, // 115: ashlar.record.v1.EmptyTrash.next_version:type_name -> ashlar.v1.Version
-	131, // 116: ashlar.record.v1.TrashItem.version:type_name -> ashlar.v1.Version
-	131, // 117: ashlar.record.v1.Feed.floor:type_name -> ashlar.v1.Version
-	131, // 118: ashlar.record.v1.Feed.last:type_name -> ashlar.v1.Version
-	131, // 119: ashlar.record.v1.Feed.trimmed:type_name -> ashlar.v1.Version
-	162, // 120: ashlar.record.v1.Feed.readers:type_name -> ashlar.v1.FeedReader
-	163, // 121: ashlar.record.v1.FeedRow.event:type_name -> ashlar.v1.FeedEvent
-	45,  // 122: ashlar.record.v1.TrimPast.spans:type_name -> ashlar.record.v1.SpanItem
-	46,  // 123: ashlar.record.v1.TrimPast.released:type_name -> ashlar.record.v1.ReleasedPin
-	131, // 124: ashlar.record.v1.SpanItem.version:type_name -> ashlar.v1.Version
-	131, // 125: ashlar.record.v1.ReleasedPin.at:type_name -> ashlar.v1.Version
-	164, // 126: ashlar.record.v1.Webhook.target:type_name -> ashlar.v1.Webhook
-	131, // 127: ashlar.record.v1.Webhook.version:type_name -> ashlar.v1.Version
-	131, // 128: ashlar.record.v1.Delivery.cursor:type_name -> ashlar.v1.Version
-	49,  // 129: ashlar.record.v1.Delivery.periods:type_name -> ashlar.record.v1.RulePeriod
-	131, // 130: ashlar.record.v1.Delivery.changed:type_name -> ashlar.v1.Version
-	131, // 131: ashlar.record.v1.RulePeriod.after:type_name -> ashlar.v1.Version
-	165, // 132: ashlar.record.v1.RulePeriod.rules:type_name -> ashlar.v1.NotificationRule
-	131, // 133: ashlar.record.v1.AdvanceDelivery.cursor:type_name -> ashlar.v1.Version
-	131, // 134: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
-	131, // 135: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
-	131, // 136: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
-	166, // 137: ashlar.record.v1.ChangeLayout.changes:type_name -> ashlar.v1.NodeChange
-	167, // 138: ashlar.record.v1.SetNodeState.state:type_name -> ashlar.v1.NodeState
-	167, // 139: ashlar.record.v1.SetNodeState.if_state:type_name -> ashlar.v1.NodeState
-	62,  // 140: ashlar.record.v1.Expire.items:type_name -> ashlar.record.v1.ExpireItem
-	168, // 141: ashlar.record.v1.Expire.cursor:type_name -> ashlar.v1.LifecycleCursor
-	131, // 142: ashlar.record.v1.ExpireItem.first:type_name -> ashlar.v1.Version
-	169, // 143: ashlar.record.v1.ExpireResult.actions:type_name -> ashlar.v1.ExpiryAction
-	65,  // 144: ashlar.record.v1.AddStripes.stripes:type_name -> ashlar.record.v1.NewStripe
-	170, // 145: ashlar.record.v1.NewStripe.recipe:type_name -> ashlar.v1.Recipe
-	67,  // 146: ashlar.record.v1.PlacePieces.items:type_name -> ashlar.record.v1.PieceClaim
-	160, // 147: ashlar.record.v1.PieceClaim.ack:type_name -> ashlar.v1.Ack
-	171, // 148: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
-	171, // 149: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
-	131, // 150: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
-	131, // 151: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
-	75,  // 152: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
-	131, // 153: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
-	79,  // 154: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
-	131, // 155: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	172, // 156: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	173, // 157: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	174, // 158: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	175, // 159: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	176, // 160: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	84,  // 161: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	85,  // 162: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	81,  // 163: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	177, // 164: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	178, // 165: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	82,  // 166: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	179, // 167: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	43,  // 168: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	63,  // 169: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	83,  // 170: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	131, // 171: ashlar.record.v1.EmptyTrashResult.next_version:type_name -> ashlar.v1.Version
-	131, // 172: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
-	131, // 173: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	131, // 174: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	6,   // 175: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	131, // 176: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	180, // 177: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	131, // 178: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	89,  // 179: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	6,   // 180: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	131, // 181: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	131, // 182: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	131, // 183: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	131, // 184: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	128, // 185: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	131, // 186: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	87,  // 187: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	131, // 188: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	6,   // 189: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	131, // 190: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	131, // 191: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	88,  // 192: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	181, // 193: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	131, // 194: ashlar.record.v1.BackupPin.after:type_name -> ashlar.v1.Version
-	131, // 195: ashlar.record.v1.BackupPin.version:type_name -> ashlar.v1.Version
-	131, // 196: ashlar.record.v1.Locks.first:type_name -> ashlar.v1.Version
-	131, // 197: ashlar.record.v1.Suspect.below:type_name -> ashlar.v1.Version
-	131, // 198: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
-	182, // 199: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
-	183, // 200: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
-	184, // 201: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
-	185, // 202: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
-	131, // 203: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
-	131, // 204: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
-	94,  // 205: ashlar.record.v1.Object.replaced:type_name -> ashlar.record.v1.Replacement
-	131, // 206: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
-	93,  // 207: ashlar.record.v1.Object.lock:type_name -> ashlar.record.v1.Lock
-	92,  // 208: ashlar.record.v1.Object.imported:type_name -> ashlar.record.v1.Imported
-	186, // 209: ashlar.record.v1.Lock.mode:type_name -> ashlar.v1.LockMode
-	131, // 210: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
-	183, // 211: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
-	0,   // 212: ashlar.record.v1.Block.phase:type_name -> ashlar.record.v1.Block.Phase
-	131, // 213: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
-	102, // 214: ashlar.record.v1.Block.copies:type_name -> ashlar.record.v1.Held
-	102, // 215: ashlar.record.v1.Block.drops:type_name -> ashlar.record.v1.Held
-	98,  // 216: ashlar.record.v1.Block.levels:type_name -> ashlar.record.v1.Level
-	131, // 217: ashlar.record.v1.Block.unreferenced_at:type_name -> ashlar.v1.Version
-	99,  // 218: ashlar.record.v1.Block.stripes:type_name -> ashlar.record.v1.StripeLink
-	187, // 219: ashlar.record.v1.StripeLink.state:type_name -> ashlar.v1.StripeState
-	187, // 220: ashlar.record.v1.Stripe.state:type_name -> ashlar.v1.StripeState
-	101, // 221: ashlar.record.v1.Stripe.pieces:type_name -> ashlar.record.v1.Piece
-	131, // 222: ashlar.record.v1.Stripe.placed:type_name -> ashlar.v1.Version
-	188, // 223: ashlar.record.v1.Piece.use:type_name -> ashlar.v1.PieceUse
-	131, // 224: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
-	131, // 225: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
-	167, // 226: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
-	105, // 227: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
-	131, // 228: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
-	183, // 229: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
-	131, // 230: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
-	107, // 231: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
-	131, // 232: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
-	131, // 233: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
-	131, // 234: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
-	166, // 235: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
-	111, // 236: ashlar.record.v1.Layout.own:type_name -> ashlar.record.v1.OwnTable
-	1,   // 237: ashlar.record.v1.Sweep.state:type_name -> ashlar.record.v1.Sweep.State
-	131, // 238: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
-	131, // 239: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
-	131, // 240: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
-	131, // 241: ashlar.record.v1.Bucket.adopted:type_name -> ashlar.v1.Version
-	131, // 242: ashlar.record.v1.Bucket.created:type_name -> ashlar.v1.Version
-	114, // 243: ashlar.record.v1.Bucket.lifecycle:type_name -> ashlar.record.v1.LifecycleStart
-	189, // 244: ashlar.record.v1.Bucket.versioning:type_name -> ashlar.v1.Versioning
-	131, // 245: ashlar.record.v1.Bucket.access_changed:type_name -> ashlar.v1.Version
-	190, // 246: ashlar.record.v1.Bucket.default_retention:type_name -> ashlar.v1.DefaultRetention
-	191, // 247: ashlar.record.v1.Bucket.shows:type_name -> ashlar.v1.SnapshotRef
-	192, // 248: ashlar.record.v1.Bucket.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	131, // 249: ashlar.record.v1.LifecycleStart.version:type_name -> ashlar.v1.Version
-	168, // 250: ashlar.record.v1.LifecycleStart.cursor:type_name -> ashlar.v1.LifecycleCursor
-	131, // 251: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
-	131, // 252: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
-	131, // 253: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
-	131, // 254: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
-	171, // 255: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
-	131, // 256: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
-	131, // 257: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
-	91,  // 258: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
-	193, // 259: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
-	131, // 260: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
-	91,  // 261: ashlar.record.v1.Span.object:type_name -> ashlar.record.v1.Object
-	131, // 262: ashlar.record.v1.Span.ended:type_name -> ashlar.v1.Version
-	131, // 263: ashlar.record.v1.Span.pin:type_name -> ashlar.v1.Version
-	127, // 264: ashlar.record.v1.Timeline.horizon:type_name -> ashlar.record.v1.Moment
-	131, // 265: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
-	127, // 266: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
-	131, // 267: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
-	131, // 268: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
-	2,   // 269: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
-	131, // 270: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
-	194, // 271: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
-	131, // 272: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
-	273, // [273:273] is the sub-list for method output_type
-	273, // [273:273] is the sub-list for method input_type
-	273, // [273:273] is the sub-list for extension type_name
-	273, // [273:273] is the sub-list for extension extendee
-	0,   // [0:273] is the sub-list for field type_name
+	69,  // 87: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
+	69,  // 88: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
+	69,  // 89: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
+	68,  // 90: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
+	75,  // 91: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	6,   // 92: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
+	132, // 93: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
+	159, // 94: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
+	6,   // 95: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
+	132, // 96: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
+	160, // 97: ashlar.record.v1.CreateUpload.call:type_name -> ashlar.v1.Call
+	13,  // 98: ashlar.record.v1.Unreference.steps:type_name -> ashlar.record.v1.UnreferenceStep
+	132, // 99: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
+	107, // 100: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
+	132, // 101: ashlar.record.v1.CompleteBackup.begun:type_name -> ashlar.v1.Version
+	132, // 102: ashlar.record.v1.ReleaseBackup.if_version:type_name -> ashlar.v1.Version
+	132, // 103: ashlar.record.v1.NodeBlock.version:type_name -> ashlar.v1.Version
+	20,  // 104: ashlar.record.v1.Drop.items:type_name -> ashlar.record.v1.NodeBlock
+	23,  // 105: ashlar.record.v1.Deleted.items:type_name -> ashlar.record.v1.DeletedItem
+	20,  // 106: ashlar.record.v1.DeletedItem.order:type_name -> ashlar.record.v1.NodeBlock
+	161, // 107: ashlar.record.v1.DeletedItem.kept:type_name -> ashlar.v1.Ack
+	132, // 108: ashlar.record.v1.Reap.upto:type_name -> ashlar.v1.Version
+	20,  // 109: ashlar.record.v1.Lost.items:type_name -> ashlar.record.v1.NodeBlock
+	132, // 110: ashlar.record.v1.InventoryTaken.due:type_name -> ashlar.v1.Version
+	31,  // 111: ashlar.record.v1.Postpone.items:type_name -> ashlar.record.v1.PostponeItem
+	132, // 112: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
+	132, // 113: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
+	38,  // 114: ashlar.record.v1.EmptyTrash.items:type_name -> ashlar.record.v1.TrashItem
+	162, // 115: ashlar.record.v1.EmptyTrash.asked:type_name -> ashlar.v1.TrashEmptyRequest
+	132, // 116: ashlar.record.v1.EmptyTrash.next_version:type_name -> ashlar.v1.Version
+	132, // 117: ashlar.record.v1.TrashItem.version:type_name -> ashlar.v1.Version
+	132, // 118: ashlar.record.v1.Feed.floor:type_name -> ashlar.v1.Version
+	132, // 119: ashlar.record.v1.Feed.last:type_name -> ashlar.v1.Version
+	132, // 120: ashlar.record.v1.Feed.trimmed:type_name -> ashlar.v1.Version
+	163, // 121: ashlar.record.v1.Feed.readers:type_name -> ashlar.v1.FeedReader
+	164, // 122: ashlar.record.v1.FeedRow.event:type_name -> ashlar.v1.FeedEvent
+	45,  // 123: ashlar.record.v1.TrimPast.spans:type_name -> ashlar.record.v1.SpanItem
+	46,  // 124: ashlar.record.v1.TrimPast.released:type_name -> ashlar.record.v1.ReleasedPin
+	132, // 125: ashlar.record.v1.SpanItem.version:type_name -> ashlar.v1.Version
+	132, // 126: ashlar.record.v1.ReleasedPin.at:type_name -> ashlar.v1.Version
+	165, // 127: ashlar.record.v1.Webhook.target:type_name -> ashlar.v1.Webhook
+	132, // 128: ashlar.record.v1.Webhook.version:type_name -> ashlar.v1.Version
+	132, // 129: ashlar.record.v1.Delivery.cursor:type_name -> ashlar.v1.Version
+	49,  // 130: ashlar.record.v1.Delivery.periods:type_name -> ashlar.record.v1.RulePeriod
+	132, // 131: ashlar.record.v1.Delivery.changed:type_name -> ashlar.v1.Version
+	132, // 132: ashlar.record.v1.RulePeriod.after:type_name -> ashlar.v1.Version
+	166, // 133: ashlar.record.v1.RulePeriod.rules:type_name -> ashlar.v1.NotificationRule
+	132, // 134: ashlar.record.v1.AdvanceDelivery.cursor:type_name -> ashlar.v1.Version
+	132, // 135: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
+	132, // 136: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
+	132, // 137: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
+	167, // 138: ashlar.record.v1.ChangeLayout.changes:type_name -> ashlar.v1.NodeChange
+	168, // 139: ashlar.record.v1.SetNodeState.state:type_name -> ashlar.v1.NodeState
+	168, // 140: ashlar.record.v1.SetNodeState.if_state:type_name -> ashlar.v1.NodeState
+	62,  // 141: ashlar.record.v1.Expire.items:type_name -> ashlar.record.v1.ExpireItem
+	169, // 142: ashlar.record.v1.Expire.cursor:type_name -> ashlar.v1.LifecycleCursor
+	132, // 143: ashlar.record.v1.ExpireItem.first:type_name -> ashlar.v1.Version
+	170, // 144: ashlar.record.v1.ExpireResult.actions:type_name -> ashlar.v1.ExpiryAction
+	65,  // 145: ashlar.record.v1.AddStripes.stripes:type_name -> ashlar.record.v1.NewStripe
+	171, // 146: ashlar.record.v1.NewStripe.recipe:type_name -> ashlar.v1.Recipe
+	67,  // 147: ashlar.record.v1.PlacePieces.items:type_name -> ashlar.record.v1.PieceClaim
+	161, // 148: ashlar.record.v1.PieceClaim.ack:type_name -> ashlar.v1.Ack
+	172, // 149: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
+	172, // 150: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
+	132, // 151: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
+	132, // 152: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
+	76,  // 153: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
+	132, // 154: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
+	80,  // 155: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
+	132, // 156: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	173, // 157: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	174, // 158: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	175, // 159: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	176, // 160: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	177, // 161: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	85,  // 162: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	86,  // 163: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	82,  // 164: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	178, // 165: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	179, // 166: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	83,  // 167: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	180, // 168: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	43,  // 169: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	63,  // 170: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	84,  // 171: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	132, // 172: ashlar.record.v1.EmptyTrashResult.next_version:type_name -> ashlar.v1.Version
+	132, // 173: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
+	132, // 174: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	132, // 175: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	6,   // 176: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	132, // 177: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	181, // 178: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	132, // 179: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	90,  // 180: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	6,   // 181: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	132, // 182: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	132, // 183: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	132, // 184: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	132, // 185: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	129, // 186: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	132, // 187: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	88,  // 188: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	132, // 189: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	6,   // 190: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	132, // 191: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	132, // 192: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	89,  // 193: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	182, // 194: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	132, // 195: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	132, // 196: ashlar.record.v1.BackupPin.after:type_name -> ashlar.v1.Version
+	132, // 197: ashlar.record.v1.BackupPin.version:type_name -> ashlar.v1.Version
+	132, // 198: ashlar.record.v1.Locks.first:type_name -> ashlar.v1.Version
+	132, // 199: ashlar.record.v1.Suspect.below:type_name -> ashlar.v1.Version
+	132, // 200: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
+	183, // 201: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
+	184, // 202: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
+	185, // 203: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
+	186, // 204: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
+	132, // 205: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
+	132, // 206: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
+	95,  // 207: ashlar.record.v1.Object.replaced:type_name -> ashlar.record.v1.Replacement
+	132, // 208: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
+	94,  // 209: ashlar.record.v1.Object.lock:type_name -> ashlar.record.v1.Lock
+	93,  // 210: ashlar.record.v1.Object.imported:type_name -> ashlar.record.v1.Imported
+	187, // 211: ashlar.record.v1.Lock.mode:type_name -> ashlar.v1.LockMode
+	132, // 212: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
+	184, // 213: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
+	0,   // 214: ashlar.record.v1.Block.phase:type_name -> ashlar.record.v1.Block.Phase
+	132, // 215: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
+	103, // 216: ashlar.record.v1.Block.copies:type_name -> ashlar.record.v1.Held
+	103, // 217: ashlar.record.v1.Block.drops:type_name -> ashlar.record.v1.Held
+	99,  // 218: ashlar.record.v1.Block.levels:type_name -> ashlar.record.v1.Level
+	132, // 219: ashlar.record.v1.Block.unreferenced_at:type_name -> ashlar.v1.Version
+	100, // 220: ashlar.record.v1.Block.stripes:type_name -> ashlar.record.v1.StripeLink
+	188, // 221: ashlar.record.v1.StripeLink.state:type_name -> ashlar.v1.StripeState
+	188, // 222: ashlar.record.v1.Stripe.state:type_name -> ashlar.v1.StripeState
+	102, // 223: ashlar.record.v1.Stripe.pieces:type_name -> ashlar.record.v1.Piece
+	132, // 224: ashlar.record.v1.Stripe.placed:type_name -> ashlar.v1.Version
+	189, // 225: ashlar.record.v1.Piece.use:type_name -> ashlar.v1.PieceUse
+	132, // 226: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
+	132, // 227: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
+	168, // 228: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
+	106, // 229: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
+	132, // 230: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
+	184, // 231: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
+	132, // 232: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
+	108, // 233: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
+	132, // 234: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
+	132, // 235: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
+	132, // 236: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
+	167, // 237: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
+	112, // 238: ashlar.record.v1.Layout.own:type_name -> ashlar.record.v1.OwnTable
+	1,   // 239: ashlar.record.v1.Sweep.state:type_name -> ashlar.record.v1.Sweep.State
+	132, // 240: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
+	132, // 241: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
+	132, // 242: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
+	132, // 243: ashlar.record.v1.Bucket.adopted:type_name -> ashlar.v1.Version
+	132, // 244: ashlar.record.v1.Bucket.created:type_name -> ashlar.v1.Version
+	115, // 245: ashlar.record.v1.Bucket.lifecycle:type_name -> ashlar.record.v1.LifecycleStart
+	190, // 246: ashlar.record.v1.Bucket.versioning:type_name -> ashlar.v1.Versioning
+	132, // 247: ashlar.record.v1.Bucket.access_changed:type_name -> ashlar.v1.Version
+	191, // 248: ashlar.record.v1.Bucket.default_retention:type_name -> ashlar.v1.DefaultRetention
+	192, // 249: ashlar.record.v1.Bucket.shows:type_name -> ashlar.v1.SnapshotRef
+	193, // 250: ashlar.record.v1.Bucket.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	132, // 251: ashlar.record.v1.LifecycleStart.version:type_name -> ashlar.v1.Version
+	169, // 252: ashlar.record.v1.LifecycleStart.cursor:type_name -> ashlar.v1.LifecycleCursor
+	132, // 253: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
+	132, // 254: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
+	132, // 255: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
+	132, // 256: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
+	172, // 257: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
+	132, // 258: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
+	132, // 259: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
+	92,  // 260: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
+	194, // 261: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
+	132, // 262: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
+	92,  // 263: ashlar.record.v1.Span.object:type_name -> ashlar.record.v1.Object
+	132, // 264: ashlar.record.v1.Span.ended:type_name -> ashlar.v1.Version
+	132, // 265: ashlar.record.v1.Span.pin:type_name -> ashlar.v1.Version
+	128, // 266: ashlar.record.v1.Timeline.horizon:type_name -> ashlar.record.v1.Moment
+	132, // 267: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
+	128, // 268: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
+	132, // 269: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
+	132, // 270: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
+	2,   // 271: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
+	132, // 272: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
+	195, // 273: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
+	132, // 274: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
+	275, // [275:275] is the sub-list for method output_type
+	275, // [275:275] is the sub-list for method input_type
+	275, // [275:275] is the sub-list for extension type_name
+	275, // [275:275] is the sub-list for extension extendee
+	0,   // [0:275] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -13257,9 +13345,10 @@ func file_record_proto_init() {
 		(*Command_SealStripes)(nil),
 		(*Command_EndStripes)(nil),
 		(*Command_DissolveStripes)(nil),
+		(*Command_LeaveOver)(nil),
 	}
-	file_record_proto_msgTypes[71].OneofWrappers = []any{}
-	file_record_proto_msgTypes[77].OneofWrappers = []any{
+	file_record_proto_msgTypes[72].OneofWrappers = []any{}
+	file_record_proto_msgTypes[78].OneofWrappers = []any{
 		(*Result_Commit)(nil),
 		(*Result_Delete)(nil),
 		(*Result_CreateUpload)(nil),
@@ -13282,7 +13371,7 @@ func file_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_proto_rawDesc), len(file_record_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   128,
+			NumMessages:   129,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,138 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// MaxStripeBatch is the most stripes that one command may name.
+const MaxStripeBatch = 32
+
+// rowsOfStripeItem is the number of rows that a command usually touches for one stripe and its blocks.
+const rowsOfStripeItem = 100
+
+func validateStripeBatch(stripes int) error {
+	if stripes < 1 || stripes > MaxStripeBatch {
+		return protocol.Errorf(protocol.InvalidArgument, "a command names 1 to %d stripes, not %d", MaxStripeBatch, stripes)
+	}
+	return nil
+}
+
+func validateAddStripes(q *record.AddStripes) error {
+	for _, s := range q.Stripes {
+		if err := validateNewStripe(s); err != nil {
+			return err
+		}
+	}
+	return validateStripeBatch(len(q.Stripes))
+}
+
+func validateNewStripe(s *record.NewStripe) error {
+	code, pieces := protocol.Code(s.GetRecipe().GetCode()), s.GetRecipe().GetPieces()
+	if err := code.Check(); err != nil {
+		return err
+	}
+	if s.Recipe.Stripe == 0 || s.Partition >= protocol.Partitions || s.Surveyor == 0 || len(pieces) != code.Pieces() {
+		return protocol.Errorf(protocol.InvalidArgument, "a stripe of the code %s has an id, a partition, a surveyor and %d blocks", code, code.Pieces())
+	}
+	for i, piece := range pieces {
+		if len(piece.GetHash()) != protocol.HashSize || protocol.Hash(piece.Hash).IsZero() ||
+			slices.ContainsFunc(pieces[:i], func(other *pb.RecipePiece) bool { return bytes.Equal(other.Hash, piece.Hash) }) {
+			return protocol.Errorf(protocol.InvalidArgument, "block %d of a stripe has no hash of its own", i)
+		}
+		described := len(piece.Form) == protocol.FormSize
+		if i >= code.Data() {
+			described = len(piece.Form) == 0 && piece.StoredSize > 0 && piece.StoredSize <= protocol.MaxStoredSize
+		}
+		if !described || piece.Size == 0 || piece.Size > protocol.MaxBlockSize {
+			return protocol.Errorf(protocol.InvalidArgument, "block %d of a stripe needs a size, and a form if it is data or a stored size if it is parity", i)
+		}
+	}
+	return nil
+}
+
+// addStripes begins stripes from the answers to surveys (stripes.md, StripeHolds). A stripe keeps its blocks live.
+// Its parity gets records without copies, whose floor is the one that it had without a record.
+func (a *applier) addStripes(q *record.AddStripes) *record.Result {
+	var e effect
+	for _, s := range q.Stripes {
+		e.countItem(a.addStripe(s))
+	}
+	return a.finishBatch(e, e.applied > 0)
+}
+
+func (a *applier) addStripe(q *record.NewStripe) bool {
+	d, code := a.openStripe(q.Recipe.Stripe), protocol.Code(q.Recipe.Code)
+	if _, known := findCode(a.cluster, uint32(code)); d.row != nil || !known {
+		return false
+	}
+	d.row = &record.Stripe{Code: uint32(code), Partition: q.Partition, Surveyor: q.Surveyor}
+	for _, piece := range q.Recipe.Pieces {
+		d.row.Pieces = append(d.row.Pieces, &record.Piece{Hash: piece.Hash, Form: piece.Form, Size: piece.Size})
+	}
+	blocks := a.openBlocksOf(d.row)
+	for i, piece := range q.Recipe.Pieces {
+		b := blocks[i].row
+		switch {
+		case i < code.Data() && !CanJoinStripe(b, code), i >= code.Data() && b.Phase != record.Block_NONE:
+			return false
+		case i >= code.Data():
+			b.Phase, b.Floor, b.PlainSize, b.StoredSize = record.Block_LIVE, VersionToPB(a.newRowFloor()), piece.Size, piece.StoredSize
+		}
+		b.Stripes = append(b.Stripes, &record.StripeLink{Stripe: d.id, Code: uint32(code), Partition: q.Partition, Position: uint32(i)})
+	}
+	return a.tryStoreStripe(&d, blocks)
+}
+
+// openBlocksOf reads the records of all blocks of a stripe.
+func (a *applier) openBlocksOf(s *record.Stripe) []draft {
+	blocks := make([]draft, len(s.Pieces))
+	for i, piece := range s.Pieces {
+		blocks[i] = a.openDraft(piece.Hash)
+	}
+	return blocks
+}
+
+// rowsOfFreshWork is the most rows of new work that a change of its stripes gives a block: for copies, a move, a code
+// and its condemnation, the last two with a due time.
+const rowsOfFreshWork = 6
+
+// tryStoreStripe stores a stripe and changed records of its blocks. If the entry has no room for all, it changes
+// nothing and returns false. The room is bounded beforehand, because the blocks' marks depend on the stored stripe.
+func (a *applier) tryStoreStripe(d *stripeDraft, blocks []draft) (fits bool) {
+	rows, nodes := rowsOfStripe, 2*protocol.MaxPieces
+	for i := range blocks {
+		b := &blocks[i]
+		rows += 1 + 2*len(b.before.works) + rowsOfFreshWork
+		nodes += len(b.row.Copies)
+		if slices.ContainsFunc(b.row.Stripes, func(l *record.StripeLink) bool { return l.Stripe != d.id }) {
+			rows += rowsOfStripe
+		}
+	}
+	if a.err != nil || !a.hasRoom(rows+a.boundNodeRows(nodes)) {
+		return false
+	}
+	a.storeStripe(d)
+	for i := range blocks {
+		a.storeDraft(&blocks[i], a.diffFootprint(&blocks[i], a.refreshFootprint(&blocks[i])))
+	}
+	return true
+}
+
+func validateLeaveOver(q *record.LeaveOver) error { return validateHashes(q.Hashes, 1) }
+
+// leaveOver gives blocks that have found no partners as many copies as their code is worth. They go on waiting.
+func (a *applier) leaveOver(q *record.LeaveOver) *record.Result {
+	var e effect
+	for i := range len(q.Hashes) / protocol.HashSize {
+		d := a.openDraft(hashAt(q.Hashes, i))
+		applies := awaitedCode(d.row) != 0 && !d.row.LeftOver
+		d.row.LeftOver = true
+		e.countItem(applies && a.tryStoreDraft(&d))
+	}
+	return a.finishBatch(e, e.applied > 0)
+}

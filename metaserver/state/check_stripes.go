@@ -1,0 +1,116 @@
+package state
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// checkCodes checks that the cluster knows each code once, and every code that a bucket or a reference asks for.
+func checkCodes(w *world) error {
+	last := uint32(0)
+	for _, use := range w.cluster.Codes {
+		code := protocol.Code(use.Code)
+		if code.Check() != nil || use.Code <= last || w.cluster.AskedRedundancies>>copiesLike(code)&1 == 0 {
+			return brokenInvariant("codes", "the cluster has the code %s after %s, or no table for its left-over blocks", code, protocol.Code(last))
+		}
+		last = use.Code
+	}
+	for _, b := range w.buckets {
+		if _, known := findCode(w.cluster, b.row.Code); !known && b.row.Code != 0 {
+			return brokenInvariant("codes", "bucket %s asks for the code %s, of which nothing is known", b.key, protocol.Code(b.row.Code))
+		}
+	}
+	for _, b := range w.blocks {
+		for _, l := range b.row.Levels {
+			if _, known := findCode(w.cluster, l.Redundancy); !known && l.Redundancy > protocol.MaxRedundancy {
+				return brokenInvariant("codes", "block %x asks for the code %s, of which nothing is known", b.key, protocol.Code(l.Redundancy))
+			}
+		}
+	}
+	return nil
+}
+
+// checkStripes checks that the rows of stripes and the links of blocks say the same, and nothing else.
+func checkStripes(w *world) error {
+	links := 0
+	for _, b := range w.blocks {
+		if links += len(b.row.Stripes); len(b.row.Stripes) > maxLinks || IsParity(b.row) && len(b.row.Stripes) > 1 {
+			return brokenInvariant("stripes", "block %x is in %d stripes", b.key, len(b.row.Stripes))
+		}
+	}
+	for _, s := range w.stripes {
+		id := binary.BigEndian.Uint64(s.key)
+		if err := checkStripe(w, id, s.row); err != nil {
+			return brokenInvariant("stripes", "stripe %016x %v", id, err)
+		}
+		links -= len(s.row.Pieces)
+	}
+	if links != 0 {
+		return brokenInvariant("stripes", "%d links of blocks lead to no piece", links)
+	}
+	return nil
+}
+
+func checkStripe(w *world, id uint64, s *record.Stripe) error {
+	_, known := findCode(w.cluster, s.Code)
+	_, named := pb.StripeState_name[int32(s.State)]
+	nodes := pieceNodes(s)
+	slices.Sort(nodes)
+	switch {
+	case !known || !named || len(s.Pieces) != protocol.Code(s.Code).Pieces() || s.Partition >= protocol.Partitions:
+		return fmt.Errorf("has the code %s, %d blocks, state %d and partition %d", protocol.Code(s.Code), len(s.Pieces), s.State, s.Partition)
+	case (s.Surveyor != 0) != (s.State == pb.StripeState_STRIPE_STATE_FORMING):
+		return fmt.Errorf("is in state %s with the surveyor %d", s.State, s.Surveyor)
+	case !isAscending(nodes):
+		return fmt.Errorf("has two pieces on one of the nodes %v", nodes)
+	}
+	for at, piece := range s.Pieces {
+		b, _ := findRow(w.blocks, piece.Hash)
+		if err := checkPiece(id, s, at, b); err != nil {
+			return fmt.Errorf("has block %x, %w", piece.Hash, err)
+		}
+	}
+	return nil
+}
+
+// checkPiece checks that a piece is a counted copy of a live block, at a version that the copy has had.
+func checkPiece(id uint64, s *record.Stripe, at int, b *record.Block) error {
+	i := slices.IndexFunc(b.GetStripes(), func(l *record.StripeLink) bool { return l.Stripe == id })
+	if i < 0 || b.Phase != record.Block_LIVE {
+		return fmt.Errorf("which is %s, or not linked to it", phaseName(b.GetPhase()))
+	}
+	l, piece := b.Stripes[i], s.Pieces[at]
+	held, counted := findHeld(b.Copies, piece.Node)
+	switch {
+	case l.Code != s.Code || l.State != s.State || l.Partition != s.Partition || l.Position != uint32(at) || l.Node != piece.Node:
+		return fmt.Errorf("whose link says %v", l)
+	case piece.Use != useOf(b, i) || (len(piece.Form) == 0) != isParityLink(l):
+		return fmt.Errorf("with the form %x and the use %s, where its record says %s", piece.Form, piece.Use, useOf(b, i))
+	case piece.Node != 0 && (!counted || HeldVersion(b.Copies[held]).Less(PieceVersion(piece))):
+		return fmt.Errorf("whose piece on node %d at %s is no counted copy", piece.Node, PieceVersion(piece))
+	}
+	return nil
+}
+
+// checkStripeCounts checks that each node's counts of stripes equal a recount.
+func checkStripeCounts(w *world) error {
+	counts := make([]record.Node, len(w.nodes))
+	for _, s := range w.stripes {
+		if f := stripeFootprintOf(s.row); f.protects() {
+			for _, node := range f.nodes {
+				f.countOn(&counts[node-1], 1)
+			}
+		}
+	}
+	for i, n := range w.nodes {
+		if !slices.Equal(n.row.StripesByStrength, counts[i].StripesByStrength) {
+			return brokenInvariant("critical", "node %d counts %d stripes by strength, recounted %d", i+1, n.row.StripesByStrength, counts[i].StripesByStrength)
+		}
+	}
+	return nil
+}

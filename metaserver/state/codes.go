@@ -1,0 +1,170 @@
+package state
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// A reference asks for a number of copies or for a code. Rows have both as a redundancy, because every
+// code is above every number of copies.
+
+// Defaults of the settings for codes, in milliseconds.
+const (
+	DefaultCodeAfterMs    = 24 * 3600 * 1000
+	DefaultRecodeWithinMs = 30 * 24 * 3600 * 1000
+)
+
+// CodeAfterMs returns how long a block waits before it joins a stripe.
+func CodeAfterMs(c *record.Cluster) uint64 {
+	return cmp.Or(c.GetSettings().GetCodeAfterMs(), DefaultCodeAfterMs)
+}
+
+// RecodeWithinMs returns how long a stripe with few spent blocks stays.
+func RecodeWithinMs(c *record.Cluster) uint64 {
+	return cmp.Or(c.GetSettings().GetRecodeWithinMs(), DefaultRecodeWithinMs)
+}
+
+// SplitRedundancy returns what the redundancy of a row asks for. At least one of the two is 0.
+func SplitRedundancy(redundancy uint32) (copies uint32, code protocol.Code) {
+	if redundancy > protocol.MaxRedundancy {
+		return 0, protocol.Code(redundancy)
+	}
+	return redundancy, 0
+}
+
+// askedByBucket returns the redundancy that new references from a bucket ask for.
+func askedByBucket(row *record.Bucket) uint32 { return cmp.Or(row.Code, row.Redundancy) }
+
+// copiesLike returns the number of copies that survives as much as a code.
+func copiesLike(code protocol.Code) uint32 { return uint32(code.Parity()) + 1 }
+
+// askedCode returns the strongest code that references to a block ask for, and how many ask for any code.
+// The highest m wins, then the lowest k.
+func askedCode(b *record.Block) (best protocol.Code, refs uint64) {
+	for _, l := range b.GetLevels() {
+		if _, code := SplitRedundancy(l.Redundancy); code != 0 {
+			if refs += l.Refs; code.Parity() > best.Parity() {
+				best = code // the levels are sorted by k
+			}
+		}
+	}
+	return best, refs
+}
+
+// BlockCode returns the code that a block should have. It is 0 unless objects use the block, and all ask for a code.
+func BlockCode(b *record.Block) protocol.Code {
+	if code, refs := askedCode(b); refs == b.GetRefs() {
+		return code
+	}
+	return 0
+}
+
+// copiesForCode returns how many copies the references to a code ask for. clusters is the cluster's redundancy.
+// A block that cannot be coded must survive as much as its neighbours in the object do.
+func copiesForCode(b *record.Block, clusters uint32) uint32 {
+	switch code := BlockCode(b); {
+	case isSealedIn(b):
+		return 0
+	case code != 0 && (b.LeftOver || !hasCodableSize(b)):
+		return max(clusters, copiesLike(code))
+	}
+	return clusters
+}
+
+func hasCodableSize(b *record.Block) bool {
+	return b.StoredSize >= protocol.MinCodedSize && b.StoredSize <= protocol.MaxCodedSize
+}
+
+// CodeLane returns the lane of ClassCode for a block of a size that can be coded. Each doubling of the size has
+// eight lanes, so the sizes in one differ by at most an eighth.
+func CodeLane(code protocol.Code, storedSize uint32) uint32 {
+	size := max(storedSize, protocol.MinCodedSize)
+	length := bits.Len32(size)
+	return uint32(code)<<8 | uint32(length-bits.Len32(protocol.MinCodedSize))<<3 | size>>(length-4)&7
+}
+
+// SplitCodeLane returns the code of a lane, and its class of sizes. Larger blocks have higher classes.
+func SplitCodeLane(lane uint32) (code protocol.Code, sizeClass uint32) {
+	return protocol.Code(lane >> 8), lane & 0xff
+}
+
+// CheckCode returns an error if the nodes are not enough for a code, or if its stripes would not survive the loss
+// of one of several zones.
+func (p *Placing) CheckCode(code protocol.Code, acceptZoneLoss bool) error {
+	zones := placeableZones(sitesOf(p.Nodes))
+	switch {
+	case len(zones) < code.Pieces():
+		return protocol.Errorf(protocol.PreconditionFailed, "the code %s needs %d nodes, and the layout has %d; add nodes, or choose a smaller code", code, code.Pieces(), len(zones))
+	case !acceptZoneLoss && countDistinct(zones) > 1 && !p.SurvivesZone(code):
+		return protocol.Errorf(protocol.PreconditionFailed, "the code %s would not survive the loss of a zone, because some zone would hold more than %d of its %d pieces; choose another code, or add --accept-zone-loss",
+			code, code.Parity(), code.Pieces())
+	}
+	return nil
+}
+
+// SurvivesZone reports whether the nodes can hold the pieces of a stripe with at most m in each zone.
+func (p *Placing) SurvivesZone(code protocol.Code) bool {
+	zones, room := placeableZones(sitesOf(p.Nodes)), 0
+	for i, zone := range zones {
+		if countEqual(zones[:i], zone) < code.Parity() {
+			room++
+		}
+	}
+	return room >= code.Pieces()
+}
+
+func countEqual(zones []string, zone string) (count int) {
+	for _, other := range zones {
+		if other == zone {
+			count++
+		}
+	}
+	return count
+}
+
+func findCode(c *record.Cluster, code uint32) (at int, found bool) {
+	return slices.BinarySearchFunc(c.GetCodes(), code, func(u *pb.CodeUse, code uint32) int { return cmp.Compare(u.Code, code) })
+}
+
+func validateBucketCode(q *record.PutBucket) error {
+	switch {
+	case q.Code == 0:
+		return nil
+	case q.Redundancy != 0:
+		return protocol.Errorf(protocol.InvalidArgument, "a bucket has a number of copies or a code, not both")
+	case q.Bucket == protocol.BackupBucket:
+		return protocol.Errorf(protocol.InvalidArgument, "backups of the metadata keep their copies, because they are read when no stripe is known")
+	}
+	return protocol.Code(q.Code).Check()
+}
+
+// guardCode refuses a bucket's new code if it does not fit the cluster. The code that it has may stay.
+func (a *applier) guardCode(row *record.Bucket, q *record.PutBucket) error {
+	if q.Code == 0 || q.Code == row.Code {
+		return nil
+	}
+	if _, known := findCode(a.cluster, q.Code); !known && len(a.cluster.Codes) >= protocol.MaxCodes {
+		return protocol.Errorf(protocol.LimitExceeded, "buckets have asked for %d different codes, which is the limit; choose one of them, such as %s", protocol.MaxCodes, protocol.Code(a.cluster.Codes[0].Code))
+	}
+	return a.placing().CheckCode(protocol.Code(q.Code), q.AcceptZoneLoss)
+}
+
+// addCode makes a bucket's code known to the cluster, with the tables for its stripes and for its left-over blocks.
+func (a *applier) addCode(q *record.PutBucket) {
+	if q.Code == 0 {
+		return
+	}
+	at, known := findCode(a.cluster, q.Code)
+	if !known {
+		a.addOwnTable(copiesLike(protocol.Code(q.Code)))
+		a.cluster.Codes = slices.Insert(a.cluster.Codes, at, &pb.CodeUse{Code: q.Code})
+		a.insertOwnTable(q.Code)
+	}
+	use := a.cluster.Codes[at]
+	use.AcceptsZoneLoss = use.AcceptsZoneLoss || q.AcceptZoneLoss
+}

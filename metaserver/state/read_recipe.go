@@ -1,0 +1,92 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// ReadRecipe tells a blockserver where a block is, and how to compute it. The answer about a block without a record
+// has only the version.
+func ReadRecipe(r Reader, q *pb.RecipeRequest) (*pb.RecipeAnswer, error) {
+	h, err := protocol.HashFromBytes(q.Hash)
+	if err != nil {
+		return nil, err
+	}
+	c, err := ClusterRow(r)
+	if err != nil {
+		return nil, err
+	}
+	b, _, err := BlockRow(r, h)
+	if err != nil {
+		return nil, err
+	}
+	book := &sourceBook{r: r, cluster: c}
+	ans := &pb.RecipeAnswer{Version: VersionToPB(PresentVersion(c)), PlainSize: b.GetPlainSize(), Sources: book.sourcesOf(b, 0)}
+	best := 0
+	for _, l := range b.GetStripes() {
+		s, err := readLinked(r, l)
+		if err != nil {
+			return nil, err
+		}
+		at := len(ans.Recipes)
+		if strength := protocol.Code(s.Code).Strength(len(pieceNodes(s))); strength > best {
+			at, best = 0, strength
+		}
+		ans.Recipes = slices.Insert(ans.Recipes, at, book.recipeOf(l.Stripe, s))
+	}
+	return ans, book.err
+}
+
+// RecipeOf returns the recipe of a stripe, with the addresses of all members that have a counted copy of each block.
+// nodes are those of Nodes.
+func RecipeOf(r Reader, c *record.Cluster, nodes []*record.Node, id uint64, s *record.Stripe) (*pb.Recipe, error) {
+	book := &sourceBook{r: r, cluster: c, nodes: nodes}
+	recipe := book.recipeOf(id, s)
+	return recipe, book.err
+}
+
+// sourceBook finds the addresses of copies. Without nodes it reads the rows of the few that it needs.
+type sourceBook struct {
+	r       Reader
+	cluster *record.Cluster
+	nodes   []*record.Node
+	err     error
+}
+
+func (k *sourceBook) recipeOf(id uint64, s *record.Stripe) *pb.Recipe {
+	recipe := &pb.Recipe{Stripe: id, Code: s.Code}
+	for _, piece := range s.Pieces {
+		b := &record.Block{}
+		_, err := load(k.r, keyBlock(piece.Hash), b)
+		k.err = cmp.Or(k.err, err)
+		recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: piece.Hash, Form: piece.Form, Size: piece.Size, Sources: k.sourcesOf(b, piece.Node)})
+	}
+	return recipe
+}
+
+// sourcesOf lists the addresses of a block's counted copies: that on the node first, then the trusted ones, then the rest.
+func (k *sourceBook) sourcesOf(b *record.Block, first uint32) (sources []string) {
+	ids := slices.Concat([]uint32{first}, trustedNodes(k.cluster, b), heldNodes(b.GetCopies()))
+	for i, id := range ids {
+		if id == 0 || slices.Contains(ids[:i], id) || len(sources) == protocol.MaxSources {
+			continue
+		}
+		if n := k.node(id); IsMember(n) {
+			sources = append(sources, n.Address)
+		}
+	}
+	return sources
+}
+
+func (k *sourceBook) node(id uint32) *record.Node {
+	if k.nodes != nil {
+		return findNode(k.nodes, id)
+	}
+	n, err := FindNode(k.r, protocol.NodeID(id))
+	k.err = cmp.Or(k.err, err)
+	return n
+}

@@ -1,0 +1,139 @@
+package state
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// StripeRow returns the row of a stripe; nil and false if it has none.
+func StripeRow(r Reader, id uint64) (*record.Stripe, bool, error) {
+	s := &record.Stripe{}
+	ok, err := load(r, keyStripe(id), s)
+	if err != nil || !ok {
+		return nil, false, err
+	}
+	return s, true, nil
+}
+
+// readLinked returns the stripe of a link, which has a piece at the link's position.
+func readLinked(r Reader, l *record.StripeLink) (*record.Stripe, error) {
+	s, _, err := StripeRow(r, l.Stripe)
+	if err == nil && uint64(l.Position) >= uint64(len(s.GetPieces())) {
+		return nil, missingStripeError(l.Stripe)
+	}
+	return s, err
+}
+
+func missingStripeError(id uint64) error {
+	return protocol.Errorf(protocol.Corrupt, "a block is in stripe %016x, whose row is missing or damaged", id)
+}
+
+// ScanStripes passes up to limit stripes with ids above after to fn, in the order of their ids, until fn returns false.
+func ScanStripes(r Reader, after uint64, limit int, fn func(id uint64, s *record.Stripe) bool) error {
+	if limit <= 0 {
+		return nil
+	}
+	seen := 0
+	return scanRowsBetween(r, append(keyStripe(after), 0), prefixEnd([]byte{tableStripes}), func(key []byte, s *record.Stripe) bool {
+		seen++
+		return fn(binary.BigEndian.Uint64(key[1:]), s) && seen < limit
+	})
+}
+
+// PositionOf returns the place of a block among the pieces of a stripe, or -1.
+func PositionOf(s *record.Stripe, hash []byte) int {
+	return slices.IndexFunc(s.GetPieces(), func(piece *record.Piece) bool { return bytes.Equal(piece.Hash, hash) })
+}
+
+// listStripeWork lists the rows of the schedule index for the stripes of a block.
+func listStripeWork(r Reader, b *record.Block) (out []DueWork, err error) {
+	for _, l := range b.Stripes {
+		s, err := readLinked(r, l)
+		if err != nil {
+			return nil, err
+		}
+		if out, err = appendFoundWork(out, r, StripeWorkHash(l.Stripe), stripeFootprintOf(s).works); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// standInsOf returns up to m nodes that can compute a block: nodes of other pieces of its strongest stripe. So one
+// of a block's nodes answers while any m are down. There are none if the other pieces are too few.
+func standInsOf(r Reader, c *record.Cluster, b *record.Block) (nodes []uint32, err error) {
+	best := 0
+	for _, l := range b.Stripes {
+		s, err := readLinked(r, l)
+		if err != nil {
+			return nil, err
+		}
+		// Each block begins with the piece after its own, which spreads the reads.
+		others := slices.Concat(s.Pieces[l.Position+1:], s.Pieces[:l.Position])
+		others = slices.DeleteFunc(others, func(piece *record.Piece) bool { return piece.Node == 0 || isRemoved(c, piece.Node) })
+		code := protocol.Code(s.Code)
+		if strength := code.Strength(len(others)); strength > best {
+			best, nodes = strength, chooseStandIns(c, b, others, code.Parity())
+		}
+	}
+	return nodes, nil
+}
+
+// chooseStandIns leaves out nodes with a copy of the block, and takes those that are away last.
+func chooseStandIns(c *record.Cluster, b *record.Block, others []*record.Piece, count int) []uint32 {
+	var present, away []uint32
+	for _, piece := range others {
+		switch _, holds := findHeld(b.Copies, piece.Node); {
+		case holds:
+		case slices.Contains(c.Away, piece.Node):
+			away = append(away, piece.Node)
+		default:
+			present = append(present, piece.Node)
+		}
+	}
+	nodes := slices.Concat(present, away)
+	return nodes[:min(len(nodes), count)]
+}
+
+// fillStripes adds to the description of a block what follows from its stripes. If p is nil, it leaves out where
+// their pieces belong.
+func fillStripes(ans *pb.BlockInfoAnswer, r Reader, c *record.Cluster, p *Placing, b *record.Block) error {
+	ans.Code = uint32(BlockCode(b))
+	for _, l := range b.Stripes {
+		s, err := readLinked(r, l)
+		if err != nil {
+			return err
+		}
+		info := &pb.StripeInfo{Stripe: l.Stripe, Code: s.Code, State: s.State, Partition: s.Partition, Position: l.Position, Pieces: pieceInfos(c, s)}
+		if p != nil {
+			info.Wanted, info.Whole = p.WantedForStripe(protocol.Code(s.Code), s.Partition), p.IsWhole(c, s)
+		}
+		if slices.Contains(info.Wanted, l.Node) && !slices.Contains(ans.Wanted, l.Node) {
+			ans.Wanted = append(ans.Wanted, l.Node)
+		}
+		ans.Stripes, ans.Redundancy = append(ans.Stripes, info), max(ans.Redundancy, 1)
+	}
+	strength, err := Strength(r, c, b)
+	if err != nil {
+		return err
+	}
+	ans.Strength = uint32(strength)
+	ans.StandIns, err = standInsOf(r, c, b)
+	return err
+}
+
+func pieceInfos(c *record.Cluster, s *record.Stripe) []*pb.PieceInfo {
+	infos := make([]*pb.PieceInfo, len(s.Pieces))
+	for i, piece := range s.Pieces {
+		infos[i] = &pb.PieceInfo{Hash: piece.Hash, Form: piece.Form, Size: piece.Size, Use: piece.Use}
+		if piece.Node != 0 {
+			infos[i].Copy = &pb.BlockCopy{Node: piece.Node, Version: VersionToPB(PieceVersion(piece)), Trusted: IsTrustedPiece(c, piece)}
+		}
+	}
+	return infos
+}

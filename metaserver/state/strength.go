@@ -1,0 +1,139 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// A block's strength is how many nodes must be lost before the block is. It is the number of its trusted copies. In
+// a sealed or ending stripe with p trusted pieces, it is p-k+1 if that is more.
+
+// PieceVersion returns the version of the last claim that has named the piece's form.
+func PieceVersion(piece *record.Piece) protocol.Version {
+	return protocol.Version{Generation: piece.Generation, Counter: piece.Counter}
+}
+
+// IsTrustedPiece reports whether a piece is on a member, and not suspect.
+func IsTrustedPiece(c *record.Cluster, piece *record.Piece) bool {
+	return piece.Node != 0 && !isSuspect(c, piece.Node, PieceVersion(piece))
+}
+
+// CountTrustedPieces counts the trusted pieces of a stripe.
+func CountTrustedPieces(c *record.Cluster, s *record.Stripe) int {
+	return countPieces(s, func(piece *record.Piece) bool { return IsTrustedPiece(c, piece) })
+}
+
+// countPieces counts the pieces that have a node, and for which counts returns true.
+func countPieces(s *record.Stripe, counts func(*record.Piece) bool) (n int) {
+	for _, piece := range s.Pieces {
+		if piece.Node != 0 && counts(piece) {
+			n++
+		}
+	}
+	return n
+}
+
+// trustedNodes returns the nodes with a trusted copy of a block.
+func trustedNodes(c *record.Cluster, b *record.Block) []uint32 {
+	nodes := make([]uint32, 0, protocol.MaxRedundancy)
+	for _, held := range b.GetCopies() {
+		if !isSuspect(c, held.Node, HeldVersion(held)) {
+			nodes = append(nodes, held.Node)
+		}
+	}
+	return nodes
+}
+
+// Strength returns the strength of a block. b may be nil.
+func Strength(r Reader, c *record.Cluster, b *record.Block) (int, error) {
+	strength, err := strengthByStripes(r, c, b, 0)
+	return max(strength, len(trustedNodes(c, b))), err
+}
+
+// strengthByStripes returns the strength that a block has by its stripes, without the pieces on one node.
+func strengthByStripes(r Reader, c *record.Cluster, b *record.Block, without uint32) (strength int, err error) {
+	for _, l := range b.GetStripes() {
+		if isForming(l) {
+			continue
+		}
+		s, err := readLinked(r, l)
+		if err != nil {
+			return 0, err
+		}
+		trusted := countPieces(s, func(piece *record.Piece) bool { return piece.Node != without && IsTrustedPiece(c, piece) })
+		strength = max(strength, protocol.Code(s.Code).Strength(trusted))
+	}
+	return strength, nil
+}
+
+// hasQuorumByStripe reports whether a stripe gives the block the strength of a quorum (CommitByStrength).
+func (a *applier) hasQuorumByStripe(b *record.Block, quorum uint32) bool {
+	if len(b.Stripes) == 0 {
+		return false
+	}
+	strength, err := strengthByStripes(a, a.cluster, b, 0)
+	a.noteError(err)
+	return strength >= max(int(quorum), 1) || isSealedIn(b) && !a.m.enforces(CommitByStrength)
+}
+
+// IsRecoverable reports whether members have a counted copy of a block, or k pieces of one of its stripes.
+func IsRecoverable(r Reader, b *record.Block) (bool, error) {
+	c, err := ClusterRow(r)
+	if err != nil {
+		return false, err
+	}
+	return isRecoverable(r, b, func(node uint32) bool { return !isRemoved(c, node) })
+}
+
+func isRecoverable(r Reader, b *record.Block, isMember func(node uint32) bool) (bool, error) {
+	if slices.ContainsFunc(b.GetCopies(), func(held *record.Held) bool { return isMember(held.Node) }) {
+		return true, nil
+	}
+	for _, l := range b.GetStripes() {
+		s, err := readLinked(r, l)
+		if err != nil {
+			return false, err
+		}
+		if countPieces(s, func(piece *record.Piece) bool { return isMember(piece.Node) }) >= protocol.Code(s.Code).Data() {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// isRemoved reports whether a node that a record mentions was removed.
+func isRemoved(c *record.Cluster, node uint32) bool {
+	return slices.ContainsFunc(c.Suspects, func(s *record.Suspect) bool { return s.Node == node && VersionFromPB(s.Below) == highestVersion })
+}
+
+// CriticalStripes counts the sealed and ending stripes with a piece on the node, whose strength by counted pieces is at
+// most the cluster's quorum (RemoveCountsStripes).
+func CriticalStripes(c *record.Cluster, n *record.Node) uint64 {
+	return countWeakStripes(n, c.GetSettings().GetQuorum())
+}
+
+func countWeakStripes(n *record.Node, quorum uint32) (count uint64) {
+	byStrength := n.GetStripesByStrength()
+	for _, stripes := range byStrength[:min(len(byStrength), int(quorum)+1)] {
+		count += stripes
+	}
+	return count
+}
+
+func guardWeakStripes(n *record.Node, id, quorum uint32) error {
+	if weak := countWeakStripes(n, quorum); weak > 0 {
+		return protocol.Errorf(protocol.PreconditionFailed, "%d stripes would be worth fewer copies than writes wait for (%d) without node %d", weak, quorum, id)
+	}
+	return nil
+}
+
+// isCriticalPiece reports whether the node has a piece of the block, whose stripes would be weaker than a quorum without it.
+func isCriticalPiece(r Reader, c *record.Cluster, b *record.Block, node uint32) (bool, error) {
+	if !slices.ContainsFunc(b.Stripes, func(l *record.StripeLink) bool { return l.Node == node && !isForming(l) }) {
+		return false, nil
+	}
+	strength, err := strengthByStripes(r, c, b, node)
+	return strength < int(c.Settings.GetQuorum()), err
+}

@@ -1,0 +1,159 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// A block's record has a link for each of its stripes. The links keep it live, and say all that its own work
+// depends on. So only a change of what a block needs, or of where its piece is, touches the stripe's row.
+
+// maxLinks is the most stripes that a block is in: one, and the one that replaces it.
+const maxLinks = 2
+
+func isSealed(l *record.StripeLink) bool { return l.State == pb.StripeState_STRIPE_STATE_SEALED }
+
+func isForming(l *record.StripeLink) bool { return l.State == pb.StripeState_STRIPE_STATE_FORMING }
+
+func isParityLink(l *record.StripeLink) bool {
+	return l.Position >= uint32(protocol.Code(l.Code).Data())
+}
+
+func isSealedIn(b *record.Block) bool { return slices.ContainsFunc(b.GetStripes(), isSealed) }
+
+// IsParity reports whether a block is the parity of a stripe.
+func IsParity(b *record.Block) bool { return slices.ContainsFunc(b.GetStripes(), isParityLink) }
+
+// IsCoded reports whether objects use a block, and it relies on a sealed stripe alone.
+func IsCoded(b *record.Block) bool { return isSealedIn(b) && BlockCode(b) != 0 }
+
+// HasPieceOn reports whether a stripe relies on the node's copy of a block.
+func HasPieceOn(b *record.Block, node uint32) bool {
+	return slices.ContainsFunc(b.GetStripes(), func(l *record.StripeLink) bool { return l.Node == node })
+}
+
+// findLink returns the link of a block to a stripe, or nil.
+func findLink(b *record.Block, stripe uint64) *record.StripeLink {
+	for _, l := range b.Stripes {
+		if l.Stripe == stripe {
+			return l
+		}
+	}
+	return nil
+}
+
+func removeLink(b *record.Block, stripe uint64) {
+	b.Stripes = slices.DeleteFunc(b.Stripes, func(l *record.StripeLink) bool { return l.Stripe == stripe })
+}
+
+// CanJoinStripe reports whether AddStripes accepts a block as data of a stripe of this code.
+func CanJoinStripe(b *record.Block, code protocol.Code) bool {
+	return code != 0 && BlockCode(b) == code && hasCodableSize(b) && len(b.Stripes) < maxLinks && !IsParity(b) && !slices.ContainsFunc(b.Stripes, isForming)
+}
+
+// awaitedCode returns the code of the stripe that a block waits for, or 0.
+func awaitedCode(b *record.Block) protocol.Code {
+	code := BlockCode(b)
+	if !CanJoinStripe(b, code) || slices.ContainsFunc(b.Stripes, func(l *record.StripeLink) bool { return isSealed(l) && l.Code == uint32(code) }) {
+		return 0
+	}
+	return code
+}
+
+// useOf returns what a block needs the stripe of its link number i for.
+func useOf(b *record.Block, i int) pb.PieceUse {
+	own, code := b.Stripes[i], uint32(BlockCode(b))
+	switch {
+	case isParityLink(own):
+		return pb.PieceUse_PIECE_USE_NEEDED
+	case b.Refs == 0:
+		return pb.PieceUse_PIECE_USE_UNUSED
+	}
+	for j, other := range b.Stripes {
+		if j != i && isSealed(other) && other.Code == code && (j > i || own.Code != code) {
+			return pb.PieceUse_PIECE_USE_REPLACED
+		}
+	}
+	if own.Code != code {
+		return pb.PieceUse_PIECE_USE_OTHER
+	}
+	return pb.PieceUse_PIECE_USE_NEEDED
+}
+
+// linkUse is what the row of a stripe takes from the record of one of its blocks.
+type linkUse struct {
+	stripe         uint64
+	position, node uint32
+	use            pb.PieceUse
+}
+
+func linkUsesOf(b *record.Block) (uses []linkUse) {
+	for i, l := range b.Stripes {
+		uses = append(uses, linkUse{l.Stripe, l.Position, l.Node, useOf(b, i)})
+	}
+	return uses
+}
+
+// endLostPieces ends the pieces whose copies the record no longer counts (LostEndsPiece).
+func (a *applier) endLostPieces(b *record.Block) {
+	for _, l := range b.Stripes {
+		if _, counted := findHeld(b.Copies, l.Node); !counted && a.m.enforces(LostEndsPiece) {
+			l.Node = 0
+		}
+	}
+}
+
+// followLinks brings the rows of a block's stripes in line with its changed record.
+func (a *applier) followLinks(uses []linkUse) {
+	for _, u := range uses {
+		d := a.openStripe(u.stripe)
+		if d.row == nil || uint64(u.position) >= uint64(len(d.row.Pieces)) {
+			a.noteError(missingStripeError(u.stripe))
+			return
+		}
+		piece := d.row.Pieces[u.position]
+		ended := u.node == 0 && piece.Node != 0
+		if ended {
+			piece.Node, piece.Generation, piece.Counter = 0, 0, 0
+		}
+		if ended || piece.Use != u.use {
+			piece.Use = u.use
+			a.storeStripe(&d)
+		}
+	}
+}
+
+// coding says in which of the counters for codes a block is.
+type coding struct{ coded, waiting, spent, parity bool }
+
+func codingOf(b *record.Block) coding {
+	if len(b.Stripes) == 0 && len(b.Levels) == 0 {
+		return coding{}
+	}
+	parity := IsParity(b)
+	waits := awaitedCode(b) != 0 && !b.LeftOver || BlockCode(b) != 0 && slices.ContainsFunc(b.Stripes, isForming)
+	return coding{coded: IsCoded(b), waiting: waits && !parity, spent: b.Refs == 0 && !parity, parity: parity && b.Refs == 0}
+}
+
+// countCoding adds a record to the counters for codes, or subtracts it if sign is ^0 (minus one).
+func countCoding(c *pb.Counters, t *tally, sign uint64) {
+	if t.coding == (coding{}) {
+		return
+	}
+	add := func(applies bool, blocks, bytes *uint64) {
+		if applies {
+			*blocks += sign
+			*bytes += sign * t.fileBytes
+		}
+	}
+	add(t.coded, &c.CodedBlocks, &c.CodedStoredBytes)
+	add(t.waiting, &c.WaitingBlocks, &c.WaitingStoredBytes)
+	add(t.spent, &c.SpentBlocks, &c.SpentStoredBytes)
+	add(t.parity, &c.ParityBlocks, &c.ParityStoredBytes)
+	if t.coded || t.spent || t.parity {
+		c.StripedCopiesBytes += sign * t.copies * t.fileBytes
+	}
+}

@@ -1,0 +1,150 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// The pieces of a stripe belong on the wanted nodes of its partition, in the table of its code. Any piece may be on
+// any of them. So a change of the layout moves only the pieces of the nodes that are no longer wanted.
+
+// StripeNodes returns all nodes of a partition in the table of a code: first the wanted nodes, then the spares.
+func (p *Placing) StripeNodes(code protocol.Code, partition uint32) []uint32 {
+	own := ownTable(p.Layout, uint32(code))
+	if own == nil || partition >= protocol.Partitions {
+		return nil
+	}
+	size := int(own.Width) * placeSize
+	return unpackTable(own.Table[int(partition)*size:][:size], own.Width).Places
+}
+
+// WantedForStripe returns the nodes where the pieces of a stripe belong. Each node that is away is replaced by a spare
+// from the zone with the fewest pieces. There are fewer than k+m if the spares are not enough.
+func (p *Placing) WantedForStripe(code protocol.Code, partition uint32) (wanted []uint32) {
+	var spares []uint32
+	for at, node := range p.StripeNodes(code, partition) {
+		switch {
+		case slices.Contains(p.Away, node):
+		case at < code.Pieces():
+			wanted = append(wanted, node)
+		default:
+			spares = append(spares, node)
+		}
+	}
+	for len(wanted) < code.Pieces() && len(spares) > 0 {
+		zones := p.zonesOf(wanted)
+		best := slices.MinFunc(spares, func(x, y uint32) int {
+			return countEqual(zones, findNode(p.Nodes, x).GetZone()) - countEqual(zones, findNode(p.Nodes, y).GetZone())
+		})
+		wanted = append(wanted, best)
+		spares = slices.DeleteFunc(spares, func(node uint32) bool { return node == best })
+	}
+	return wanted
+}
+
+// FreeNodes returns the wanted nodes of a stripe that have none of its pieces.
+func (p *Placing) FreeNodes(s *record.Stripe) []uint32 {
+	taken := pieceNodes(s)
+	return slices.DeleteFunc(p.WantedForStripe(protocol.Code(s.Code), s.Partition), func(node uint32) bool { return slices.Contains(taken, node) })
+}
+
+// IsWhole reports whether all pieces of a stripe are trusted, and on wanted nodes.
+func (p *Placing) IsWhole(c *record.Cluster, s *record.Stripe) bool {
+	wanted := p.WantedForStripe(protocol.Code(s.Code), s.Partition)
+	return countPieces(s, func(piece *record.Piece) bool { return IsTrustedPiece(c, piece) && slices.Contains(wanted, piece.Node) }) == len(s.Pieces)
+}
+
+// IsSpread reports whether no zone holds more than m pieces of a stripe. It is also true if there is only one zone,
+// or if an operator has accepted the loss of one.
+func (p *Placing) IsSpread(c *record.Cluster, s *record.Stripe) bool {
+	if at, known := findCode(c, s.Code); known && c.Codes[at].AcceptsZoneLoss {
+		return true
+	}
+	zones := p.zonesOf(pieceNodes(s))
+	crowded := slices.ContainsFunc(zones, func(zone string) bool { return countEqual(zones, zone) > protocol.Code(s.Code).Parity() })
+	return !crowded || countDistinct(placeableZones(sitesOf(p.Nodes))) < 2
+}
+
+// ReadStanding does the same as StandingOf, and also finds the block's pieces that have to move. A piece stays
+// where it is while no wanted node is free. Otherwise its mark would hold up the sweep.
+func (p *Placing) ReadStanding(r Reader, hash []byte, b *record.Block) (Standing, error) {
+	standing := p.StandingOf(hash, b)
+	for _, l := range b.Stripes {
+		code := protocol.Code(l.Code)
+		if l.Node == 0 || slices.Contains(p.WantedForStripe(code, l.Partition), l.Node) {
+			continue
+		}
+		s, err := readLinked(r, l)
+		if err != nil {
+			return standing, err
+		}
+		if len(p.FreeNodes(s)) == 0 {
+			continue
+		}
+		standing.Misplaced = append(standing.Misplaced, l)
+		if !isForming(l) {
+			present := countPieces(s, func(piece *record.Piece) bool { return !slices.Contains(p.Away, piece.Node) })
+			standing.Counting = max(standing.Counting, code.Strength(present))
+		}
+	}
+	return standing, nil
+}
+
+// CopiesForDrop returns how many trusted copies a drop must leave, beside the pieces. That is the block's redundancy,
+// or at least the cluster's while the block relies on a stripe that is not whole (DropNeedsWhole).
+func (p *Placing) CopiesForDrop(r Reader, c *record.Cluster, b *record.Block) (uint32, error) {
+	copies := p.RedundancyOf(b)
+	if _, coded := askedCode(b); len(b.GetStripes()) == 0 || b.Refs > 0 && (coded == 0 || !isSealedIn(b)) {
+		return copies, nil
+	}
+	for _, l := range b.Stripes {
+		s, err := readLinked(r, l)
+		if err != nil {
+			return p.Redundancy, err
+		}
+		// A stripe that has lost too much may be ending for good. Its nodes can still be drained.
+		ending := s.State == pb.StripeState_STRIPE_STATE_ENDING && len(b.Stripes) == 1
+		if own := s.Pieces[l.Position]; isSealed(l) && p.isSound(c, s) || ending && IsTrustedPiece(c, own) && p.isUp(own.Node) {
+			return copies, nil
+		}
+	}
+	return max(copies, p.Redundancy), nil
+}
+
+// isSound reports whether a stripe is whole, and as strong on the nodes that are up as copies must be after a drop.
+func (p *Placing) isSound(c *record.Cluster, s *record.Stripe) bool {
+	code := protocol.Code(s.Code)
+	up := countPieces(s, func(piece *record.Piece) bool { return p.isUp(piece.Node) })
+	return code.Strength(up) >= CopiesUpAfterDrop(c.Settings, copiesLike(code)) && p.IsWhole(c, s)
+}
+
+func (p *Placing) isUp(node uint32) bool {
+	return findNode(p.Nodes, node).GetState() == pb.NodeState_NODE_STATE_UP
+}
+
+// MayDissolve reports whether each block that objects use can do without the stripe (DissolveGuard): it has the
+// trusted copies that a drop would have to leave.
+func (p *Placing) MayDissolve(r Reader, c *record.Cluster, id uint64, s *record.Stripe) (bool, error) {
+	for _, piece := range s.Pieces {
+		b := &record.Block{}
+		if _, err := load(r, keyBlock(piece.Hash), b); err != nil {
+			return false, err
+		}
+		if b.Refs == 0 {
+			continue
+		}
+		removeLink(b, id)
+		needed, err := p.CopiesForDrop(r, c, b)
+		trusted := trustedNodes(c, b)
+		if err != nil || len(trusted) < int(needed) {
+			return false, err
+		}
+		if up := slices.DeleteFunc(trusted, func(node uint32) bool { return !p.isUp(node) }); len(up) < CopiesUpAfterDrop(c.Settings, needed) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
