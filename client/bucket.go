@@ -41,6 +41,8 @@ type Bucket struct {
 	Settings *Settings
 	// Lifecycle is the version that stored its lifecycle rules; zero if it has none.
 	Lifecycle Version
+	// BlockSize is the size of the blocks that puts are cut into, in bytes; 0 means the default.
+	BlockSize int
 	// FeedKeep is how long the change feed keeps events; 0 means there is no feed.
 	FeedKeep time.Duration
 	// Shows is set if the bucket is a published snapshot.
@@ -69,6 +71,10 @@ type BucketChange struct {
 	// QuotaBytes and QuotaObjects limit Usage.Total; 0 means no limit. They may be below the present usage, and
 	// stay when the bucket is deleted. Only operators can change them.
 	QuotaBytes, QuotaObjects *int64
+	// BlockSize is the size of the blocks of new objects, from protocol.DefaultBlockSize to protocol.MaxBucketBlockSize;
+	// 0 means the default. Config.BlockSize and WithBlockSize go first. A client that is already open learns the size
+	// with its next put into the bucket. Only operators can change it.
+	BlockSize *int
 	// Owner is who owns the bucket. Its ACLs stay as they are.
 	Owner *string
 	// Versioning enables or suspends versioning. With VersioningOff, it stays as it is.
@@ -97,6 +103,10 @@ func (ch BucketChange) toChange() (*pb.BucketChange, error) {
 	change.QuotaBytes, change.QuotaObjects = quotaToWire(ch.QuotaBytes), quotaToWire(ch.QuotaObjects)
 	change.ObjectLock, change.DefaultRetention = ch.ObjectLock, ch.DefaultRetention.toWire()
 	change.Shows, change.SnapshotSchedule = ch.Shows.toWire(), ch.SnapshotSchedule.toWire()
+	var err error
+	if change.BlockSize, err = blockSizeToWire(ch.BlockSize); err != nil {
+		return nil, err
+	}
 	if change.SizeVT() == 0 {
 		return nil, nil
 	}
@@ -209,5 +219,6 @@ func bucketFromWire(b *pb.BucketInfo) Bucket {
 		ObjectLock: b.GetObjectLock(), DefaultRetention: defaultRetentionFromWire(b.GetDefaultRetention()),
 		Shows: SnapshotRef{b.GetShows().GetBucket(), b.GetShows().GetName()}, SnapshotSchedule: scheduleFromWire(b.GetSnapshotSchedule()),
 		Settings: settingsFromWire(b.GetSettings()), Lifecycle: versionFromWire(b.GetLifecycle()), AdoptionCursor: b.GetAdoptionCursor(),
+		BlockSize: int(b.GetBlockSize()),
 	}
 }

@@ -70,6 +70,10 @@ func (c *Client) DeleteBucket(ctx context.Context, bucket string, opts ...Option
 func (c *Client) changeBucket(ctx context.Context, path string, build func(*pb.Call) rpc.Message) (Bucket, error) {
 	var ans pb.BucketChangeAnswer
 	err := c.mutateAtLevel3(ctx, "buckets in the log", path, build, &ans)
+	if b := ans.GetBucket(); int(b.GetBlockSize()) != c.fleet.BlockSize(b.GetBucket()) {
+		c.blockSizesUsed.Store(true)
+		c.fleet.ForgetNeed(b.GetBucket())
+	}
 	return bucketFromWire(ans.GetBucket()), err
 }
 

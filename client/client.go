@@ -60,7 +60,7 @@ type Config struct {
 	// none: then the certificate's role decides.
 	Key access.Key
 	// BlockSize is the size of the blocks that puts are cut into, in bytes; 0 means
-	// protocol.DefaultBlockSize.
+	// Bucket.BlockSize, or else protocol.DefaultBlockSize.
 	BlockSize int
 	// MemoryBudget bounds the bytes of blocks in flight, for all puts and for the
 	// read-ahead of all Readers; 0 means DefaultMemoryBudget. One block is always
@@ -117,6 +117,9 @@ type Client struct {
 	maxInline int
 	// level is a feature level that the cluster has reached.
 	level atomic.Uint32
+	// hasOwnBlockSize says that the caller has set cfg.BlockSize, and blockSizesUsed that some bucket has had a size.
+	hasOwnBlockSize bool
+	blockSizesUsed  atomic.Bool
 
 	// Puts wait until putBudget has room. Read-ahead never waits for getBudget: without
 	// room, it fetches nothing ahead.
@@ -150,6 +153,7 @@ type Client struct {
 // Open finds a server among cfg.Endpoints, pins its cluster and learns the other
 // metaservers. Sessions are opened on first use.
 func Open(ctx context.Context, cfg Config) (*Client, error) {
+	hasOwnBlockSize := cfg.BlockSize != 0
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
@@ -182,6 +186,8 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	c.learnMembers(status)
 	c.level.Store(status.GetFeatureLevel())
+	c.hasOwnBlockSize = hasOwnBlockSize
+	c.blockSizesUsed.Store(status.GetBlockSizesUsed())
 	if c.maxInline = protocol.MaxInlineSizeLevel2; status.GetFeatureLevel() < 2 {
 		c.maxInline = protocol.MaxInlineSize
 	}

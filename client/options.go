@@ -210,7 +210,7 @@ func WithSlowSource() Option {
 }
 
 // WithBlockSize cuts this put into blocks of n bytes, 1 KiB to
-// protocol.MaxBlockSize, instead of Config.BlockSize.
+// protocol.MaxBlockSize, instead of Config.BlockSize or the bucket's size.
 func WithBlockSize(n int) Option {
 	return Option{"WithBlockSize", verbPut, func(o *options) { o.blockSize = n }}
 }

@@ -28,7 +28,7 @@ import (
 //
 // After any error except ErrUnknownOutcome the stored object is unchanged.
 func (c *Client) Put(ctx context.Context, bucket, name string, r io.Reader, opts ...Option) (Object, error) {
-	o, err := c.applyPutOptions(bucket, name, opts)
+	o, err := applyPutOptions(bucket, name, opts)
 	if err == nil && r == nil {
 		err = protocol.Errorf(protocol.InvalidArgument, "the reader is nil; for an empty object, give one without content, such as strings.NewReader(\"\")")
 	}
@@ -43,16 +43,13 @@ func (c *Client) Put(ctx context.Context, bucket, name string, r io.Reader, opts
 	return c.runPut(ctx, bucket, name, r, o)
 }
 
-// applyPutOptions is applyOptions for a put. It also checks the names, and sets the block size.
-func (c *Client) applyPutOptions(bucket, name string, opts []Option) (options, error) {
+// applyPutOptions is applyOptions for a put. It also checks the names and the block size.
+func applyPutOptions(bucket, name string, opts []Option) (options, error) {
 	o, err := applyOptions(verbPut, opts)
 	if err == nil {
 		err = checkPut(bucket, name, &o)
 	}
-	if o.blockSize == 0 {
-		o.blockSize = c.cfg.BlockSize
-	}
-	if err == nil {
+	if err == nil && o.blockSize != 0 {
 		err = checkBlockSize(o.blockSize)
 	}
 	return o, err
@@ -133,7 +130,7 @@ func (p *put) putContent(ctx context.Context, r io.Reader) (Object, error) {
 		return Object{}, fmt.Errorf("reading the source at byte %d: %w", n, err)
 	}
 	k, err := cut.New(cut.Config{
-		Source: io.MultiReader(bytes.NewReader(head), src), Size: p.options.blockSize, ByContent: p.options.cutByContent,
+		Source: io.MultiReader(bytes.NewReader(head), src), Size: p.blockSize(ctx), ByContent: p.options.cutByContent,
 		MayStall: p.options.slowSource, Budget: p.client.putBudget, Pool: p.client.buffers,
 	})
 	if err != nil {

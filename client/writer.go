@@ -40,7 +40,7 @@ type Writer struct {
 // A Writer needs memory for one block beside Config.MemoryBudget, so an idle one holds up no other put. Functions in
 // opts are called from other goroutines.
 func (c *Client) NewWriter(ctx context.Context, bucket, name string, opts ...Option) (*Writer, error) {
-	o, err := c.applyPutOptions(bucket, name, opts)
+	o, err := applyPutOptions(bucket, name, opts)
 	if err != nil {
 		return nil, err
 	}

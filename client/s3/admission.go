@@ -64,6 +64,14 @@ func (g *Gateway) MemoryUsed() int64 {
 	return (a.transfers.Used()+a.others.Used())<<10 + a.blocks.Used()
 }
 
+// The places in request.charges.
+const (
+	requestCharge = iota
+	memoryCharge
+	blocksCharge
+	chargeKinds
+)
+
 // charge is what a request has taken of a share.
 type charge struct {
 	share  *rpc.Share
@@ -94,7 +102,7 @@ func (q *request) admit() error {
 		// Anonymous viewers behind the same proxy may have used up the share of the address.
 		sender = rpc.SenderAt(q.address(), "(not checked yet)")
 	}
-	for i, c := range [...]charge{{share: a.requests, amount: 1}, q.memoryCharge()} {
+	for i, c := range [...]charge{requestCharge: {share: a.requests, amount: 1}, memoryCharge: q.memoryCharge()} {
 		if c.share == nil {
 			continue
 		}

@@ -155,7 +155,7 @@ type request struct {
 	// verified means that the signature is valid.
 	verified bool
 	// charges are what the request has taken of the number of requests, and of the memory.
-	charges [2]charge
+	charges [chargeKinds]charge
 	// body is that of the connection, below all that decodes it.
 	body countedBody
 	// secure means that the client has used TLS, to the gateway or to a proxy.

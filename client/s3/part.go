@@ -68,13 +68,18 @@ func (q *request) putPart() error {
 		added = needed.start()
 		from = io.TeeReader(src, added)
 	}
-	o, err := q.gateway.client.Put(q.ctx(), StateBucket, name, from, q.inBucket(), client.WithSlowSource(), client.WithFinalMetadata(func() (map[string]string, error) {
+	opts, err := q.reserveBlocks(q.http.ContentLength)
+	if err != nil {
+		return err
+	}
+	opts = append(opts, q.inBucket(), client.WithSlowSource(), client.WithFinalMetadata(func() (map[string]string, error) {
 		metadata, err := src.metadata()
 		if err == nil && added != nil {
 			metadata[needed.key] = base64.StdEncoding.EncodeToString(added.Sum(nil))
 		}
 		return metadata, err
 	}))
+	o, err := q.gateway.client.Put(q.ctx(), StateBucket, name, from, opts...)
 	if err != nil {
 		return err
 	}

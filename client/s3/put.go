@@ -41,7 +41,11 @@ func (q *request) storeObject() (o client.Object, sum *checksum, err error) {
 	if err != nil {
 		return o, nil, err
 	}
-	opts := append(q.storeOptions(at, metadata), condition.options...)
+	opts, err := q.reserveBlocks(q.http.ContentLength)
+	if err != nil {
+		return o, nil, err
+	}
+	opts = append(append(opts, q.storeOptions(at, metadata)...), condition.options...)
 	opts = append(opts, client.WithUserMetadata(metadata), client.WithContentType(h.Get("Content-Type")), client.WithFinalMetadata(src.metadata), client.WithSlowSource())
 	o, err = q.gateway.client.Put(q.ctx(), q.bucket, q.name, src, opts...)
 	if err != nil {

@@ -23,6 +23,7 @@ var bucketFields = []bucketField{
 		show:   func(row *record.Bucket, info *pb.BucketInfo) { info.Owner = row.Owner },
 	},
 	quotaField,
+	blockSizeField,
 	versioningField,
 	lockField,
 	lifecycleField,

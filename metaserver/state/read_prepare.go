@@ -35,7 +35,7 @@ func Prepare(r Reader, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
 	}
 	return &pb.PrepareAnswer{
 		Live: live, Version: VersionToPB(PresentVersion(cluster)), LayoutVersion: cluster.LayoutVersion, Redundancy: asked.redundancy, Quorum: asked.quorum,
-		HasQuota: hasQuota(bucket),
+		HasQuota: hasQuota(bucket), BlockSize: bucket.BlockSize,
 	}, nil
 }
 

@@ -38,9 +38,10 @@ type needs struct {
 
 // knownNeed is a need and the version of the answer that stated it.
 type knownNeed struct {
-	need     Need
-	hasQuota bool
-	version  protocol.Version
+	need      Need
+	hasQuota  bool
+	blockSize int
+	version   protocol.Version
 }
 
 // noteAnswer stores the need of bucket from a, unless a later answer is known. If MaxNeeds
@@ -65,7 +66,7 @@ func (k *needs) noteAnswer(bucket string, a *pb.PrepareAnswer) {
 	case k.known == nil:
 		k.known = map[string]knownNeed{}
 	}
-	k.known[bucket] = knownNeed{n, a.GetHasQuota(), v}
+	k.known[bucket] = knownNeed{n, a.GetHasQuota(), int(min(a.GetBlockSize(), protocol.MaxBlockSize)), v}
 }
 
 func (k *needs) get(bucket string) (Need, bool) {
@@ -103,6 +104,13 @@ func (f *Fleet) HasQuota(bucket string) bool {
 	f.needs.mu.Lock()
 	defer f.needs.mu.Unlock()
 	return f.needs.known[bucket].hasQuota
+}
+
+// BlockSize returns the size that the last prepare answer named for the bucket's blocks, or 0. It sends no request.
+func (f *Fleet) BlockSize(bucket string) int {
+	f.needs.mu.Lock()
+	defer f.needs.mu.Unlock()
+	return f.needs.known[bucket].blockSize
 }
 
 // ForgetNeed makes the next call of Need for bucket send a request again.

@@ -221,6 +221,9 @@ func printBucket(a *app.App, b client.Bucket, used *client.Usage) error {
 	if !b.Lifecycle.IsZero() {
 		rows = append(rows, []string{"lifecycle", "set; see `ashlar lifecycle show " + b.Name + "`"})
 	}
+	if b.BlockSize > 0 {
+		rows = append(rows, []string{"block size", setup.BlockSizeText(b.BlockSize)})
+	}
 	if b.FeedKeep > 0 {
 		rows = append(rows, []string{"feed", setup.TrashText(b.FeedKeep)})
 	}

@@ -26,6 +26,7 @@ type Bucket struct {
 	Versioning    string `json:"versioning,omitempty"`
 	CreatedUnixMs int64  `json:"created_unix_ms,omitempty"`
 	FeedKeepMs    int64  `json:"feed_keep_ms,omitempty"`
+	BlockSize     int    `json:"block_size,omitempty"`
 	QuotaBytes    int64  `json:"quota_bytes,omitempty"`
 	QuotaObjects  int64  `json:"quota_objects,omitempty"`
 	// Snapshots is the schedule, and Shows the snapshot that a read-only bucket shows.
@@ -48,6 +49,7 @@ func BucketOf(b client.Bucket) Bucket {
 	out := Bucket{Bucket: b.Name, TrashKeepMs: b.TrashKeep.Milliseconds(), Redundancy: b.Redundancy, Version: b.Version.String()}
 	out.QuotaBytes, out.QuotaObjects = b.Quota.Bytes, b.Quota.Objects
 	_, out.HasPolicy = b.Setting(pb.SettingKind_SETTING_KIND_POLICY)
+	out.BlockSize = b.BlockSize
 	out.FeedKeepMs = b.FeedKeep.Milliseconds()
 	out.HasLifecycle = !b.Lifecycle.IsZero()
 	out.Snapshots, out.Shows = scheduleOf(b.SnapshotSchedule), b.Shows

@@ -35,6 +35,7 @@ func bucketSettings() []row[bucket] {
 		setting[bucket, client.Versioning]{"versioning", expect(ParseVersioning), client.Versioning.String, bucket.versioning, bucket.setVersioning, bucket.refuseLessVersioning},
 		setting[bucket, int64]{"quota", expect(ParseQuota), QuotaText, bucket.quota, bucket.setQuota, nil},
 		setting[bucket, int64]{"quota-objects", expect(ParseObjectQuota), ObjectQuotaText, bucket.objectQuota, bucket.setObjectQuota, nil},
+		setting[bucket, int]{"block-size", expect(ParseBlockSize), BlockSizeText, bucket.blockSize, bucket.setBlockSize, nil},
 		setting[bucket, string]{"owner", expect(ParseOwner), quoteIfNeeded, bucket.owner, bucket.setOwner, nil},
 		setting[bucket, bool]{"lock", parseWith(parseSwitch), strconv.FormatBool, bucket.objectLock, bucket.setObjectLock, bucket.refuseUnlocking},
 		setting[bucket, client.DefaultRetention]{"retention", expect(ParseRetention), client.DefaultRetention.String, bucket.retention, bucket.setRetention, nil},

@@ -25,6 +25,8 @@ func ParseBucketSetting(name, text string, change *client.BucketChange) (err err
 		change.QuotaBytes, err = pointTo(ParseQuota(text))
 	case "quota-objects":
 		change.QuotaObjects, err = pointTo(ParseObjectQuota(text))
+	case "block-size":
+		change.BlockSize, err = pointTo(ParseBlockSize(text))
 	case "feed":
 		change.FeedKeep, err = pointTo(ParseFeed(text))
 	case "snapshots":

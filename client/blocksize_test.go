@@ -1,0 +1,53 @@
+package client_test
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+func TestBlockSizeOfBucket(t *testing.T) {
+	w := newWorld(t)
+	const large = 2 << 20
+	// cuts reports whether a put of c cuts new content into blocks of this size.
+	cuts := func(c *client.Client, size int, opts ...client.Option) bool {
+		t.Helper()
+		content := randomBytes(w.rng, large+10_000)
+		if _, err := c.Put(t.Context(), w.bucket, "film", bytes.NewReader(content), opts...); err != nil {
+			t.Fatal(err)
+		}
+		for block := range slices.Chunk(content, size) {
+			if s, err := c.StatBlock(t.Context(), protocol.HashOf(block)); err != nil || len(s.Copies) == 0 {
+				return false
+			}
+		}
+		return true
+	}
+	earlier := w.Open(client.Config{})
+	w.createWith(client.BucketChange{})
+	if !cuts(earlier, protocol.DefaultBlockSize) {
+		t.Error("a bucket without a size does not get the default")
+	}
+	if b := w.setBucket(w.c, client.BucketChange{BlockSize: new(large)}); b.BlockSize != large {
+		t.Errorf("the bucket has the size %d", b.BlockSize)
+	}
+	// Any metaserver may tell the size, and one may lag.
+	wait.Until(t, "a client that has written before learns the size", func() bool { return cuts(earlier, large) })
+	wait.Until(t, "the first put of a new client has the size", func() bool { return cuts(w.Open(client.Config{}), large) })
+	if !cuts(earlier, 512<<10, client.WithBlockSize(512<<10)) {
+		t.Error("the size of a put does not count")
+	}
+	own := w.Open(client.Config{BlockSize: protocol.DefaultBlockSize})
+	if !cuts(own, protocol.DefaultBlockSize) {
+		t.Error("the size of a client does not count")
+	}
+	for _, bad := range []int{-1, 1 << 10, protocol.MaxBlockSize} {
+		if _, err := w.c.SetBucket(t.Context(), w.bucket, client.BucketChange{BlockSize: &bad}); protocol.KindOf(err) != protocol.InvalidArgument {
+			t.Errorf("the size %d: %v", bad, err)
+		}
+	}
+}

@@ -1,0 +1,10 @@
+package protocol
+
+// CheckBucketBlockSize accepts a size for the blocks of a bucket, or 0 for the default. Anything else is
+// InvalidArgument.
+func CheckBucketBlockSize(n int64) error {
+	if n != 0 && (n < DefaultBlockSize || n > MaxBucketBlockSize) {
+		return Errorf(InvalidArgument, "the block size of a bucket is %d to %d MiB, not %d bytes", DefaultBlockSize>>20, MaxBucketBlockSize>>20, n)
+	}
+	return nil
+}
