@@ -53,6 +53,7 @@ type metaserverFlags struct {
 	host    string
 	format  bool
 	raftLog string
+	cache   string
 	// recoveryKey is the file of the recovery key.
 	recoveryKey string
 }
@@ -79,6 +80,7 @@ func (m *metaserverFlags) bind(f *pflag.FlagSet) {
 	f.Uint32Var(&m.cfg.Quorum, "quorum", protocol.DefaultQuorum, "write quorum of a new cluster: copies that a write waits for")
 	f.StringVar(&m.raftLog, "raft-log", "database", "`kind` of the Raft log of a new metaserver: database, or segments, which is faster")
 	f.DurationVar(&m.cfg.BackupEvery, "backup-every", backup.DefaultEvery, "back the metadata up into the cluster's own blocks this often, while this server leads; 0: never")
+	bindMetadataCache(f, &m.cache)
 	bindServerTLS(f, &m.cfg.TLS, trust.Meta)
 	f.BoolVar(&m.cfg.Insecure, "insecure", false, "listen beyond loopback without TLS; with TLS, accept others without it too")
 	f.BoolVar(&m.cfg.RequireKeys, "require-keys", false, "refuse clients that show no key, if they have a certificate of the role client; set this on each metaserver")
@@ -92,7 +94,7 @@ func (m *metaserverFlags) bind(f *pflag.FlagSet) {
 }
 
 // run completes the configuration and runs the metaserver until it ends.
-func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) error {
+func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	if m.cfg.Dir == "" {
 		return protocol.Errorf(protocol.InvalidArgument, "--dir is required: the folder that holds this metaserver's state")
 	}
@@ -104,6 +106,9 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) error {
 	}
 	if m.cfg.Replica.LogInSegments = m.raftLog == "segments"; m.raftLog != "segments" && m.raftLog != "database" {
 		return protocol.Errorf(protocol.InvalidArgument, "--raft-log is database or segments, not %s", protocol.Quote(m.raftLog))
+	}
+	if m.cfg.Replica.CacheBytes, err = parseMetadataCache(m.cache); err != nil {
+		return err
 	}
 	// Everything but a terminal may be a log, which others can read for years.
 	m.cfg.NoRecoveryKey = !terminal.IsTerminal(a.Out)

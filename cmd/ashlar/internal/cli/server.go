@@ -62,11 +62,12 @@ func serverCommand(a *app.App) *cobra.Command {
 
 // serverFlags has the values of the flags, as far as they are not in cfg.
 type serverFlags struct {
-	cfg      machine.Config
-	gateway  gatewayFlags
-	console  serverConsoleFlags
-	setup    setup.Sources
-	s3Listen string
+	cfg           machine.Config
+	gateway       gatewayFlags
+	console       serverConsoleFlags
+	setup         setup.Sources
+	s3Listen      string
+	metadataCache string
 
 	clusterSecretFile, recoveryKeyFile string
 }
@@ -93,6 +94,7 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.cfg.BackupEvery, "backup-every", backup.DefaultEvery, "back the metadata up into the cluster's own blocks this often; 0: never")
 	flags.DurationVar(&f.cfg.CertificateLifetime, "certificate-lifetime", 0, "`time` for which certificates are valid; for tests")
 	_ = flags.MarkHidden("certificate-lifetime")
+	bindMetadataCache(flags, &f.metadataCache)
 	f.gateway.bind(flags)
 	f.console.bind(flags)
 }
@@ -104,6 +106,9 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	}
 	if f.cfg.BasePort <= 0 {
 		return protocol.Errorf(protocol.InvalidArgument, "--base-port is a port number, not %d", f.cfg.BasePort)
+	}
+	if f.cfg.MetadataCache, err = parseMetadataCache(f.metadataCache); err != nil {
+		return err
 	}
 	if err := checkConsoleURL(f.console.url); err != nil {
 		return err
@@ -132,7 +137,9 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	f.cfg.Logger, f.cfg.Command, f.cfg.Memory = s.logger, repeatCommand(cmd, args), a.ServerMemory()
 	f.cfg.Client = client.Config{CacheSize: f.gateway.limits.Cache, Logger: s.logger}
 	f.cfg.ShareLogin = s.shareLogin
-	app.LimitMemory(f.gateway.heapTarget)
+	limits := f.gateway.limits
+	limits.Cache += f.cfg.MetadataCache * int64(len(f.cfg.Disks)) // each disk may have a metaserver
+	app.LimitMemory(gateway.FindResources().HeapTarget(limits))
 	return runServer(cmd.Context(), s.logger, stopTimeout, s.serve)
 }
 

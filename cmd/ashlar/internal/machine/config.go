@@ -67,6 +67,8 @@ type Config struct {
 	Restore    Restore
 	// BackupEvery is the interval between two backups of the metadata; 0 means none.
 	BackupEvery time.Duration
+	// MetadataCache is the size of each metaserver's cache, in bytes; 0 means the default.
+	MetadataCache int64
 	// CertificateLifetime replaces the default, for tests.
 	CertificateLifetime time.Duration
 
