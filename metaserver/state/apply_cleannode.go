@@ -82,12 +82,17 @@ func (a *applier) walkRecords(after []byte, fn func(d *draft) bool) (last []byte
 const stepPage = 256
 
 func (a *applier) draftsAbove(after []byte) []draft {
+	return a.draftsBetween(after, prefixEnd([]byte{tableBlocks}))
+}
+
+// draftsBetween reads up to stepPage records with hashes above after, and keys below upper.
+func (a *applier) draftsBetween(after, upper []byte) []draft {
 	var drafts []draft
 	lower := keyBlock(after)
 	if len(after) > 0 {
 		lower = append(lower, 0)
 	}
-	a.noteError(scanRowsBetween(a, lower, prefixEnd([]byte{tableBlocks}), func(key []byte, b *record.Block) bool {
+	a.noteError(scanRowsBetween(a, lower, upper, func(key []byte, b *record.Block) bool {
 		key = bytes.Clone(key)
 		drafts = append(drafts, draft{hash: key[1:], key: key, row: b, before: footprintOf(b, thresholdsFor(a.cluster, key[1:]).forBlock(b))})
 		return len(drafts) < stepPage

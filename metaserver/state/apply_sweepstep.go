@@ -11,14 +11,15 @@ func validateSweepStep(q *record.SweepStep) error { return validateStep(q.Cursor
 // sweepStep looks at the next records of the running sweep in hash order. It marks the
 // blocks whose copies are not where the placement wants them, and each mark is work for the
 // schedule. Each step names its sweep and the cursor where it begins. If either has
-// changed, the step was done before and is ignored.
+// changed, the step was done before and is ignored. In the early partitions (sweepearly.go)
+// the cursor stays empty, so a repeated step goes on.
 func (a *applier) sweepStep(q *record.SweepStep) *record.Result {
 	s := a.m.sweep
 	if s == nil || q.Sweep != a.cluster.LastSweep || s.Walked || !bytes.Equal(q.Cursor, s.Cursor) {
 		return a.finishBatch(effect{ignored: 1}, false)
 	}
 	var e effect
-	last, more := a.walkRecords(s.Cursor, func(d *draft) bool {
+	visit := func(d *draft) bool {
 		before := d.row.Moving
 		if after := a.wantedMark(d, true); after != before {
 			d.swept = true
@@ -33,10 +34,13 @@ func (a *applier) sweepStep(q *record.SweepStep) *record.Result {
 		}
 		s.BlocksSeen++
 		return true
-	})
-	s.Cursor, s.Walked = last, !more
-	if s.Walked {
-		s.Cursor = nil
+	}
+	if len(s.EarlyPartitions) > 0 {
+		a.walkEarlyPartitions(s, visit)
+	} else if last, more := a.walkRecords(s.Cursor, visit); more {
+		s.Cursor = last
+	} else {
+		s.Cursor, s.Walked = nil, true
 	}
 	a.storeSweep()
 	return a.finishBatch(e, true)

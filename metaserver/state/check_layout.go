@@ -45,6 +45,8 @@ func checkSweeps(w *world) error {
 			return brokenInvariant("sweeps", "sweep %d runs and %d is the last", number, w.cluster.LastSweep)
 		case running != (s.row.Ended == nil):
 			return brokenInvariant("sweeps", "sweep %d is in state %s and ended at %v", number, s.row.State, s.row.Ended)
+		case len(s.row.EarlyPartitions) > 0 && (!running || s.row.Walked || len(s.row.Cursor) > 0):
+			return brokenInvariant("sweeps", "sweep %d has early partitions left, but has gone on or ended", number)
 		case running && s.row.Walked && w.cluster.Counters.GetMovingBlocks() == 0:
 			return brokenInvariant("sweeps", "sweep %d was walked to the end, no block is marked, and it runs", number)
 		}

@@ -22,6 +22,7 @@ const maxSweeps = 32
 // the placement of that moment. A cluster without blocks needs no sweep, and its replaced
 // layouts retire at once.
 func (a *applier) startSweep(cause, node uint32) {
+	left := partitionsLeft(a.m.sweep)
 	if a.m.sweep != nil {
 		a.endSweep(record.Sweep_SUPERSEDED)
 	}
@@ -34,6 +35,7 @@ func (a *applier) startSweep(cause, node uint32) {
 		Cause: cause, Node: node, LayoutVersion: a.cluster.LayoutVersion, BlocksTotal: countRecords(a.cluster.Counters),
 		Started: VersionToPB(a.version()), StartedUnixMs: a.nowUnixMs,
 	}
+	a.planEarlyPartitions(a.m.sweep, left)
 	a.storeSweep()
 }
 
@@ -43,6 +45,7 @@ func (a *applier) storeSweep() { a.store(keySweep(a.cluster.LastSweep), a.m.swee
 func (a *applier) endSweep(state record.Sweep_State) {
 	s := a.m.sweep
 	s.State, s.Ended, s.EndedUnixMs = state, VersionToPB(a.version()), a.nowUnixMs
+	s.EarlyPartitions, s.EarlyCursor = nil, nil
 	a.storeSweep()
 	if a.cluster.LastSweep > maxSweeps {
 		a.delete(keySweep(a.cluster.LastSweep - maxSweeps))

@@ -1,0 +1,134 @@
+package state_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// sweptCluster has 30 nodes, and more blocks than one step of a sweep looks at. All are in their places.
+type sweptCluster struct{ *machine }
+
+func newSweptCluster(t *testing.T, level uint32) sweptCluster {
+	m := newMachine(t)
+	m.unchecked = true
+	m.bootstrapAt(level, 30)
+	placing, err := state.ReadPlacing(m.table)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for page := range 25 {
+		blocks := manyBlocks(fmt.Sprint(page, " "), protocol.MaxBlocksPerPage)
+		var claims []*pb.Claim
+		for i, hash := range slices.Collect(slices.Chunk(blocks.Hashes, protocol.HashSize)) {
+			claims = append(claims, claimsOfBlock(i, m.Version(), placing.WantedNodes(hash, nil))...)
+		}
+		q := blocksRequest(blocks, claims)
+		q.Name = fmt.Sprint(page)
+		m.mustApply(commitCommand(q))
+	}
+	return sweptCluster{m}
+}
+
+func (c sweptCluster) sweep() *record.Sweep {
+	_, s, err := state.RunningSweep(c.table)
+	if err != nil || s == nil {
+		c.tb.Fatal("no sweep runs", err)
+	}
+	return s
+}
+
+func (c sweptCluster) earlyPartitions() (list []int) {
+	for p := range slices.Chunk(c.sweep().EarlyPartitions, 2) {
+		list = append(list, int(binary.BigEndian.Uint16(p)))
+	}
+	return list
+}
+
+func (c sweptCluster) sendAway(node uint32) {
+	for _, q := range []*record.SetNodeState{{IfState: up, State: down}, {IfState: down, State: down, Away: true}} {
+		q.Node, q.IfIncarnation = node, 1
+		c.mustApply(&record.Command{Body: &record.Command_SetNodeState{SetNodeState: q}})
+	}
+}
+
+// stepWhile carries out steps, which each mark only a few blocks.
+func (c sweptCluster) stepWhile(more func(*record.Sweep) bool) {
+	for steps := 0; more(c.sweep()); steps++ {
+		if steps == 1000 {
+			c.tb.Fatalf("the sweep does not go on: %v", c.sweep())
+		}
+		c.stepSweep(50)
+	}
+}
+
+func isEarly(s *record.Sweep) bool { return len(s.EarlyPartitions) > 0 }
+
+// TestSweepBeginsWithChangedPartitions: all blocks that have to move are marked before most records were read.
+func TestSweepBeginsWithChangedPartitions(t *testing.T) {
+	for name, change := range map[string]func(sweptCluster){
+		"away":  func(c sweptCluster) { c.sendAway(7) },
+		"drain": func(c sweptCluster) { c.changeLayout(&pb.NodeChange{Node: 7, Kind: pb.NodeChange_DRAIN}) },
+		"two nodes away": func(c sweptCluster) {
+			c.sendAway(7)
+			c.stepSweep(50)
+			c.sendAway(8)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newSweptCluster(t, 3)
+			change(c)
+			c.stepWhile(isEarly)
+			early := c.sweep()
+			if early.BlocksMarked == 0 || early.BlocksSeen > 2500 || len(early.Cursor) > 0 {
+				t.Errorf("after the early partitions: %v", early)
+			}
+			c.check()
+			c.stepWhile(func(s *record.Sweep) bool { return !s.Walked })
+			if all := c.sweep(); all.BlocksMarked != early.BlocksMarked || all.BlocksSeen != early.BlocksSeen+5000 {
+				t.Errorf("after the early partitions: %v; after all: %v", early, all)
+			}
+			c.check()
+		})
+	}
+}
+
+// TestSweepGoesOnWhereTheLastOneWas: the partitions that a replaced sweep has not reached come before the low
+// hashes, but after those of the new change.
+func TestSweepGoesOnWhereTheLastOneWas(t *testing.T) {
+	c := newSweptCluster(t, 3)
+	c.sendAway(7)
+	c.stepWhile(func(s *record.Sweep) bool { return len(s.Cursor) == 0 })
+	cursor := c.sweep().Cursor
+	c.sendAway(8)
+	early := c.earlyPartitions()
+	for p := int(binary.BigEndian.Uint16(cursor) >> 4); p < protocol.Partitions; p++ {
+		if !slices.Contains(early, p) {
+			t.Fatalf("partition %d is behind the cursor %x, and not early", p, cursor)
+		}
+	}
+	placing, err := state.ReadPlacing(c.table)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hash := append(binary.BigEndian.AppendUint16(nil, uint16(early[0]<<4)), bytes.Repeat([]byte{0}, 30)...)
+	if nodes := placing.PartitionNodes(hash, nil); !slices.Contains(nodes, 8) {
+		t.Errorf("the first partition has the nodes %v", nodes)
+	}
+	c.stepWhile(func(s *record.Sweep) bool { return !s.Walked })
+	c.check()
+}
+
+func TestNoEarlyPartitionsAtLevel2(t *testing.T) {
+	c := newSweptCluster(t, 2)
+	if c.sendAway(7); isEarly(c.sweep()) || c.sweep().BlocksTotal != 5000 {
+		t.Errorf("the sweep is not that of the released version: %v", c.sweep())
+	}
+}
