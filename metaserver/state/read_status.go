@@ -28,7 +28,6 @@ func Status(r Reader) (*pb.ClusterStatus, error) {
 		ElapsedMs: c.ElapsedMs, AutoRedundancy: c.Settings.GetAutoRedundancy(), AutoQuorum: c.Settings.GetAutoQuorum(), QuorumZones: c.Settings.GetQuorumZones(),
 	}
 	status.Locks, status.Codes = lockStatus(c), c.Codes
-	status.Locks = lockStatus(c)
 	status.BlockSizesUsed = c.BlockSizesUsed
 	authorities, err := Authorities(r)
 	if err != nil {

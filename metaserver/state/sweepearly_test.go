@@ -90,12 +90,12 @@ func TestSweepBeginsWithChangedPartitions(t *testing.T) {
 			if early.BlocksMarked == 0 || early.BlocksSeen > 2500 || len(early.Cursor) > 0 {
 				t.Errorf("after the early partitions: %v", early)
 			}
-			c.check()
+			c.wantInvariants()
 			c.stepWhile(func(s *record.Sweep) bool { return !s.Walked })
 			if all := c.sweep(); all.BlocksMarked != early.BlocksMarked || all.BlocksSeen != early.BlocksSeen+5000 {
 				t.Errorf("after the early partitions: %v; after all: %v", early, all)
 			}
-			c.check()
+			c.wantInvariants()
 		})
 	}
 }
@@ -123,12 +123,19 @@ func TestSweepGoesOnWhereTheLastOneWas(t *testing.T) {
 		t.Errorf("the first partition has the nodes %v", nodes)
 	}
 	c.stepWhile(func(s *record.Sweep) bool { return !s.Walked })
-	c.check()
+	c.wantInvariants()
 }
 
 func TestNoEarlyPartitionsAtLevel2(t *testing.T) {
 	c := newSweptCluster(t, 2)
 	if c.sendAway(7); isEarly(c.sweep()) || c.sweep().BlocksTotal != 5000 {
 		t.Errorf("the sweep is not that of the released version: %v", c.sweep())
+	}
+}
+
+func (c sweptCluster) wantInvariants() {
+	c.tb.Helper()
+	if err := state.Check(c.table); err != nil {
+		c.tb.Fatal(err)
 	}
 }
