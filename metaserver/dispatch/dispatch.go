@@ -60,6 +60,9 @@ const (
 	// the pause between two inventories of a node that is not suspect.
 	DefaultWalkPause = time.Second
 	DefaultWalkRest  = time.Minute
+	// DefaultWalkSection is how many copies of the average node a pass reads from the records at a
+	// time. For most nodes that is one page of the inventory.
+	DefaultWalkSection = protocol.MaxInventoryPage * 3 / 4
 )
 
 const (
@@ -110,6 +113,8 @@ type Timing struct {
 	WriterWait          time.Duration
 	Rest, MaxRest       time.Duration
 	WalkPause, WalkRest time.Duration
+	// WalkSection is a number of copies.
+	WalkSection int
 }
 
 func (t Timing) withDefaults() Timing {
@@ -131,6 +136,7 @@ func (t Timing) withDefaults() Timing {
 	setDefault(&t.MaxRest, DefaultMaxRest)
 	setDefault(&t.WalkPause, DefaultWalkPause)
 	setDefault(&t.WalkRest, DefaultWalkRest)
+	setDefault(&t.WalkSection, DefaultWalkSection)
 	return t
 }
 

@@ -19,21 +19,34 @@ import (
 func (l *leading) readInventories(ctx context.Context) {
 	var walking sync.WaitGroup
 	defer walking.Wait()
+	// Suspect nodes have a pass of their own, because it makes no pauses.
+	routine, urgent := l.startPass(ctx, &walking), l.startPass(ctx, &walking)
+	start := func(w *nodememory.Walk, shared bool) {
+		switch {
+		case !shared:
+			walking.Go(func() { l.advanceWalk(ctx, w) })
+		case w.IsSuspect():
+			urgent.join(ctx, w)
+		default:
+			routine.join(ctx, w)
+		}
+	}
 	for {
-		l.logFailure(ctx, "inventories", l.startWalks(ctx, &walking))
+		l.logFailure(ctx, "inventories", l.startWalks(ctx, start))
 		if !sleep.For(ctx, l.cfg.Timing.RoundTick) {
 			return
 		}
 	}
 }
 
-func (l *leading) startWalks(ctx context.Context, walking *sync.WaitGroup) error {
+func (l *leading) startWalks(ctx context.Context, start func(w *nodememory.Walk, shared bool)) error {
 	return l.readUnlessRolledBack(ctx, func(r state.Reader) error {
 		cluster, err := state.ClusterRow(r)
 		if err != nil {
 			return err
 		}
 		nodes, err := state.Nodes(r)
+		_, shared := schedule.SectionSize(cluster, nodes, l.cfg.Timing.WalkSection)
 		for i, n := range nodes {
 			if !state.IsMember(n) {
 				continue
@@ -43,17 +56,25 @@ func (l *leading) startWalks(ctx context.Context, walking *sync.WaitGroup) error
 				w = m.BeginWalk(time.Now(), protocol.NodeID(i+1), n, cluster)
 			})
 			if w != nil {
-				walking.Go(func() { l.readInventory(ctx, w) })
+				start(w, shared)
 			}
 		}
 		return err
 	})
 }
 
-// readInventory reads one inventory. When every copy that the records count on a suspect node was
+// advanceWalk reads an inventory until the walk needs its next section, or ends. It reports whether the walk goes on.
+func (l *leading) advanceWalk(ctx context.Context, w *nodememory.Walk) bool {
+	more, err := l.readPages(ctx, w)
+	if !more {
+		l.endWalk(ctx, w, err)
+	}
+	return more
+}
+
+// endWalk ends an inventory. When every copy that the records count on a suspect node was
 // confirmed, it proposes to trust the node again.
-func (l *leading) readInventory(ctx context.Context, w *nodememory.Walk) {
-	err := l.readPages(ctx, w)
+func (l *leading) endWalk(ctx context.Context, w *nodememory.Walk, err error) {
 	l.logFailure(ctx, "inventory of node "+w.Node.String(), err)
 	if c := w.TrustCommand(); c != nil && err == nil {
 		_, failed := l.propose(ctx, c)
@@ -66,18 +87,22 @@ func (l *leading) readInventory(ctx context.Context, w *nodememory.Walk) {
 	l.StartRound()
 }
 
-// readPages reads one page after the other until the walk is done or outdated.
-func (l *leading) readPages(ctx context.Context, w *nodememory.Walk) error {
+// readPages reads one page after the other until the walk is done or outdated. If it needs its next
+// section before, more is true.
+func (l *leading) readPages(ctx context.Context, w *nodememory.Walk) (more bool, err error) {
 	for {
 		n, err := l.nodeRow(ctx, w.Node)
 		if err != nil || n == nil || w.IsOutdated(n) {
-			return err
+			return false, err
 		}
 		if err := l.readPage(ctx, w, n.Address); err != nil || w.IsDone() {
-			return err
+			return false, err
 		}
 		if !w.IsSuspect() && !sleep.For(ctx, l.cfg.Timing.WalkPause) {
-			return ctx.Err()
+			return false, ctx.Err()
+		}
+		if w.NeedsSection() {
+			return true, nil
 		}
 	}
 }

@@ -32,8 +32,8 @@
 // [InterpretAnswers] turns the nodes' answers to orders into commands: what was deleted,
 // copied or lost. Failed work is postponed for a time that grows with each failure and has
 // some randomness from the observation. [CompareInventory] compares a page of a node's
-// inventory with the records (reclamation.md, Stray). [PlanVerification] makes orders to
-// check copies that may be bad.
+// inventory with the records (reclamation.md, Stray); with a [Section], all nodes share one scan.
+// [PlanVerification] makes orders to check copies that may be bad.
 //
 // Invariants:
 //

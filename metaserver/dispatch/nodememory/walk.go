@@ -43,6 +43,13 @@ type Walk struct {
 	// compared again.
 	from  protocol.Hash
 	tries int
+	// section is what the walk compares its pages with; nil if it scans the records itself. start is
+	// where its first section began, and wrapped says that it has gone on from the last hash to the first.
+	section *schedule.Section
+	start   protocol.Hash
+	wrapped bool
+	// spent says that all of the section was compared.
+	spent bool
 	// open means that the records count a copy on the node which the walk could not
 	// confirm.
 	open bool
@@ -133,7 +140,21 @@ func (w *Walk) IsOutdated(n *record.Node) bool { return isOutdated(n, w.incarnat
 func (w *Walk) From() protocol.Hash { return w.from }
 
 // IsDone reports whether all pages were compared.
-func (w *Walk) IsDone() bool { return w.from == schedule.LastHash() }
+func (w *Walk) IsDone() bool {
+	return w.from == schedule.LastHash() || w.wrapped && w.from.Compare(w.start) >= 0
+}
+
+// Enter makes the walk compare its next pages with a section that was read after the walk began. The first
+// section may begin anywhere. Each other must begin at From, when NeedsSection is true.
+func (w *Walk) Enter(s *schedule.Section) {
+	if w.section == nil {
+		w.start, w.from = s.From, s.From
+	}
+	w.section, w.spent = s, false
+}
+
+// NeedsSection reports whether the walk is at the end of its section.
+func (w *Walk) NeedsSection() bool { return w.spent }
 
 // IsSuspect reports whether the node's copies are not trusted until the walk is done. Such
 // a walk makes no pauses between pages.
@@ -159,7 +180,11 @@ func (w *Walk) JudgePage(r state.Reader, obs schedule.Observation, page *pb.Inve
 		return schedule.Walk{}, err
 	}
 	w.paused |= state.StoppedClasses(cluster)
-	out, err := schedule.CompareInventory(r, obs, w.Node, page, w.from, to)
+	compare := schedule.CompareInventory
+	if w.section != nil {
+		compare = w.section.CompareInventory
+	}
+	out, err := compare(r, obs, w.Node, page, w.from, to)
 	if err != nil {
 		return out, err
 	}
@@ -171,6 +196,10 @@ func (w *Walk) JudgePage(r state.Reader, obs schedule.Observation, page *pb.Inve
 	}
 	w.open = w.open || out.Open > 0
 	w.from, w.tries = out.Upto, 0
+	w.spent = w.section != nil && w.from == w.section.To
+	if w.from == schedule.LastHash() && !w.start.IsZero() && !w.wrapped {
+		w.from, w.wrapped = protocol.Hash{}, true
+	}
 	return out, nil
 }
 

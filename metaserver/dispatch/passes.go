@@ -1,0 +1,122 @@
+package dispatch
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
+	"github.com/ashlar/ashlar/metaserver/schedule"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// When half of the walks of a pass wait, the others get patienceFactor times as long as that has taken, and at
+// least patiencePauses times Timing.WalkPause.
+const (
+	patienceFactor = 3
+	patiencePauses = 10
+)
+
+// pass reads the block records round and round, one section at a time, as long as walks follow it. So the cost of
+// inventories does not grow with the number of nodes. A walk joins wherever the pass is, and ends there one round later.
+type pass struct {
+	*leading
+	// running has the goroutines of all passes and walks.
+	running *sync.WaitGroup
+	// joins brings new walks. It is nil for a pass of walks that were left behind, which ends with them.
+	joins chan *nodememory.Walk
+	// from is the hash after which the next section begins, and ready are the walks that wait for it.
+	from  protocol.Hash
+	ready []*nodememory.Walk
+	// busy counts the walks that have been in the present section since begun. Each then sends itself to
+	// back, or nil if it has ended.
+	busy  int
+	begun time.Time
+	back  chan *nodememory.Walk
+}
+
+// startPass starts a pass that runs until ctx ends.
+func (l *leading) startPass(ctx context.Context, running *sync.WaitGroup) *pass {
+	p := &pass{leading: l, running: running, joins: make(chan *nodememory.Walk, protocol.MaxNodes)}
+	running.Go(func() { p.run(ctx) })
+	return p
+}
+
+func (p *pass) join(ctx context.Context, w *nodememory.Walk) {
+	select {
+	case p.joins <- w:
+	case <-ctx.Done():
+	}
+}
+
+func (p *pass) run(ctx context.Context) {
+	for p.gatherWalks(ctx) {
+		walks := p.ready
+		p.ready = nil
+		section, err := p.readSection(ctx)
+		if err != nil {
+			for _, w := range walks {
+				p.endWalk(ctx, w, err)
+			}
+			continue
+		}
+		if p.from = section.To; p.from == schedule.LastHash() {
+			p.from = protocol.Hash{}
+		}
+		back := make(chan *nodememory.Walk, len(walks))
+		p.busy, p.begun, p.back = len(walks), time.Now(), back
+		for _, w := range walks {
+			p.running.Go(func() {
+				if w.Enter(section); p.advanceWalk(ctx, w) {
+					back <- w
+				} else {
+					back <- nil
+				}
+			})
+		}
+	}
+}
+
+// gatherWalks waits until the next section is due. It returns false if the pass has ended.
+func (p *pass) gatherWalks(ctx context.Context) bool {
+	var late <-chan time.Time
+	for p.busy > 0 || len(p.joins) > 0 || len(p.ready) == 0 && p.joins != nil {
+		if late == nil && p.busy > 0 && len(p.ready) >= p.busy {
+			late = time.After(max(patienceFactor*time.Since(p.begun), patiencePauses*p.cfg.Timing.WalkPause))
+		}
+		select {
+		case w := <-p.joins:
+			p.ready = append(p.ready, w)
+		case w := <-p.back:
+			if p.busy--; w != nil {
+				p.ready = append(p.ready, w)
+			}
+		case <-late:
+			// Slow nodes must not hold up the others. They go on together.
+			behind := &pass{leading: p.leading, running: p.running, from: p.from, busy: p.busy, begun: p.begun, back: p.back}
+			p.running.Go(func() { behind.run(ctx) })
+			p.busy, p.back = 0, nil
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return len(p.ready) > 0
+}
+
+func (p *pass) readSection(ctx context.Context) (section *schedule.Section, err error) {
+	err = p.readState(ctx, func(r state.Reader) error {
+		cluster, err := state.ClusterRow(r)
+		if err != nil {
+			return err
+		}
+		nodes, err := state.Nodes(r)
+		if err != nil {
+			return err
+		}
+		copies, _ := schedule.SectionSize(cluster, nodes, p.cfg.Timing.WalkSection)
+		section, err = schedule.ReadSection(r, p.from, copies)
+		return err
+	})
+	return section, err
+}
