@@ -128,11 +128,12 @@ campaign: ## RUNS (200) torture runs, ATONCE (2) at a time, through all failures
 races: ## copies, replacements, deletes and their clean-up race for SECONDS (60) on real processes
 	$(FULL) -timeout 0 -run TestRaceOfPutsAndDeletes ./integration -races.seconds $(SECONDS)
 
-scale: ## full sizes, with their times: cp and mv of 10 GiB and of 100,000 objects, 10,000 parts, rclone with the Go tree, 5,000 slow downloads, a second site
+scale: ## full sizes, with their times: cp and mv of 10 GiB and of 100,000 objects, 10,000 parts, rclone with the Go tree, 5,000 slow downloads, a second site, ten million blocks
 	$(RELEASE) -timeout 30m -run TestKillLeaderWithin ./integration
 	$(RELEASE) -timeout 30m -run 'TestManyParts|TestReadParts|TestPrograms/^rclone$$' ./client/s3
 	$(RELEASE) -timeout 3h ./integration/sites ./cmd/ashlar/internal/replicate
 	$(RELEASE) -timeout 30m -run TestSlowViewers ./cmd/ashlar/internal/gateway
+	$(RELEASE) -timeout 3h -v -run TestGrowth ./integration/madeup ./cmd/backup
 
 powercut: ## cut the power of a whole cluster CUTS (4) times under small puts, replacements and deletes (root, ext4, XFS)
 	$(FULL) -timeout 30m -run TestPowerCut ./integration -powercut.cuts $(CUTS)

@@ -35,10 +35,7 @@ func TestIndex(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	wait.Until(t, "the leader has seen the blockserver", func() bool {
-		status, err := c.Status(t.Context())
-		return err == nil && len(status.GetNodes()) == 1 && status.GetNodes()[0].GetReachable()
-	})
+	waitForNode(t, meta)
 	makeBackup := func(slot, mostListed int) protocol.Manifest {
 		t.Helper()
 		m, err := backup.Make(t.Context(), meta, slot, backup.Options{BlockSize: 4 << 10, MostListed: mostListed})
@@ -97,4 +94,15 @@ func (l lacking) ReadBlock(ctx context.Context, h protocol.Hash) ([]byte, error)
 		return nil, protocol.Errorf(protocol.NotFound, "no such block")
 	}
 	return l.Source.ReadBlock(ctx, h)
+}
+
+// waitForNode waits until the only blockserver would get a manifest.
+func waitForNode(t *testing.T, meta *metaserver.Server) {
+	t.Helper()
+	c := openClient(t, meta.ClientAddr())
+	defer c.Close()
+	wait.Until(t, "the leader has seen the blockserver", func() bool {
+		status, err := c.Status(t.Context())
+		return err == nil && len(status.GetNodes()) == 1 && status.GetNodes()[0].GetReachable()
+	})
 }
