@@ -48,6 +48,13 @@
 // follow the nodes (autoredundancy.go). Such a cluster also keeps copies in different zones
 // when spares are used (zones.go).
 //
+// # Stripes
+//
+// A bucket may ask for a code (codes.go). Its blocks then join stripes, which
+// docs/internals/stripes.md describes. A block's record repeats its part of each stripe
+// (stripelinks.go), so marks and sweeps move pieces as they move copies. Only stripedraft.go
+// changes the rows of stripes. strength.go says how many copies a stripe is worth.
+//
 // # Audit
 //
 // The audit (audit.go) lists what commands removed: an object, the last reference to a
@@ -61,12 +68,14 @@
 //
 //   - references: the references of objects (current, noncurrent, in the trash or kept for a snapshot), uploads, holds and jobs,
 //     counted per hash, equal the reference counts of the block records.
-//   - phases: a block is live if and only if it is referenced. A condemned block has
-//     neither copies nor drops. Only condemned blocks have pending nodes.
+//   - phases: a block is live if and only if it is referenced or in a stripe. A condemned
+//     block has neither copies nor drops. Only condemned blocks have pending nodes.
 //   - floors: no version is above the present one, and no drop is above its block's floor.
 //   - drops: if a node still has to acknowledge a drop, a copy counted on that node is at
 //     the drop's version or above.
-//   - schedule: the index holds exactly the rows that the block records imply.
+//   - schedule: the index holds exactly the rows that block records and stripes imply.
+//   - codes, stripes: the cluster knows every code in use. Stripes and the links of their blocks
+//     agree. Each piece is a counted copy, on a node of its own.
 //   - critical, holders: each node's counts of critical blocks, copies and outstanding
 //     deletes equal a recount.
 //   - nodes: copies, drops and pending lists name only nodes that the log has admitted.

@@ -9,6 +9,7 @@ var (
 	KeyIdentity = keyIdentity
 	KeyJob      = keyJob
 	KeyTrash    = keyTrash
+	KeyStripe   = keyStripe
 	KeySweep    = keySweep
 )
 

@@ -3,6 +3,7 @@ package state_test
 import (
 	"testing"
 
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -77,6 +78,13 @@ func sampleLevel3() []*record.Command {
 		{Body: &record.Command_SetRedundancy{SetRedundancy: &record.SetRedundancy{
 			IfVersion: &pb.Version{Generation: 3, Counter: 1}, Asked: &pb.ClusterSetRequest{AutoRedundancy: true, AutoQuorum: true}, AlwaysByZones: true,
 		}}},
+		{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{Bucket: "coded", Code: uint32(sixThree), AcceptZoneLoss: true}}},
+		addStripeCommand(7, sixThree, 1, madeUpBlocks("a", 9).Hashes),
+		placePiecesCommand(pieceClaimOf(7, madeUpBlocks("a", 1).Hashes, 1, state.VersionFromPB(sampleVersion()))),
+		sealStripesCommand(7),
+		endStripesCommand(7),
+		dissolveStripesCommand(7),
+		leaveOverCommand(madeUpBlocks("a", 1).Hashes),
 	}
 }
 
@@ -171,6 +179,21 @@ func sampleRowsLevel3() []sample {
 			Settings: &record.Settings{AutoRedundancy: true, AutoQuorum: true, AlwaysByZones: true, QuorumZones: 2}, Indexing: &record.Settings{Redundancy: 2, Quorum: 1},
 		}},
 		{"row block pinned for a backup", &record.Block{UnreferencedAt: sampleVersion()}},
+		{"row stripe", &record.Stripe{Code: uint32(sixThree), State: pb.StripeState_STRIPE_STATE_ENDING, Partition: 3, Surveyor: 5, Placed: sampleVersion(), Pieces: []*record.Piece{
+			{Hash: []byte("hash"), Form: []byte("form"), Size: 3, Node: 4, Generation: 5, Counter: 6, Use: pb.PieceUse_PIECE_USE_OTHER},
+		}}},
+		{"row block in a stripe", &record.Block{LeftOver: true, Stripes: []*record.StripeLink{
+			{Stripe: 1, Code: uint32(sixThree), State: pb.StripeState_STRIPE_STATE_SEALED, Partition: 4, Position: 5, Node: 6},
+		}}},
+		{"row bucket with a code", &record.Bucket{Code: uint32(sixThree)}},
+		{"row node with pieces", &record.Node{StripesByStrength: []uint64{0, 1}}},
+		{"row cluster with codes", &record.Cluster{
+			Codes: []*pb.CodeUse{{Code: uint32(sixThree), AcceptsZoneLoss: true}}, PiecePlaced: sampleVersion(), Settings: &record.Settings{CodeAfterMs: 100, RecodeWithinMs: 101},
+		}},
+		{"counters of stripes", &pb.Counters{
+			CodedBlocks: 100, CodedStoredBytes: 101, WaitingBlocks: 102, WaitingStoredBytes: 103, SpentBlocks: 104, SpentStoredBytes: 105, ParityBlocks: 106, ParityStoredBytes: 107,
+			StripedCopiesBytes: 108, FormingStripes: 109, SealedStripes: 110, EndingStripes: 111, StripesByLack: []uint64{112}, StripesByStrength: []uint64{113},
+		}},
 	}
 }
 

@@ -2,6 +2,7 @@ package state_test
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -39,6 +40,8 @@ type scenario struct {
 	authority   []byte
 	// forKey is the id of the key for whose holder they are sent.
 	forKey string
+	// storedSize replaces the 60 bytes for the blocks of later lines.
+	storedSize uint32
 	// open opens the machine again; nil means state.Open.
 	open func(state.Table) (*state.Machine, error)
 }
@@ -77,6 +80,8 @@ func (s *scenario) runLine(line string) string {
 	} else if build, isLifecycle := s.lifecycleVerbs()[verb]; isLifecycle {
 		out = s.runCommand(build(a))
 	} else if run, isWebhook := s.webhookVerbs()[verb]; isWebhook {
+		out = run(a)
+	} else if run, isStripe := s.stripeVerbs()[verb]; isStripe {
 		out = run(a)
 	} else if run, isFeed := s.feedVerbs()[verb]; isFeed {
 		out = run(a)
@@ -299,7 +304,11 @@ func (s *scenario) blocksNamed(names []string) *pb.Blocks {
 			s.blocks = append(s.blocks, name)
 		}
 	}
-	return blocksOf(names...)
+	blocks := blocksOf(names...)
+	if s.storedSize > 0 {
+		blocks.StoredSizes = slices.Repeat([]uint32{s.storedSize}, len(names))
+	}
+	return blocks
 }
 
 // parseClaims reads claims=A:1,2;B:1@1.4,2/3,4#1:9. In this example nodes 1 and 2 claim A

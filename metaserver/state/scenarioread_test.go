@@ -224,7 +224,9 @@ func (s *scenario) printLookup(q *pb.LookupRequest) string {
 	out += fmt.Sprintf(" from %d: %s", answer.FirstOffset, s.blockNames(answer.Blocks.GetHashes()))
 	for _, c := range answer.Copies {
 		out += fmt.Sprintf(" %d:%d", c.Block, c.Node)
-		if !c.Trusted {
+		if c.StandIn {
+			out += "(stand-in)"
+		} else if !c.Trusted {
 			out += "(suspect)"
 		}
 	}

@@ -15,6 +15,7 @@ func (s *scenario) trashVerbs() map[string]func(*arguments) *record.Command {
 	return map[string]func(*arguments) *record.Command{
 		"bucket": func(a *arguments) *record.Command {
 			q := &record.PutBucket{Bucket: parseBucket(a), TrashKeepMs: a.number("keep", 0), Redundancy: uint32(a.number("copies", 0))}
+			q.Code, q.AcceptZoneLoss = uint32(s.parseCode(a)), a.text("zoneloss") == "accepted"
 			if _, given := a.get("if"); given {
 				q.IfVersion = s.versionArgument(a, "if")
 			}

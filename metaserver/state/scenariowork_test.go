@@ -117,7 +117,7 @@ func (s *scenario) buildRetryNow(a *arguments) *record.Command {
 func (s *scenario) printSchedule(a *arguments) string {
 	now := int64(a.number("now", math.MaxInt64))
 	out := ""
-	for class := state.ClassRedundancy; class <= state.ClassScrub; class++ {
+	for class := state.ClassRedundancy; class <= state.ClassSeal; class++ {
 		lanes, err := state.ListLanes(s.m.table, class)
 		s.requireNoError(err)
 		for _, lane := range lanes {
@@ -135,6 +135,9 @@ func (s *scenario) printSchedule(a *arguments) string {
 }
 
 func (s *scenario) printWork(w state.DueWork) string {
+	if w.Class >= state.ClassCode {
+		return s.printStripeWork(w)
+	}
 	classes := []string{"", "redundancy", "move", "delete", "condemn", "reap", "scrub"}
 	out := fmt.Sprintf("%s lane %d block %s", classes[w.Class], w.Lane, s.blockName(w.Hash[:]))
 	if w.DueUnixMs != 0 {
