@@ -34,6 +34,12 @@ type BlockStat struct {
 	// for the default.
 	Redundancy             int      `json:"redundancy"`
 	ReferencesByRedundancy []uint64 `json:"references_by_redundancy,omitempty"`
+	// Code is the erasure code that the block should have. It has none unless all its references ask for one.
+	Code Code `json:"code,omitempty"`
+	// Stripes has two entries while one stripe replaces another.
+	Stripes []Stripe `json:"stripes,omitempty"`
+	// Strength is how many nodes must be lost before the block is. Metaservers of earlier releases leave it 0.
+	Strength int `json:"strength,omitempty"`
 }
 
 // BlockCopy is one node's copy of a block.
@@ -74,8 +80,8 @@ func (c *Client) PutBlock(ctx context.Context, plain []byte) (Hash, error) {
 	return parcel.Hash, nil
 }
 
-// GetBlock reads one block from its counted copies. If there are none, it asks the nodes
-// that are likely to have the block.
+// GetBlock reads one block from its counted copies, or from nodes that compute it from its stripe.
+// If there are none, it asks the nodes that are likely to have the block.
 func (c *Client) GetBlock(ctx context.Context, h Hash) ([]byte, error) {
 	ctx, end, err := c.beginCall(ctx)
 	if err != nil {
@@ -92,6 +98,9 @@ func (c *Client) GetBlock(ctx context.Context, h Hash) ([]byte, error) {
 	}
 	for _, copied := range info.GetCopies() {
 		ref.Copies = append(ref.Copies, blocks.Copy{Node: NodeID(copied.GetNode()), Trusted: copied.GetTrusted()})
+	}
+	for _, node := range nodesFromWire(info.GetStandIns()) {
+		ref.Copies = append(ref.Copies, blocks.Copy{Node: node})
 	}
 	counted := len(ref.Copies) > 0
 	if !counted {
@@ -126,25 +135,31 @@ func (c *Client) StatBlock(ctx context.Context, h Hash, opts ...Option) (BlockSt
 	if err != nil {
 		return BlockStat{}, err
 	}
-	s := BlockStat{
+	return BlockStat{
 		Hash: h, Phase: info.GetPhase(), References: info.GetReferences(), Floor: versionFromWire(info.GetFloor()),
 		PlainSize: int64(info.GetPlainSize()), StoredSize: int64(info.GetStoredSize()),
 		Copies: blockCopies(info.GetCopies()), Drops: blockCopies(info.GetDrops()),
 		Redundancy: int(info.GetRedundancy()), ReferencesByRedundancy: info.GetReferencesByRedundancy(),
+		Pending: nodesFromWire(info.GetPending()), Wanted: nodesFromWire(info.GetWanted()),
+		Code: Code(info.GetCode()), Stripes: StripesFromWire(info.GetStripes()), Strength: int(info.GetStrength()),
+	}, nil
+}
+
+func nodesFromWire(list []uint32) (nodes []NodeID) {
+	for _, n := range list {
+		nodes = append(nodes, NodeID(n))
 	}
-	for _, n := range info.GetPending() {
-		s.Pending = append(s.Pending, NodeID(n))
-	}
-	for _, n := range info.GetWanted() {
-		s.Wanted = append(s.Wanted, NodeID(n))
-	}
-	return s, nil
+	return nodes
+}
+
+func blockCopyFromWire(b *pb.BlockCopy) BlockCopy {
+	return BlockCopy{NodeID(b.GetNode()), versionFromWire(b.GetVersion()), b.GetTrusted()}
 }
 
 func blockCopies(list []*pb.BlockCopy) []BlockCopy {
 	var out []BlockCopy
 	for _, b := range list {
-		out = append(out, BlockCopy{NodeID(b.GetNode()), versionFromWire(b.GetVersion()), b.GetTrusted()})
+		out = append(out, blockCopyFromWire(b))
 	}
 	return out
 }

@@ -18,6 +18,8 @@ type Bucket struct {
 	// Redundancy is the number of copies of each block, for objects that are put from now
 	// on; 0 means the cluster's default.
 	Redundancy int
+	// Code is the erasure code of objects that are put from now on. If there is one, Redundancy is 0.
+	Code Code
 	// Version is the version of the log entry that made these settings. For a bucket with
 	// default settings it is the entry that last reset any bucket to the defaults, or
 	// zero if there is none.
@@ -65,6 +67,14 @@ type BucketChange struct {
 	// gets the highest number that any of them asks for, but never more copies than there
 	// are nodes. A commit never waits for more than the cluster's quorum.
 	Redundancy *int
+	// Code is the erasure code of objects that are put from now on; 0 ends it. A code ends the bucket's Redundancy,
+	// and any Redundancy its code. Existing objects keep what they have (see Renew). Blocks are written as copies, and
+	// coded later. It needs feature level 3, and fails with ErrPreconditionFailed if the nodes do not fit the code.
+	Code *Code
+	// AutoCode, in place of Code, chooses the cheapest code that survives as much as the bucket's copies.
+	AutoCode bool
+	// AcceptZoneLoss allows a code that would not survive the loss of a zone.
+	AcceptZoneLoss bool
 
 	// The other fields need feature level 3 and a created bucket.
 
@@ -113,13 +123,13 @@ func (ch BucketChange) toChange() (*pb.BucketChange, error) {
 	return change, protocol.CheckOwner(change.GetOwner())
 }
 
-// toRequest returns the request for the trash and the redundancy, or nil if both stay.
+// toRequest returns the request for the trash, the redundancy and the code, or nil if all stay.
 func (ch BucketChange) toRequest(bucket string) (*pb.BucketSetRequest, error) {
 	if err := protocol.CheckBucket(bucket); err != nil {
 		return nil, err
 	}
 	q := &pb.BucketSetRequest{Bucket: bucket}
-	if ch.TrashKeep == nil && ch.Redundancy == nil {
+	if ch.TrashKeep == nil && ch.Redundancy == nil && ch.Code == nil && !ch.AutoCode && !ch.AcceptZoneLoss {
 		return nil, nil
 	}
 	if keep := ch.TrashKeep; keep != nil {
@@ -138,7 +148,7 @@ func (ch BucketChange) toRequest(bucket string) (*pb.BucketSetRequest, error) {
 		}
 		q.Redundancy = new(uint32(*r))
 	}
-	return q, nil
+	return q, ch.addCode(q)
 }
 
 // Bucket returns the settings of a bucket, which need not contain any object.
@@ -204,6 +214,11 @@ func (ch BucketChange) split(bucket string) (*pb.BucketSetRequest, *pb.BucketCha
 }
 
 func (c *Client) sendBucketSet(ctx context.Context, q *pb.BucketSetRequest) (Bucket, error) {
+	if asksForCode(q) { // Older metaservers would ignore the field.
+		if err := c.requireLevel(ctx, 3, "codes"); err != nil {
+			return Bucket{}, err
+		}
+	}
 	var ans pb.BucketSetAnswer
 	err := c.Ask(ctx, protocol.PathBucketSet, q, &ans)
 	c.fleet.ForgetNeed(q.GetBucket())
@@ -219,6 +234,6 @@ func bucketFromWire(b *pb.BucketInfo) Bucket {
 		ObjectLock: b.GetObjectLock(), DefaultRetention: defaultRetentionFromWire(b.GetDefaultRetention()),
 		Shows: SnapshotRef{b.GetShows().GetBucket(), b.GetShows().GetName()}, SnapshotSchedule: scheduleFromWire(b.GetSnapshotSchedule()),
 		Settings: settingsFromWire(b.GetSettings()), Lifecycle: versionFromWire(b.GetLifecycle()), AdoptionCursor: b.GetAdoptionCursor(),
-		BlockSize: int(b.GetBlockSize()),
+		BlockSize: int(b.GetBlockSize()), Code: Code(b.GetCode()),
 	}
 }

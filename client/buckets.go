@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"strings"
 
@@ -34,7 +35,7 @@ func (s BucketState) String() string {
 	return strings.ToLower(strings.TrimPrefix(pb.BucketState(s).String(), "BUCKET_STATE_"))
 }
 
-// CreateBucket makes a bucket that exists even without objects, together with its settings. Only the trash and
+// CreateBucket makes a bucket that exists even without objects, together with its settings. Only the trash, the code and
 // the redundancy follow in a second step. It fails with ErrBucketExists if the bucket exists in any state. It
 // needs feature level 3, and gateways of earlier releases cannot serve the bucket.
 func (c *Client) CreateBucket(ctx context.Context, bucket string, settings BucketChange) (Bucket, error) {
@@ -48,12 +49,16 @@ func (c *Client) CreateBucket(ctx context.Context, bucket string, settings Bucke
 	if err != nil || q == nil {
 		return b, err
 	}
-	return c.sendBucketSet(ctx, q)
+	set, err := c.sendBucketSet(ctx, q)
+	if err != nil {
+		return b, fmt.Errorf("bucket %s was created, but its trash, copies or code are still to be set: %w", bucket, err)
+	}
+	return set, nil
 }
 
 // DeleteBucket deletes a bucket with its owner and its S3 settings. It fails with ErrBucketNotEmpty or
 // ErrNoSuchBucket. With IfVersion, the bucket must be the one that was created at that version (Bucket.Created).
-// The trash, its setting, the redundancy and the quota stay, and Undelete still works. It needs feature level 3.
+// The trash, its setting, the redundancy, the code and the quota stay, and Undelete still works. It needs feature level 3.
 func (c *Client) DeleteBucket(ctx context.Context, bucket string, opts ...Option) (Bucket, error) {
 	o, err := applyOptions(verbSetBucket, opts)
 	if err == nil {

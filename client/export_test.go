@@ -21,7 +21,7 @@ func (c *Client) RenewAround(ctx context.Context, bucket, name string, copies in
 		return Object{}, err
 	}
 	happens()
-	return c.renewFound(ctx, o, copies)
+	return c.renewFound(ctx, o, Bucket{Redundancy: copies})
 }
 
 // Ahead returns how many bytes r uses of the budget for read-ahead.

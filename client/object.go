@@ -45,6 +45,8 @@ type Object struct {
 	// cluster's default. It is the bucket's setting at the time of the put. It is 0 in
 	// Put's answer and for inline objects.
 	Redundancy int `json:"redundancy,omitempty"`
+	// Code is the erasure code that the object asks for instead. Its blocks may still wait for it.
+	Code Code `json:"code,omitempty"`
 	// Labels are those of WithLabels. Origin is the version at which a renewed object was
 	// first stored, and zero for other objects. Only Stat and Get return these two.
 	Labels string  `json:"-"`
@@ -92,6 +94,7 @@ func objectFromWire(i *pb.ObjectInfo) (Object, error) {
 		Size: int64(i.GetSize()), ContentType: i.GetContentType(), Digest: digest,
 		Modified: time.UnixMilli(i.GetModifiedUnixMs()), Inline: i.GetIsInline(), Blocks: int64(i.GetBlockCount()),
 		Redundancy: int(i.GetRedundancy()), VersionID: i.GetVersionId(), First: versionFromWire(i.GetFirst()), Imported: i.GetImported(),
+		Code: Code(i.GetCode()),
 	}
 	if l := i.GetLock(); l != nil {
 		o.Lock = lockFromWire(l)

@@ -8,10 +8,10 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Renew applies the bucket's present number of copies (SetBucket) to an object. It copies the
+// Renew applies the bucket's present number of copies or code (SetBucket) to an object. It copies the
 // object to its own name; the old version is treated like any overwritten object. Blocks that
-// already have enough copies are neither read nor sent. An object that already asks for this
-// number, or that is inline, is returned unchanged. Renew fails with ErrPreconditionFailed if the
+// already have enough copies are neither read nor sent. An object that already asks for the
+// same, or that is inline, is returned unchanged. Renew fails with ErrPreconditionFailed if the
 // object is replaced or deleted meanwhile. From feature level 2 on, the object keeps its tags, its
 // owner and its access control list.
 func (c *Client) Renew(ctx context.Context, bucket, name string) (Object, error) {
@@ -23,12 +23,12 @@ func (c *Client) Renew(ctx context.Context, bucket, name string) (Object, error)
 	if err != nil {
 		return Object{}, err
 	}
-	return c.renewFound(ctx, o, settings.Redundancy)
+	return c.renewFound(ctx, o, settings)
 }
 
 // renewFound renews the object of an answer.
-func (c *Client) renewFound(ctx context.Context, o Object, redundancy int) (Object, error) {
-	if o.Inline || o.Redundancy == redundancy {
+func (c *Client) renewFound(ctx context.Context, o Object, settings Bucket) (Object, error) {
+	if o.Inline || o.Redundancy == settings.Redundancy && o.Code == settings.Code {
 		return o, nil
 	}
 	same := Option{"Renew", verbCompose, func(to *options) {
@@ -38,6 +38,6 @@ func (c *Client) renewFound(ctx context.Context, o Object, redundancy int) (Obje
 	if protocol.KindOf(err) == protocol.Changed {
 		err = protocol.Errorf(protocol.PreconditionFailed, "the object was replaced or deleted while it was renewed: %w", err)
 	}
-	renewed.Redundancy = redundancy
+	renewed.Redundancy, renewed.Code = settings.Redundancy, settings.Code
 	return renewed, err
 }

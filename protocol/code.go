@@ -68,6 +68,22 @@ func (c Code) Strength(pieces int) int { return max(pieces-c.Data()+1, 0) }
 // String returns the form that ParseCode reads.
 func (c Code) String() string { return fmt.Sprintf("%d+%d", c.Data(), c.Parity()) }
 
+// MarshalText returns the form that ParseCode reads, or nothing for no code.
+func (c Code) MarshalText() ([]byte, error) {
+	if c == 0 {
+		return []byte{}, nil
+	}
+	return []byte(c.String()), nil
+}
+
+// UnmarshalText is the reverse of MarshalText.
+func (c *Code) UnmarshalText(text []byte) (err error) {
+	if *c = 0; len(text) > 0 {
+		*c, err = ParseCode(string(text))
+	}
+	return err
+}
+
 // Form is the digest of a file's zstd frames. Good copies of one block can have different forms, and parity
 // fits only one.
 type Form [FormSize]byte

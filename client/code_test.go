@@ -1,0 +1,68 @@
+package client_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"testing"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/ashlartest"
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+func TestCodeOfBucket(t *testing.T) {
+	w := newWorld(t, ashlartest.WithMetaservers(1))
+	ctx := t.Context()
+	code, _ := protocol.NewCode(2, 1)
+	large, _ := protocol.NewCode(6, 3)
+	content := randomBytes(w.rng, 2*protocol.MinCodedSize)
+	// renew expects what the object and its block ask for afterwards.
+	renew := func(copies int, code client.Code) {
+		t.Helper()
+		renewed, err := w.c.Renew(ctx, w.bucket, "photo")
+		if err != nil || renewed.Redundancy != copies || renewed.Code != code {
+			t.Fatalf("renewed: %+v, %v", renewed, err)
+		}
+		if again, err := w.c.Renew(ctx, w.bucket, "photo"); err != nil || again.Version != renewed.Version || again.Code != code {
+			t.Errorf("renewed again: %+v, %v", again, err)
+		}
+		wait.Until(t, "the block follows", func() bool {
+			s, err := w.c.StatBlock(ctx, protocol.HashOf(content))
+			return err == nil && s.References == 1 && s.Code == code
+		})
+	}
+
+	w.setBucket(w.c, client.BucketChange{Redundancy: new(2)})
+	w.put(w.bucket, "photo", content)
+	if b := w.setBucket(w.c, client.BucketChange{Code: &code}); b.Code != code || b.Redundancy != 0 {
+		t.Errorf("with a code: %+v", b)
+	}
+	renew(0, code)
+	o, err := w.c.Stat(ctx, w.bucket, "photo")
+	text, _ := json.Marshal(o)
+	var back client.Object
+	if err != nil || !bytes.Contains(text, []byte(`"code":"2+1"`)) || json.Unmarshal(text, &back) != nil || back.Code != code {
+		t.Errorf("as JSON: %s, %v", text, err)
+	}
+	if b := w.setBucket(w.c, client.BucketChange{Redundancy: new(0)}); b.Code != 0 {
+		t.Errorf("with copies again: %+v", b)
+	}
+	renew(0, 0)
+
+	for name, bad := range map[string]client.BucketChange{
+		"no code":         {Code: new(client.Code(3))},
+		"code and copies": {Code: &code, Redundancy: new(2)},
+		"auto and copies": {AutoCode: true, Redundancy: new(2)},
+		"code and auto":   {Code: &code, AutoCode: true},
+		"only a risk":     {AcceptZoneLoss: true},
+	} {
+		if _, err := w.c.SetBucket(ctx, w.bucket, bad); protocol.KindOf(err) != protocol.InvalidArgument {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	if b, err := w.c.CreateBucket(ctx, "wide", client.BucketChange{Code: &large}); !errors.Is(err, client.ErrPreconditionFailed) || b.State != client.BucketCreated {
+		t.Errorf("a code for more nodes than there are: %+v, %v", b, err)
+	}
+}
