@@ -123,7 +123,10 @@ func (a *applier) diffWork(hash []byte, x, y []work) (gone []dueRow, fresh []wor
 
 // countRows counts the rows that the change touches, except rows of nodes.
 func (c *change) countRows() int {
-	rows := 1 + len(c.stripes)*rowsOfStripe
+	rows := 1
+	for _, u := range c.stripes {
+		rows += u.countRows()
+	}
 	for _, w := range c.gone {
 		rows += rowsOfWorkAt(w.due)
 	}

@@ -90,6 +90,15 @@ type linkUse struct {
 	use            pb.PieceUse
 }
 
+// countRows bounds the rows that following the link touches. Unless the piece has ended, only the stripe's work in
+// ClassRecode can change. So a full page of blocks in two stripes each fits into an entry.
+func (u linkUse) countRows() int {
+	if u.node == 0 {
+		return rowsOfStripe
+	}
+	return 1 + 2*2
+}
+
 func linkUsesOf(b *record.Block) (uses []linkUse) {
 	for i, l := range b.Stripes {
 		uses = append(uses, linkUse{l.Stripe, l.Position, l.Node, useOf(b, i)})

@@ -208,7 +208,7 @@ func TestRemovedNodeLeavesItsStripes(t *testing.T) {
 	b.expectLanes("without one of nine nodes", state.ClassRebuild, 3)
 }
 
-// The limit is that of docs/internals/stripes.md. A young cluster has shorter versions than an old one.
+// A coded block may take 280 bytes of metadata. A young cluster has shorter versions than an old one.
 func TestRowsOfAFullPageOfCodedBlocks(t *testing.T) {
 	const count, limit = 198, 280
 	b, blocks := newStripeBed(t, 10), madeUpBlocks("a", count)
