@@ -22,6 +22,7 @@ var rooms = []room{
 	{"client/embedded", []string{"protocol", "protocol/trust", "blockserver/...", "metaserver/..."}},
 	{"client/ashlartest", []string{"protocol", "client", "client/embedded", "metaserver/replica"}},
 
+	{"internal/parity", []string{"protocol", "protocol/pb"}},
 	{"internal/s3event", []string{"protocol", "protocol/pb"}},
 	{"internal", []string{"protocol"}},
 
@@ -59,6 +60,7 @@ var owners = map[string][]string{
 	"github.com/hashicorp/raft":        {"metaserver/replica"},
 	"github.com/hashicorp/raft-boltdb": {"metaserver/replica"},
 	"github.com/cockroachdb/pebble":    {"metaserver/table"},
+	"github.com/klauspost/reedsolomon": {"internal/parity"},
 	"github.com/spf13/cobra":           {"cmd"},
 	"github.com/zeebo/blake3":          {"protocol"},
 }

@@ -1,0 +1,15 @@
+// Package parity defines the format of parity blocks, and computes the pieces of a stripe from each other.
+// It does no I/O.
+//
+// A stripe of the code k+m has k data blocks at the positions 0 to k-1, and m parity blocks after them. The
+// piece of a data block is the zstd frames of its file. The piece of a parity block is its plain bytes: a
+// header that describes the whole stripe, and Reed-Solomon parity over the frames.
+//
+// An [Encoder] and a [Decoder] take pieces one at a time, in any order, and keep none. So they need memory for
+// m pieces, not for k, and a caller can replace a piece that it cannot get by any other.
+//
+// Invariants, by name:
+//   - The form decides: a Decoder takes and returns only frames that have the form in the header. Checking
+//     the hashes of blocks is the caller's job.
+//   - One spelling: the same stripe always has the same parity, on every machine and in every release.
+package parity

@@ -1,0 +1,44 @@
+package parity
+
+import (
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// FromRecipe returns the stripe of a recipe that has all pieces, or InvalidArgument.
+func FromRecipe(r *pb.Recipe) (Stripe, error) {
+	s := Stripe{ID: r.GetStripe(), Code: protocol.Code(r.GetCode())}
+	if err := s.Code.Check(); err != nil {
+		return Stripe{}, err
+	}
+	if len(r.GetPieces()) != s.Code.Pieces() {
+		return Stripe{}, protocol.Errorf(protocol.InvalidArgument, "a recipe of the code %s has %d pieces, not %d", s.Code, s.Code.Pieces(), len(r.GetPieces()))
+	}
+	for position, piece := range r.GetPieces() {
+		h, err := protocol.HashFromBytes(piece.GetHash())
+		if err != nil {
+			return Stripe{}, err
+		}
+		if position >= s.Code.Data() {
+			continue
+		}
+		if len(piece.GetForm()) != protocol.FormSize {
+			return Stripe{}, protocol.Errorf(protocol.InvalidArgument, "a form has %d bytes; that of block %s has %d", protocol.FormSize, h, len(piece.GetForm()))
+		}
+		s.Data = append(s.Data, Block{Hash: h, Form: protocol.Form(piece.GetForm()), Size: int(piece.GetSize())})
+	}
+	return s, s.Check()
+}
+
+// Recipe returns the recipe of the stripe with these parity blocks. It lacks sources and stored sizes.
+func (s Stripe) Recipe(parity [][]byte) *pb.Recipe {
+	r := &pb.Recipe{Stripe: s.ID, Code: uint32(s.Code)}
+	for _, b := range s.Data {
+		r.Pieces = append(r.Pieces, &pb.RecipePiece{Hash: b.Hash[:], Form: b.Form[:], Size: uint32(b.Size)})
+	}
+	for _, plain := range parity {
+		h := protocol.HashOf(plain)
+		r.Pieces = append(r.Pieces, &pb.RecipePiece{Hash: h[:], Size: uint32(len(plain))})
+	}
+	return r
+}

@@ -1,0 +1,136 @@
+package parity
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// The plain bytes of a parity block. Numbers are big endian.
+//
+//	offset size
+//	     0    4  "ASHP"
+//	     4    1  format: 1
+//	     5    1  k
+//	     6    1  m
+//	     7    1  position: k to k+m-1
+//	     8    8  id of the stripe
+//	    16       for each data block: hash 32 │ form 16 │ length of its frames uint32
+//	16+52k       parity, as long as the longest frames
+//
+// Byte i of the parity at position p is the sum of frames[c][i] / (p XOR c) over all data positions c, in
+// GF(2^8) with the polynomial 0x11d. Frames are padded with zeros.
+const (
+	sign       = "ASHP"
+	format     = 1
+	fixedSize  = 16
+	recordSize = protocol.HashSize + protocol.FormSize + 4
+
+	// MaxHeaderSize is how many plain bytes ParseHeader needs at most.
+	MaxHeaderSize = fixedSize + protocol.MaxDataBlocks*recordSize
+)
+
+// Stripe is what the header of each of its parity blocks says.
+type Stripe struct {
+	// ID is random, so that no two stripes share a parity block.
+	ID   uint64
+	Code protocol.Code
+	Data []Block
+}
+
+// Block describes a data block. Size is the length of its frames.
+type Block struct {
+	Hash protocol.Hash
+	Form protocol.Form
+	Size int
+}
+
+// Check returns InvalidArgument unless s can be a stripe.
+func (s Stripe) Check() error {
+	if err := s.Code.Check(); err != nil {
+		return err
+	}
+	if s.ID == 0 || len(s.Data) != s.Code.Data() {
+		return protocol.Errorf(protocol.InvalidArgument, "a stripe of the code %s has an id and %d data blocks; this one has the id %x and %d", s.Code, s.Code.Data(), s.ID, len(s.Data))
+	}
+	for _, b := range s.Data {
+		if err := checkSize(b.Hash, b.Size); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkSize(h protocol.Hash, size int) error {
+	if size < 1 || size > protocol.MaxCodedSize {
+		return protocol.Errorf(protocol.InvalidArgument, "a block in a stripe has 1 to %d stored bytes; block %s has %d", protocol.MaxCodedSize, h, size)
+	}
+	return nil
+}
+
+// Equal reports whether both describe the same stripe.
+func (s Stripe) Equal(o Stripe) bool {
+	return s.ID == o.ID && s.Code == o.Code && slices.Equal(s.Data, o.Data)
+}
+
+// ParitySize returns the plain size of each parity block.
+func (s Stripe) ParitySize() int { return s.headerSize() + s.longest() }
+
+func (s Stripe) headerSize() int { return fixedSize + len(s.Data)*recordSize }
+
+func (s Stripe) longest() (size int) {
+	for _, b := range s.Data {
+		size = max(size, b.Size)
+	}
+	return size
+}
+
+func (s Stripe) appendHeader(dst []byte, position int) []byte {
+	dst = append(dst, sign...)
+	dst = append(dst, format, byte(s.Code.Data()), byte(s.Code.Parity()), byte(position))
+	dst = binary.BigEndian.AppendUint64(dst, s.ID)
+	for _, b := range s.Data {
+		dst = append(append(dst, b.Hash[:]...), b.Form[:]...)
+		dst = binary.BigEndian.AppendUint32(dst, uint32(b.Size))
+	}
+	return dst
+}
+
+// parityBlock returns the plain bytes of the block with this parity.
+func (s Stripe) parityBlock(position int, parity []byte) []byte {
+	return append(s.appendHeader(make([]byte, 0, s.ParitySize()), position), parity...)
+}
+
+// ParseHeader reads the first plain bytes of a block. It returns InvalidArgument if the block is no parity, and
+// Unsupported for a later format. Anybody can store a block that looks like parity, so only the hash of a
+// computed block shows that the header was true.
+func ParseHeader(plain []byte) (s Stripe, position int, err error) {
+	if len(plain) < fixedSize || string(plain[:len(sign)]) != sign {
+		return Stripe{}, 0, protocol.Errorf(protocol.InvalidArgument, "the block does not begin like parity")
+	}
+	if plain[4] != format {
+		return Stripe{}, 0, protocol.Errorf(protocol.Unsupported, "parity of format %d; this program reads format %d, so use a later release", plain[4], format)
+	}
+	if s.Code, err = protocol.NewCode(int(plain[5]), int(plain[6])); err != nil {
+		return Stripe{}, 0, err
+	}
+	position, s.ID, s.Data = int(plain[7]), binary.BigEndian.Uint64(plain[8:]), make([]Block, s.Code.Data())
+	if position < s.Code.Data() || position >= s.Code.Pieces() {
+		return Stripe{}, 0, protocol.Errorf(protocol.InvalidArgument, "the code %s has no parity at position %d", s.Code, position)
+	}
+	if len(plain) < s.headerSize() {
+		return Stripe{}, 0, protocol.Errorf(protocol.InvalidArgument, "the header of this parity has %d bytes; %d are there", s.headerSize(), len(plain))
+	}
+	for i := range s.Data {
+		record := plain[fixedSize+i*recordSize:]
+		s.Data[i] = Block{
+			Hash: protocol.Hash(record), Form: protocol.Form(record[protocol.HashSize:]),
+			Size: int(binary.BigEndian.Uint32(record[protocol.HashSize+protocol.FormSize:])),
+		}
+	}
+	if err := s.Check(); err != nil {
+		return Stripe{}, 0, err
+	}
+	return s, position, nil
+}
