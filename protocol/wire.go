@@ -29,6 +29,9 @@ const (
 	HeaderNode = "Ashlar-Node"
 	// HeaderPass carries a client's pass to a blockserver (package access), in base64 for URLs.
 	HeaderPass = "Ashlar-Pass"
+	// HeaderOwnFile, with any value, asks a blockserver for its own file of a block. It does not stand in for
+	// another node then, and with zstd it sends the stored frames whatever their window is.
+	HeaderOwnFile = "Ashlar-Own-File"
 )
 
 // Media types of bodies.
@@ -115,6 +118,7 @@ const (
 	PathReport           = "/v1/report"
 	PathBlockInfo        = "/v1/block"
 	PathBlockList        = "/v1/block/list"
+	PathRecipe           = "/v1/block/recipe"
 	PathNodeRegister     = "/v1/node/register"
 	PathNodeKeys         = "/v1/node/keys"
 	PathClusterStatus    = "/v1/status"

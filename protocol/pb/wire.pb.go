@@ -8952,7 +8952,9 @@ type RegisterAnswer struct {
 	Version     *Version `protobuf:"bytes,5,opt,name=version,proto3" json:"version,omitempty"`
 	// A disk shows fewer acknowledgements than the metadata has seen, so the node's
 	// inventory must be taken.
-	InventoryDue  bool `protobuf:"varint,6,opt,name=inventory_due,json=inventoryDue,proto3" json:"inventory_due,omitempty"`
+	InventoryDue bool `protobuf:"varint,6,opt,name=inventory_due,json=inventoryDue,proto3" json:"inventory_due,omitempty"`
+	// A bucket has asked for an erasure code, so the node may have to stand in for others.
+	HasCodes      bool `protobuf:"varint,120,opt,name=has_codes,json=hasCodes,proto3" json:"has_codes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9025,6 +9027,13 @@ func (x *RegisterAnswer) GetVersion() *Version {
 func (x *RegisterAnswer) GetInventoryDue() bool {
 	if x != nil {
 		return x.InventoryDue
+	}
+	return false
+}
+
+func (x *RegisterAnswer) GetHasCodes() bool {
+	if x != nil {
+		return x.HasCodes
 	}
 	return false
 }
@@ -11566,7 +11575,9 @@ type OrderAnswer struct {
 	Kind   uint32 `protobuf:"varint,4,opt,name=kind,proto3" json:"kind,omitempty"`
 	Detail string `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`
 	// All pieces, without sources.
-	Surveyed      *Recipe `protobuf:"bytes,100,opt,name=surveyed,proto3" json:"surveyed,omitempty"`
+	Surveyed *Recipe `protobuf:"bytes,100,opt,name=surveyed,proto3" json:"surveyed,omitempty"`
+	// A failed survey: the hash of the block that no source gave, if that was the cause.
+	Unreadable    []byte `protobuf:"bytes,120,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11639,6 +11650,13 @@ func (x *OrderAnswer) GetDetail() string {
 func (x *OrderAnswer) GetSurveyed() *Recipe {
 	if x != nil {
 		return x.Surveyed
+	}
+	return nil
+}
+
+func (x *OrderAnswer) GetUnreadable() []byte {
+	if x != nil {
+		return x.Unreadable
 	}
 	return nil
 }
@@ -24376,14 +24394,15 @@ const file_wire_proto_rawDesc = "" +
 	"\fhighest_seen\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\vhighestSeen\x12\x14\n" +
 	"\x05start\x18\x06 \x01(\fR\x05start\x121\n" +
 	"\n" +
-	"first_lock\x182 \x01(\v2\x12.ashlar.v1.VersionR\tfirstLock\"\xd6\x01\n" +
+	"first_lock\x182 \x01(\v2\x12.ashlar.v1.VersionR\tfirstLock\"\xf3\x01\n" +
 	"\x0eRegisterAnswer\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\acluster\x18\x03 \x01(\fR\acluster\x12!\n" +
 	"\fdisk_numbers\x18\x04 \x03(\rR\vdiskNumbers\x12,\n" +
 	"\aversion\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
-	"\rinventory_due\x18\x06 \x01(\bR\finventoryDue\"H\n" +
+	"\rinventory_due\x18\x06 \x01(\bR\finventoryDue\x12\x1b\n" +
+	"\thas_codes\x18x \x01(\bR\bhasCodes\"H\n" +
 	"\x0fNodeKeysRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12!\n" +
 	"\frevoked_mark\x18\x02 \x01(\x04R\vrevokedMark\"\xb9\x01\n" +
@@ -24630,14 +24649,17 @@ const file_wire_proto_rawDesc = "" +
 	"\x06orders\x18\x03 \x03(\v2\x10.ashlar.v1.OrderR\x06orders\x12\x19\n" +
 	"\bslice_ms\x18\x04 \x01(\rR\asliceMs\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\rR\x04node\x12 \n" +
-	"\vincarnation\x18\x06 \x01(\x04R\vincarnation\"\xc8\x01\n" +
+	"\vincarnation\x18\x06 \x01(\x04R\vincarnation\"\xe8\x01\n" +
 	"\vOrderAnswer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12,\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x12.ashlar.v1.OutcomeR\aoutcome\x12 \n" +
 	"\x03ack\x18\x03 \x01(\v2\x0e.ashlar.v1.AckR\x03ack\x12\x12\n" +
 	"\x04kind\x18\x04 \x01(\rR\x04kind\x12\x16\n" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\x12-\n" +
-	"\bsurveyed\x18d \x01(\v2\x11.ashlar.v1.RecipeR\bsurveyed\"\x95\x01\n" +
+	"\bsurveyed\x18d \x01(\v2\x11.ashlar.v1.RecipeR\bsurveyed\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18x \x01(\fR\n" +
+	"unreadable\"\x95\x01\n" +
 	"\fOrdersAnswer\x120\n" +
 	"\aanswers\x18\x01 \x03(\v2\x16.ashlar.v1.OrderAnswerR\aanswers\x12\x1d\n" +
 	"\n" +

@@ -6860,6 +6860,18 @@ func (m *RegisterAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.HasCodes {
+		i--
+		if m.HasCodes {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x7
+		i--
+		dAtA[i] = 0xc0
+	}
 	if m.InventoryDue {
 		i--
 		if m.InventoryDue {
@@ -9238,6 +9250,15 @@ func (m *OrderAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if len(m.Unreadable) > 0 {
+		i -= len(m.Unreadable)
+		copy(dAtA[i:], m.Unreadable)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Unreadable)))
+		i--
+		dAtA[i] = 0x7
+		i--
+		dAtA[i] = 0xc2
 	}
 	if m.Surveyed != nil {
 		size, err := m.Surveyed.MarshalToSizedBufferVT(dAtA[:i])
@@ -23172,6 +23193,9 @@ func (m *RegisterAnswer) SizeVT() (n int) {
 	if m.InventoryDue {
 		n += 2
 	}
+	if m.HasCodes {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -24122,6 +24146,10 @@ func (m *OrderAnswer) SizeVT() (n int) {
 	}
 	if m.Surveyed != nil {
 		l = m.Surveyed.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	l = len(m.Unreadable)
+	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -46698,6 +46726,26 @@ func (m *RegisterAnswer) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.InventoryDue = bool(v != 0)
+		case 120:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HasCodes", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.HasCodes = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -53013,6 +53061,40 @@ func (m *OrderAnswer) UnmarshalVT(dAtA []byte) error {
 			}
 			if err := m.Surveyed.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
+			}
+			iNdEx = postIndex
+		case 120:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Unreadable", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Unreadable = append(m.Unreadable[:0], dAtA[iNdEx:postIndex]...)
+			if m.Unreadable == nil {
+				m.Unreadable = []byte{}
 			}
 			iNdEx = postIndex
 		default:
