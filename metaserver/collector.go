@@ -160,7 +160,7 @@ func (c collector) counterGauges() []gauge {
 		made = float64(backup.Made.Unix())
 	}
 	n := row.GetCounters()
-	return []gauge{
+	return append(stripeGauges(n), []gauge{
 		{"ashlar_meta_last_backup_timestamp_seconds", "Time of the last backup of the metadata into the cluster's own blocks, in Unix seconds; 0 if there was none.", made},
 		{"ashlar_meta_version_counter", "Counter of the metadata's latest version.", float64(row.GetCounter())},
 		{"ashlar_meta_objects", "Objects.", float64(n.GetObjects())},
@@ -175,8 +175,8 @@ func (c collector) counterGauges() []gauge {
 		{"ashlar_meta_snapshot_objects", "Objects that only snapshots keep.", float64(n.GetSnapshotObjects())},
 		{"ashlar_meta_snapshot_logical_bytes", "Sum of the sizes of objects that only snapshots keep.", float64(n.GetSnapshotLogicalBytes())},
 		{"ashlar_meta_trash_inline_bytes", "Bytes of objects in the trash that are stored in the metadata.", float64(n.GetTrashInlineBytes())},
-		{"ashlar_meta_live_blocks", "Blocks in use.", float64(n.GetLiveBlocks())},
-		{"ashlar_meta_live_stored_bytes", "Compressed size of the blocks in use, counting one copy of each.", float64(n.GetLiveStoredBytes())},
+		{"ashlar_meta_live_blocks", "Blocks in use.", float64(n.GetLiveBlocks() - n.GetSpentBlocks() - n.GetParityBlocks())},
+		{"ashlar_meta_live_stored_bytes", "Compressed size of the blocks in use, counting one copy of each.", float64(n.GetLiveStoredBytes() - n.GetSpentStoredBytes() - n.GetParityStoredBytes())},
 		{"ashlar_meta_unreferenced_blocks", "Blocks that nothing refers to any more.", float64(n.GetUnreferencedBlocks())},
 		{"ashlar_meta_unreferenced_stored_bytes", "Compressed size of the blocks that nothing refers to, counting one copy of each.", float64(n.GetUnreferencedStoredBytes())},
 		{"ashlar_meta_condemned_blocks", "Blocks that are being deleted.", float64(n.GetCondemnedBlocks())},
@@ -194,7 +194,7 @@ func (c collector) counterGauges() []gauge {
 		{"ashlar_meta_audit_rows", "Rows of the audit log.", float64(n.GetAuditRows())},
 		{"ashlar_meta_audit_bytes", "Size of the audit log in bytes.", float64(n.GetAuditBytes())},
 		{"ashlar_meta_unreference_left", "References to blocks that still have to be removed.", float64(n.GetUnreferenceLeft())},
-	}
+	}...)
 }
 
 func oneIf(b bool) float64 {

@@ -75,6 +75,20 @@ groups:
         annotations:
           summary: "{{ $value }} blocks have had too few copies for an hour."
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/machine.md#remove-a-lost-node
+      - alert: AshlarStripesDegraded
+        expr: max by (job) (ashlar_meta_degraded_stripes) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} stripes have lacked pieces for an hour."
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/use/erasure-coding.md#when-nodes-fail
+      - alert: AshlarCodeDoesNotFit
+        expr: max by (job) (ashlar_meta_findings{code=~"code-needs-nodes|code-needs-zones"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The nodes or zones are too few for the erasure code of a bucket, so its blocks are not coded.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/use/erasure-coding.md#choose-a-code
       - alert: AshlarDiskFailed
         expr: ashlar_blockserver_disk_failed == 1 or ashlar_blockserver_missing_disks > 0
         for: 1m

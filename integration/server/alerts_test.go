@@ -83,6 +83,8 @@ func listDays(a, b, c string) []day {
 		{"a blockserver's CA", minutes, []change{{`blockserver_certificate.*"ca"`, "5e5xN"}}, "CertificateExpires"},
 		{"the gateway's certificate", minutes, []change{{"s3_certificate", "5e5xN"}}, "CertificateExpires"},
 		{"S3 fails", minutes, []change{{`ashlar_s3_requests_total{code="ServiceUnavailable",job="ashlar"}`, "0+600xN"}}, "S3Errors"},
+		{"stripes are not rebuilt", hours, []change{{"degraded_stripes", "7xN"}}, "StripesDegraded"},
+		{"too few nodes for a code", hours, []change{finding("code-needs-nodes")}, "CodeDoesNotFit"},
 		{"a quota", minutes, []change{{"quota_used", "0.95xN"}}, "BucketNearlyFull"},
 		{"the replicator has ended", hours, []change{{"second_site_current", "1xN"}}, "ReplicationLag"},
 		{"the replicator is stuck", minutes, []change{{"second_site_failed", "1xN"}}, "ReplicationFailed"},

@@ -38,18 +38,22 @@ func (a *API) explainBlock(ctx context.Context, q *pb.ExplainRequest) (*pb.Expla
 	if err != nil {
 		return nil, err
 	}
-	if ans.Work, err = read(ctx, a, pb.Level_LEVEL_STALE, nil, h, listBlockWork); err != nil {
+	if ans.Work, err = read(ctx, a, pb.Level_LEVEL_STALE, nil, h, a.listBlockWork); err != nil {
 		return nil, err
 	}
 	return ans, a.findHolders(ctx, h, int(min(cmp.Or(q.GetScanLimit(), DefaultExplainScan), MaxExplainScan)), ans)
 }
 
 // listBlockWork lists the scheduled work for a block.
-func listBlockWork(r state.Reader, h protocol.Hash) ([]*pb.WorkRow, error) {
+func (a *API) listBlockWork(r state.Reader, h protocol.Hash) ([]*pb.WorkRow, error) {
+	cluster, err := state.ClusterRow(r)
+	if err != nil {
+		return nil, err
+	}
 	works, err := state.ListBlockWork(r, h)
 	rows := make([]*pb.WorkRow, len(works))
 	for i, w := range works {
-		rows[i] = workRow(w)
+		rows[i] = a.workRow(cluster, w)
 	}
 	return rows, err
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -50,10 +51,10 @@ func (a *API) workPlan(ctx context.Context, q *pb.WorkPlanRequest) (*pb.WorkPlan
 
 // workList lists scheduled work.
 func (a *API) workList(ctx context.Context, q *pb.WorkListRequest) (*pb.WorkListAnswer, error) {
-	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, listWork)
+	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, a.listWork)
 }
 
-func listWork(r state.Reader, q *pb.WorkListRequest) (*pb.WorkListAnswer, error) {
+func (a *API) listWork(r state.Reader, q *pb.WorkListRequest) (*pb.WorkListAnswer, error) {
 	cluster, err := state.ClusterRow(r)
 	if err != nil {
 		return nil, err
@@ -73,17 +74,36 @@ func listWork(r state.Reader, q *pb.WorkListRequest) (*pb.WorkListAnswer, error)
 			return false
 		}
 		if !q.GetFailed() || w.Attempts > 0 {
-			ans.Rows = append(ans.Rows, workRow(w))
+			ans.Rows = append(ans.Rows, a.workRow(cluster, w))
 		}
 		return true
 	})
 	return ans, err
 }
 
-func workRow(w state.DueWork) *pb.WorkRow {
+func (a *API) workRow(cluster *record.Cluster, w state.DueWork) *pb.WorkRow {
 	return &pb.WorkRow{
-		Class: w.Class, Lane: w.Lane, Hash: w.Hash[:], Attempts: w.Attempts, Cause: w.Cause, Detail: w.Detail, DueUnixMs: w.DueUnixMs,
+		Class: w.Class, Lane: w.Lane, Hash: w.Hash[:], Attempts: w.Attempts, Cause: w.Cause, Detail: w.Detail, DueUnixMs: dueByClock(cluster, w, a.cfg.Now()),
 	}
+}
+
+// dueByClock returns when work is due, for display. Rows about codes have the log's count of the time at which
+// their wait began.
+func dueByClock(cluster *record.Cluster, w state.DueWork, now time.Time) int64 {
+	var wait uint64
+	switch {
+	case w.DueUnixMs == 0:
+		return 0
+	case w.Class == state.ClassCode:
+		wait = state.CodeAfterMs(cluster)
+	case w.Class == state.ClassRecode && w.Lane == state.RecodeSoon:
+		wait = cluster.GetSettings().GetGraceMs()
+	case w.Class == state.ClassRecode && w.Lane == state.RecodeLater:
+		wait = state.RecodeWithinMs(cluster)
+	default:
+		return w.DueUnixMs
+	}
+	return now.UnixMilli() + w.DueUnixMs + int64(wait) - int64(cluster.GetElapsedMs())
 }
 
 func workSettings(s *record.Settings) *pb.WorkSettings {

@@ -77,6 +77,8 @@ type Facts struct {
 	Replicas []*pb.Replica
 	// Quotas has the share of its quota that each bucket uses.
 	Quotas map[string]float64
+	// Codes are the erasure codes that buckets have now.
+	Codes []*pb.CodeUse
 	// FullSchedules are the buckets with a snapshot schedule and no room for another snapshot.
 	FullSchedules []string
 	// HeldFeeds are the change feeds with registered readers. FeedBytes is the size of all feeds.
@@ -127,6 +129,8 @@ func List(f Facts) []*pb.Finding {
 	j.judgeWrites()
 	j.judgeNodes()
 	j.judgeCopies()
+	j.judgeStripes()
+	j.judgeCodes()
 	j.judgeQuorum()
 	j.judgeMembers()
 	j.judgeSyncs()
@@ -331,10 +335,11 @@ func (j *judge) noteRefusedJoins() {
 const (
 	classRedundancy = 1
 	classDelete     = 3
+	classRebuild    = 10
 )
 
-// classes are the names of the classes by number.
-var classes = []string{"", "redundancy", "move", "delete", "condemn", "reap", "scrub", "names"}
+// classes are the names of the classes by number. Lifecycle rules are left out.
+var classes = []string{"", "redundancy", "move", "delete", "condemn", "reap", "scrub", "names", "", "code", "rebuild", "recode", "seal"}
 
 func (j *judge) notePauses() {
 	var paused []string

@@ -1,0 +1,81 @@
+package findings
+
+import (
+	"fmt"
+
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Fit says how an erasure code suits the nodes of the layout.
+type Fit struct {
+	Nodes, Zones int
+	// SurvivesZone says that no zone has to hold more than m pieces of a stripe.
+	SurvivesZone bool
+}
+
+// FitOf judges a code by the nodes of a cluster's status.
+func FitOf(code protocol.Code, nodes []*pb.BlockNode) (fit Fit) {
+	inZone, pieces := map[string]int{}, 0
+	for _, n := range nodes {
+		if !isPlaced(n.GetState()) || n.GetState() == pb.NodeState_NODE_STATE_REMOVED {
+			continue
+		}
+		fit.Nodes++
+		if inZone[n.GetZone()]++; inZone[n.GetZone()] <= code.Parity() {
+			pieces++
+		}
+	}
+	fit.Zones, fit.SurvivesZone = len(inZone), pieces >= code.Pieces()
+	return fit
+}
+
+// LosesZone reports whether the code needs an operator to accept the loss of a zone.
+func (f Fit) LosesZone() bool { return f.Zones > 1 && !f.SurvivesZone }
+
+// CountDegraded counts the stripes that lack pieces, and those of them that have too few left to compute the others.
+func CountDegraded(n *pb.Counters) (degraded, broken uint64) {
+	for lack, stripes := range n.GetStripesByLack() {
+		if lack > 0 {
+			degraded += stripes
+		}
+	}
+	if byStrength := n.GetStripesByStrength(); len(byStrength) > 0 {
+		broken = byStrength[0]
+	}
+	return degraded, broken
+}
+
+// judgeStripes finds stripes whose pieces are lost. Pieces on silent nodes still count here, and make blocks at risk.
+func (j *judge) judgeStripes() {
+	degraded, broken := CountDegraded(j.Status.GetCounters())
+	if broken > 0 {
+		j.add(warning, "stripes-broken", "the remaining blocks get copies automatically; `ashlar scrub damaged` lists objects that have lost a block",
+			"%s too few pieces to compute the missing ones", countThatHave(broken, "stripe"))
+	}
+	if degraded <= broken {
+		return
+	}
+	next := "pieces are rebuilt automatically, the weakest stripes first; `ashlar resync list --class rebuild` shows the work"
+	if j.Status.GetPausedClasses()&(1<<classRebuild) != 0 {
+		next = "rebuilding is paused: `ashlar resync resume rebuild` continues it"
+	} else if silent := j.silentNodes(); len(silent) > 0 {
+		next = j.startAgain(silent) + "; " + next
+	}
+	j.add(warning, "stripes-degraded", next, "%s lost pieces; all their blocks can still be computed", countThatHave(degraded-broken, "stripe"))
+}
+
+// judgeCodes finds codes that the nodes have ceased to fit.
+func (j *judge) judgeCodes() {
+	for _, use := range j.Codes {
+		code := protocol.Code(use.GetCode())
+		switch fit := FitOf(code, j.Status.GetNodes()); {
+		case fit.Nodes < code.Pieces():
+			j.add(warning, "code-needs-nodes", "add blockservers; or give these buckets a smaller code with `ashlar bucket set`, and run `ashlar bucket renew`",
+				"buckets have the code %s, which needs %d blockservers, and the layout has %d: no block is coded, and lost pieces are not rebuilt", code, code.Pieces(), fit.Nodes)
+		case fit.LosesZone() && !use.GetAcceptsZoneLoss():
+			j.add(warning, "code-needs-zones", fmt.Sprintf("add blockservers to other zones; or run `ashlar bucket set BUCKET --code %s --accept-zone-loss`", code),
+				"buckets have the code %s, which would not survive the loss of one of the %d zones: new blocks keep their copies", code, fit.Zones)
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package findings
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// inZones returns a node for each letter, which is its zone.
+func inZones(letters string) (nodes []*pb.BlockNode) {
+	for _, zone := range letters {
+		nodes = append(nodes, &pb.BlockNode{Zone: string(zone), State: pb.NodeState_NODE_STATE_UP})
+	}
+	return nodes
+}
+
+func TestStripes(t *testing.T) {
+	code, _ := protocol.NewCode(4, 2)
+	for _, c := range []struct {
+		name, zones      string
+		spoil            func(*Facts)
+		code, what, next string
+	}{
+		{name: "three zones", zones: "aabbcc"},
+		{name: "one machine", zones: "aaaaaa"},
+		{name: "a second zone", zones: "aaaaaab", code: "code-needs-zones", what: "one of the 2 zones", next: "--code 4+2 --accept-zone-loss"},
+		{name: "a small third zone", zones: "aaabbbc", code: "code-needs-zones"},
+		{name: "an accepted risk", zones: "aaabbb", spoil: func(f *Facts) { f.Codes[0].AcceptsZoneLoss = true }},
+		{name: "no bucket has the code", zones: "abc", spoil: func(f *Facts) { f.Codes = nil }},
+		{"a removed node", "aabbcc", func(f *Facts) {
+			f.Status.Nodes[0].State = pb.NodeState_NODE_STATE_REMOVED
+		}, "code-needs-nodes", "needs 6 blockservers, and the layout has 5", "add blockservers"},
+		{"lost pieces", "aabbcc", func(f *Facts) {
+			f.Status.Counters.StripesByLack, f.Status.Counters.StripesByStrength = []uint64{7, 2, 1}, []uint64{0, 1, 2, 7}
+		}, "stripes-degraded", "3 stripes have lost", "automatically"},
+		{"a pause", "aabbcc", func(f *Facts) {
+			f.Status.Counters.StripesByLack, f.Status.PausedClasses = []uint64{0, 1}, 1<<classRebuild
+		}, "stripes-degraded paused", "1 stripe has lost", "`ashlar resync resume rebuild`"},
+		{"too many lost pieces", "aabbcc", func(f *Facts) {
+			f.Status.Counters.StripesByLack, f.Status.Counters.StripesByStrength = []uint64{7, 0, 0, 1}, []uint64{1, 0, 0, 7}
+		}, "stripes-broken", "1 stripe has too few", "ashlar scrub damaged"},
+	} {
+		f := healthyFacts()
+		f.Status.Nodes, f.Codes = inZones(c.zones), []*pb.CodeUse{{Code: uint32(code)}}
+		f.Status.Counters.StripesByLack, f.Status.Counters.StripesByStrength = []uint64{7}, []uint64{0, 0, 0, 7}
+		if c.spoil != nil {
+			c.spoil(&f)
+		}
+		found := List(f)
+		var codes []string
+		for _, one := range found {
+			codes = append(codes, one.Code)
+		}
+		if strings.Join(codes, " ") != c.code || len(found) > 0 && (!strings.Contains(found[0].What, c.what) || !strings.Contains(found[0].Next, c.next)) {
+			t.Errorf("%s: %v", c.name, found)
+		}
+	}
+}
