@@ -14,7 +14,7 @@ import (
 // bucket begins with its first object, so this is how a command tells
 // an emptied bucket from a mistyped name.
 func CheckBucketExists(ctx context.Context, c *client.Client, bucket string) error {
-	if b, err := c.Bucket(ctx, bucket); err != nil || b.TrashKeep != 0 || b.Redundancy != 0 || b.State > client.BucketAbsent {
+	if b, err := c.Bucket(ctx, bucket); err != nil || b.TrashKeep != 0 || b.Redundancy != 0 || b.Code != 0 || b.State > client.BucketAbsent {
 		return err
 	}
 	for _, err := range c.List(ctx, bucket, client.WithPageSize(1)) {

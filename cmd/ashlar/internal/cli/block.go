@@ -126,6 +126,7 @@ func statBlock(ctx context.Context, a *app.App, digits string) error {
 		{"wanted on", fmt.Sprint(s.Wanted)},
 	}
 	rows = append(rows, copyRows("copy", s.Copies)...)
+	rows = append(rows, stripeRows(s.Code, s.Strength, s.Stripes)...)
 	rows = append(rows, copyRows("drop", s.Drops)...)
 	if len(s.Pending) > 0 {
 		rows = append(rows, []string{"pending", fmt.Sprint(s.Pending)})

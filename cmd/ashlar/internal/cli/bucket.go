@@ -70,7 +70,7 @@ func bucketRemoveCommand(a *app.App) *cobra.Command {
 		Short: "Delete an empty bucket",
 		Long: "rm deletes a bucket with its owner, its S3 settings and its unfinished multipart uploads. It fails\n" +
 			"if the bucket has objects.\n\n" +
-			"The trash stays, so `ashlar undelete` still works. So do --trash, --copies and the quotas.",
+			"The trash stays, so `ashlar undelete` still works. So do --trash, --copies, --code and the quotas.",
 		Example: "  ashlar rm -r docs/\n  ashlar bucket rm docs",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -148,12 +148,12 @@ func bucketShowCommand(a *app.App) *cobra.Command {
 				}
 				used, err := c.Usage(cmd.Context(), b.Name)
 				if protocol.KindOf(err) == protocol.Unsupported { // below feature level 3
-					return printBucket(a, b, nil)
+					return printBucket(cmd.Context(), a, c, b, nil)
 				}
 				if err != nil {
 					return err
 				}
-				return printBucket(a, b, &used)
+				return printBucket(cmd.Context(), a, c, b, &used)
 			})
 		},
 	}
@@ -183,11 +183,14 @@ func printChangedBucket(ctx context.Context, a *app.App, c *client.Client, b cli
 	if change.QuotaBytes != nil || change.QuotaObjects != nil {
 		warnIfOverQuota(ctx, a, c, b.Name)
 	}
-	return printBucket(a, b, nil)
+	if change.Code != nil || change.AutoCode {
+		noteChangedCode(ctx, a, c, b)
+	}
+	return printBucket(ctx, a, c, b, nil)
 }
 
 // printBucket prints the settings of a bucket, and its usage unless that is nil.
-func printBucket(a *app.App, b client.Bucket, used *client.Usage) error {
+func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Bucket, used *client.Usage) error {
 	notifications, _ := b.Setting(pb.SettingKind_SETTING_KIND_NOTIFICATIONS)
 	rules, err := notifications.NotificationRules()
 	if err != nil {
@@ -208,7 +211,12 @@ func printBucket(a *app.App, b client.Bucket, used *client.Usage) error {
 	if !b.CreatedAt.IsZero() {
 		rows = append(rows, []string{"created", createdText(b)})
 	}
-	rows = append(rows, []string{"trash", setup.TrashText(b.TrashKeep)}, []string{"copies", setup.CopiesText(b.Redundancy)})
+	rows = append(rows, []string{"trash", setup.TrashText(b.TrashKeep)})
+	if b.Code != 0 {
+		rows = append(rows, []string{"code", report.CodeText(b.Code, fitCode(ctx, c, b.Code))})
+	} else {
+		rows = append(rows, []string{"copies", setup.CopiesText(b.Redundancy)})
+	}
 	if b.State > client.BucketAbsent {
 		rows = append(rows, []string{"versioning", b.Versioning.String()})
 	}

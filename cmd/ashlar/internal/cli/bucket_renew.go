@@ -15,9 +15,9 @@ import (
 func bucketRenewCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "renew BUCKET/[PREFIX]",
-		Short: "Bring the objects of a bucket to its present number of copies",
-		Long: "renew applies the bucket's replication factor to existing objects: to all objects of the bucket, or\n" +
-			"to those whose names begin with PREFIX. Each object that has another number of copies is stored\n" +
+		Short: "Bring the objects of a bucket to its present number of copies or code",
+		Long: "renew applies the bucket's replication factor or erasure code to existing objects: to all of them, or\n" +
+			"to those whose names begin with PREFIX. Each object that asks for something else is stored\n" +
 			"again, with the same content and a new version. Blocks that have enough copies are neither read\n" +
 			"nor sent.\n\n" +
 			"The old version counts as overwritten. If the bucket has a trash, the old version goes there, and\n" +
@@ -53,6 +53,9 @@ func renewObjects(ctx context.Context, a *app.App, c *client.Client, o place.Obj
 			a.Screen.Notef("ashlar: %d of %d objects were renewed before this error", done.Renewed, done.Seen)
 			return err
 		}
+	}
+	if done.Renewed > 0 {
+		noteKeptVersions(ctx, a, c, o.Bucket)
 	}
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(done)

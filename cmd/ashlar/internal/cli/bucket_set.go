@@ -21,6 +21,7 @@ import (
 var bucketFlags = []struct{ name, usage string }{
 	{"trash", "keep deleted and overwritten objects for this `time`, as in 7d or 36h, or off"},
 	{"copies", fmt.Sprintf("replication factor of new objects: a `number` of copies from 1 to %d, or default for that of the cluster", protocol.MaxRedundancy)},
+	{"code", "erasure code of new objects: data and parity blocks as `K+M`, such as 6+3, or auto, or off"},
 	{"versioning", "keep old versions of objects: the `state` enabled, or suspended"},
 	{"quota", "refuse writes that would make the bucket larger than this `limit`, a size as in 500GiB, or off"},
 	{"quota-objects", "refuse writes that would give the bucket more than this `number` of objects, or off"},
@@ -49,6 +50,7 @@ func bindBucketFlags(cmd *cobra.Command) {
 			cmd.Flags().String(f.name, "", f.usage)
 		}
 	}
+	cmd.Flags().Bool("accept-zone-loss", false, "allow a code that does not survive the loss of a zone")
 }
 
 // parseBucketFlags reads the flags. An empty value on the command line is an error; an empty
@@ -62,7 +64,8 @@ func parseBucketFlags(cmd *cobra.Command) (change client.BucketChange, err error
 			}
 		}
 	}
-	return change, nil
+	change.AcceptZoneLoss, err = cmd.Flags().GetBool("accept-zone-loss")
+	return change, err
 }
 
 func bucketSetCommand(a *app.App) *cobra.Command {
@@ -77,6 +80,10 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"copies, on different blockservers. Existing objects keep their number until you run\n" +
 			"`ashlar bucket renew`. A block that several objects share gets the highest number that any of them\n" +
 			"asks for.\n\n" +
+			"--code 6+3 stores each 6 blocks with 3 blocks of parity: 1.5 times their size, and any 3 nodes may\n" +
+			"be lost. Blocks are written as copies, and coded after the time of `ashlar gc set --code-after`. auto\n" +
+			"chooses the cheapest code that survives as much as the copies. --copies ends the code. Existing\n" +
+			"objects need `ashlar bucket renew` here too.\n\n" +
 			"--versioning enabled keeps every version of an object that is overwritten or deleted from now on;\n" +
 			"`ashlar ls --versions` lists them. With suspended, existing versions stay and no more are kept.\n\n" +
 			"--quota and --quota-objects limit the total that `ashlar du` shows, with noncurrent versions, the\n" +
@@ -90,7 +97,8 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"every, the interval is the shortest of these periods. off leaves the snapshots that exist.\n\n" +
 			"--owner gives the bucket to the keys of another owner. Its access control lists stay as they are.",
 		Example: "  ashlar bucket set docs --trash 7d\n  ashlar bucket set docs --trash off\n" +
-			"  ashlar bucket set cache --copies 1\n  ashlar bucket set ledger --copies 5 --trash 30d\n  ashlar bucket set ledger --copies default",
+			"  ashlar bucket set cache --copies 1\n  ashlar bucket set ledger --copies 5 --trash 30d\n  ashlar bucket set ledger --copies default\n" +
+			"  ashlar bucket set photos --code 6+3",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			change, err := parseBucketFlags(cmd)

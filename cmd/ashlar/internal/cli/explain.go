@@ -22,7 +22,7 @@ func explainCommand(a *app.App) *cobra.Command {
 		Use:   "explain HASH",
 		Short: "Show all that is known of a block, and what it waits for",
 		Long: "explain shows what the metadata knows about a block: how many references it has and which objects\n" +
-			"refer to it, its copies, the deletes that still have to be done, scheduled work, and what the\n" +
+			"refer to it, its copies and stripes, deletes that are still to be done, scheduled work, and what the\n" +
 			"block is waiting for now. To find the objects, it searches at most --scan names.",
 		Example: "  ashlar explain 2f5e...  # 64 digits, as `ashlar block put` prints them",
 		Args:    cobra.ExactArgs(1),
@@ -64,6 +64,7 @@ func explanationRows(e report.Explanation) [][]string {
 		}
 		rows = append(rows, []string{"copy", line})
 	}
+	rows = append(rows, stripeRows(e.Code, e.Strength, e.Stripes)...)
 	for _, d := range e.Drops {
 		rows = append(rows, []string{"drop", fmt.Sprintf("node %d, files below %s", d.Node, d.Version)})
 	}

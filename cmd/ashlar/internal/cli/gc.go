@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -87,22 +88,46 @@ func workSettingsRows(s report.WorkSettings) [][]string {
 	if len(s.Paused) > 0 {
 		paused = strings.Join(s.Paused, ", ")
 	}
-	return [][]string{
+	rows := [][]string{
 		{"paused", paused},
 		{"grace", terminal.FormatDuration(time.Duration(s.GraceMs) * time.Millisecond)},
 		{"tranquility", fmt.Sprintf("%d %%", s.TranquilityPercent)},
 		{"audit rows", fmt.Sprint(s.AuditKeepRows)},
 	}
+	if s.CodeAfterMs == 0 {
+		return rows
+	}
+	return append(rows,
+		[]string{"code after", terminal.FormatDuration(time.Duration(s.CodeAfterMs) * time.Millisecond)},
+		[]string{"recode within", terminal.FormatDuration(time.Duration(s.RecodeWithinMs) * time.Millisecond)})
+}
+
+// parseCodeWait returns the milliseconds of a flag, or nil if it is not given.
+func parseCodeWait(cmd *cobra.Command, name string) (*uint64, error) {
+	if !settings.IsGiven(cmd, name) {
+		return nil, nil
+	}
+	d, err := setup.ParseCodeWait(cmd.Flags().Lookup(name).Value.String())
+	if err != nil {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--%s is %w", name, err)
+	}
+	return new(uint64(d.Milliseconds())), nil
 }
 
 func gcSetCommand(a *app.App) *cobra.Command {
 	var grace time.Duration
 	var tranquility, orders, audit uint32
 	cmd := &cobra.Command{
-		Use: "set", Short: "Change the grace period and the speed of background work", Args: cobra.NoArgs,
-		Example: "  ashlar gc set --grace 1h --tranquility 100",
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Use: "set", Short: "Change the grace period, the waits of erasure coding and the speed of background work", Args: cobra.NoArgs,
+		Example: "  ashlar gc set --grace 1h --tranquility 100\n  ashlar gc set --code-after 7d",
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			q := &pb.WorkSetRequest{}
+			if q.CodeAfterMs, err = parseCodeWait(cmd, "code-after"); err != nil {
+				return err
+			}
+			if q.RecodeWithinMs, err = parseCodeWait(cmd, "recode-within"); err != nil {
+				return err
+			}
 			if settings.IsGiven(cmd, "grace") {
 				if grace < 0 {
 					return protocol.Errorf(protocol.InvalidArgument, "--grace is not negative")
@@ -124,6 +149,8 @@ func gcSetCommand(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().Uint32Var(&audit, "audit-rows", 0, "keep at most this many `rows` of the audit log; 0 means the default")
 	cmd.Flags().DurationVar(&grace, "grace", 0, "grace period: keep a block for this `time` after its last object was deleted")
+	cmd.Flags().String("code-after", "", "a block of a bucket with a code keeps its copies for this `time`; at first 1d")
+	cmd.Flags().String("recode-within", "", "a stripe keeps a deleted block for at most this `time`; at first 30d")
 	cmd.Flags().Uint32Var(&tranquility, "tranquility", 0, "pause between two steps for this `percent` of the time that the last step took")
 	cmd.Flags().Uint32Var(&orders, "orders-per-node", 0, "send at most this many `orders` to a node at once; 0 means the default")
 	return cmd
@@ -235,10 +262,13 @@ func printGCStatus(ctx context.Context, a *app.App) error {
 			pins[0][1] = "nothing is deleted before the next backup of the metadata, if the leader makes backups"
 		}
 	}
+	if c := s.Coding; c != nil && c.SpentBlocks > 0 {
+		pins = append(pins, []string{"spent", fmt.Sprintf("%d blocks, %s, stay until their stripes are replaced", c.SpentBlocks, terminal.FormatBytes(c.SpentStoredBytes))})
+	}
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(map[string]any{
-			"backup_pins_after": after,
-			"counters":          s.Counters, "settings": settings, "waiting": p.Waiting, "version": s.Version, "watermark": s.Watermark,
+			"backup_pins_after": after, "coding": s.Coding,
+			"counters": s.Counters, "settings": settings, "waiting": p.Waiting, "version": s.Version, "watermark": s.Watermark,
 		})
 	}
 	n := s.Counters

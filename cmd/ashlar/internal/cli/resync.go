@@ -20,8 +20,9 @@ func resyncCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resync",
 		Short: "Show and control the background work on blocks",
-		Long: "resync shows and controls the cluster's background work on blocks. There are six classes of work:\n" +
-			"redundancy (makes missing copies), move, delete, condemn, reap and scrub. If work fails, the\n" +
+		Long: "resync shows and controls the cluster's background work on blocks. The classes of work are\n" +
+			"redundancy (makes missing copies), move, delete, condemn, reap and scrub. Erasure coding adds code\n" +
+			"(begins stripes), seal (completes them), rebuild (computes lost pieces) and recode. If work fails, the\n" +
 			"cluster tries it again after a while. resync shows why it has failed, and can start the next\n" +
 			"attempt at once.",
 	}

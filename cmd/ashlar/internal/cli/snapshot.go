@@ -173,7 +173,7 @@ func snapshotPublishCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return printBucket(a, b, nil)
+				return printBucket(cmd.Context(), a, c, b, nil)
 			})
 		},
 	}

@@ -70,6 +70,9 @@ func statRows(o client.Object) [][]string {
 	if o.Redundancy != 0 {
 		rows = append(rows, []string{"copies", strconv.Itoa(o.Redundancy) + " of each block"})
 	}
+	if o.Code != 0 {
+		rows = append(rows, []string{"code", o.Code.String()})
+	}
 	if o.ContentType != "" {
 		rows = append(rows, []string{"content type", o.ContentType})
 	}

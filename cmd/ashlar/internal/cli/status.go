@@ -172,6 +172,7 @@ func printStatus(a *app.App, s report.Status) error {
 		{"to move", numberText(n.MovingBlocks) + " blocks, " + terminal.FormatBytes(n.MovingStoredBytes)},
 		{"backup", backupText(s)},
 	}...)
+	rows = append(rows, codingRows(s)...)
 	if s.Scrub != nil {
 		rows = append(rows, []string{"scrub", s.Scrub.Summary(time.Now())})
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ashlar/ashlar/protocol"
@@ -67,6 +68,20 @@ type AuditSetting struct {
 	Name   string `json:"name"`
 	Before uint64 `json:"before"`
 	After  uint64 `json:"after"`
+}
+
+// Text says how the setting has changed.
+func (s AuditSetting) Text() string {
+	show := func(n uint64) string {
+		switch {
+		case s.Name != "code":
+			return strconv.FormatUint(n, 10)
+		case n == 0:
+			return "off"
+		}
+		return protocol.Code(n).String()
+	}
+	return s.Name + " from " + show(s.Before) + " to " + show(s.After)
 }
 
 // AuditObject is an object that was deleted or replaced, at the version Ended.

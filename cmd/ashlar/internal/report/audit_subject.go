@@ -44,7 +44,7 @@ func (r Audit) Subject() string {
 		parts = append(parts, fmt.Sprintf("node %d", r.Nodes[0]))
 	}
 	for _, s := range r.Settings {
-		parts = append(parts, fmt.Sprintf("%s from %d to %d", s.Name, s.Before, s.After))
+		parts = append(parts, s.Text())
 	}
 	for _, changed := range r.Changed {
 		parts = append(parts, terminal.SafeName(changed))

@@ -49,6 +49,8 @@ type Status struct {
 	// Scrub says how far all blockservers are with verifying their files. It is absent if
 	// the leader does not know.
 	Scrub *Scrub `json:"scrub,omitempty"`
+	// Coding is absent if no bucket has ever had an erasure code.
+	Coding *Coding `json:"coding,omitempty"`
 	Survivals
 	// Found lists problems and notes for the operator, the worst first.
 	Found        []Finding     `json:"findings"`
@@ -210,7 +212,7 @@ func StatusOf(s *pb.ClusterStatus) Status {
 	if v := s.GetLastBackupVersion(); v != nil {
 		out.LastBackupVersion, out.LastBackupUnixMs = versionText(v), s.GetLastBackupUnixMs()
 	}
-	out.Scrub = SumScrubs(s.GetNodes())
+	out.Scrub, out.Coding = SumScrubs(s.GetNodes()), codingOf(s)
 	for _, m := range s.GetMembers() {
 		out.Metaservers = append(out.Metaservers, Metaserver{
 			ID: m.GetId(), ClientAddress: m.GetClientAddress(), RaftAddress: m.GetRaftAddress(),

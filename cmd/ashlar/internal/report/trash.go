@@ -17,6 +17,8 @@ type Bucket struct {
 	// Redundancy is the number of copies for objects that are put from now on; 0 means
 	// the cluster's default.
 	Redundancy int `json:"redundancy"`
+	// Code is the erasure code that they get instead, such as 6+3.
+	Code client.Code `json:"code,omitempty"`
 	// Version is the version at which the settings were made; 0.0 for the default
 	// settings.
 	Version string `json:"version"`
@@ -49,7 +51,7 @@ func BucketOf(b client.Bucket) Bucket {
 	out := Bucket{Bucket: b.Name, TrashKeepMs: b.TrashKeep.Milliseconds(), Redundancy: b.Redundancy, Version: b.Version.String()}
 	out.QuotaBytes, out.QuotaObjects = b.Quota.Bytes, b.Quota.Objects
 	_, out.HasPolicy = b.Setting(pb.SettingKind_SETTING_KIND_POLICY)
-	out.BlockSize = b.BlockSize
+	out.BlockSize, out.Code = b.BlockSize, b.Code
 	out.FeedKeepMs = b.FeedKeep.Milliseconds()
 	out.HasLifecycle = !b.Lifecycle.IsZero()
 	out.Snapshots, out.Shows = scheduleOf(b.SnapshotSchedule), b.Shows
@@ -102,7 +104,7 @@ func EmptiedOf(e client.Emptied) Emptied { return Emptied{e.Objects, e.Bytes} }
 
 // Renewed is what `ashlar bucket renew -o json` prints.
 type Renewed struct {
-	// Seen counts all objects, Renewed those that asked for another number of copies.
+	// Seen counts all objects, Renewed those that asked for another number of copies or code.
 	Seen    int64 `json:"seen"`
 	Renewed int64 `json:"renewed"`
 	// Bytes is the sum of the sizes of the renewed objects.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -21,6 +22,10 @@ type Explanation struct {
 	// cluster's default. It is empty if all ask for the default.
 	Redundancy             uint32   `json:"redundancy"`
 	ReferencesByRedundancy []uint64 `json:"references_by_redundancy,omitempty"`
+	// Code, Stripes and Strength are as in client.BlockStat.
+	Code     client.Code     `json:"code,omitempty"`
+	Stripes  []client.Stripe `json:"stripes,omitempty"`
+	Strength int             `json:"strength,omitempty"`
 
 	Floor      string `json:"floor"`
 	PlainSize  uint32 `json:"plain_size"`
@@ -121,12 +126,16 @@ type WorkSettings struct {
 	DownAfterMs uint64 `json:"down_after_ms"`
 	AwayAfterMs uint64 `json:"away_after_ms"`
 	AutoLayout  bool   `json:"auto_layout"`
+	// CodeAfterMs is how long a block waits before it is coded, and RecodeWithinMs how long a stripe with few spent
+	// blocks stays. Metaservers of earlier releases leave both 0.
+	CodeAfterMs    uint64 `json:"code_after_ms"`
+	RecodeWithinMs uint64 `json:"recode_within_ms"`
 }
 
 // Classes are the names of the classes of background work, by number. Number 0 is not
-// used. The last two can only be paused. "names" means emptying the trash, lifecycle rules, and those
+// used. "names" and "lifecycle" can only be paused. "names" means emptying the trash, lifecycle rules, and those
 // jobs on prefixes that began before the metadata was restored.
-var Classes = []string{"", "redundancy", "move", "delete", "condemn", "reap", "scrub", "names", "lifecycle"}
+var Classes = []string{"", "redundancy", "move", "delete", "condemn", "reap", "scrub", "names", "lifecycle", "code", "rebuild", "recode", "seal"}
 
 // ClassName returns the name of class n.
 func ClassName(n uint32) string {
@@ -143,7 +152,7 @@ func ParseClass(word string) (uint32, error) {
 			return uint32(n), nil
 		}
 	}
-	return 0, protocol.Errorf(protocol.InvalidArgument, "there is no class %s; the classes are redundancy, move, delete, condemn, reap and scrub", protocol.Quote(word))
+	return 0, protocol.Errorf(protocol.InvalidArgument, "there is no class %s; the classes are redundancy, move, delete, condemn, reap, scrub, code, rebuild, recode and seal", protocol.Quote(word))
 }
 
 // ExplanationOf converts an answer from the wire format.
@@ -155,6 +164,7 @@ func ExplanationOf(a *pb.ExplainAnswer) Explanation {
 		Pending: append([]uint32{}, b.GetPending()...), Wanted: append([]uint32{}, b.GetWanted()...), Holders: []Holder{}, HoldersCut: a.GetCut(), RowsScanned: a.GetRowsScanned(),
 		Work: WorkOf(a.GetWork()), InFlight: append([]uint32{}, a.GetInFlight()...), SilentNodes: append([]uint32{}, a.GetSilentNodes()...), WaitsFor: a.GetWaitsFor(),
 		Version: versionText(b.GetVersion()), Redundancy: b.GetRedundancy(), ReferencesByRedundancy: b.GetReferencesByRedundancy(),
+		Code: client.Code(b.GetCode()), Stripes: client.StripesFromWire(b.GetStripes()), Strength: int(b.GetStrength()),
 	}
 	for _, h := range a.GetHolders() {
 		holder := Holder{Kind: h.GetKind(), Bucket: h.GetBucket(), Name: h.GetName(), VersionID: h.GetVersionId(), References: h.GetReferences()}
@@ -205,6 +215,7 @@ func WorkSettingsOf(s *pb.WorkSettings) WorkSettings {
 		Paused: pausedClasses(s.GetPausedClasses()), TranquilityPercent: s.GetTranquilityPercent(), GraceMs: s.GetGraceMs(), OrdersPerNode: s.GetOrdersPerNode(),
 		AuditKeepRows: s.GetAuditKeepRows(),
 		DownAfterMs:   s.GetDownAfterMs(), AwayAfterMs: s.GetAwayAfterMs(), AutoLayout: s.GetAutoLayout(),
+		CodeAfterMs: s.GetCodeAfterMs(), RecodeWithinMs: s.GetRecodeWithinMs(),
 	}
 }
 

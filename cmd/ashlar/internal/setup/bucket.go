@@ -32,6 +32,7 @@ func bucketSettings() []row[bucket] {
 	return []row[bucket]{
 		setting[bucket, time.Duration]{"trash", expect(ParseTrash), TrashText, bucket.trash, bucket.setTrash, bucket.refuseShorterTrash},
 		setting[bucket, int]{"copies", expect(ParseCopies), CopiesText, bucket.copies, bucket.setCopies, nil},
+		setting[bucket, client.Code]{"code", expect(parseCodeInFile), CodeText, bucket.code, bucket.setCode, bucket.refuseUnfitCode},
 		setting[bucket, client.Versioning]{"versioning", expect(ParseVersioning), client.Versioning.String, bucket.versioning, bucket.setVersioning, bucket.refuseLessVersioning},
 		setting[bucket, int64]{"quota", expect(ParseQuota), QuotaText, bucket.quota, bucket.setQuota, nil},
 		setting[bucket, int64]{"quota-objects", expect(ParseObjectQuota), ObjectQuotaText, bucket.objectQuota, bucket.setObjectQuota, nil},
@@ -79,7 +80,7 @@ func parseBuckets(n node, around Surroundings) (buckets []wantedBucket, err erro
 		if b.settings, err = parseSettings(e.value, append(bucketSettings(), policySettings(b.name, around)...)); err != nil {
 			return nil, err
 		}
-		if err := cmp.Or(b.checkACL(), b.checkPolicy(), b.checkLock(), b.checkFeed()); err != nil {
+		if err := cmp.Or(b.checkACL(), b.checkPolicy(), b.checkLock(), b.checkFeed(), b.checkCode()); err != nil {
 			return nil, err
 		}
 		buckets = append(buckets, b)

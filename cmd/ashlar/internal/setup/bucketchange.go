@@ -17,6 +17,8 @@ func ParseBucketSetting(name, text string, change *client.BucketChange) (err err
 		change.TrashKeep, err = pointTo(ParseTrash(text))
 	case "copies":
 		change.Redundancy, err = pointTo(ParseCopies(text))
+	case "code":
+		err = ParseCodeFlag(text, change)
 	case "versioning":
 		if change.Versioning, err = ParseVersioning(text); err == nil && change.Versioning == client.VersioningOff {
 			err = errors.New("enabled or suspended; versioning cannot be turned off again")

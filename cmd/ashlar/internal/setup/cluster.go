@@ -32,6 +32,8 @@ func clusterSettings() []row[*cluster] {
 		setting[*cluster, time.Duration]{
 			"gc-grace", parseTime(time.Millisecond, math.MaxInt64), terminal.FormatDuration, (*cluster).grace, (*cluster).setGrace, (*cluster).refuseShorterGrace,
 		},
+		setting[*cluster, time.Duration]{"code-after", expect(ParseCodeWait), terminal.FormatDuration, (*cluster).codeAfter, (*cluster).setCodeAfter, nil},
+		setting[*cluster, time.Duration]{"recode-within", expect(ParseCodeWait), terminal.FormatDuration, (*cluster).recodeWithin, (*cluster).setRecodeWithin, nil},
 		setting[*cluster, uint32]{"copies", count, numberOrAutoText, (*cluster).copies, (*cluster).askForCopies, (*cluster).refuseFewerCopies},
 		setting[*cluster, uint32]{"quorum", count, numberOrAutoText, (*cluster).quorum, (*cluster).askForQuorum, nil},
 	}
@@ -82,14 +84,23 @@ func planCluster(ctx context.Context, p *Plan, sdk *client.Client, list []wanted
 	return nil
 }
 
-func (c *cluster) grace(ctx context.Context) (time.Duration, error) {
+func (c *cluster) workSettings(ctx context.Context) (*pb.WorkSettings, error) {
 	ans := &pb.WorkListAnswer{}
 	err := c.client.Ask(ctx, protocol.PathWorkList, &pb.WorkListRequest{Limit: 1}, ans)
-	return time.Duration(ans.GetSettings().GetGraceMs()) * time.Millisecond, err
+	return ans.GetSettings(), err
+}
+
+func (c *cluster) setWork(ctx context.Context, q *pb.WorkSetRequest) error {
+	return c.client.Ask(ctx, protocol.PathWorkSet, q, &pb.WorkSetAnswer{})
+}
+
+func (c *cluster) grace(ctx context.Context) (time.Duration, error) {
+	s, err := c.workSettings(ctx)
+	return time.Duration(s.GetGraceMs()) * time.Millisecond, err
 }
 
 func (c *cluster) setGrace(ctx context.Context, grace time.Duration) error {
-	return c.client.Ask(ctx, protocol.PathWorkSet, &pb.WorkSetRequest{GraceMs: new(uint64(grace.Milliseconds()))}, &pb.WorkSetAnswer{})
+	return c.setWork(ctx, &pb.WorkSetRequest{GraceMs: new(uint64(grace.Milliseconds()))})
 }
 
 // refuseShorterGrace protects garbage that waits: a restored backup of the metadata may need it.

@@ -181,7 +181,7 @@ func selectFields(entries []entry, known []string) (map[string]node, error) {
 // synonyms has the names that S3, other stores and the field have for our fields.
 var synonyms = map[string]string{
 	"replication-factor": "copies", "replicas": "copies", "redundancy": "copies", "write-quorum": "quorum", "grace": "gc-grace",
-	"public": "acl", "grants": "allow", "access-key": "id", "secret-key": "secret-file",
+	"erasure-coding": "code", "public": "acl", "grants": "allow", "access-key": "id", "secret-key": "secret-file",
 	"allowedorigins": "origins", "allowedmethods": "methods", "allowedheaders": "headers", "maxageseconds": "max-age",
 	"allowed-origins": "origins", "allowed-methods": "methods", "allowed-headers": "headers",
 }

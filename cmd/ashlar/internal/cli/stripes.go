@@ -1,0 +1,94 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/metaserver/api/findings"
+)
+
+// fitCode judges a bucket's code by the cluster's nodes. It returns zero for a key that may not see them.
+func fitCode(ctx context.Context, c *client.Client, code client.Code) findings.Fit {
+	if code == 0 {
+		return findings.Fit{}
+	}
+	status, _ := c.Status(ctx)
+	return findings.FitOf(code, status.GetNodes())
+}
+
+// noteChangedCode says what a new code, or its end, does not do by itself. It ignores errors, because the settings
+// are stored already.
+func noteChangedCode(ctx context.Context, a *app.App, c *client.Client, b client.Bucket) {
+	if b.Code != 0 && fitCode(ctx, c, b.Code).Nodes == b.Code.Pieces() {
+		a.Screen.Notef("ashlar: warning: the code %s needs all %d blockservers; with one more, the pieces of a lost one could be rebuilt at once", b.Code, b.Code.Pieces())
+	}
+	for _, err := range c.List(ctx, b.Name, client.WithPageSize(1)) {
+		if err == nil {
+			a.Screen.Notef("this applies to new objects; `ashlar bucket renew %s/` applies it to the existing ones", b.Name)
+		}
+		break
+	}
+}
+
+// noteKeptVersions says why renewed objects are not coded yet.
+func noteKeptVersions(ctx context.Context, a *app.App, c *client.Client, bucket string) {
+	b, err := c.Bucket(ctx, bucket)
+	if err == nil && b.Code != 0 && (b.TrashKeep > 0 || b.Versioning != client.VersioningOff || b.SnapshotSchedule.Every > 0) {
+		a.Screen.Notef("blocks keep their copies while the trash, a noncurrent version or a snapshot has an old version that asks for them")
+	}
+}
+
+func codingRows(s report.Status) [][]string {
+	if s.Coding == nil {
+		return nil
+	}
+	stripes := s.Coding.StripesText()
+	if survives := s.StripesSurviveText(); survives != "" {
+		stripes += "; " + survives
+	}
+	return [][]string{{"coded", s.Coding.SpaceText()}, {"stripes", stripes}}
+}
+
+// stripeRows describe the code of a block, and each piece of its stripes.
+func stripeRows(code client.Code, strength int, stripes []client.Stripe) (rows [][]string) {
+	if code != 0 {
+		rows = append(rows, []string{"code", code.String()})
+	}
+	if len(stripes) > 0 {
+		rows = append(rows, []string{"strength", fmt.Sprintf("%d: that many nodes must be lost before the block is", strength)})
+	}
+	for _, s := range stripes {
+		whole := "not whole"
+		if s.Whole {
+			whole = "whole"
+		}
+		rows = append(rows, []string{"stripe", fmt.Sprintf("%s, %s, %s, %s; wanted on %v", s.ID, s.Code, s.State, whole, s.Wanted)})
+		for i, piece := range s.Pieces {
+			text := pieceText(piece)
+			if i == s.Position {
+				text += " (this block)"
+			}
+			rows = append(rows, []string{"piece", text})
+		}
+	}
+	return rows
+}
+
+var pieceUses = map[string]string{
+	"needed": "data", "parity": "parity", "unused": "data that no object uses", "replaced": "data that is in a newer stripe",
+	"other": "data that asks for copies or another code",
+}
+
+func pieceText(p client.Piece) string {
+	where := "on node " + p.Copy.Node.String()
+	switch {
+	case p.Copy.Node == 0:
+		where = "missing"
+	case !p.Copy.Trusted:
+		where += ", not trusted"
+	}
+	return p.Hash.String() + " " + pieceUses[p.Use] + ", " + where
+}

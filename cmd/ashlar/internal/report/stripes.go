@@ -1,0 +1,128 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/metaserver/api/findings"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Coding counts what erasure codes protect. Stored bytes count one copy of each block.
+type Coding struct {
+	// Codes are those that buckets have ever asked for.
+	Codes []protocol.Code `json:"codes"`
+	// Coded blocks rely on a stripe, and waiting blocks still have their copies.
+	CodedBlocks        uint64 `json:"coded_blocks"`
+	CodedStoredBytes   uint64 `json:"coded_stored_bytes"`
+	WaitingBlocks      uint64 `json:"waiting_blocks"`
+	WaitingStoredBytes uint64 `json:"waiting_stored_bytes"`
+	// No object uses a spent block, but its stripe keeps it. Counters has spent blocks and parity among the live ones.
+	SpentBlocks       uint64 `json:"spent_blocks"`
+	SpentStoredBytes  uint64 `json:"spent_stored_bytes"`
+	ParityBlocks      uint64 `json:"parity_blocks"`
+	ParityStoredBytes uint64 `json:"parity_stored_bytes"`
+	// CopiesBytes is the size of all copies of coded, spent and parity blocks.
+	CopiesBytes    uint64 `json:"copies_bytes"`
+	FormingStripes uint64 `json:"forming_stripes"`
+	SealedStripes  uint64 `json:"sealed_stripes"`
+	EndingStripes  uint64 `json:"ending_stripes"`
+	// StripesByLack[n] counts the sealed and ending stripes that have lost n pieces, and StripesByStrength[n] those
+	// that are worth n copies. Pieces on silent nodes are not lost yet.
+	StripesByLack     []uint64 `json:"stripes_by_lack"`
+	StripesByStrength []uint64 `json:"stripes_by_strength"`
+}
+
+// codingOf returns nil if no bucket has ever had a code.
+func codingOf(s *pb.ClusterStatus) *Coding {
+	if len(s.GetCodes()) == 0 {
+		return nil
+	}
+	n := s.GetCounters()
+	c := &Coding{
+		CodedBlocks: n.GetCodedBlocks(), CodedStoredBytes: n.GetCodedStoredBytes(), WaitingBlocks: n.GetWaitingBlocks(), WaitingStoredBytes: n.GetWaitingStoredBytes(),
+		SpentBlocks: n.GetSpentBlocks(), SpentStoredBytes: n.GetSpentStoredBytes(), ParityBlocks: n.GetParityBlocks(), ParityStoredBytes: n.GetParityStoredBytes(),
+		CopiesBytes: n.GetStripedCopiesBytes(), FormingStripes: n.GetFormingStripes(), SealedStripes: n.GetSealedStripes(), EndingStripes: n.GetEndingStripes(),
+		StripesByLack: append([]uint64{}, n.GetStripesByLack()...), StripesByStrength: append([]uint64{}, n.GetStripesByStrength()...),
+	}
+	for _, use := range s.GetCodes() {
+		c.Codes = append(c.Codes, protocol.Code(use.GetCode()))
+	}
+	return c
+}
+
+// CodedText says how much is coded, and what that takes on the disks.
+func (c *Coding) CodedText() string {
+	if c.CodedStoredBytes == 0 {
+		return "nothing"
+	}
+	return fmt.Sprintf("%s in %s (%.2f times)", terminal.FormatBytes(c.CodedStoredBytes), terminal.FormatBytes(c.CopiesBytes), float64(c.CopiesBytes)/float64(c.CodedStoredBytes))
+}
+
+// SpaceText adds to CodedText what waits and what is spent.
+func (c *Coding) SpaceText() string {
+	return fmt.Sprintf("%s, %s waiting, %s spent", c.CodedText(), terminal.FormatBytes(c.WaitingStoredBytes), terminal.FormatBytes(c.SpentStoredBytes))
+}
+
+// StripesText counts the stripes by their condition.
+func (c *Coding) StripesText() string {
+	var parts []string
+	for lack, n := range c.StripesByLack {
+		switch {
+		case n == 0:
+		case lack == 0:
+			parts = append(parts, fmt.Sprintf("%d complete", n))
+		default:
+			parts = append(parts, fmt.Sprintf("%d without %s", n, CountText(uint64(lack), "piece")))
+		}
+	}
+	if c.EndingStripes > 0 {
+		parts = append(parts, fmt.Sprintf("%d of these ending", c.EndingStripes))
+	}
+	if c.FormingStripes > 0 {
+		parts = append(parts, fmt.Sprintf("%d forming", c.FormingStripes))
+	}
+	if len(parts) == 0 {
+		return "none"
+	}
+	return strings.Join(parts, ", ")
+}
+
+// StripesSurviveText says how many more nodes may fail now. It assumes that the weakest stripe has a piece on each
+// node that is in doubt. It returns "" without stripes, or unless the leader has answered.
+func (s *Status) StripesSurviveText() string {
+	if s.Coding == nil || !s.IsFromLeader() {
+		return ""
+	}
+	weakest := slices.IndexFunc(s.Coding.StripesByStrength, func(n uint64) bool { return n > 0 })
+	if weakest < 0 {
+		return ""
+	}
+	spare := weakest - 1
+	for _, b := range s.Blockservers {
+		if b.CommittedBytes > 0 && (!b.Reachable || b.Suspect || b.BadDisks > 0) {
+			spare--
+		}
+	}
+	if spare <= 0 {
+		return "some may not survive the loss of another node"
+	}
+	return "each survives the loss of " + CountText(uint64(spare), "node") + " now"
+}
+
+// CodeText says what a code costs, and what it survives on these nodes.
+func CodeText(code protocol.Code, fit findings.Fit) string {
+	factor := strconv.FormatFloat(float64(code.Pieces())/float64(code.Data()), 'g', 3, 64)
+	text := fmt.Sprintf("%s: %s times the size, survives the loss of %s", code, factor, CountText(uint64(code.Parity()), "node"))
+	switch {
+	case fit.SurvivesZone:
+		text += fmt.Sprintf(" or 1 of %d zones", fit.Zones)
+	case fit.LosesZone():
+		text += ", but not of a zone"
+	}
+	return text
+}
