@@ -28,7 +28,7 @@ type task struct {
 }
 
 func listWork(s *report.Status, now time.Time) []task {
-	work := []task{describeRepair(s)}
+	work := append([]task{describeRepair(s)}, describeCoding(s)...)
 	for _, j := range s.Jobs {
 		work = append(work, describeJob(j))
 	}

@@ -5,10 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 func TestOverview(t *testing.T) {
@@ -32,6 +34,13 @@ func TestOverview(t *testing.T) {
 		}
 	}
 	operator.Get("/").Expect(200, "Objects 3", "Logical size 3.0 MiB", "Saved by deduplication 2.0 MiB", "Saved 99%")
+
+	operator.Get("/").ExpectNo("Erasure coded")
+	code, _ := protocol.NewCode(2, 1)
+	if _, err := c.Client.SetBucket(t.Context(), "photos", client.BucketChange{Code: &code}); err != nil {
+		t.Fatal(err)
+	}
+	operator.Get("/").Expect(200, "Erasure coded nothing", "Waiting to be coded 0 B", "Saved 99%")
 
 	if err := c.Cluster.KillBlockserver(0); err != nil {
 		t.Fatal(err)

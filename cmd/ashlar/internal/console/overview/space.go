@@ -40,6 +40,11 @@ func measureSpace(s *report.Status, fileSystems map[protocol.NodeID]uint64) (out
 	inline := n.InlineBytes + n.TrashInlineBytes + n.NoncurrentInlineBytes + n.SnapshotInlineBytes
 	out.Logical = n.LogicalBytes + n.NoncurrentLogicalBytes + n.TrashLogicalBytes + n.SnapshotLogicalBytes
 	out.Unique, out.Stored = n.PlainBytes+inline, n.StoredBytes+inline
+	if c := s.Coding; c != nil {
+		// Parity and spent blocks are live too. Only their stored size is known.
+		others := c.ParityStoredBytes + c.SpentStoredBytes
+		out.Unique, out.Stored = out.Unique-min(others, out.Unique), out.Stored-others
+	}
 	// Blocks of unfinished uploads are live, but belong to no object yet.
 	out.Deduplicated, out.Compressed = out.Logical-min(out.Unique, out.Logical), out.Unique-min(out.Stored, out.Unique)
 	out.Garbage = n.UnreferencedStoredBytes + n.CondemnedStoredBytes
