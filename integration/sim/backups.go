@@ -19,7 +19,7 @@ import (
 type autoBackup struct {
 	snapshot *backup
 	begun    protocol.Version
-	// names[i] is true if block i has references in the snapshot.
+	// names[i] is true if block i is live in the snapshot.
 	names []bool
 }
 
@@ -72,7 +72,7 @@ func (f *facts) takeSnapshot(begun protocol.Version) *autoBackup {
 	l := f.w.log
 	b := &autoBackup{snapshot: &backup{len(l.entries), l.truth.table.View()}, begun: begun}
 	for _, row := range f.rows {
-		b.names = append(b.names, row.GetRefs() > 0)
+		b.names = append(b.names, row.GetPhase() == record.Block_LIVE)
 	}
 	if !begun.Less(f.backupsFrom) {
 		f.backups = append(f.backups, b)
@@ -83,7 +83,7 @@ func (f *facts) takeSnapshot(begun protocol.Version) *autoBackup {
 
 // isNamed reports whether the newest complete backup, or a later one, names block i.
 func (f *facts) isNamed(i int) bool {
-	return slices.ContainsFunc(f.backups, func(b *autoBackup) bool { return b.names[i] })
+	return slices.ContainsFunc(f.backups, func(b *autoBackup) bool { return i < len(b.names) && b.names[i] })
 }
 
 // checkBackups checks that an entry has condemned no block that a backup needs.

@@ -22,7 +22,12 @@ func (w *world) inspectFile(i int, content []byte) file {
 	}
 	rest := content[blockfile.HeaderSize:]
 	good := bytes.Equal(rest, w.frames[i]) || int(head.StoredSize) == len(rest) && w.codec.Check(w.blocks[i].hash, rest, head.PlainSize) == nil
-	return file{head.Version(), good}
+	f := file{version: head.Version(), good: good}
+	if good && w.opt.Stripes && !w.isParity(i) {
+		f.form = protocol.FormOf(rest)
+		w.forms[f.form] = rest
+	}
+	return f
 }
 
 // put handles a client's request to store a block at version u.
@@ -32,9 +37,11 @@ func (n *node) put(i int, u protocol.Version, reply func(protocol.Claim, error))
 	}
 	b := n.w.blocks[i]
 	n.w.logf("node %d: put %s at %s", n.slot+1, n.w.blockLabel(i), u)
-	reply(n.runOnBlock(i, func() (protocol.Claim, error) {
-		return n.w.opt.Mutant.put(n, i, store.PutRequest{Hash: b.hash, Version: u, Body: b.plain, PlainSize: len(b.plain)})
-	}))
+	r := store.PutRequest{Hash: b.hash, Version: u, Body: b.plain, PlainSize: len(b.plain)}
+	if frames := n.w.drawFrames(i); frames != nil {
+		r.Body, r.Zstd = frames, true
+	}
+	reply(n.runOnBlock(i, func() (protocol.Claim, error) { return n.w.opt.Mutant.put(n, i, r) }))
 }
 
 // touch handles a client's request to raise a block to version u.
@@ -159,8 +166,12 @@ func (n *node) carryNext(q *pb.OrdersRequest, start int, ans *pb.OrdersAnswer, r
 // enough if the node already has the block. Otherwise it fetches the block over the
 // simulated network.
 func (n *node) carryOrder(q *pb.OrdersRequest, o *pb.Order, start int, done func(*pb.OrderAnswer)) {
+	if o.Kind == pb.OrderKind_ORDER_KIND_SURVEY {
+		n.survey(o, start, done)
+		return
+	}
 	i := n.w.indexOfBlock(o.Hash)
-	asked := n.w.opt.Mutant.changeOrder(&pb.Order{Id: o.Id, Kind: o.Kind, Hash: o.Hash, Version: o.Version, Trusted: o.Trusted, Incarnation: o.Incarnation})
+	asked := n.w.opt.Mutant.changeOrder(&pb.Order{Id: o.Id, Kind: o.Kind, Hash: o.Hash, Version: o.Version, Form: o.Form, Trusted: o.Trusted, Incarnation: o.Incarnation})
 	end := n.armDiskFault()
 	a := n.w.opt.Mutant.carryInstead(n, i, asked)
 	if a == nil {
@@ -187,6 +198,13 @@ func (n *node) carryOrder(q *pb.OrdersRequest, o *pb.Order, start int, done func
 		n.fetch(o, start, o.Sources, done)
 		return
 	}
+	if needsTransfer(o, a) {
+		n.makePiece(q, o, start, done)
+		return
+	}
+	if a.Outcome == pb.Outcome_OUTCOME_OTHER_FORM {
+		n.w.cover.Stripes[cover.OtherForm]++
+	}
 	if n.isUp() {
 		done(a)
 	}
@@ -206,28 +224,23 @@ func (n *node) fetch(o *pb.Order, start int, sources []string, done func(*pb.Ord
 		return
 	}
 	i := w.indexOfBlock(o.Hash)
-	w.after(w.drawDelay(), func() {
-		body := w.nodeAt(sources[0]).readBlock(i)
-		w.after(w.drawDelay(), func() {
-			if !n.isUp() || n.starts != start {
-				return
-			}
-			if body == nil {
-				n.fetch(o, start, sources[1:], done)
-				return
-			}
-			c, err := n.runOnBlock(i, func() (protocol.Claim, error) {
-				return n.w.opt.Mutant.put(n, i, store.PutRequest{Hash: w.blocks[i].hash, Version: state.VersionFromPB(o.Version), Body: body, PlainSize: len(body)})
-			})
-			switch {
-			case !n.isUp():
-			case err != nil:
-				done(failedAnswer(err))
-			default:
-				w.logf("node %d: %s fetched: %s", n.slot+1, w.blockLabel(i), c.Version)
-				done(&pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_HELD, Ack: ackOf(c)})
-			}
+	var body []byte
+	n.afterTransfer(start, func() { body = w.nodeAt(sources[0]).readBlock(i) }, func() {
+		if body == nil {
+			n.fetch(o, start, sources[1:], done)
+			return
+		}
+		c, err := n.runOnBlock(i, func() (protocol.Claim, error) {
+			return n.w.opt.Mutant.put(n, i, store.PutRequest{Hash: w.blocks[i].hash, Version: state.VersionFromPB(o.Version), Body: body, PlainSize: len(body)})
 		})
+		switch {
+		case !n.isUp():
+		case err != nil:
+			done(failedAnswer(err))
+		default:
+			w.logf("node %d: %s fetched: %s", n.slot+1, w.blockLabel(i), c.Version)
+			done(&pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_HELD, Ack: ackOf(c)})
+		}
 	})
 }
 

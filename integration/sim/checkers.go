@@ -19,6 +19,9 @@ type facts struct {
 	cluster *record.Cluster
 	members []*record.Node
 	rows    []*record.Block
+	stripes []stripe
+	// decoded has the sets of pieces that the checker has tried.
+	decoded map[decoding]bool
 	// hurt[i] is true after a disk has lost a copy of block i, or the metadata was
 	// restored, until Q copies are known to exist again. Meanwhile a missing copy is no
 	// failure.
@@ -88,10 +91,18 @@ type start struct {
 }
 
 func (f *facts) init(w *world) {
-	n := len(w.blocks)
 	*f = facts{
-		w: w, rows: make([]*record.Block, n), hurt: make([]bool, n), promised: make([]int, n), floors: make([]protocol.Version, n),
+		w: w, decoded: map[decoding]bool{},
 		outcomes: map[string]*outcome{}, told: told.New(), tables: map[string]bool{}, starts: map[string]start{}, cluster: &record.Cluster{},
+	}
+}
+
+func (f *facts) addBlock() {
+	var none protocol.Version
+	f.rows, f.hurt, f.promised, f.floors = append(f.rows, nil), append(f.hurt, false), append(f.promised, 0), append(f.floors, none)
+	for slot := range f.lost {
+		f.lost[slot], f.fell[slot] = append(f.lost[slot], none), append(f.fell[slot], none)
+		f.orders[slot], f.kept[slot] = append(f.orders[slot], none), append(f.kept[slot], false)
 	}
 }
 
@@ -127,6 +138,9 @@ func (f *facts) redundancyOf(b *record.Block) uint32 {
 }
 
 func (f *facts) quorumOf(b *record.Block) int {
+	if len(b.GetStripes()) > 0 {
+		return int(f.cluster.Settings.GetQuorum()) // no code of the simulation is worth less
+	}
 	return int(min(f.cluster.Settings.GetQuorum(), f.redundancyOf(b)))
 }
 
@@ -136,6 +150,10 @@ func (w *world) checkBlocks() {
 	for i, row := range f.rows {
 		for _, c := range row.GetCopies() {
 			f.checkCopy(i, c)
+		}
+		if len(row.GetStripes()) > 0 {
+			f.hurt[i] = true // until it has left its stripes, and has Q copies
+			continue
 		}
 		if row.GetRefs() > 0 && f.hurt[i] {
 			f.endRestoreExcuse(i, row)
@@ -166,8 +184,7 @@ func (f *facts) checkCopy(i int, c *record.Held) {
 		return
 	}
 	u := state.HeldVersion(c)
-	lost := f.lost[host.slot][i]
-	if host.gone || host.restored > 0 || host.rotten[i] || !lost.IsZero() && !lost.Less(u) {
+	if f.mayHaveLost(host, i, u) {
 		f.hurt[i] = f.hurt[i] || !f.copyExists(c, i)
 		f.kept[host.slot][i] = false
 		return
@@ -178,6 +195,12 @@ func (f *facts) checkCopy(i int, c *record.Held) {
 	if t := f.orders[host.slot][i]; u.Less(t) {
 		f.w.fail("orders", "%s is counted on node %d at %s and a delete below %s was sent there: %s", f.w.blockLabel(i), c.Node, u, t, f.explainBlock(i))
 	}
+}
+
+// mayHaveLost reports whether a fault that the log cannot know yet excuses a node's claim at version u.
+func (f *facts) mayHaveLost(n *node, i int, u protocol.Version) bool {
+	lost := f.lost[n.slot][i]
+	return n.gone || n.restored > 0 || n.rotten[i] || !lost.IsZero() && !lost.Less(u)
 }
 
 // checkState runs the state's own invariants.
@@ -316,7 +339,7 @@ func (f *facts) checkNodeState(id uint32, n *record.Node, q *record.SetNodeState
 		case copyOn(row, id) == nil:
 		case n.State == pb.NodeState_NODE_STATE_DRAINED:
 			f.w.fail("drained", "node %d is drained, and %s is counted on it: %s", id, f.w.blockLabel(i), f.explainBlock(i))
-		case n.State == pb.NodeState_NODE_STATE_MAINTENANCE && !q.GetAcceptRisk() && row.Refs > 0:
+		case n.State == pb.NodeState_NODE_STATE_MAINTENANCE && !q.GetAcceptRisk() && row.Refs > 0 && len(row.Stripes) == 0:
 			left := 0
 			for _, c := range row.Copies {
 				if c.Node != id && f.isTrusted(c) && f.members[c.Node-1].State == pb.NodeState_NODE_STATE_UP {
@@ -343,6 +366,9 @@ func (f *facts) explainBlock(i int) string {
 func (w *world) blockLabel(i int) string {
 	if i < 0 {
 		return "unknown block"
+	}
+	if w.isParity(i) {
+		return fmt.Sprintf("parity %d", 1+i-w.shape.blocks)
 	}
 	return fmt.Sprintf("block %c", 'A'+i)
 }

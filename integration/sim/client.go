@@ -65,7 +65,7 @@ func (c *client) act() {
 	if w.draining {
 		return
 	}
-	w.after(w.shape.pace*int64(10+w.intN(40)), c.act)
+	w.after(w.shape.pace*int64((10+w.intN(40))*w.opt.stretch()), c.act)
 	if w.happens(FaultClientCrash) {
 		w.logf("client %d crashes", c.id)
 		c.life++

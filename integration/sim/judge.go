@@ -22,6 +22,9 @@ func (f *facts) readTruth() {
 	if err != nil || err2 != nil {
 		f.w.fail("state", "%v %v", err, err2)
 	}
+	if f.w.opt.Stripes {
+		f.stripes = f.w.readStripes(r)
+	}
 	for i := range f.rows {
 		if f.rows[i], _, err = state.BlockRow(r, f.w.blocks[i].hash); err != nil {
 			f.w.fail("state", "%v", err)
@@ -34,7 +37,7 @@ func (f *facts) readTruth() {
 func (f *facts) checkEntry(batch []proposal, results []*record.Result, objects map[told.Name]*told.Seen) {
 	w := f.w
 	before := append([]*record.Block(nil), f.rows...)
-	members, cluster := f.members, f.cluster
+	members, cluster, stripes := f.members, f.cluster, f.stripes
 	f.readTruth()
 	f.checkAutomatic()
 	f.checkTrashTimes(batch)
@@ -82,6 +85,9 @@ func (f *facts) checkEntry(batch []proposal, results []*record.Result, objects m
 	}
 	f.endRollbackExcuse()
 	f.checkPlacement(batch, results, members, before)
+	if w.opt.Stripes {
+		f.checkStripeEntry(batch, results, before, stripes, members)
+	}
 	if slices.ContainsFunc(batch, changesNames) {
 		f.checkObjects()
 	}
@@ -144,7 +150,7 @@ func (f *facts) isSound(row *record.Block, i int) bool {
 }
 
 // checkQuorum checks that a live or unreferenced block gains references only with Q trusted
-// copies. The checker counts them itself. steady means that no command in the entry can end
+// copies, or a stripe that is worth them. The checker counts them itself. steady means that no command in the entry can end
 // the trust in copies; otherwise nothing is checked.
 func (f *facts) checkQuorum(i int, before, after *record.Block, steady bool) {
 	if p := before.GetPhase(); p != record.Block_LIVE && p != record.Block_UNREFERENCED {
@@ -153,14 +159,8 @@ func (f *facts) checkQuorum(i int, before, after *record.Block, steady bool) {
 	if !steady || after.GetRefs() <= before.GetRefs() {
 		return
 	}
-	trusted := 0
-	for _, c := range after.Copies {
-		if f.isTrusted(c) {
-			trusted++
-		}
-	}
-	if trusted < f.quorumOf(after) {
-		f.w.fail("quorum", "%s gains references with %d trusted copies: %s", f.w.blockLabel(i), trusted, f.explainBlock(i))
+	if strength := f.strength(i, after, f.stripes); strength < f.quorumOf(after) {
+		f.w.fail("quorum", "%s gains references with the strength %d: %s", f.w.blockLabel(i), strength, f.explainBlock(i))
 	}
 }
 
@@ -168,9 +168,9 @@ func (f *facts) checkQuorum(i int, before, after *record.Block, steady bool) {
 // misplaced if it is on a node that is being emptied, or if the block has more than R
 // copies. Then the block must be marked, or the running sweep must still come to it. There
 // are two exceptions: an operator has canceled the sweep and must start another, or there
-// are fewer than R nodes to place the block on.
+// are fewer than R nodes to place the block on. For blocks in stripes, only the checker quiet tests the end.
 func (f *facts) checkMarks(i int, row *record.Block) {
-	if f.canceled || row.GetPhase() != record.Block_LIVE || row.Moving > 0 || f.isStillToSweep(i) {
+	if f.canceled || row.GetPhase() != record.Block_LIVE || row.Moving > 0 || len(row.Stripes) > 0 || f.isStillToSweep(i) {
 		return
 	}
 	targets, full := f.targetsOf(i, row)

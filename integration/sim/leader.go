@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -203,6 +205,10 @@ func (s *server) runRound() {
 	s.raiseLevel()
 	s.countUsage(cluster)
 	s.changeBucketCopies()
+	if w.opt.Stripes {
+		s.changeBucketCode()
+		s.meddleWithStripe(obs.Generation)
+	}
 	s.changeVersioning()
 	s.expireSessions()
 	if w.shape.moves {
@@ -235,7 +241,7 @@ func (s *server) observe() (obs schedule.Observation, ok bool) {
 // be false. Mostly it names a copy that the log counts.
 func (s *server) drawComplaint() schedule.Ref {
 	w := s.w
-	h := w.blocks[w.intN(len(w.blocks))].hash
+	h := w.blocks[w.drawBlock()].hash
 	row, _, err := state.BlockRow(s.table, h)
 	if err != nil {
 		w.fail("state", "%v", err)
@@ -263,8 +269,7 @@ func (s *server) sendBatch(b *nodememory.Batch) {
 	w := s.w
 	q := &pb.OrdersRequest{Generation: b.Generation, Term: s.term, Node: uint32(b.Node.ID), Incarnation: uint64(b.Node.Incarnation)}
 	for _, o := range b.Orders {
-		q.Orders = append(q.Orders, &pb.Order{Id: o.Id, Kind: o.Kind, Hash: o.Hash, Version: o.Version, Sources: o.Sources, Trusted: o.Trusted, Incarnation: o.Incarnation})
-		w.cover.CountOrder(o.Kind)
+		q.Orders = append(q.Orders, proto.CloneOf(o))
 		w.facts.noteOrder(uint32(b.Node.ID), b.Generation, o)
 	}
 	if len(q.Orders) > 0 {
@@ -383,7 +388,7 @@ func (s *server) proposeUnneeded(obs schedule.Observation) {
 	if !w.happens(FaultMeddling) {
 		return
 	}
-	h := w.blocks[w.intN(len(w.blocks))].hash
+	h := w.blocks[w.drawBlock()].hash
 	switch w.intN(3) {
 	case 0:
 		item := &record.NodeBlock{Hash: h[:], Node: uint32(1 + w.intN(len(obs.Nodes)+1))}

@@ -105,7 +105,7 @@ func (l *ledger) flush() {
 	}
 	batch := l.pending[:min(maxEntry, len(l.pending))]
 	// A step of a copy has its own entry, because the checkers compare the objects before and after it.
-	if at := slices.IndexFunc(batch, func(p proposal) bool { return isCopyStep(p) || changesVersions(p) }); at >= 0 {
+	if at := slices.IndexFunc(batch, func(p proposal) bool { return isCopyStep(p) || changesVersions(p) || l.w.isJudgedAlone(p) }); at >= 0 {
 		batch = batch[:max(at, 1)]
 	}
 	l.pending = append([]proposal(nil), l.pending[len(batch):]...)

@@ -54,13 +54,15 @@ const (
 	SeamStrayAtOnce
 	// SeamMissingIsAbsent forgets a missing disk at once, so the node reports its blocks as absent.
 	SeamMissingIsAbsent
+	// SeamFormUnread claims the form that an order names, whatever form the file has.
+	SeamFormUnread
 	seamEnd
 )
 
 var seamNames = [seamEnd]string{
 	"none", "delete <=, not <", "acknowledge before the sync", "touch without verifying", "lost before absent", "versions fall", "acknowledge before Register",
 	"orders of any generation", "delete before Condemn is applied", "strays without waiting for W",
-	"a missing disk counts as empty",
+	"a missing disk counts as empty", "a form is claimed unread",
 }
 
 // String returns the name of the mistake.
@@ -98,6 +100,12 @@ func (m Mutant) carryInstead(n *node, i int, o *pb.Order) *pb.OrderAnswer {
 	case m.Seam == SeamNoVerify && o.Kind == pb.OrderKind_ORDER_KIND_COPY:
 		if c, ok := n.blindTouch(i, state.VersionFromPB(o.Version)); ok {
 			return &pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_HELD, Ack: ackOf(c)}
+		}
+	case m.Seam == SeamFormUnread && o.Kind == pb.OrderKind_ORDER_KIND_MAKE:
+		if c, err := m.touch(n, i, state.VersionFromPB(o.Version)); err == nil {
+			ack := ackOf(c)
+			ack.Form = o.Form
+			return &pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_HELD, Ack: ack}
 		}
 	case m.Seam == SeamLostNotAbsent && o.Kind == pb.OrderKind_ORDER_KIND_VERIFY:
 		if at := n.files[i]; !at.version.IsZero() && !at.good {

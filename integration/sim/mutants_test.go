@@ -62,7 +62,7 @@ func TestMutants(t *testing.T) {
 			t.Errorf("%-40s %8s %8s  %-10s %s", m, "-", "-", "ALIVE", took)
 			continue
 		}
-		if r := sim.Run(sim.Options{Seed: k.seed}); r.Failure != nil {
+		if r := sim.Run(sim.Options{Seed: k.seed, Stripes: m.NeedsStripes()}); r.Failure != nil {
 			t.Errorf("%-40s %8d %8d  %-10s fails without it as well: %v", m, k.seed, k.failure.Step, k.failure.Checker, r.Failure)
 			continue
 		}

@@ -64,11 +64,16 @@ type node struct {
 type file struct {
 	version protocol.Version
 	good    bool
+	// form is known only for good files in a world with stripes.
+	form protocol.Form
 }
 
 func (w *world) addNode() {
 	slot := len(w.nodes)
 	n := &node{w: w, slot: slot, zone: "z", address: fmt.Sprintf("n%d:1", slot+1), fs: crashfs.New(crashfs.Config{Seed: w.rng.Uint64()}), files: make([]file, len(w.blocks)), rotten: make([]bool, len(w.blocks)), admits: make([]bool, len(w.blocks))}
+	if w.opt.Stripes && w.shape.stripes.zoned {
+		n.zone = zones[slot%len(zones)]
+	}
 	if w.shape.twoDisks {
 		n.second = crashfs.New(crashfs.Config{Seed: w.rng.Uint64()})
 	}
@@ -269,7 +274,7 @@ func (n *node) rollBack() {
 // process does not verify a file a second time.
 func (n *node) rotFile() {
 	w := n.w
-	i := w.intN(len(w.blocks))
+	i := w.drawBlock()
 	for next := 1; w.frail && n.files[i].version.IsZero() && next < len(w.blocks); next++ {
 		i = (i + 1) % len(w.blocks)
 	}

@@ -147,7 +147,7 @@ func (w *world) placeJoining(s *server) {
 	}
 }
 
-// addMissingNodes adds new machines if there are fewer than the redundancy needs.
+// addMissingNodes adds new machines if there are fewer than the redundancy or the codes need.
 func (w *world) addMissingNodes(members int) {
 	coming := 0
 	for _, n := range w.nodes {
@@ -155,9 +155,16 @@ func (w *world) addMissingNodes(members int) {
 			coming++
 		}
 	}
-	if coming < int(w.facts.cluster.Settings.GetRedundancy()) && members <= coming {
+	if coming < w.fewestNodes() && members <= coming {
 		w.addNode()
 	}
+}
+
+func (w *world) fewestNodes() int {
+	if w.opt.Stripes {
+		return mostPieces
+	}
+	return int(w.facts.cluster.Settings.GetRedundancy())
 }
 
 // changeLayout proposes a change of layout, which it plans on the server's own state.
@@ -274,7 +281,7 @@ func (s *server) setNodeStates() {
 // dropOne proposes to drop a random counted copy, whether it is needed or not.
 func (s *server) dropOne() {
 	w := s.w
-	h := w.blocks[w.intN(len(w.blocks))].hash
+	h := w.blocks[w.drawBlock()].hash
 	row, _, err := state.BlockRow(s.table, h)
 	if err != nil {
 		w.fail("state", "%v", err)
@@ -337,7 +344,7 @@ func (w *world) finishLayout(s *server) {
 
 // nodesWanted returns how many nodes the block with the highest redundancy needs.
 func (w *world) nodesWanted() int {
-	most := w.facts.cluster.Settings.GetRedundancy()
+	most := uint32(w.fewestNodes())
 	for _, row := range w.facts.rows {
 		most = max(most, w.facts.redundancyOf(row))
 	}

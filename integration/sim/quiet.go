@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -21,8 +22,8 @@ func (w *world) runQuiet() {
 		c.life++
 	}
 	w.after(1, w.finishWork)
-	why := ""
-	for begun := w.step; w.failure == nil && w.step < begun+QuietSteps; {
+	why, steps := "", QuietSteps*w.opt.stretch()
+	for begun := w.step; w.failure == nil && w.step < begun+steps; {
 		w.runNext()
 		if w.step%40 == 0 {
 			if why = w.facts.whyNotQuiet(w.isEmptying()); why == "" {
@@ -31,7 +32,7 @@ func (w *world) runQuiet() {
 			}
 		}
 	}
-	w.fail("quiet", "after %d events without faults: %s", QuietSteps, why)
+	w.fail("quiet", "after %d events without faults: %s", steps, why)
 }
 
 // isEmptying reports whether this seed deletes all objects at the end.
@@ -58,7 +59,7 @@ func (w *world) finishWork() {
 		}
 		members++
 	}
-	if w.shape.copiesPrefixes {
+	if w.shape.copiesPrefixes || w.opt.Stripes {
 		w.restartRemovedNodes()
 	}
 	w.addMissingNodes(members)
@@ -78,7 +79,8 @@ func (w *world) finishWork() {
 }
 
 // restartRemovedNodes lets removed nodes that still run learn of their removal, so that new
-// machines take their place. A job that copies a prefix waits while there are fewer than Q nodes.
+// machines take their place. A job that copies a prefix waits while there are fewer than Q nodes, and a
+// stripe while there are fewer than k+m.
 func (w *world) restartRemovedNodes() {
 	for _, n := range w.nodes {
 		if id := uint32(n.id); n.isUp() && w.facts.hostOf(id) == n && !w.facts.isMember(id) {
@@ -143,6 +145,9 @@ func (f *facts) whyNotQuiet(emptied bool) string {
 	if emptied {
 		return f.findLeftovers()
 	}
+	if f.w.opt.Stripes {
+		return cmp.Or(f.whyStripesNotQuiet(), f.whyMisplaced())
+	}
 	return f.whyMisplaced()
 }
 
@@ -168,7 +173,8 @@ func (f *facts) whyMisplaced() string {
 		}
 		targets := placing.WantedNodes(f.w.blocks[i].hash[:], row)
 		lacks := slices.ContainsFunc(targets, func(node uint32) bool { return copyOn(row, node) == nil })
-		if full := len(targets) == int(placing.RedundancyOf(row)); lacks || full && len(row.Copies) > len(targets) {
+		extra := slices.ContainsFunc(row.Copies, func(c *record.Held) bool { return !slices.Contains(targets, c.Node) && !state.HasPieceOn(row, c.Node) })
+		if full := len(targets) == int(placing.RedundancyOf(row)); lacks || full && extra {
 			return fmt.Sprintf("%s is to stand on %v: %s", f.w.blockLabel(i), targets, f.explainBlock(i))
 		}
 	}

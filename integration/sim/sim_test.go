@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"flag"
 	"runtime"
 	"strings"
@@ -13,7 +14,7 @@ import (
 )
 
 var (
-	seeds = flag.Int("sim.seeds", 0, "how many seeds TestSim runs; 0 means a short campaign")
+	seeds = flag.Int("sim.seeds", 0, "how many seeds TestSim and TestStripes run; 0 means a short campaign")
 	first = flag.Uint64("sim.first", 1, "the first seed")
 	steps = flag.Int("sim.steps", 0, "events of a run before the faults stop; 0 means the default")
 	only  = flag.Uint64("sim.seed", 0, "run this seed alone and print what happened")
@@ -71,26 +72,30 @@ func reportFailure(t *testing.T, o sim.Options, r *sim.Result) {
 }
 
 func TestSim(t *testing.T) {
-	count := *seeds
-	if count == 0 {
-		count = shortCampaign
-		if tier.Includes(tier.Full) {
-			count = coveredCampaign
-		}
+	cover, ran := runCampaign(t, sim.Options{}, tier.Pick(shortCampaign, coveredCampaign, coveredCampaign))
+	if missing := cover.Missing(); ran >= coveredCampaign && len(missing) > 0 {
+		t.Errorf("never happened: %s", strings.Join(missing, "; "))
+	}
+}
+
+// runCampaign runs count seeds of one kind of world, or those that the flags name. It ends the test if one fails.
+func runCampaign(t *testing.T, kind sim.Options, count int) (cover sim.Cover, ran int) {
+	t.Helper()
+	options := func(seed uint64) sim.Options {
+		o := kind
+		o.Seed, o.Steps, o.Trace = seed, *steps, *only != 0
+		return o
 	}
 	if *only != 0 {
-		r := sim.Run(sim.Options{Seed: *only, Steps: *steps, Trace: true})
+		r := sim.Run(options(*only))
 		if r.Failure != nil {
-			t.Errorf("seed %d: %v\n%s", *only, r.Failure, strings.Join(r.Failure.Trace, "\n"))
+			t.Fatalf("seed %d: %v\n%s", *only, r.Failure, strings.Join(r.Failure.Trace, "\n"))
 		}
-		return
+		return r.Cover, 1
 	}
-	options := func(seed uint64) sim.Options { return sim.Options{Seed: seed, Steps: *steps} }
-	var cover sim.Cover
-	total, ran := 0, 0
-	begun := time.Now()
+	total, begun := 0, time.Now()
 	failed := []uint64{}
-	runSeeds(*first, count, options, func(seed uint64, r *sim.Result) bool {
+	runSeeds(*first, cmp.Or(*seeds, count), options, func(seed uint64, r *sim.Result) bool {
 		total += r.Steps
 		ran++
 		cover.Add(r.Cover)
@@ -105,11 +110,9 @@ func TestSim(t *testing.T) {
 	if len(failed) > 0 {
 		o := options(failed[0])
 		reportFailure(t, o, sim.Run(o))
-		return
+		t.FailNow()
 	}
-	if missing := cover.Missing(); ran >= coveredCampaign && len(missing) > 0 {
-		t.Errorf("never happened: %s", strings.Join(missing, "; "))
-	}
+	return cover, ran
 }
 
 // TestSeedReplaysARun: two runs with the same seed are the same, so nothing else has an

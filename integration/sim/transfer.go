@@ -26,7 +26,7 @@ func (c *client) beginJob(bucket string) *job {
 	w := c.w
 	j := &job{client: c, bucket: bucket}
 	for range 1 + w.intN(2) {
-		j.blocks = append(j.blocks, w.intN(len(w.blocks)))
+		j.blocks = append(j.blocks, w.intN(w.shape.blocks))
 	}
 	v := c.drawReplica()
 	q := &pb.PrepareRequest{Bucket: bucket}

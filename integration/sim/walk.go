@@ -221,10 +221,11 @@ func (s *server) setBucket(bucket string, change func(*pb.BucketInfo)) {
 		return
 	}
 	b := ans.Bucket
-	keeps, copies := b.TrashKeepMs, b.Redundancy
-	if change(b); b.TrashKeepMs != keeps || b.Redundancy != copies {
+	keeps, copies, code := b.TrashKeepMs, b.Redundancy, b.Code
+	if change(b); b.TrashKeepMs != keeps || b.Redundancy != copies || b.Code != code {
 		s.propose(&record.Command{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{
 			Bucket: bucket, TrashKeepMs: b.TrashKeepMs, Redundancy: b.Redundancy, IfVersion: b.Version,
+			Code: b.Code, AcceptZoneLoss: b.Code != 0 && !s.w.shape.stripes.zoned,
 		}}}, nil)
 	}
 }

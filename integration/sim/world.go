@@ -85,6 +85,15 @@
 //     ended, no block is marked, and no sweep runs. Each block is on the nodes that the
 //     layout chose for it, and on no others if these are R nodes. Older layouts are retired.
 //
+// With [Options.Stripes], buckets ask for codes, clients compress differently, and some nodes compute wrong parity.
+// There the checker survival leaves the blocks of stripes to these (stripecheck.go):
+//
+//   - pieces: the blocks of a stripe are live. A trusted piece is a counted copy, and its file has the stripe's form.
+//   - decodes: any k pieces on the disks really give each data block of a sealed or ending stripe.
+//   - strength: no drop, move of a piece or change of a stripe weakens a block below R copies or its code. A node is
+//     removed or stopped only if its stripes stay worth Q copies.
+//   - seals: a stripe is sealed only if it survives any m nodes, and any one zone.
+//
 // No checker tests that nothing depends on a clock. The other checkers show this, because
 // every run has arbitrary clocks.
 //
@@ -122,6 +131,8 @@ type Options struct {
 	Mutant Mutant
 	// Off lists faults that do not happen.
 	Off []Fault
+	// Stripes makes a world whose buckets ask for erasure codes. It runs longer than DefaultSteps and QuietSteps say.
+	Stripes bool
 	// Trace records the events as text.
 	Trace bool
 }
@@ -164,8 +175,9 @@ func Run(o Options) *Result {
 		r, _ := RunExpiry(o)
 		return r
 	}
+	o.Stripes = o.Stripes || o.Mutant.NeedsStripes()
 	if o.Steps == 0 {
-		o.Steps = DefaultSteps
+		o.Steps = DefaultSteps * o.stretch()
 	}
 	w := &world{opt: o, rng: rand.New(rand.NewPCG(o.Seed, 0x61736c6172))}
 	defer w.close()
@@ -180,6 +192,14 @@ func Run(o Options) *Result {
 		w.failure.Trace = w.trace
 	}
 	return &Result{Steps: w.step, Failure: w.failure, Cover: w.cover, Fingerprint: w.fingerprint()}
+}
+
+// stretch returns how many times longer than usual the run is.
+func (o Options) stretch() int {
+	if o.Stripes {
+		return stripeTime
+	}
+	return 1
 }
 
 // shape has the properties of a world. The seed decides them at the start, and they stay
@@ -212,6 +232,8 @@ type shape struct {
 	changes bool
 	// versions: buckets get versioning, and clients delete versions by id. Only the seed decides it.
 	versions bool
+	// stripes is nil unless buckets ask for codes.
+	stripes *stripeShape
 }
 
 // block is one content that clients store.
@@ -240,9 +262,12 @@ type world struct {
 	servers []*server
 	nodes   []*node
 	clients []*client
-	blocks  []block
-	codec   *blockfile.Codec
-	frames  [][]byte
+	// blocks has those of clients first, and then all parity that was surveyed.
+	blocks []block
+	codec  *blockfile.Codec
+	frames [][]byte
+	// forms has the frames of each good file of data that a world with stripes has seen.
+	forms map[protocol.Form][]byte
 
 	// late are the last batches with delete orders. ghosts are such batches from before a
 	// restore of the metadata. holding: the network does not deliver batches with delete
@@ -263,22 +288,24 @@ func (w *world) build() {
 		w.fail("setup", "%v", err)
 		return
 	}
-	w.codec = codec
-	for i := range w.shape.blocks {
-		plain := make([]byte, 20+w.intN(300))
+	w.codec, w.forms = codec, map[protocol.Form][]byte{}
+	w.facts.init(w)
+	for range w.shape.blocks {
+		plain := make([]byte, w.drawBlockSize())
 		for j := range plain {
 			plain[j] = byte(w.rng.Uint32())
 		}
-		w.blocks = append(w.blocks, block{protocol.HashOf(plain), plain})
-		w.logf("%s is %s", w.blockLabel(i), shortHash(w.blocks[i].hash[:]))
-		w.frames = append(w.frames, codec.Compress(w.blocks[i].plain, nil))
+		w.addBlock(plain)
 	}
-	w.facts.init(w)
 	w.log = newLedger(w)
 	for i := range 3 {
 		w.servers = append(w.servers, newServer(w, i))
 	}
-	w.log.bootstrap(&record.Settings{Redundancy: w.shape.redundancy, Quorum: w.shape.quorum, FeatureLevel: w.shape.level, GraceMs: w.shape.graceMs})
+	settings := &record.Settings{Redundancy: w.shape.redundancy, Quorum: w.shape.quorum, FeatureLevel: w.shape.level, GraceMs: w.shape.graceMs}
+	if w.opt.Stripes {
+		settings.CodeAfterMs, settings.RecodeWithinMs = uint64(1+w.intN(200)), uint64(1+w.intN(2000))
+	}
+	w.log.bootstrap(settings)
 	if w.shape.copiesPrefixes {
 		w.setFirstBuckets()
 	}
@@ -293,6 +320,22 @@ func (w *world) build() {
 		w.clients = append(w.clients, newClient(w, i))
 	}
 	w.after(50, w.causeFaults)
+}
+
+// addBlock makes a content known to the world, its nodes and its checkers, and returns its index.
+func (w *world) addBlock(plain []byte) int {
+	h := protocol.HashOf(plain)
+	if i := w.indexOfBlock(h[:]); i >= 0 {
+		return i
+	}
+	i := len(w.blocks)
+	w.blocks, w.frames = append(w.blocks, block{h, plain}), append(w.frames, w.codec.Compress(plain, nil))
+	w.logf("%s is %s", w.blockLabel(i), shortHash(h[:]))
+	for _, n := range w.nodes {
+		n.files, n.rotten, n.admits = append(n.files, file{}), append(n.rotten, false), append(n.admits, false)
+	}
+	w.facts.addBlock()
+	return i
 }
 
 // drawShape draws the world's shape and the rate of each fault. Each seed has only some of
@@ -325,10 +368,12 @@ func (w *world) drawShape() {
 	w.shape.backups = w.opt.Seed%17 < 5
 	w.restless = w.chance(0.15)
 	w.frail = !w.restless && w.chance(0.15)
-	if !w.restless && !w.frail && w.opt.Seed%13 < 3 {
+	if w.opt.Stripes {
+		w.shapeForStripes()
+	} else if !w.restless && !w.frail && w.opt.Seed%13 < 3 {
 		w.shapeForPrefixCopies()
 	}
-	if w.shape.changes = w.opt.Seed%19 < 6 && !w.shape.copiesPrefixes; w.shape.changes {
+	if w.shape.changes = w.opt.Seed%19 < 6 && !w.shape.copiesPrefixes && !w.opt.Stripes; w.shape.changes {
 		w.shape.nodes += w.intN(3)
 	}
 	for f := range faultEnd {
@@ -337,6 +382,8 @@ func (w *world) drawShape() {
 		}
 		w.rates[f] = faultRates[f] * float64(w.intN(3))
 		switch {
+		case w.opt.Stripes:
+			w.rates[f] *= stripeFaults
 		case w.restless:
 			w.rates[f] = restlessRates[f]
 		case w.frail:
@@ -444,6 +491,7 @@ func (w *world) runNext() {
 	e.fn()
 	if w.failure == nil {
 		w.checkBlocks()
+		w.facts.checkStripes()
 	}
 }
 

@@ -177,16 +177,12 @@ func (p Point) String() string {
 // Cover counts what happened.
 type Cover struct {
 	Points [end]int
-	Orders [8]int
 }
 
 // Add adds the counts of another run.
 func (c *Cover) Add(o Cover) {
 	for i := range c.Points {
 		c.Points[i] += o.Points[i]
-	}
-	for i := range c.Orders {
-		c.Orders[i] += o.Orders[i]
 	}
 }
 
@@ -452,9 +448,6 @@ func (c *Cover) CountSweep(s record.Sweep_State) {
 		c.Points[SweepDone]++
 	}
 }
-
-// CountOrder counts an order that was sent to a node.
-func (c *Cover) CountOrder(k pb.OrderKind) { c.Orders[k]++ }
 
 // CountOutcome counts a node's answer to an order.
 func (c *Cover) CountOutcome(k pb.OrderKind, o pb.Outcome) {

@@ -73,7 +73,7 @@ func (o *Objects) NoteResult(cmd *record.Command, r *record.Result, there func(N
 	version := state.VersionFromPB(r.Version)
 	switch b := cmd.Body.(type) {
 	case *record.Command_PutBucket:
-		o.asks[b.PutBucket.Bucket] = b.PutBucket.Redundancy
+		o.asks[b.PutBucket.Bucket] = cmp.Or(b.PutBucket.Code, b.PutBucket.Redundancy)
 	case *record.Command_CreateUpload:
 		o.uploads[string(b.CreateUpload.Upload)] = upload{b.CreateUpload.Bucket, &content{asks: o.asks[b.CreateUpload.Bucket]}}
 	case *record.Command_AppendUpload:
@@ -152,10 +152,10 @@ func (o *Objects) Version(n Name) protocol.Version { return o.objects[n].version
 
 // HighestRedundancy returns the highest redundancy that objects with this block ask for.
 // clusters is the redundancy of the cluster. The result is 0 if no known object has the
-// block.
+// block, or all ask for a code.
 func (o *Objects) HighestRedundancy(h protocol.Hash, clusters uint32) (highest uint32) {
 	for _, at := range o.objects {
-		if at.content != nil && at.content.hasHash(h) {
+		if at.content != nil && at.content.asks <= protocol.MaxRedundancy && at.content.hasHash(h) {
 			highest = max(highest, cmp.Or(at.content.asks, clusters))
 		}
 	}
@@ -187,6 +187,6 @@ func (o *Objects) Reset(known []*pb.ObjectInfo, jobs []*record.PrefixJob, asks [
 		}
 	}
 	for _, b := range asks {
-		o.asks[b.Bucket] = b.Redundancy
+		o.asks[b.Bucket] = cmp.Or(b.Code, b.Redundancy)
 	}
 }

@@ -1,0 +1,193 @@
+package sim
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// In a world with stripes, buckets ask for codes (stripes.md). Its parity becomes a block of the world when a node
+// has surveyed it, so all checkers of blocks also cover parity.
+
+const (
+	// stripeTime is how many times longer such a world runs, and its clients pause. A stripe needs many steps.
+	stripeTime = 4
+	// stripeFaults scales the rates of faults, so that stripes get as far as their seal.
+	stripeFaults = 0.3
+)
+
+// codes are those that buckets ask for: 2+1, 2+2, 3+1 and 3+2. mostPieces is the size of the largest.
+var codes = []protocol.Code{2<<8 | 1, 2<<8 | 2, 3<<8 | 1, 3<<8 | 2}
+
+const mostPieces = 5
+
+// stripeShape has the properties of a world with stripes.
+type stripeShape struct {
+	// code is the one that buckets ask for most often.
+	code protocol.Code
+	// zoned: the nodes begin in three zones, and no operator accepts the loss of one.
+	zoned bool
+	// mixed: some clients compress in another way.
+	mixed bool
+	// miscomputes: the first two nodes compute wrong parity until the faults stop, each in its own way.
+	miscomputes bool
+}
+
+// NeedsStripes reports whether only a world with stripes can notice the mutant.
+func (m Mutant) NeedsStripes() bool {
+	return m.Rule >= state.StripeHolds && m.Rule <= state.DissolveGuard || m.Seam == SeamFormUnread
+}
+
+func (w *world) shapeForStripes() {
+	s := &w.shape
+	s.stripes = &stripeShape{code: codes[w.intN(len(codes))], zoned: w.chance(0.3), mixed: w.chance(0.5), miscomputes: w.chance(0.25)}
+	s.nodes, s.blocks, s.names, s.clients = mostPieces+w.intN(3), 4+w.intN(4), 4+w.intN(4), 2+w.intN(2)
+	s.redundancy, s.quorum = uint32(2+w.intN(2)), uint32(1+min(w.intN(4), 1))
+	s.level, s.buckets, s.copies, s.twoDisks = state.FeatureLevel, s.buckets[:min(len(s.buckets), 2)], nil, false
+	w.restless, w.frail = false, false
+}
+
+// drawBlockSize returns the plain size of a block. Those for stripes are all of one class of sizes.
+func (w *world) drawBlockSize() int {
+	if w.shape.stripes != nil {
+		return protocol.MinCodedSize + w.intN(2000)
+	}
+	return 20 + w.intN(300)
+}
+
+// drawBlock returns a block for a fault or a needless command. Most parity of a long run is gone, and is not drawn.
+func (w *world) drawBlock() int {
+	var known []int
+	for i, row := range w.facts.rows {
+		if i < w.shape.blocks || row != nil {
+			known = append(known, i)
+		}
+	}
+	return known[w.intN(len(known))]
+}
+
+// drawFrames returns a block as a client compresses it, or nil if the client sends the plain bytes.
+func (w *world) drawFrames(i int) []byte {
+	if s := w.shape.stripes; s == nil || !s.mixed || !w.chance(0.3) {
+		return nil
+	}
+	plain := w.blocks[i].plain
+	return w.codec.Compress(plain[len(plain)/2:], w.codec.Compress(plain[:len(plain)/2], nil))
+}
+
+// changeBucketCode gives a bucket the world's code. Now and then it gets another one, or returns to copies.
+func (s *server) changeBucketCode() {
+	w := s.w
+	if w.draining {
+		return
+	}
+	s.setBucket(w.drawBucket(), func(b *pb.BucketInfo) {
+		switch early := w.step < w.opt.Steps/4; {
+		case b.Code == 0 && (early || w.chance(0.05)):
+			b.Code = uint32(w.shape.stripes.code)
+		case !early && w.chance(0.01):
+			b.Code = uint32(codes[w.intN(len(codes))])
+		case !early && w.chance(0.005):
+			b.Code = 0
+		}
+	})
+}
+
+// meddleWithStripe does something to a stripe without a reason, as a leader with an old state might.
+func (s *server) meddleWithStripe(generation uint32) {
+	w := s.w
+	if w.calm || !w.chance(10*w.rates[FaultMeddling]) {
+		return
+	}
+	stripes := w.readStripes(s.table)
+	if len(stripes) == 0 {
+		return
+	}
+	at := stripes[w.intN(len(stripes))]
+	list, position := &record.StripeList{Stripes: []uint64{at.id}}, w.intN(len(at.Pieces))
+	node := uint32(1 + w.intN(len(w.facts.members)))
+	switch n := w.intN(40); {
+	case n < 1:
+		s.propose(&record.Command{Body: &record.Command_EndStripes{EndStripes: list}}, nil)
+	case n < 3:
+		s.propose(&record.Command{Body: &record.Command_DissolveStripes{DissolveStripes: list}}, nil)
+	case n < 12:
+		s.propose(&record.Command{Body: &record.Command_SealStripes{SealStripes: list}}, nil)
+	case n < 28:
+		item := &record.NodeBlock{Hash: at.Pieces[position].Hash, Node: node}
+		s.propose(&record.Command{Body: &record.Command_Drop{Drop: &record.Drop{Items: []*record.NodeBlock{item}}}}, nil)
+	case n < 36 && at.Surveyor != 0:
+		s.makeAnywhere(generation, at, position, at.Surveyor)
+	case n >= 36:
+		s.makeAnywhere(generation, at, position, node)
+	}
+}
+
+// makeAnywhere orders a node to make a piece, and proposes its claim. If the node has the block, the order asks for the
+// form that it has. So the claim is true, but may not fit the stripe.
+func (s *server) makeAnywhere(generation uint32, at stripe, position int, id uint32) {
+	w := s.w
+	member := s.memberRow(protocol.NodeID(id))
+	host := w.nodeAt(member.GetAddress())
+	if host == nil {
+		return
+	}
+	cluster, err := state.ClusterRow(s.table)
+	if err != nil {
+		w.fail("state", "%v", err)
+		return
+	}
+	recipe, err := state.RecipeOf(s.table, cluster, nil, at.id, at.Stripe)
+	if err != nil {
+		w.fail("state", "recipe: %v", err)
+		return
+	}
+	piece := recipe.Pieces[position]
+	o := &pb.Order{Kind: pb.OrderKind_ORDER_KIND_MAKE, Hash: piece.Hash, Version: state.VersionToPB(s.m.Version()), Form: piece.Form, Sources: piece.Sources, Recipe: recipe}
+	if own := host.files[w.indexOfBlock(piece.Hash)]; own.good && len(piece.Form) > 0 {
+		o.Form, o.Sources, o.Recipe = own.form[:], nil, nil
+	}
+	q := &pb.OrdersRequest{Generation: generation, Term: s.term, Node: id, Incarnation: member.Incarnation, Orders: []*pb.Order{o}}
+	host.takeOrders(q, w.sameEpochAnswer(func(ans *pb.OrdersAnswer, err error) {
+		if err == nil && s.leading && ans.Answers[0].Outcome == pb.Outcome_OUTCOME_HELD {
+			claim := &record.PieceClaim{Stripe: at.id, Ack: ans.Answers[0].Ack}
+			s.propose(&record.Command{Body: &record.Command_PlacePieces{PlacePieces: &record.PlacePieces{Items: []*record.PieceClaim{claim}}}}, nil)
+		}
+	}))
+}
+
+// stripe is the row of a stripe with its id.
+type stripe struct {
+	id uint64
+	*record.Stripe
+}
+
+func (s stripe) code() protocol.Code { return protocol.Code(s.Code) }
+
+// protects reports whether blocks may rely on the stripe.
+func (s stripe) protects() bool { return s.State != pb.StripeState_STRIPE_STATE_FORMING }
+
+func (s stripe) hasBlock(h protocol.Hash) bool { return state.PositionOf(s.Stripe, h[:]) >= 0 }
+
+func (s stripe) hasPieceOn(node uint32) bool {
+	return slices.ContainsFunc(s.Pieces, func(p *record.Piece) bool { return p.Node == node })
+}
+
+// mostStripes is more than the blocks of a world can be in.
+const mostStripes = 100
+
+func (w *world) readStripes(r state.Reader) (all []stripe) {
+	err := state.ScanStripes(r, 0, mostStripes, func(id uint64, s *record.Stripe) bool {
+		all = append(all, stripe{id, proto.CloneOf(s)})
+		return true
+	})
+	if err != nil {
+		w.fail("state", "stripes: %v", err)
+	}
+	return all
+}

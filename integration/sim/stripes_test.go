@@ -1,0 +1,27 @@
+package sim_test
+
+import (
+	"testing"
+
+	"github.com/ashlar/ashlar/integration/sim"
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+// coveredStripes is how many seeds with stripes are enough for every event.
+const coveredStripes = 60
+
+func TestStripes(t *testing.T) {
+	cover, ran := runCampaign(t, sim.Options{Stripes: true}, tier.Pick(2, coveredStripes, 500))
+	t.Logf("\n%s", cover.Stripes.String())
+	if missing := cover.Stripes.Missing(); ran >= coveredStripes && len(missing) > 0 {
+		t.Errorf("never happened: %q", missing)
+	}
+}
+
+func TestSeedReplaysARunWithStripes(t *testing.T) {
+	tier.Need(t, tier.Full)
+	once, again := sim.Run(sim.Options{Seed: 1, Stripes: true}), sim.Run(sim.Options{Seed: 1, Stripes: true, Trace: true})
+	if once.Fingerprint != again.Fingerprint || once.Steps != again.Steps {
+		t.Errorf("%d steps to %s, then %d to %s", once.Steps, once.Fingerprint, again.Steps, again.Fingerprint)
+	}
+}
