@@ -14,8 +14,13 @@ import (
 // The orders Survey and Make compute real parity. As with copies, the real worker handles the node's own file, and
 // the code here fetches from other nodes.
 
-// errNoSource is the error of an order whose sources have not given enough.
-var errNoSource = protocol.Errorf(protocol.Unavailable, "the sources do not have what is needed")
+// answerNoSource is the answer to an order whose sources have not given enough.
+func (w *world) answerNoSource(sources []string) *pb.OrderAnswer {
+	if slices.ContainsFunc(sources, func(source string) bool { return !w.nodeAt(source).isUp() }) {
+		return failedAnswer(errSilent)
+	}
+	return failedAnswer(protocol.Errorf(protocol.NotFound, "no source has it"))
+}
 
 // afterTransfer calls read when a request has reached other nodes, and use when their answer is back, unless the
 // node has stopped meanwhile.
@@ -77,7 +82,7 @@ func (n *node) survey(o *pb.Order, start int, done func(*pb.OrderAnswer)) {
 func (n *node) answerSurvey(asked *pb.Recipe, hashes []protocol.Hash, frames [][]byte) *pb.OrderAnswer {
 	w := n.w
 	if at := slices.IndexFunc(frames, func(f []byte) bool { return f == nil }); at >= 0 {
-		a := failedAnswer(errNoSource)
+		a := w.answerNoSource(asked.Pieces[at].Sources)
 		a.Unreadable = hashes[at][:]
 		return a
 	}
@@ -115,7 +120,11 @@ func (n *node) makePiece(q *pb.OrdersRequest, o *pb.Order, start int, done func(
 		}
 	}, func() {
 		if piece == nil {
-			done(failedAnswer(errNoSource))
+			sources := slices.Clone(o.Sources)
+			for _, p := range o.Recipe.GetPieces() {
+				sources = append(sources, p.Sources...)
+			}
+			done(w.answerNoSource(sources))
 			return
 		}
 		r := store.PutRequest{Hash: w.blocks[i].hash, Version: state.VersionFromPB(o.Version), Body: piece, Zstd: !w.isParity(i), PlainSize: len(w.blocks[i].plain)}

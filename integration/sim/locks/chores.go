@@ -9,7 +9,7 @@ import (
 
 // doChore sends commands that seldom succeed with random fields, because they need an earlier one. It returns the last.
 func (w *world) doChore() any {
-	switch w.rng.IntN(9) {
+	switch w.rng.IntN(10) {
 	case 0:
 		w.apply(&pb.BucketCreateRequest{Bucket: "spare"})
 		return &pb.BucketDeleteRequest{Bucket: pick(w, "spare", buckets[0])}
@@ -36,6 +36,8 @@ func (w *world) doChore() any {
 		w.apply(&pb.BucketUpdateRequest{Bucket: buckets[0], Change: &pb.BucketChange{FeedKeepMs: new(uint64(day))}})
 		w.apply(&pb.FeedReaderRequest{Bucket: buckets[0], Name: "site", Step: pb.FeedReaderRequest_ADD})
 		return &pb.FeedReaderRequest{Bucket: buckets[0], Name: "site", Step: pb.FeedReaderRequest_REMOVE}
+	case 8:
+		return w.codeObject()
 	}
 	return w.addPage()
 }

@@ -221,8 +221,12 @@ func (w *world) operate() any {
 	case n < 10 || w.resort:
 		return w.putSettings(func(s *record.Settings) { s.PausedClasses = 0 })
 	}
-	changes := []*pb.NodeChange{{Node: id, Kind: pick(w, pb.NodeChange_ADD, pb.NodeChange_DRAIN, pb.NodeChange_CANCEL_DRAIN)}}
-	q := &record.ChangeLayout{IfLayoutVersion: cluster.LayoutVersion, Changes: changes, Algorithm: state.LayoutAlgorithm, TableDigest: make([]byte, protocol.HashSize)}
+	return w.changeLayout(id, pick(w, pb.NodeChange_ADD, pb.NodeChange_DRAIN, pb.NodeChange_CANCEL_DRAIN))
+}
+
+func (w *world) changeLayout(id uint32, kind pb.NodeChange_Kind) *record.ChangeLayout {
+	changes := []*pb.NodeChange{{Node: id, Kind: kind}}
+	q := &record.ChangeLayout{IfLayoutVersion: w.cluster().LayoutVersion, Changes: changes, Algorithm: state.LayoutAlgorithm, TableDigest: make([]byte, protocol.HashSize)}
 	if plan, err := state.PlanLayout(w.table, changes); err == nil { // apply has to refuse what cannot be planned
 		q.TableDigest = plan.GetTableDigest()
 	}

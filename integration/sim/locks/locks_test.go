@@ -40,7 +40,7 @@ func TestNoLockedVersionGoesEarly(t *testing.T) {
 		return
 	}
 	events := []string{
-		"version locked", "version bypassed", "version released by delete-versions", "version released by expire", "resumed",
+		"version locked", "version bypassed", "version released by delete-versions", "version released by expire", "resumed", "stripe sealed",
 		"set-lock locked", "set-redundancy locked", "put-settings locked", "change-layout locked", "remove-node locked",
 	}
 	for _, command := range locks.Commands() {

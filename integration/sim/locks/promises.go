@@ -37,26 +37,35 @@ type view struct {
 	settings *record.Settings
 	versions []*state.Stored
 	rows     map[string]*record.Bucket
-	// copies counts the copies of each block on members.
-	copies map[protocol.Hash]int
+	// readable says for each block whether members have a copy, or enough pieces of its stripe.
+	readable map[protocol.Hash]bool
 }
 
 func (w *world) look() view {
-	v := view{settings: w.cluster().GetSettings(), versions: w.versions(), rows: map[string]*record.Bucket{}, copies: map[protocol.Hash]int{}}
+	v := view{settings: w.cluster().GetSettings(), versions: w.versions(), rows: map[string]*record.Bucket{}, readable: map[protocol.Hash]bool{}}
 	for _, bucket := range buckets {
 		v.rows[bucket] = w.bucketRow(bucket)
 	}
 	nodes := w.nodes()
-	for _, h := range hashes() {
+	for _, h := range slices.Concat(hashes(), codedHashes()) {
 		row, _, err := state.BlockRow(w.table, h)
 		w.require(err)
-		for _, c := range row.GetCopies() {
-			if state.IsMember(nodes[c.Node-1]) {
-				v.copies[h]++
-			}
-		}
+		v.readable[h] = slices.ContainsFunc(row.GetCopies(), func(c *record.Held) bool { return state.IsMember(nodes[c.Node-1]) }) ||
+			slices.ContainsFunc(row.GetStripes(), func(l *record.StripeLink) bool { return w.hasEnoughPieces(l.Stripe, nodes) })
 	}
 	return v
+}
+
+func (w *world) hasEnoughPieces(stripe uint64, nodes []*record.Node) bool {
+	s, _, err := state.StripeRow(w.table, stripe)
+	w.require(err)
+	pieces := 0
+	for _, p := range s.GetPieces() {
+		if p.Node != 0 && state.IsMember(nodes[p.Node-1]) {
+			pieces++
+		}
+	}
+	return pieces >= code.Data()
 }
 
 func (v view) find(k key) *state.Stored {
@@ -109,8 +118,8 @@ func (w *world) checkVersion(c *record.Command, v *state.Stored, before, after v
 			w.fail("early", "%v has other content", k)
 		}
 		for h := range slices.Chunk(v.Blocks.GetHashes(), protocol.HashSize) {
-			if h := protocol.Hash(h); w.isLocked(p) && before.copies[h] > 0 && after.copies[h] == 0 && !w.resort && c.GetLost() == nil {
-				w.fail("blocks", "%v has lost the last copy of a block", k)
+			if h := protocol.Hash(h); w.isLocked(p) && before.readable[h] && !after.readable[h] && !w.resort && c.GetLost() == nil {
+				w.fail("blocks", "%v has lost a block", k)
 			}
 		}
 		return

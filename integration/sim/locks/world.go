@@ -9,7 +9,7 @@
 //     unless a governance retention is bypassed. Its content stays the same.
 //   - date: nor does it leave before its date, by the leader's clock.
 //   - weakened: no running retention changes its mode or gets an earlier date, with the same exception.
-//   - blocks: without the last resort, no command but a node's report takes the last copy of a locked block.
+//   - blocks: without the last resort, no command but a node's report makes a locked block unreadable, also in a stripe.
 //   - redundancy: without the last resort, the replication factor and the quorum do not fall.
 //   - restore: after a restore, nothing is deleted before the last resort.
 //   - release: when the clocks are right again and the time has passed, every version can be deleted.

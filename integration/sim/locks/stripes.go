@@ -1,0 +1,85 @@
+package locks
+
+import (
+	"fmt"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// code is 2+1, which three nodes can hold.
+const code = protocol.Code(2<<8 | 1)
+
+// codedHashes are the blocks that are large enough for a stripe.
+func codedHashes() []protocol.Hash {
+	return []protocol.Hash{protocol.HashOf([]byte("X")), protocol.HashOf([]byte("Y"))}
+}
+
+// codeObject stores a locked object in a stripe, and drops the other copies of its blocks. It returns a command that
+// may end or dissolve one of the stripes.
+func (w *world) codeObject() any {
+	for i, n := range w.nodes() {
+		if n.State == pb.NodeState_NODE_STATE_JOINING {
+			w.apply(w.changeLayout(uint32(i+1), pb.NodeChange_ADD))
+		}
+	}
+	info, err := state.BucketSettings(w.table, &pb.BucketGetRequest{Bucket: buckets[0]})
+	w.require(err)
+	w.apply(&record.PutBucket{Bucket: buckets[0], TrashKeepMs: info.GetBucket().GetTrashKeepMs(), Code: uint32(code), IfVersion: info.GetBucket().GetVersion()})
+	placing, err := state.ReadPlacing(w.table)
+	if w.require(err); w.Failure != "" {
+		return &record.Tick{}
+	}
+	if wanted := placing.WantedForStripe(code, 0); len(wanted) == code.Pieces() {
+		w.commitCodedBlocks(wanted)
+		w.formStripe(wanted)
+	}
+	list := &record.StripeList{}
+	w.require(state.ScanStripes(w.table, 0, state.MaxStripeBatch, func(id uint64, _ *record.Stripe) bool {
+		list.Stripes = append(list.Stripes, id)
+		return w.chance(0.5)
+	}))
+	return pick(w, &record.Command{Body: &record.Command_EndStripes{EndStripes: list}}, &record.Command{Body: &record.Command_DissolveStripes{DissolveStripes: list}})
+}
+
+func (w *world) commitCodedBlocks(on []uint32) {
+	q := &pb.CommitRequest{Bucket: buckets[0], Name: pick(w, names...), Blocks: &pb.Blocks{}, Lock: &pb.LockChange{LegalHold: new(true)}}
+	at, nodes := w.m.Version(), w.nodes()
+	for i, h := range codedHashes() {
+		b := q.Blocks
+		b.Hashes, b.PlainSizes, b.StoredSizes = append(b.Hashes, h[:]...), append(b.PlainSizes, protocol.MinCodedSize), append(b.StoredSizes, protocol.MinCodedSize)
+		q.Size += protocol.MinCodedSize
+		for _, id := range on {
+			q.Claims = append(q.Claims, &pb.Claim{Block: uint32(i), Node: id, Incarnation: nodes[id-1].Incarnation, Generation: at.Generation, Counter: at.Counter})
+		}
+	}
+	w.apply(q)
+}
+
+// formStripe takes the steps of a leader, and lets the state refuse what it must.
+func (w *world) formStripe(wanted []uint32) {
+	recipe := &pb.Recipe{Stripe: w.rng.Uint64() | 1, Code: uint32(code)}
+	drop := &record.Drop{}
+	for _, h := range codedHashes() {
+		recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: h[:], Form: h[:protocol.FormSize], Size: protocol.MinCodedSize})
+		for _, id := range wanted {
+			drop.Items = append(drop.Items, &record.NodeBlock{Hash: h[:], Node: id})
+		}
+	}
+	parity := protocol.HashOf(fmt.Append(nil, recipe.Stripe))
+	recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: parity[:], Size: protocol.MinCodedSize, StoredSize: protocol.MinCodedSize})
+	w.apply(&record.AddStripes{Stripes: []*record.NewStripe{{Recipe: recipe, Surveyor: wanted[0]}}})
+
+	place, nodes := &record.PlacePieces{}, w.nodes()
+	for at, id := range wanted {
+		p := recipe.Pieces[at]
+		ack := &pb.Ack{Hash: p.Hash, Form: p.Form, Node: id, Incarnation: nodes[id-1].Incarnation, Version: state.VersionToPB(w.m.Version())}
+		place.Items = append(place.Items, &record.PieceClaim{Stripe: recipe.Stripe, Ack: ack})
+	}
+	w.apply(place)
+	sealed := w.apply(&record.Command{Body: &record.Command_SealStripes{SealStripes: &record.StripeList{Stripes: []uint64{recipe.Stripe}}}})
+	w.Counts["stripe sealed"] += int(sealed.GetEffect().GetApplied())
+	w.apply(drop)
+}
