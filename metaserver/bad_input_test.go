@@ -131,6 +131,7 @@ func badRequests(s *session) []badRequest {
 		{"torn hashes", invalid, protocol.PathPrepare, &pb.PrepareRequest{Hashes: make([]byte, 31)}, prep},
 		{"too many hashes", protocol.TooLarge, protocol.PathPrepare, &pb.PrepareRequest{Hashes: randomBytes(32 * (protocol.MaxTouchBatch + 1))}, prep},
 		{"short hash", invalid, protocol.PathBlockInfo, &pb.BlockInfoRequest{Hash: randomBytes(31)}, block},
+		{"short hash of a recipe", invalid, protocol.PathRecipe, &pb.RecipeRequest{Hash: randomBytes(31)}, &pb.RecipeAnswer{}},
 		{"no node", invalid, protocol.PathReport, &pb.ReportRequest{Hash: randomBytes(32), Cause: 3}, report},
 		{"no cause", invalid, protocol.PathReport, &pb.ReportRequest{Hash: randomBytes(32), Node: 1}, report},
 		{"unknown cause", invalid, protocol.PathReport, &pb.ReportRequest{Hash: randomBytes(32), Node: 1, Cause: 60000}, report},

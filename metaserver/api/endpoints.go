@@ -108,6 +108,7 @@ var endpoints = []endpoint{
 	// Blockservers, their layout and the jobs that move blocks.
 	forBlockservers(protocol.PathNodeRegister, (*API).register),
 	forBlockservers(protocol.PathNodeKeys, (*API).nodeKeys),
+	forBlockservers(protocol.PathRecipe, (*API).recipe),
 	forOperators(protocol.PathNodeList, inFleet((*fleet.Verbs).NodeList), checkNodeListLevel),
 	forOperators(protocol.PathNodeStop, inFleet((*fleet.Verbs).NodeStop)),
 	forOperators(protocol.PathNodeSet, inFleet((*fleet.Verbs).NodeSet)),

@@ -47,6 +47,9 @@ func (a *API) admit(ctx context.Context, q *pb.RegisterRequest) (*pb.RegisterAns
 	if ans == nil {
 		return nil, noBody("node/register")
 	}
+	if ans.HasCodes, err = a.hasCodes(ctx); err != nil {
+		return nil, err
+	}
 	return ans, nil
 }
 

@@ -1,0 +1,27 @@
+package api
+
+import (
+	"context"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// recipe tells a stand-in where a block is, and how to compute it.
+func (a *API) recipe(ctx context.Context, q *pb.RecipeRequest) (*pb.RecipeAnswer, error) {
+	if err := checkHash(q.GetHash()); err != nil {
+		return nil, err
+	}
+	if err := checkLevel(q.GetLevel()); err != nil {
+		return nil, err
+	}
+	return read(ctx, a, q.GetLevel(), nil, q, state.ReadRecipe)
+}
+
+// hasCodes reports whether a bucket has asked for a code, by what this metaserver has applied.
+func (a *API) hasCodes(ctx context.Context) (bool, error) {
+	return readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, func(r state.Reader, _ struct{}) (bool, error) {
+		c, err := state.ClusterRow(r)
+		return len(c.GetCodes()) > 0, err
+	})
+}
