@@ -44,6 +44,9 @@
 //     leader orders may use some more room.
 //   - Runs with the rest: a node with a missing or failed disk registers without it, as long
 //     as another disk works.
+//   - A stand-in only reads: asked by the SDK for a coded block that it lacks, a node fetches or
+//     computes it, and stores nothing. It answers not-found only on the word of the leader, and
+//     busy if it cannot tell.
 //   - One spelling: the path of a block has 64 lower-case hexadecimal digits; any other form
 //     is refused.
 package blockserver

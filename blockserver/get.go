@@ -22,7 +22,7 @@ func (s *Server) getBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 	defer rpc.BeginSpan(ctx, trace.Disk).End()
 	block, err := s.store.Get(rpc.Context(ctx), h)
 	if err != nil {
-		return err
+		return s.standIn(ctx, h, err)
 	}
 	defer func() { _ = block.Close() }()
 	wanted, err := readWanted(&ctx.Request.Header, h)
@@ -110,7 +110,7 @@ func etag(h protocol.Hash) string { return `"` + h.String() + `"` }
 
 // readFrames reads the zstd frames as they are in the file, into leased memory. It returns no
 // lease if some clients could not decode them: a web client need not support a window above
-// protocol.MaxZstdWindow (RFC 9659), and older files may need one.
+// protocol.MaxZstdWindow (RFC 9659), and older files may need one. Who asks for the own file gets it all the same.
 func (s *Server) readFrames(ctx *fasthttp.RequestCtx, block *store.Block) (*lease, []byte, error) {
 	l, err := s.memory.lease(rpc.SenderOf(ctx), int(block.Info.StoredSize))
 	if err != nil {
@@ -121,7 +121,7 @@ func (s *Server) readFrames(ctx *fasthttp.RequestCtx, block *store.Block) (*leas
 		l.release()
 		return nil, nil, s.recheckCopy(ctx, block.Info.Hash, err)
 	}
-	if window, err := blockfile.WidestWindow(stored); err != nil || window > protocol.MaxZstdWindow {
+	if window, err := blockfile.WidestWindow(stored); err != nil || window > protocol.MaxZstdWindow && !wantsOwnFile(ctx) {
 		l.release()
 		return nil, nil, nil
 	}

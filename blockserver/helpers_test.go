@@ -57,6 +57,8 @@ type registrar struct {
 	lastMark atomic.Uint64
 	// status is its answer about the cluster; nil: it does not lead.
 	status *pb.ClusterStatus
+	// recipes answers the requests of stand-ins; nil: the cluster has no codes.
+	recipes func(*pb.RecipeRequest) (*pb.RecipeAnswer, error)
 }
 
 // latest is the counter of the highest version that the registrar has given out.
@@ -72,9 +74,17 @@ func newTLSRegistrar(t testing.TB, certificate *trust.Source) *registrar {
 	r := &registrar{cluster: protocol.ID{1, 2, 3}}
 	r.answer = r.admit
 	server := rpc.NewServer(rpc.ServerConfig{Name: "registrar", Cluster: func() protocol.ID { return r.cluster }, Trust: certificate, Roles: trust.Table{
-		protocol.PathNodeRegister: trust.Block, protocol.PathNodeKeys: trust.Block, protocol.PathPrepare: trust.Anybody, protocol.PathReport: trust.Anybody, protocol.PathClusterStatus: trust.Anybody,
+		protocol.PathNodeRegister: trust.Block, protocol.PathNodeKeys: trust.Block, protocol.PathRecipe: trust.Block, protocol.PathPrepare: trust.Anybody, protocol.PathReport: trust.Anybody, protocol.PathClusterStatus: trust.Anybody,
 	}})
 	rpc.Handle(server, protocol.PathNodeRegister, r.register)
+	rpc.Handle(server, protocol.PathRecipe, func(_ context.Context, q *pb.RecipeRequest) (*pb.RecipeAnswer, error) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.recipes == nil {
+			return &pb.RecipeAnswer{}, nil
+		}
+		return r.recipes(q)
+	})
 	rpc.Handle(server, protocol.PathNodeKeys, func(_ context.Context, q *pb.NodeKeysRequest) (*pb.NodeKeysAnswer, error) {
 		r.lastMark.Store(q.GetRevokedMark())
 		r.mu.Lock()
@@ -127,6 +137,7 @@ func (r *registrar) register(_ context.Context, q *pb.RegisterRequest) (*pb.Regi
 
 func (r *registrar) admit(q *pb.RegisterRequest) (*pb.RegisterAnswer, error) {
 	a := &pb.RegisterAnswer{Node: 7, Incarnation: 3, Cluster: r.cluster[:], Version: &pb.Version{Generation: max(1, q.GetHighestSeen().GetGeneration()), Counter: 50}}
+	a.HasCodes = r.recipes != nil
 	for i := range q.GetDisks() {
 		a.DiskNumbers = append(a.DiskNumbers, uint32(i))
 	}

@@ -23,6 +23,7 @@ type metrics struct {
 	sent      prometheus.Counter
 	corrupt   prometheus.Counter
 	registers *prometheus.CounterVec
+	standIns  *prometheus.CounterVec
 }
 
 func newMetrics(s *Server) *metrics {
@@ -43,8 +44,12 @@ func newMetrics(s *Server) *metrics {
 		sent:      counter("ashlar_blockserver_sent_bytes_total", "Bytes of blocks that were sent."),
 		corrupt:   counter("ashlar_blockserver_corrupt_copies_total", "Copies that were found to be bad when they were read."),
 		registers: counters("ashlar_blockserver_register_attempts_total", "Attempts to register with the metaservers, by outcome.", "outcome"),
+		standIns:  counters("ashlar_blockserver_stand_in_reads_total", "Reads of coded blocks that this blockserver lacks, by result: computed from a stripe, fetched from a copy, busy or absent.", "result"),
 	}
-	m.registry.MustRegister(m.requests, m.duration, m.received, m.sent, m.corrupt, m.registers, state{s},
+	for _, result := range []string{"computed", "fetched", "busy", "absent"} {
+		m.standIns.WithLabelValues(result)
+	}
+	m.registry.MustRegister(m.requests, m.duration, m.received, m.sent, m.corrupt, m.registers, m.standIns, state{s},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }

@@ -1,6 +1,7 @@
 package blockserver
 
 import (
+	"cmp"
 	"context"
 	"math/bits"
 	"math/rand/v2"
@@ -24,6 +25,8 @@ type membership struct {
 	disks       []uint32
 	// version is the version of the metadata when the node was registered.
 	version protocol.Version
+	// hasCodes: the node may have pieces of stripes.
+	hasCodes bool
 }
 
 // metaservers returns the client addresses of the metaservers.
@@ -303,13 +306,18 @@ func preferRefusal(first, last error) error {
 // quarantine, so that a new copy is made at once. If no metaserver takes the report, the
 // leader finds the copy missing in the next inventory.
 func (s *Server) reportBadCopy(ctx context.Context, h protocol.Hash) {
+	s.reportCopy(ctx, h, 0, protocol.Quarantined)
+}
+
+// reportCopy asks the leader to have a copy verified. Node 0 is this one.
+func (s *Server) reportCopy(ctx context.Context, h protocol.Hash, node protocol.NodeID, cause protocol.Kind) {
 	m := s.member.Load()
 	if m == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	q := &pb.ReportRequest{Hash: h[:], Node: uint32(m.node), Cause: uint32(protocol.Quarantined)}
+	q := &pb.ReportRequest{Hash: h[:], Node: uint32(cmp.Or(node, m.node)), Cause: uint32(cause)}
 	_ = s.askLeader(ctx, protocol.PathReport, q, &pb.ReportAnswer{})
 }
 
@@ -353,7 +361,7 @@ func (s *Server) registerAt(ctx context.Context, client *rpc.Client, addr string
 	v := answer.GetVersion()
 	return &membership{
 		node: protocol.NodeID(answer.GetNode()), incarnation: protocol.Incarnation(answer.GetIncarnation()),
-		cluster: cluster, disks: answer.GetDiskNumbers(),
+		cluster: cluster, disks: answer.GetDiskNumbers(), hasCodes: answer.GetHasCodes(),
 		version: protocol.Version{Generation: v.GetGeneration(), Counter: v.GetCounter()},
 	}, nil
 }
@@ -364,6 +372,9 @@ func (s *Server) acceptRegistration(m *membership) error {
 		return err
 	}
 	s.noteVersion(m.version)
+	if m.hasCodes {
+		s.hasCodes.Store(true)
+	}
 	s.member.Store(m)
 	s.opened.Do(func() { close(s.ready) })
 	s.cfg.Logger.Info("registered", "cluster", m.cluster, "node", m.node, "incarnation", uint64(m.incarnation), "address", s.cfg.Advertise)

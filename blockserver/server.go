@@ -10,6 +10,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/orders"
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/blockserver/store"
@@ -39,6 +40,10 @@ type Server struct {
 	orders *orders.Worker
 	peers  *rpc.Client
 	scrub  *scrub.Scrub
+	// standIns gets the blocks that clients ask this node for in place of another. hasCodes is set once that
+	// can happen.
+	standIns *pieces.Fetcher
+	hasCodes atomic.Bool
 
 	// touches limits the touch requests, and slots the blocks that they verify at the same
 	// time.
@@ -131,7 +136,8 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		Trust: cfg.trust, Roles: Roles, Refused: &s.refused,
 	})
 	s.peers = rpc.NewClient(rpc.ClientConfig{Cluster: s.store.Cluster(), MaxAnswer: protocol.MaxStoredSize, Trust: cfg.trust, Servers: trust.Block | trust.Meta})
-	s.orders = orders.New(orders.Config{Store: s.store, Client: s.peers, Charge: s.charge, Logger: cfg.Logger})
+	s.orders = orders.New(orders.Config{Store: s.store, Client: s.peers, Pieces: s.newFetcher(cfg.MaxMemory/4, orderPatience), Charge: s.charge, Logger: cfg.Logger})
+	s.standIns = s.newFetcher(cfg.MaxMemory/2, readPatience)
 	s.scrub = scrub.New(scrub.Config{Store: s.store, Within: cfg.ScrubWithin, Report: s.reportBadCopy, Logger: cfg.Logger})
 	s.addRoutes()
 	s.background.Go(s.serve)
@@ -370,6 +376,7 @@ func (s *Server) carryOutOrders(ctx context.Context, q *pb.OrdersRequest) (*pb.O
 		s.endRegistration(m, q)
 		return nil, protocol.Errorf(protocol.NotRegistered, "the node was admitted as incarnation %d in generation %d, and the leader is in generation %d and knows incarnation %d; it registers anew", m.incarnation, m.version.Generation, q.GetGeneration(), q.GetIncarnation())
 	}
+	s.notePieces(q)
 	answer, err := s.orders.CarryOut(ctx, q)
 	if err == nil {
 		answer.Node, answer.Incarnation = uint32(m.node), uint64(m.incarnation)

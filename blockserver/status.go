@@ -24,7 +24,7 @@ func (s *Server) serveStatus(ctx *fasthttp.RequestCtx) error {
 func (s *Server) Status() *pb.BlockserverStatus {
 	cluster := s.store.Cluster()
 	answer := &pb.BlockserverStatus{
-		Zone: s.cfg.Zone, HighestSeen: versionToWire(s.highestSeen()), SealsClaims: s.sealsClaims(), FirstLock: s.firstLock(),
+		Zone: s.cfg.Zone, HighestSeen: versionToWire(s.highestSeen()), SealsClaims: s.sealsClaims(), FirstLock: s.firstLock(), MakesPieces: true,
 		FreeSlots: uint32(max(0, s.memory.bytes.Limit()-s.memory.bytes.Used()) / protocol.DefaultBlockSize),
 	}
 	if !cluster.IsZero() {

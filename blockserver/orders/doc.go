@@ -1,5 +1,6 @@
 // Package orders carries out the orders that the metaservers' leader sends to a
-// blockserver: to copy, delete or verify a block. Each order gets one answer.
+// blockserver: to copy, delete or verify a block, to survey a new stripe, or to make one of
+// its pieces. Each order gets one answer.
 //
 // An order can be repeated, and its work may already be done. A copy order for a block that
 // is here only raises its version, and a delete order answers that there is no older file.
@@ -18,4 +19,6 @@
 //   - Absent before lost: the answer is Lost only if there is no good file, and a bad one
 //     is durably in quarantine. Any error except "absent" and "quarantined" is a failure:
 //     neither a loss nor an acknowledgement.
+//   - The form stays: make stores only frames of the ordered form, and never replaces a good
+//     file. A claim names a form only after the file was read.
 package orders

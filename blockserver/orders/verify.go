@@ -9,7 +9,7 @@ import (
 )
 
 // verify reads the block's file and checks its bytes. For a good file the answer is a
-// claim. A bad file is moved to quarantine, durably, before the answer Lost
+// claim, with the form if the order has one. A bad file is moved to quarantine, durably, before the answer Lost
 // (reclamation.md, Lost). While a disk is missing, it may have a block that no other disk
 // has. Then the answer for a suspect copy is the error Disk and not Lost. A copy that was
 // trusted before this start may be suspect now.
@@ -18,7 +18,10 @@ func (w *Worker) verify(ctx context.Context, h protocol.Hash, o *pb.Order) (*pb.
 	if err == nil {
 		var claim protocol.Claim
 		if claim, err = w.cfg.Store.Touch(ctx, h, info.Version); err == nil {
-			return answerWithClaim(pb.Outcome_OUTCOME_HELD, claim), nil
+			var answer *pb.OrderAnswer
+			if answer, err = w.answerWithForm(ctx, claim, o.GetForm()); err == nil {
+				return answer, nil
+			}
 		}
 	}
 	if !isAbsent(err) && !store.MayBeOnMissingDisk(err) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -30,6 +31,8 @@ type Config struct {
 	Store *store.Store
 	// Client fetches blocks from other nodes.
 	Client *rpc.Client
+	// Pieces fetches and computes the pieces of stripes.
+	Pieces *pieces.Fetcher
 	// Charge takes n bytes of the memory limit for blocks in flight. discharge gives them
 	// back. The error is Busy, and it fails the order.
 	Charge func(n int) (discharge func(), err error)
@@ -133,15 +136,25 @@ func (w *Worker) carryOutOne(ctx context.Context, q *pb.OrdersRequest, o *pb.Ord
 	}
 	answer, err := w.dispatch(ctx, o)
 	if err != nil {
-		e := protocol.AsError(err)
-		w.cfg.Logger.Debug("order failed", "kind", o.GetKind(), "hash", protocol.Quote(string(o.GetHash())), "error", err)
-		answer = &pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_FAILED, Kind: uint32(e.Kind), Detail: e.Detail}
+		answer = w.answerFailed(o, err)
 	}
 	answer.Id = o.GetId()
 	return answer
 }
 
+func (w *Worker) answerFailed(o *pb.Order, err error) *pb.OrderAnswer {
+	e := protocol.AsError(err)
+	w.cfg.Logger.Debug("order failed", "kind", o.GetKind(), "hash", protocol.Quote(string(o.GetHash())), "error", err)
+	return &pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_FAILED, Kind: uint32(e.Kind), Detail: e.Detail}
+}
+
 func (w *Worker) dispatch(ctx context.Context, o *pb.Order) (*pb.OrderAnswer, error) {
+	if o.GetKind() == pb.OrderKind_ORDER_KIND_SURVEY {
+		return w.survey(ctx, o)
+	}
+	if n := len(o.GetForm()); n != 0 && n != protocol.FormSize {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "a form has %d bytes, not %d", protocol.FormSize, n)
+	}
 	h, err := protocol.HashFromBytes(o.GetHash())
 	if err != nil {
 		return nil, err
@@ -157,6 +170,8 @@ func (w *Worker) dispatch(ctx context.Context, o *pb.Order) (*pb.OrderAnswer, er
 		return w.delete(ctx, h, v)
 	case pb.OrderKind_ORDER_KIND_VERIFY:
 		return w.verify(ctx, h, o)
+	case pb.OrderKind_ORDER_KIND_MAKE:
+		return w.makePiece(ctx, h, v, o)
 	}
 	return nil, protocol.Errorf(protocol.Unsupported, "this node does not know orders of kind %d", o.GetKind())
 }

@@ -86,16 +86,7 @@ func (b *Block) AppendStored(dst []byte) ([]byte, error) {
 // CheckStored verifies the frames from AppendStored against the block's hash. If they are
 // wrong, the error is Corrupt.
 func (b *Block) CheckStored(stored []byte) error {
-	if err := b.store.beginOperation(b.ctx); err != nil {
-		return err
-	}
-	defer b.store.endOperation()
-	codec, err := b.store.codecs.get(b.ctx)
-	if err != nil {
-		return err
-	}
-	defer b.store.codecs.put(codec)
-	return codec.Check(b.Info.Hash, stored, b.head.PlainSize)
+	return b.store.useCodec(b.ctx, func(codec *blockfile.Codec) error { return codec.Check(b.Info.Hash, stored, b.head.PlainSize) })
 }
 
 // AppendPlain verifies the block against its hash and appends its plain bytes to dst. A bad

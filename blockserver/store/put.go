@@ -18,6 +18,9 @@ type PutRequest struct {
 	// Body has the plain bytes, or zstd frames if Zstd is true. Put does not keep it.
 	Body []byte
 	Zstd bool
+	// KeepForm stores frames unchanged even if their window is too wide for some clients, because a stripe
+	// relies on them.
+	KeepForm bool
 	// PlainSize is the declared length of the plain bytes. If it is unknown, it is -1, and
 	// the limit is protocol.MaxBlockSize.
 	PlainSize int
@@ -94,6 +97,9 @@ func (s *Store) prepareParcel(ctx context.Context, r PutRequest, buf *[]byte) (p
 		size, stored, err := codec.Accept(r.Hash, r.Body, r.PlainSize, (*buf)[:0])
 		if err != nil {
 			return parcel{}, err
+		}
+		if r.KeepForm {
+			stored = r.Body
 		}
 		return parcel{hash: r.Hash, plainSize: uint32(size), stored: stored}, nil
 	}

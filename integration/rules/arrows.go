@@ -48,7 +48,8 @@ var rooms = []room{
 
 	{"blockserver/durable", []string{"protocol", "blockserver/durable/..."}},
 	{"blockserver/store", []string{"protocol", "blockserver/durable/...", "blockserver/store/..."}},
-	{"blockserver/orders", []string{"protocol/...", "blockserver/store"}},
+	{"blockserver/internal/pieces", []string{"protocol/...", "blockserver/store"}},
+	{"blockserver/orders", []string{"protocol/...", "blockserver/store", "blockserver/internal/pieces"}},
 	{"blockserver", []string{"protocol/...", "blockserver/..."}},
 
 	{"client", []string{"protocol/...", "client/..."}},

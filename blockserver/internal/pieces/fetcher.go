@@ -1,0 +1,252 @@
+package pieces
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/valyala/fasthttp"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/rpc"
+)
+
+const (
+	// avoidFor is how long the first round skips a node that has not answered.
+	avoidFor = 15 * time.Second
+	// memoryWait bounds the wait for memory that the Fetcher's other work uses.
+	memoryWait = 2 * time.Second
+	// One stripe has at most inFlightBytes on their way, but at least minInFlight pieces.
+	inFlightBytes = 16 << 20
+	minInFlight   = 2
+)
+
+// Config is what a Fetcher needs.
+type Config struct {
+	Store  *store.Store
+	Client *rpc.Client
+	// Self is this node's address. Its own pieces are read from Store.
+	Self string
+	// Patience is how long the first round waits for a node's next bytes.
+	Patience time.Duration
+	// Memory bounds the bytes of all work of this Fetcher. A stripe that needs more is handled alone, and exceeds
+	// the limit: otherwise it could never be read or repaired.
+	Memory int64
+	// Charge takes n bytes of the node's memory limit. The error is Busy.
+	Charge func(n int) (discharge func(), err error)
+	// Report tells the leader that a node has sent a wrong piece. Node 0 is this one.
+	Report func(ctx context.Context, h protocol.Hash, node protocol.NodeID)
+}
+
+// Fetcher gets pieces. It is safe for concurrent use.
+type Fetcher struct {
+	cfg    Config
+	memory *semaphore.Weighted
+
+	mu sync.Mutex
+	// avoided says until when the first round skips an address.
+	avoided map[string]time.Time
+}
+
+// New returns a Fetcher.
+func New(cfg Config) *Fetcher {
+	return &Fetcher{cfg: cfg, memory: semaphore.NewWeighted(cfg.Memory), avoided: map[string]time.Time{}}
+}
+
+// reserve waits for the memory of count pieces. The error is Busy.
+func (f *Fetcher) reserve(ctx context.Context, count, size int) (release func(), err error) {
+	n := min(int64(count)*int64(size), f.cfg.Memory)
+	ctx, cancel := context.WithTimeout(ctx, memoryWait)
+	defer cancel()
+	if f.memory.Acquire(ctx, n) != nil {
+		return nil, protocol.Errorf(protocol.Busy, "the %d bytes of memory for stripes are in use; try again later", f.cfg.Memory)
+	}
+	discharge, err := f.cfg.Charge(int(n))
+	if err != nil {
+		f.memory.Release(n)
+		return nil, err
+	}
+	return func() {
+		discharge()
+		f.memory.Release(n)
+	}, nil
+}
+
+// countInFlight returns how many pieces of this size one stripe fetches at once.
+func countInFlight(code protocol.Code, size int) int {
+	return min(max(inFlightBytes/size, minInFlight), code.Data())
+}
+
+// round says whether a fetch waits for silent nodes.
+type round bool
+
+const (
+	hasty   round = false
+	patient round = true
+)
+
+// wanted is one block to fetch.
+type wanted struct {
+	hash    protocol.Hash
+	sources []string
+	// plain asks for the plain bytes instead of the frames.
+	plain bool
+	// reportsFirst: the first source should have the piece, so the leader hears if it sends something else.
+	reportsFirst bool
+	// take uses the bytes and must not keep them. Its error is HashMismatch or Corrupt if they are wrong.
+	take func(content []byte) error
+
+	// taken and err are the result of the last fetch.
+	taken bool
+	err   error
+}
+
+// isOpen reports whether another fetch may help.
+func (w *wanted) isOpen() bool { return !w.taken && !provesAbsence(w.err) }
+
+// provesAbsence reports whether err shows that a node does not have what is wanted.
+func provesAbsence(err error) bool {
+	switch protocol.KindOf(err) {
+	case protocol.NotFound, protocol.Quarantined, protocol.Corrupt, protocol.HashMismatch:
+		return true
+	}
+	return false
+}
+
+// gather fetches until need of the blocks are taken, or none is left to try. It prefers the first ones.
+func (f *Fetcher) gather(ctx context.Context, all []*wanted, need, inFlight int) {
+	for _, r := range []round{hasty, patient} {
+		line, tickets := make(chan *wanted, len(all)), make(chan struct{}, need)
+		lacking := need
+		for _, w := range all {
+			if w.taken {
+				lacking--
+			} else if w.isOpen() {
+				line <- w
+			}
+		}
+		for range lacking {
+			tickets <- struct{}{}
+		}
+		close(line)
+		close(tickets)
+		var group sync.WaitGroup
+		for range min(inFlight, lacking) {
+			group.Go(func() {
+				for range tickets {
+					for w := range line {
+						if f.fetch(ctx, w, r); w.taken {
+							break
+						}
+					}
+				}
+			})
+		}
+		group.Wait()
+	}
+}
+
+// fetch tries the sources in turn. If all fail, w.err is NotFound or Unavailable.
+func (f *Fetcher) fetch(ctx context.Context, w *wanted, r round) {
+	w.err = protocol.Errorf(protocol.NotFound, "block %s has no copy", w.hash)
+	for i, source := range w.sources[:min(len(w.sources), protocol.MaxSources)] {
+		err := f.read(ctx, source, w, r, func(content []byte, node protocol.NodeID) error {
+			err := w.take(content)
+			if i == 0 && w.reportsFirst && provesAbsence(err) {
+				f.cfg.Report(ctx, w.hash, node)
+			}
+			return err
+		})
+		switch {
+		case err == nil:
+			w.taken, w.err = true, nil
+			return
+		case !provesAbsence(err):
+			w.err = protocol.Errorf(protocol.Unavailable, "block %s at %s: %v", w.hash, source, err)
+		case provesAbsence(w.err):
+			w.err = protocol.Errorf(protocol.NotFound, "block %s at %s: %v", w.hash, source, err)
+		}
+	}
+}
+
+// read gives take what one source has, and the number of that node.
+func (f *Fetcher) read(ctx context.Context, source string, w *wanted, r round, take func([]byte, protocol.NodeID) error) error {
+	if source == f.cfg.Self {
+		content, err := f.readOwn(ctx, w)
+		if err != nil {
+			return err
+		}
+		return take(content, 0)
+	}
+	if r == hasty && f.isAvoided(source) {
+		return protocol.Errorf(protocol.Unavailable, "the node has not answered lately")
+	}
+	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
+	defer fasthttp.ReleaseRequest(req)
+	defer fasthttp.ReleaseResponse(resp)
+	req.Header.Set(protocol.HeaderOwnFile, "1")
+	if !w.plain {
+		req.Header.Set(fasthttp.HeaderAcceptEncoding, "zstd")
+	}
+	err := f.send(ctx, source, protocol.PathBlocks+"/"+w.hash.String(), req, resp, r)
+	if ctx.Err() == nil {
+		f.noteAnswer(source, err)
+	}
+	if err != nil {
+		return err
+	}
+	node, _ := strconv.ParseUint(string(resp.Header.Peek(protocol.HeaderNode)), 10, 32)
+	if node == 0 { // it has not registered yet, so nobody can be reported
+		return w.take(resp.Body())
+	}
+	return take(resp.Body(), protocol.NodeID(node))
+}
+
+func (f *Fetcher) readOwn(ctx context.Context, w *wanted) ([]byte, error) {
+	block, err := f.cfg.Store.Get(ctx, w.hash)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = block.Close() }()
+	if w.plain {
+		return block.AppendPlain(nil)
+	}
+	return block.AppendStored(nil)
+}
+
+func (f *Fetcher) send(ctx context.Context, source, path string, req *fasthttp.Request, resp *fasthttp.Response, r round) error {
+	if r == patient {
+		return f.cfg.Client.Do(ctx, source, path, req, resp)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	silence := time.AfterFunc(f.cfg.Patience, cancel)
+	defer silence.Stop()
+	return f.cfg.Client.Do(rpc.OnProgress(ctx, func() { silence.Reset(f.cfg.Patience) }), source, path, req, resp)
+}
+
+func (f *Fetcher) isAvoided(source string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if until, ok := f.avoided[source]; ok && time.Now().After(until) {
+		// Only this request finds out whether the node is back.
+		f.avoided[source] = time.Now().Add(avoidFor)
+		return false
+	}
+	_, ok := f.avoided[source]
+	return ok
+}
+
+func (f *Fetcher) noteAnswer(source string, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch protocol.KindOf(err) {
+	case protocol.Unavailable, protocol.UnknownOutcome, protocol.Canceled:
+		f.avoided[source] = time.Now().Add(avoidFor)
+	default:
+		delete(f.avoided, source)
+	}
+}

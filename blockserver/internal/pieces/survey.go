@@ -1,0 +1,75 @@
+package pieces
+
+import (
+	"context"
+	"sync"
+
+	"github.com/ashlar/ashlar/internal/parity"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Survey fetches and verifies the data blocks of a new stripe, and returns the recipe with their forms and with the
+// parity. A block has the form of its first source that answers. If no source gives a block, unreadable is its hash.
+// Errors: NotFound, Unavailable, Busy, InvalidArgument, and Internal if the parity fails its test.
+func (f *Fetcher) Survey(ctx context.Context, order *pb.Recipe) (surveyed *pb.Recipe, unreadable []byte, err error) {
+	code := protocol.Code(order.GetCode())
+	encoder, err := parity.NewEncoder(order.GetStripe(), code)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(order.GetPieces()) != code.Data() {
+		return nil, nil, protocol.Errorf(protocol.InvalidArgument, "a survey for the code %s names %d blocks, not %d", code, code.Data(), len(order.GetPieces()))
+	}
+	var adding sync.Mutex
+	var blocks []*wanted
+	size := 0
+	for i, p := range order.GetPieces() {
+		h, err := protocol.HashFromBytes(p.GetHash())
+		if err != nil {
+			return nil, nil, err
+		}
+		size = max(size, int(min(p.GetSize(), protocol.MaxCodedSize)))
+		blocks = append(blocks, &wanted{hash: h, sources: p.GetSources(), reportsFirst: true, take: func(frames []byte) error {
+			if _, _, err := f.cfg.Store.VerifyFrames(ctx, h, frames); err != nil {
+				return err
+			}
+			adding.Lock()
+			defer adding.Unlock()
+			return encoder.Add(i, h, frames)
+		}})
+	}
+	if size == 0 {
+		size = protocol.DefaultBlockSize
+	}
+	inFlight := countInFlight(code, size)
+	release, err := f.reserve(ctx, 2*code.Parity()+max(inFlight, code.Parity()+2), size)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer release()
+	f.gather(ctx, blocks, len(blocks), inFlight)
+	for _, w := range blocks {
+		if !w.taken {
+			return nil, w.hash[:], w.err
+		}
+	}
+	surveyed, err = f.describe(ctx, encoder)
+	return surveyed, nil, err
+}
+
+func (f *Fetcher) describe(ctx context.Context, encoder *parity.Encoder) (*pb.Recipe, error) {
+	stripe, blocks, err := encoder.Finish()
+	if err != nil {
+		return nil, err
+	}
+	recipe := stripe.Recipe(blocks)
+	for i, plain := range blocks {
+		size, err := f.cfg.Store.StoredSizeOf(ctx, plain)
+		if err != nil {
+			return nil, err
+		}
+		recipe.Pieces[stripe.Code.Data()+i].StoredSize = uint32(size)
+	}
+	return recipe, nil
+}

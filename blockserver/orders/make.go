@@ -1,0 +1,81 @@
+package orders
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/ashlar/ashlar/blockserver/internal/pieces"
+	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// survey carries out Survey(blocks, sources) of stripes.md. It stores nothing.
+func (w *Worker) survey(ctx context.Context, o *pb.Order) (*pb.OrderAnswer, error) {
+	surveyed, unreadable, err := w.cfg.Pieces.Survey(ctx, o.GetRecipe())
+	switch {
+	case protocol.KindOf(err) == protocol.Busy:
+		return answerHandedBack(o), nil
+	case err != nil:
+		answer := w.answerFailed(o, err)
+		answer.Unreadable = unreadable
+		return answer, nil
+	}
+	return &pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_SURVEYED, Surveyed: surveyed}, nil
+}
+
+// makePiece carries out Make(h, v, form, sources, recipe) of stripes.md. It works like copy, but the frames have the
+// ordered form, and it computes them if no source has them. It never replaces a good file.
+func (w *Worker) makePiece(ctx context.Context, h protocol.Hash, v protocol.Version, o *pb.Order) (*pb.OrderAnswer, error) {
+	claim, err := w.cfg.Store.Touch(ctx, h, v)
+	var answer *pb.OrderAnswer
+	if err == nil {
+		answer, err = w.answerWithForm(ctx, claim, o.GetForm())
+	}
+	if !isAbsent(err) && !store.MayBeOnMissingDisk(err) {
+		return answer, err
+	}
+	q := pieces.Request{Hash: h, Form: o.GetForm(), Plain: len(o.GetForm()) == 0, Sources: o.GetSources()}
+	if o.GetRecipe() != nil {
+		q.Recipes = []*pb.Recipe{o.GetRecipe()}
+	}
+	piece, err := w.cfg.Pieces.Get(ctx, q)
+	if protocol.KindOf(err) == protocol.Busy {
+		return answerHandedBack(o), nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer piece.Release()
+	claim, err = w.cfg.Store.Put(ctx, store.PutRequest{
+		Hash: h, Version: v, Body: piece.Content, Zstd: piece.Zstd, KeepForm: true, PlainSize: piece.PlainSize, Ordered: true,
+	})
+	if err != nil {
+		return nil, err
+	}
+	// A client may have stored another form meanwhile, which Put has kept.
+	return w.answerWithForm(ctx, claim, o.GetForm())
+}
+
+// answerWithForm returns the answer about a claimed file: Held, or OtherForm if want is set and the file has another
+// form. Bit rot changes the form too, so such a file is verified first. If it is bad, the error is Quarantined.
+func (w *Worker) answerWithForm(ctx context.Context, claim protocol.Claim, want []byte) (*pb.OrderAnswer, error) {
+	answer := answerWithClaim(pb.Outcome_OUTCOME_HELD, claim)
+	if len(want) == 0 {
+		return answer, nil
+	}
+	form, err := w.cfg.Store.FormOf(ctx, claim.Hash)
+	if err != nil || !bytes.Equal(form[:], want) {
+		if _, err := w.cfg.Store.Verify(ctx, claim.Hash); err != nil {
+			return nil, err
+		}
+		// The first read may have been the wrong one.
+		if form, err = w.cfg.Store.FormOf(ctx, claim.Hash); err != nil {
+			return nil, err
+		}
+	}
+	if answer.Ack.Form = form[:]; !bytes.Equal(form[:], want) {
+		answer.Outcome = pb.Outcome_OUTCOME_OTHER_FORM
+	}
+	return answer, nil
+}

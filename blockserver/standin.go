@@ -1,0 +1,132 @@
+package blockserver
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/valyala/fasthttp"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/blockserver/internal/pieces"
+	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
+)
+
+const (
+	// standInTimeout is below the SDK's ten seconds, after which it would avoid this node's own blocks too.
+	standInTimeout = 8 * time.Second
+	// How long reads and orders wait for a silent node before they try other pieces.
+	readPatience  = time.Second
+	orderPatience = 5 * time.Second
+)
+
+// newFetcher returns a Fetcher that may use this much of the memory for blocks.
+func (s *Server) newFetcher(memory int64, patience time.Duration) *pieces.Fetcher {
+	return pieces.New(pieces.Config{
+		Store: s.store, Client: s.peers, Self: s.cfg.Advertise, Patience: patience, Memory: memory, Charge: s.charge,
+		Report: func(ctx context.Context, h protocol.Hash, node protocol.NodeID) {
+			s.reportCopy(ctx, h, node, protocol.HashMismatch)
+		},
+	})
+}
+
+// notePieces notices orders about stripes. Only they make a node a stand-in, so until then a read of a missing block
+// costs no request to the metaservers. After a start, the registration tells.
+func (s *Server) notePieces(q *pb.OrdersRequest) {
+	if slices.ContainsFunc(q.GetOrders(), func(o *pb.Order) bool {
+		return o.GetKind() == pb.OrderKind_ORDER_KIND_MAKE || len(o.GetForm()) > 0
+	}) {
+		s.hasCodes.Store(true)
+	}
+}
+
+// mayStandIn reports whether a read that failed with cause can be meant for a stand-in. It must look like one of the
+// SDK. Other programs, and servers, learn what this node has.
+func (s *Server) mayStandIn(ctx *fasthttp.RequestCtx, h protocol.Hash, cause error) bool {
+	kind, header := protocol.KindOf(cause), &ctx.Request.Header
+	if kind != protocol.NotFound && kind != protocol.Quarantined && kind != protocol.Disk || s.wasReady() && !s.hasCodes.Load() {
+		return false
+	}
+	wanted, err := readWanted(header, h)
+	return err == nil && wanted.zstd && !wanted.notModified && len(header.Peek(protocol.HeaderCluster)) > 0 && !wantsOwnFile(ctx)
+}
+
+func wantsOwnFile(ctx *fasthttp.RequestCtx) bool {
+	return len(ctx.Request.Header.Peek(protocol.HeaderOwnFile)) > 0
+}
+
+// standIn answers a read of a block that this node cannot open, with a copy from another node or with the result of
+// decoding. If the block is in no stripe, or is lost, it returns cause. If it cannot tell now, the error is Busy: after
+// Unavailable the SDK would avoid this node, and NotFound would count towards DataLost.
+func (s *Server) standIn(ctx *fasthttp.RequestCtx, h protocol.Hash, cause error) error {
+	if !s.mayStandIn(ctx, h, cause) {
+		return cause
+	}
+	work, cancel := context.WithTimeout(rpc.Context(ctx), standInTimeout)
+	defer cancel()
+	piece, err := s.findElsewhere(work, h)
+	if err == nil {
+		defer piece.Release()
+		err = s.sendPiece(ctx, h, piece)
+	}
+	switch {
+	case protocol.KindOf(err) == protocol.NotFound:
+		s.metrics.standIns.WithLabelValues("absent").Inc()
+		return cause
+	case err != nil:
+		s.metrics.standIns.WithLabelValues("busy").Inc()
+		return protocol.Errorf(protocol.Busy, "this node lacks block %s and cannot compute it now; try again: %v", h, err)
+	case piece.Computed:
+		s.metrics.standIns.WithLabelValues("computed").Inc()
+	default:
+		s.metrics.standIns.WithLabelValues("fetched").Inc()
+	}
+	return nil
+}
+
+// findElsewhere gets a block by the recipe of any metaserver, and if that fails, by the leader's. So NotFound
+// rests on a linearizable read.
+func (s *Server) findElsewhere(ctx context.Context, h protocol.Hash) (piece *pieces.Piece, failed error) {
+	var tried *pb.RecipeAnswer
+	for _, level := range []pb.Level{pb.Level_LEVEL_STALE, pb.Level_LEVEL_LINEARIZABLE} {
+		answer := &pb.RecipeAnswer{}
+		if err := s.askLeader(ctx, protocol.PathRecipe, &pb.RecipeRequest{Hash: h[:], Level: level}, answer); err != nil {
+			failed = err // NotFound comes from a metaserver that knows no stripes
+			if level == pb.Level_LEVEL_STALE {
+				break // the leader was asked too
+			}
+			continue
+		}
+		if answer.Version = nil; tried != nil && proto.Equal(answer, tried) {
+			break
+		}
+		tried = answer
+		if piece, failed = s.followRecipes(ctx, h, answer); failed == nil || protocol.KindOf(failed) == protocol.Busy {
+			break
+		}
+	}
+	return piece, failed
+}
+
+func (s *Server) followRecipes(ctx context.Context, h protocol.Hash, answer *pb.RecipeAnswer) (*pieces.Piece, error) {
+	// If this node should have the block, the client has to hear that it does not. Its report starts the repair.
+	if len(answer.GetRecipes()) == 0 || slices.Contains(answer.GetSources(), s.cfg.Advertise) {
+		return nil, protocol.Errorf(protocol.NotFound, "this node is no stand-in for block %s", h)
+	}
+	return s.standIns.Get(ctx, pieces.Request{Hash: h, Sources: answer.GetSources(), Recipes: answer.GetRecipes()})
+}
+
+// sendPiece answers with a block that this node has no file of, and so no version.
+func (s *Server) sendPiece(ctx *fasthttp.RequestCtx, h protocol.Hash, piece *pieces.Piece) error {
+	l, err := s.memory.lease(rpc.SenderOf(ctx), len(piece.Content))
+	if err != nil {
+		return err
+	}
+	s.setBlockHeaders(ctx, store.Info{Hash: h, PlainSize: uint32(piece.PlainSize)}, piece.Zstd)
+	ctx.Response.Header.Del(protocol.HeaderVersion)
+	s.send(ctx, l, append(l.buf[:0], piece.Content...))
+	return nil
+}

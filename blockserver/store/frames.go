@@ -1,0 +1,61 @@
+package store
+
+import (
+	"context"
+
+	"github.com/ashlar/ashlar/blockserver/store/blockfile"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// FormOf reads the file of block h and returns its form. It does not verify the file. The errors are those of
+// Stat, and Corrupt.
+func (s *Store) FormOf(ctx context.Context, h protocol.Hash) (protocol.Form, error) {
+	b, err := s.Get(ctx, h)
+	if err != nil {
+		return protocol.Form{}, err
+	}
+	defer func() { _ = b.Close() }()
+	buf := getBuffer()
+	defer putBuffer(buf)
+	if *buf, err = b.AppendStored(*buf); err != nil {
+		return protocol.Form{}, err
+	}
+	return protocol.FormOf(*buf), nil
+}
+
+// VerifyFrames verifies zstd frames against a hash, and stores nothing. It returns the plain size, and frames that
+// every client can decode: the same ones, unless their window is too wide. Wrong frames are Corrupt.
+func (s *Store) VerifyFrames(ctx context.Context, h protocol.Hash, frames []byte) (plainSize int, portable []byte, err error) {
+	err = s.useCodec(ctx, func(codec *blockfile.Codec) (err error) {
+		if plainSize, portable, err = codec.Accept(h, frames, -1, nil); err != nil {
+			return protocol.Errorf(protocol.Corrupt, "the frames of block %s: %v", h, err)
+		}
+		return nil
+	})
+	return plainSize, portable, err
+}
+
+// StoredSizeOf returns the length of the frames that Put would make of these plain bytes.
+func (s *Store) StoredSizeOf(ctx context.Context, plain []byte) (size int, err error) {
+	buf := getBuffer()
+	defer putBuffer(buf)
+	err = s.useCodec(ctx, func(codec *blockfile.Codec) error {
+		*buf = codec.Compress(plain, *buf)
+		return nil
+	})
+	return len(*buf), err
+}
+
+// useCodec waits for a free codec and calls use. The store cannot be closed meanwhile.
+func (s *Store) useCodec(ctx context.Context, use func(*blockfile.Codec) error) error {
+	if err := s.beginOperation(ctx); err != nil {
+		return err
+	}
+	defer s.endOperation()
+	codec, err := s.codecs.get(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.codecs.put(codec)
+	return use(codec)
+}
