@@ -104,9 +104,8 @@ func (n *node) answerSurvey(asked *pb.Recipe, hashes []protocol.Hash, frames [][
 
 // needsTransfer reports whether a node has no file for an order to make a piece, and the order says how to get one.
 func needsTransfer(o *pb.Order, a *pb.OrderAnswer) bool {
-	kind := protocol.Kind(a.Kind)
 	return o.Kind == pb.OrderKind_ORDER_KIND_MAKE && (len(o.Sources) > 0 || o.Recipe != nil) &&
-		a.Outcome == pb.Outcome_OUTCOME_FAILED && (kind == protocol.NotFound || kind == protocol.Quarantined)
+		a.Outcome == pb.Outcome_OUTCOME_FAILED && protocol.Kind(a.Kind) == protocol.NotFound
 }
 
 // makePiece fetches or computes a piece and stores it. A client may have been faster with another form, so the answer
@@ -127,7 +126,7 @@ func (n *node) makePiece(q *pb.OrdersRequest, o *pb.Order, start int, done func(
 			done(w.answerNoSource(sources))
 			return
 		}
-		r := store.PutRequest{Hash: w.blocks[i].hash, Version: state.VersionFromPB(o.Version), Body: piece, Zstd: !w.isParity(i), PlainSize: len(w.blocks[i].plain)}
+		r := store.PutRequest{Hash: w.blocks[i].hash, Version: state.VersionFromPB(o.Version), Body: piece, Zstd: !w.isParity(i), KeepForm: true, PlainSize: len(w.blocks[i].plain)}
 		_, err := n.runOnBlock(i, func() (protocol.Claim, error) { return w.opt.Mutant.put(n, i, r) })
 		switch {
 		case !n.isUp():

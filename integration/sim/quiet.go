@@ -65,6 +65,9 @@ func (w *world) finishWork() {
 	w.addMissingNodes(members)
 	w.placeJoining(s)
 	w.resumeWork(s)
+	if w.opt.Stripes {
+		s.retryFailedCoding()
+	}
 	if w.shape.moves {
 		w.finishLayout(s)
 	}

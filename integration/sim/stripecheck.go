@@ -251,11 +251,11 @@ func (f *facts) whyStripesNotQuiet() string {
 	waiting := map[protocol.Code]int{}
 	for i, row := range f.rows {
 		code := state.BlockCode(row)
-		if code == 0 || len(row.Stripes) > 0 || len(row.Copies) == 0 {
+		if code == 0 || len(row.Stripes) > 0 || len(row.Copies) == 0 || placing.CheckCode(code, !f.w.shape.stripes.zoned) != nil {
 			continue
 		}
 		waiting[code]++
-		if !row.LeftOver || waiting[code] >= code.Data() && placing.CheckCode(code, !f.w.shape.stripes.zoned) == nil {
+		if !row.LeftOver || waiting[code] >= code.Data() {
 			return fmt.Sprintf("%s waits for a stripe of the code %s: %s", f.w.blockLabel(i), code, f.explainBlock(i))
 		}
 	}

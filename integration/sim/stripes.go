@@ -98,6 +98,23 @@ func (s *server) changeBucketCode() {
 	})
 }
 
+// retryFailedCoding ends the pauses after failed surveys. They are in the log's time, which no clock can put ahead.
+func (s *server) retryFailedCoding() {
+	for _, class := range []uint32{state.ClassCode, state.ClassRecode} {
+		postponed := false
+		err := state.ScanWork(s.table, class, func(w state.DueWork) bool {
+			postponed = w.Attempts > 0 && w.DueUnixMs > 0
+			return !postponed
+		})
+		if err != nil {
+			s.w.fail("state", "work: %v", err)
+		}
+		if postponed {
+			s.propose(&record.Command{Body: &record.Command_RetryNow{RetryNow: &record.RetryNow{Class: class, Limit: mostStripes}}}, nil)
+		}
+	}
+}
+
 // meddleWithStripe does something to a stripe without a reason, as a leader with an old state might.
 func (s *server) meddleWithStripe(generation uint32) {
 	w := s.w
