@@ -84,12 +84,14 @@ Decodes(b, where) ==
     /\ b = Parity \/ ~meta.wrong
 
 PiecesAmong(nodes) == [b \in Blocks |-> {meta.piece[b]} \cap nodes]
-ReadsFrom(b, nodes) == Has(b, meta.copies[b] \cap nodes) \/ (Protects /\ Decodes(b, PiecesAmong(nodes)))
+ReadsCopy(b, nodes) == Has(b, meta.copies[b] \cap nodes)
+ReadsStripe(b, nodes) == Protects /\ (HasForm(b, PiecesAmong(nodes)[b]) \/ Decodes(b, PiecesAmong(nodes)))
 
-\* How many nodes that are not suspect must be lost before b is, up to R.
+\* How many nodes that are not suspect must be lost before b is, up to R: by its copies or by its stripe.
 RealStrength(b) ==
     LET good == members \ suspect IN
-    IF ~ReadsFrom(b, good) THEN 0 ELSE IF \A n \in good : ReadsFrom(b, good \ {n}) THEN 2 ELSE 1
+    IF ~ReadsCopy(b, good) /\ ~ReadsStripe(b, good) THEN 0
+    ELSE IF (\A n \in good : ReadsCopy(b, good \ {n})) \/ (\A n \in good : ReadsStripe(b, good \ {n})) THEN 2 ELSE 1
 
 -----------------------------------------------------------------------------
 \* The leader's work.
