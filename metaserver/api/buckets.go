@@ -20,20 +20,22 @@ func (a *API) bucketSet(ctx context.Context, q *pb.BucketSetRequest) (*pb.Bucket
 	}
 	info := present.GetBucket()
 	hadDefaults := hasDefaultSettings(info)
+	code := q.GetCode()
+	if code != 0 || q.GetAutoCode() {
+		if code, err = a.chooseCode(ctx, q, info); err != nil {
+			return nil, err
+		}
+	}
 	if q.TrashKeepMs != nil {
 		info.TrashKeepMs = q.GetTrashKeepMs()
 	}
 	if q.Redundancy != nil {
 		info.Redundancy, info.Code = q.GetRedundancy(), 0
 	}
-	if q.Code != nil {
-		info.Code = q.GetCode()
-	}
-	if q.GetCode() != 0 {
-		info.Redundancy = q.GetRedundancy()
-		if err := a.requireCodes(ctx); err != nil {
-			return nil, err
-		}
+	if code != 0 {
+		info.Redundancy, info.Code = q.GetRedundancy(), code
+	} else if q.Code != nil {
+		info.Code = 0
 	}
 	cmd := &record.PutBucket{
 		Bucket: info.Bucket, TrashKeepMs: info.TrashKeepMs, Redundancy: info.Redundancy, Code: info.Code, AcceptZoneLoss: q.GetAcceptZoneLoss(),

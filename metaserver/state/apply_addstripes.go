@@ -24,14 +24,15 @@ func validateStripeBatch(stripes int) error {
 
 func validateAddStripes(q *record.AddStripes) error {
 	for _, s := range q.Stripes {
-		if err := validateNewStripe(s); err != nil {
+		if err := ValidateNewStripe(s); err != nil {
 			return err
 		}
 	}
 	return validateStripeBatch(len(q.Stripes))
 }
 
-func validateNewStripe(s *record.NewStripe) error {
+// ValidateNewStripe returns an error unless AddStripes may name this stripe.
+func ValidateNewStripe(s *record.NewStripe) error {
 	code, pieces := protocol.Code(s.GetRecipe().GetCode()), s.GetRecipe().GetPieces()
 	if err := code.Check(); err != nil {
 		return err

@@ -32,7 +32,7 @@ func checkCodes(w *world) error {
 			}
 		}
 	}
-	return nil
+	return checkStripesOfCodes(w)
 }
 
 // checkStripes checks that the rows of stripes and the links of blocks say the same, and nothing else.

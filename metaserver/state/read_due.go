@@ -127,6 +127,13 @@ func TimeToNextDue(r Reader, elapsed int64) (wait int64, waits bool, err error) 
 			wait, waits = min(wait, w), true
 		}
 	}
+	if err != nil {
+		return 0, false, err
+	}
+	coding, err := timeToCodingDue(r, cluster, elapsed)
+	if coding < math.MaxInt64 {
+		wait, waits = min(wait, coding), true
+	}
 	if w, locked := timeToLocksDue(cluster, elapsed); locked {
 		wait, waits = min(wait, w), true
 	}

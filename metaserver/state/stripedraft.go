@@ -143,6 +143,9 @@ func (a *applier) storeStripe(d *stripeDraft) {
 // countStripe adds a stripe to the counters and to the counts of its nodes, or subtracts it if sign is ^0 (minus one).
 func (a *applier) countStripe(f *stripeFootprint, sign uint64) {
 	f.count(a.cluster.Counters, sign)
+	if at, known := findCode(a.cluster, uint32(f.code)); known {
+		a.cluster.Codes[at].Stripes += sign
+	}
 	if f.protects() {
 		for _, id := range f.nodes {
 			f.countOn(a.node(id), sign)

@@ -13615,8 +13615,10 @@ type CodeUse struct {
 	Code  uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
 	// An operator has accepted that its stripes do not survive the loss of a zone.
 	AcceptsZoneLoss bool `protobuf:"varint,2,opt,name=accepts_zone_loss,json=acceptsZoneLoss,proto3" json:"accepts_zone_loss,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// How many stripes have it, in any state.
+	Stripes       uint64 `protobuf:"varint,125,opt,name=stripes,proto3" json:"stripes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CodeUse) Reset() {
@@ -13661,6 +13663,13 @@ func (x *CodeUse) GetAcceptsZoneLoss() bool {
 		return x.AcceptsZoneLoss
 	}
 	return false
+}
+
+func (x *CodeUse) GetStripes() uint64 {
+	if x != nil {
+		return x.Stripes
+	}
+	return 0
 }
 
 // TrashedObject is an object in the trash of its bucket.
@@ -24828,10 +24837,11 @@ const file_wire_proto_rawDesc = "" +
 	"\x04form\x18\x02 \x01(\fR\x04form\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\rR\x04size\x12(\n" +
 	"\x04copy\x18\x04 \x01(\v2\x14.ashlar.v1.BlockCopyR\x04copy\x12%\n" +
-	"\x03use\x18\x05 \x01(\x0e2\x13.ashlar.v1.PieceUseR\x03use\"I\n" +
+	"\x03use\x18\x05 \x01(\x0e2\x13.ashlar.v1.PieceUseR\x03use\"c\n" +
 	"\aCodeUse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12*\n" +
-	"\x11accepts_zone_loss\x18\x02 \x01(\bR\x0facceptsZoneLoss\"\xb3\x01\n" +
+	"\x11accepts_zone_loss\x18\x02 \x01(\bR\x0facceptsZoneLoss\x12\x18\n" +
+	"\astripes\x18} \x01(\x04R\astripes\"\xb3\x01\n" +
 	"\rTrashedObject\x12-\n" +
 	"\x06object\x18\x01 \x01(\v2\x15.ashlar.v1.ObjectInfoR\x06object\x12+\n" +
 	"\x05cause\x18\x02 \x01(\x0e2\x15.ashlar.v1.TrashCauseR\x05cause\x12&\n" +

@@ -11094,6 +11094,13 @@ func (m *CodeUse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Stripes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Stripes))
+		i--
+		dAtA[i] = 0x7
+		i--
+		dAtA[i] = 0xe8
+	}
 	if m.AcceptsZoneLoss {
 		i--
 		if m.AcceptsZoneLoss {
@@ -24859,6 +24866,9 @@ func (m *CodeUse) SizeVT() (n int) {
 	}
 	if m.AcceptsZoneLoss {
 		n += 2
+	}
+	if m.Stripes != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Stripes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -57600,6 +57610,25 @@ func (m *CodeUse) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.AcceptsZoneLoss = bool(v != 0)
+		case 125:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Stripes", wireType)
+			}
+			m.Stripes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Stripes |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -1,0 +1,41 @@
+package api
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// chooseCode returns the code that a request gives a bucket with these settings. It refuses a new code while a
+// blockserver is known to lack the orders for stripes.
+func (a *API) chooseCode(ctx context.Context, q *pb.BucketSetRequest, present *pb.BucketInfo) (uint32, error) {
+	if q.GetAutoCode() && (q.GetCode() != 0 || q.GetRedundancy() != 0) {
+		return 0, protocol.Errorf(protocol.InvalidArgument, "ask for the cheapest code, for a certain one or for copies, not for two of these")
+	}
+	if err := a.requireCodes(ctx); err != nil {
+		return 0, err
+	}
+	placing, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, func(r state.Reader, _ struct{}) (*state.Placing, error) { return state.ReadPlacing(r) })
+	if err != nil {
+		return 0, err
+	}
+	code := protocol.Code(q.GetCode())
+	if q.GetAutoCode() {
+		copies := cmp.Or(present.GetRedundancy(), placing.Redundancy)
+		if present.GetCode() != 0 {
+			copies = uint32(protocol.Code(present.GetCode()).Parity()) + 1
+		}
+		if code, err = placing.CheapestCode(copies); err != nil {
+			return 0, err
+		}
+	}
+	for i, n := range placing.Nodes {
+		if id := protocol.NodeID(i + 1); state.IsMember(n) && uint32(code) != present.GetCode() && a.cfg.Observed(id).LacksPieces {
+			return 0, protocol.Errorf(protocol.Unsupported, "node %s runs a release without erasure coding; upgrade all blockservers first", id)
+		}
+	}
+	return uint32(code), nil
+}

@@ -1,0 +1,55 @@
+package state
+
+import (
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// CheapestCode returns the code that takes the least space and survives the loss of as many nodes as this many
+// copies do, and of a zone if there are several. If it can, it leaves one node out of each stripe. Then repair
+// begins without a new node, as it does for copies.
+func (p *Placing) CheapestCode(copies uint32) (protocol.Code, error) {
+	nodes := len(placeableZones(sitesOf(p.Nodes)))
+	for _, widest := range []int{nodes - 1, nodes} {
+		var best protocol.Code
+		pieces, data := int(copies), 1
+		for m := max(int(copies)-1, 1); m <= protocol.MaxParityBlocks; m++ {
+			for k := protocol.MinDataBlocks; k <= protocol.MaxDataBlocks && k+m <= widest; k++ {
+				if code, err := protocol.NewCode(k, m); err == nil && (k+m)*data < pieces*k && p.CheckCode(code, false) == nil {
+					best, pieces, data = code, k+m, k
+				}
+			}
+		}
+		if best != 0 {
+			return best, nil
+		}
+	}
+	return 0, protocol.Errorf(protocol.PreconditionFailed, "on these %d nodes and their zones, no code survives as much as a replication factor of %d in less space; add nodes, or keep the copies", nodes, copies)
+}
+
+// guardNodesForStripes refuses a drain that would leave too few nodes for the pieces of some stripe. It would never end.
+func guardNodesForStripes(c *record.Cluster, left int) error {
+	for _, use := range c.Codes {
+		if code := protocol.Code(use.Code); use.Stripes > 0 && left < code.Pieces() {
+			return protocol.Errorf(protocol.PreconditionFailed, "%d nodes would be left to hold the %d pieces of a stripe; add nodes first, or give the buckets with the code %s a smaller one or copies (`ashlar bucket set`, then `ashlar bucket renew`) and wait until its %d stripes are gone",
+				left, code.Pieces(), code, use.Stripes)
+		}
+	}
+	return nil
+}
+
+// checkStripesOfCodes checks that each code's count of stripes equals a recount.
+func checkStripesOfCodes(w *world) error {
+	for _, use := range w.cluster.Codes {
+		count := uint64(0)
+		for _, s := range w.stripes {
+			if s.row.Code == use.Code {
+				count++
+			}
+		}
+		if count != use.Stripes {
+			return brokenInvariant("codes", "the code %s counts %d stripes, recounted %d", protocol.Code(use.Code), use.Stripes, count)
+		}
+	}
+	return nil
+}
