@@ -214,6 +214,7 @@ type leading struct {
 	expiry expiry
 	// schedules knows when snapshots are due.
 	schedules schedules
+	coding    codingPace
 	// repairs counts the commands with which this leader has reported new copies of blocks.
 	repairs atomic.Uint64
 	// copiesRefused is why the log takes no steps of copies and moves of prefixes; nil if it does.
@@ -267,7 +268,7 @@ func newLeading(d *Dispatcher, term uint64) *leading {
 		Rest: t.Rest, MaxRest: t.MaxRest, EffectWait: t.EffectWait, WriterWait: t.WriterWait, WalkRest: t.WalkRest,
 	}, func(n protocol.NodeID) nodememory.Sight {
 		s := l.sight.sightingOf(n)
-		return nodememory.Sight{Reachable: s.Reachable, Full: s.Full, BadDisks: s.BadDisks, Acks: s.Acks, FoundBad: s.Scrub.GetBad()}
+		return nodememory.Sight{Reachable: s.Reachable, Full: s.Full, BadDisks: s.BadDisks, Acks: s.Acks, FoundBad: s.Scrub.GetBad(), LacksPieces: s.LacksPieces}
 	})
 	return l
 }

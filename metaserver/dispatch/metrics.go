@@ -78,7 +78,10 @@ func (m *metrics) countBatch(q *pb.OrdersRequest, ans *pb.OrdersAnswer, err erro
 }
 
 // countedCommands have their own names in the metric. All others count as "other".
-var countedCommands = []string{"condemn", "drop", "deleted", "copied", "lost", "reap", "postpone", "clean-node", "reindex"}
+var countedCommands = []string{
+	"condemn", "drop", "deleted", "copied", "lost", "reap", "postpone", "clean-node", "reindex",
+	"add-stripes", "place-pieces", "seal-stripes", "end-stripes", "dissolve-stripes", "leave-over",
+}
 
 // countCommand counts one applied command.
 func (m *metrics) countCommand(c *record.Command) {

@@ -69,6 +69,8 @@ type Sighting struct {
 	Devices []uint64
 	// SealsClaims means that the node proves which claims are its own (package access).
 	SealsClaims bool
+	// LacksPieces means that the node has answered, and does not know the orders for stripes.
+	LacksPieces bool
 	// Scrub says how far the working disks are verified; nil if the node has not reported
 	// it.
 	Scrub *pb.Scrub
@@ -78,6 +80,7 @@ type Sighting struct {
 func (s *Sighting) update(st *pb.BlockserverStatus) {
 	s.Scrub, s.SealsClaims, s.Acks, s.Devices = nil, st.GetSealsClaims(), 0, nil
 	s.Known, s.Used, s.Free, s.Full, s.BadDisks, s.FullDisks, s.SharedDisks = true, 0, 0, len(st.GetDisks()) > 0, 0, 0, 0
+	s.LacksPieces = !st.GetMakesPieces()
 	for _, d := range st.GetDisks() {
 		if d.GetShared() {
 			s.SharedDisks++
@@ -109,7 +112,7 @@ func (s *Sighting) Describe(n *pb.BlockNode) {
 	}
 	n.WhySilent, n.SharedDisks = s.Why, uint32(s.SharedDisks)
 	if s.Known {
-		n.UsedBytes, n.Scrub = s.Used, s.Scrub
+		n.UsedBytes, n.Scrub, n.MakesPieces = s.Used, s.Scrub, !s.LacksPieces
 	}
 }
 

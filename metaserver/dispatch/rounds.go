@@ -44,6 +44,8 @@ func (l *leading) planAndSend(ctx context.Context, sending *sync.WaitGroup) (wai
 		plan    schedule.Plan
 		pace    int
 	)
+	started := time.Now()
+	rest := l.coding.restLeft(started)
 	err = l.readUnlessRolledBack(ctx, func(r state.Reader) error {
 		obs, err := l.observe(r)
 		if err != nil {
@@ -57,6 +59,7 @@ func (l *leading) planAndSend(ctx context.Context, sending *sync.WaitGroup) (wai
 		if err := l.verifyDoubts(r, obs); err != nil {
 			return err
 		}
+		obs.SkipsCoding = rest > 0
 		if plan, err = schedule.NextPlan(r, obs); err != nil {
 			return err
 		}
@@ -66,7 +69,7 @@ func (l *leading) planAndSend(ctx context.Context, sending *sync.WaitGroup) (wai
 	if err != nil {
 		return 0, err
 	}
-	l.backups.noteNeed(plan.Backup)
+	l.backups.noteNeed(l.coding.notePlan(plan, started, time.Now()))
 	for _, b := range batches {
 		sending.Go(func() { l.sendBatch(ctx, b, pace) })
 	}
@@ -77,6 +80,9 @@ func (l *leading) planAndSend(ctx context.Context, sending *sync.WaitGroup) (wai
 	}
 	if applied > 0 {
 		return 0, l.keepPace(ctx, time.Since(begun), pace)
+	}
+	if rest > 0 {
+		return min(rest, l.waitForRound(plan)), nil
 	}
 	return l.waitForRound(plan), nil
 }
@@ -145,7 +151,7 @@ func (l *leading) proposeAll(ctx context.Context, commands []*record.Command) (a
 		if res.GetEffect() == nil || res.GetEffect().GetApplied() > 0 || c.GetReap() != nil {
 			applied++
 		}
-		if c.GetCopied() != nil {
+		if c.GetCopied() != nil || c.GetPlacePieces() != nil {
 			l.repairs.Add(1)
 			signal(l.copies)
 		}

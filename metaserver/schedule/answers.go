@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -30,6 +31,9 @@ func InterpretAnswers(r state.Reader, obs Observation, node protocol.NodeID, sen
 			return nil, err
 		}
 	}
+	if s.failed != nil {
+		return nil, s.failed
+	}
 	s.flush()
 	return s.commands, nil
 }
@@ -58,6 +62,10 @@ type interpreter struct {
 	lost     []*record.NodeBlock
 	postpone []*record.PostponeItem
 	copied   pb.ClaimsRequest
+
+	stripeChanges
+	stripes []*record.NewStripe
+	pieces  []*record.PieceClaim
 }
 
 func (s *interpreter) interpretAnswer(o *pb.Order, a *pb.OrderAnswer) error {
@@ -71,18 +79,26 @@ func (s *interpreter) interpretAnswer(o *pb.Order, a *pb.OrderAnswer) error {
 	}
 	switch {
 	case a.Outcome == pb.Outcome_OUTCOME_FAILED:
-		return s.postponeFailed(h, b, o, a)
+		err = s.postponeFailed(h, b, o, a)
 	case o.Kind == pb.OrderKind_ORDER_KIND_DELETE:
 		s.recordDelete(b, o, a)
+	case o.Kind == pb.OrderKind_ORDER_KIND_SURVEY:
+		if a.Outcome == pb.Outcome_OUTCOME_SURVEYED {
+			err = s.addSurveyed(o, a)
+		}
+	case a.Outcome == pb.Outcome_OUTCOME_OTHER_FORM:
+		err = s.handleOtherForm(h, b, o, a.Ack)
 	case a.Outcome == pb.Outcome_OUTCOME_HELD:
-		s.countClaim(h, b, a.Ack)
+		if !s.placePieces(b, o, a.Ack) {
+			s.countClaim(h, b, a.Ack)
+		}
 	case o.Kind == pb.OrderKind_ORDER_KIND_VERIFY && a.Outcome == pb.Outcome_OUTCOME_LOST:
 		s.recordLoss(b, o)
 	}
 	if s.isFull() {
 		s.flush()
 	}
-	return nil
+	return err
 }
 
 // recordDelete handles the answer to a delete order: the node has no file of the block
@@ -163,6 +179,10 @@ func (s *interpreter) postponeFailed(h protocol.Hash, b *record.Block, o *pb.Ord
 	switch o.Kind {
 	case pb.OrderKind_ORDER_KIND_DELETE:
 		return s.postponeRow(h, state.ClassDelete, s.node, a)
+	case pb.OrderKind_ORDER_KIND_SURVEY:
+		return s.postponeSurvey(o, a)
+	case pb.OrderKind_ORDER_KIND_MAKE:
+		return s.postponeMake(h, b, a)
 	case pb.OrderKind_ORDER_KIND_COPY:
 		err := s.postponeRow(h, state.ClassRedundancy, uint32(len(b.GetCopies())), a)
 		if err == nil && b.GetMoving() > 0 {
@@ -176,15 +196,22 @@ func (s *interpreter) postponeFailed(h protocol.Hash, b *record.Block, o *pb.Ord
 // postponeRow postpones one row of the schedule index, if it exists.
 func (s *interpreter) postponeRow(h protocol.Hash, class, lane uint32, a *pb.OrderAnswer) error {
 	w, ok, err := state.FindWork(s.r, h, class, lane)
-	if err != nil || !ok {
-		return err
+	if ok {
+		s.postponeWork(w, a)
+	}
+	return err
+}
+
+func (s *interpreter) postponeWork(w state.DueWork, a *pb.OrderAnswer) {
+	now := s.obs.NowUnixMs
+	if _, counted := state.CodingWaitMs(s.cluster, w.Class, w.Lane); counted {
+		now = s.ripeAt(max(s.obs.ElapsedMs, int64(s.cluster.GetElapsedMs())), w.Class, w.Lane)
 	}
 	s.postpone = append(s.postpone, &record.PostponeItem{
-		Class: class, Lane: lane, Hash: h[:], IfAttempts: w.Attempts,
-		DueUnixMs: state.AddWait(s.obs.NowUnixMs, uint64(Backoff(w.Attempts, s.obs.Chance^seedOf(h)))),
+		Class: w.Class, Lane: w.Lane, Hash: w.Hash[:], IfAttempts: w.Attempts,
+		DueUnixMs: state.AddWait(now, uint64(Backoff(w.Attempts, s.obs.Chance^seedOf(w.Hash)))),
 		Cause:     a.Kind, Detail: clipText(a.Detail),
 	})
-	return nil
 }
 
 // IsNodeFailure reports whether an order failed because of the node that received it, or
@@ -196,9 +223,13 @@ func IsNodeFailure(o pb.OrderKind, k protocol.Kind) bool {
 	case protocol.Busy, protocol.NotRegistered, protocol.OrderRefused, protocol.WrongCluster, protocol.Removed:
 		return true
 	case protocol.Unavailable, protocol.Canceled, protocol.UnknownOutcome:
-		return o != pb.OrderKind_ORDER_KIND_COPY
+		return !readsOtherNodes(o)
 	}
 	return false
+}
+
+func readsOtherNodes(o pb.OrderKind) bool {
+	return o == pb.OrderKind_ORDER_KIND_COPY || o == pb.OrderKind_ORDER_KIND_MAKE || o == pb.OrderKind_ORDER_KIND_SURVEY
 }
 
 // Backoff returns how many milliseconds work waits after a failure: BaseBackoffMs, doubled
@@ -254,9 +285,10 @@ func (s *interpreter) flush() {
 	if len(s.lost) > 0 {
 		s.commands = append(s.commands, &record.Command{Body: &record.Command_Lost{Lost: &record.Lost{Items: s.lost}}})
 	}
-	if len(s.postpone) > 0 {
-		s.commands = append(s.commands, &record.Command{Body: &record.Command_Postpone{Postpone: &record.Postpone{Items: s.postpone}}})
+	for items := range slices.Chunk(s.postpone, s.obs.Limits.Batch) {
+		s.commands = append(s.commands, &record.Command{Body: &record.Command_Postpone{Postpone: &record.Postpone{Items: items}}})
 	}
+	s.flushStripes()
 	s.copied.Blocks, s.copied.Claims = nil, nil
 	s.deleted, s.lost, s.postpone = nil, nil, nil
 }

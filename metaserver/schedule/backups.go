@@ -5,7 +5,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state/record"
 )
 
-// BackupNeed says how soon garbage needs a new backup of the metadata (reclamation.md, Backup).
+// BackupNeed says how soon garbage or a new stripe needs a backup of the metadata (reclamation.md, Backup).
 type BackupNeed int
 
 const (
@@ -59,11 +59,14 @@ func (p *planner) awaitBackup(w state.DueWork, b *record.Block) error {
 
 // backupText says for people which backup garbage waits for.
 func (p *planner) backupText() string {
-	const text = "the next backup of the metadata, because the newest one may name such blocks"
-	switch {
-	case !p.obs.MakesBackups:
+	if !p.obs.MakesBackups {
 		return "the leader to release the last backup of the metadata, because it makes no new ones"
-	case p.obs.BackupFailure != "":
+	}
+	return p.withBackupFailure("the next backup of the metadata, because the newest one may name such blocks")
+}
+
+func (p *planner) withBackupFailure(text string) string {
+	if p.obs.BackupFailure != "" {
 		return text + "; the last attempt failed: " + p.obs.BackupFailure
 	}
 	return text

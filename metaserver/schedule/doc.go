@@ -26,6 +26,17 @@
 //     command also raises the reap watermark W, and may do only that when stray files wait
 //     for it.
 //
+// Buckets with a code add four classes (docs/internals/stripes.md):
+//
+//   - code: a block has waited long enough. With k-1 others of its size it goes into a
+//     survey, whose answer begins a stripe. A block without partners is left over.
+//   - seal: a stripe is forming. Its nodes make their pieces. It is sealed once the newest
+//     backup knows them, or dissolved if it cannot be completed.
+//   - rebuild: a stripe lacks pieces. It takes turns with the class redundancy by strength.
+//     A piece that only has to move is work of the class move.
+//   - recode: a stripe has spent blocks. The others join new stripes, or get copies again.
+//     Then it is dissolved.
+//
 // Each plan also takes one limited step to remove the mentions of removed nodes from
 // records.
 //

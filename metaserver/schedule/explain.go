@@ -1,7 +1,9 @@
 package schedule
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -26,7 +28,8 @@ func ExplainBlock(r state.Reader, obs Observation, h protocol.Hash) (string, err
 	}
 	switch b.Phase {
 	case record.Block_LIVE:
-		return p.explainLive(h, b)
+		text, err := p.explainLive(h, b)
+		return text, cmp.Or(err, p.failed)
 	case record.Block_UNREFERENCED:
 		return p.explainUnreferenced(h, b)
 	case record.Block_CONDEMNED:
@@ -58,22 +61,27 @@ func (p *planner) explainLive(h protocol.Hash, b *record.Block) (string, error) 
 				return fmt.Sprintf("%s; node %d was ordered to copy it", text, node), nil
 			}
 		}
-		if len(p.sourcesOf(&p.obs, b, 0, 0)) == 0 || !p.anyReachable(p.candidates(b, w)) {
+		if p.whyNoSource(b) != "" || !p.anyReachable(p.candidates(b, w)) {
 			return text + "; " + p.whyNoCopy(b, w), nil
 		}
 		return p.explainRow(h, state.ClassRedundancy, w.Lane, text)
 	}
-	if b.Moving > 0 {
+	if b.Moving > 0 && !slices.ContainsFunc(b.Stripes, isMissingLink) {
 		return p.explainMove(h, b)
 	}
 	for _, d := range b.Drops {
 		return p.explainDelete(h, d.Node, "a surplus copy was dropped")
 	}
-	if s := p.placing.StandingOf(h[:], b); !s.IsInPlace() {
+	if text, err := p.explainStripes(h, b); text != "" || err != nil {
+		return text, err
+	}
+	if s := p.standingOf(h, b); !s.IsInPlace() {
 		return p.explainUnmarked(b, &s)
 	}
 	return "nothing: it is live and whole", nil
 }
+
+func isMissingLink(l *record.StripeLink) bool { return l.Node == 0 }
 
 func (p *planner) anyReachable(nodes []uint32) bool {
 	for _, node := range nodes {

@@ -70,7 +70,7 @@ func compareInventory(r state.Reader, obs Observation, node protocol.NodeID, pag
 	}
 	w.flush()
 	numberOrders(w.out.Orders)
-	return w.out, nil
+	return w.out, w.failed
 }
 
 type walker struct {
@@ -120,7 +120,7 @@ func (w *walker) verifyOrRecopy(h protocol.Hash, b *record.Block) {
 	trusted := w.isTrusted(c)
 	n := w.obs.node(w.node)
 	if trusted || n == nil || !n.Missing || !w.recopySuspect(h, b, n) {
-		w.addOrder(h, w.newVerifyOrder(h, c))
+		w.addOrder(h, w.newVerifyOrder(h, b, c))
 	}
 }
 
@@ -133,6 +133,9 @@ func (w *walker) verifyOrRecopy(h protocol.Hash, b *record.Block) {
 // node must acknowledge the delete. It then also deletes the old file if the missing disk
 // returns. recopySuspect returns false if it cannot copy the block.
 func (w *walker) recopySuspect(h protocol.Hash, b *record.Block, n *Node) bool {
+	if seats := w.seatsOn(b, w.node); len(seats) > 0 {
+		return w.remakePiece(h, b, seats[0], n)
+	}
 	sources := w.sources(h, b)
 	if b.GetPhase() != record.Block_LIVE || len(sources) == 0 || w.isPaused(state.ClassRedundancy) {
 		return false
@@ -144,6 +147,19 @@ func (w *walker) recopySuspect(h protocol.Hash, b *record.Block, n *Node) bool {
 	if w.countTrustedCopies(b) < w.redundancy(b) {
 		w.orderCopyElsewhere(h, b)
 	}
+	return true
+}
+
+// remakePiece is recopySuspect for a piece, which belongs on this node.
+func (w *walker) remakePiece(h protocol.Hash, b *record.Block, s seat, n *Node) bool {
+	if n.Full || w.isPaused(state.ClassRebuild) {
+		return false
+	}
+	o := w.newMakeOrder(&w.obs, s, b, w.node, true)
+	if len(o.Sources) == 0 && o.Recipe == nil {
+		return false
+	}
+	w.addOrder(h, o)
 	return true
 }
 
@@ -215,12 +231,32 @@ func (w *walker) planFile(h protocol.Hash, item *pb.InventoryItem) error {
 // version is no longer suspect.
 func (w *walker) checkCountedCopy(h protocol.Hash, b *record.Block, c *record.Held, item *pb.InventoryItem) {
 	due := state.VersionFromPB(w.picture.node(w.node).GetInventoryDue())
+	open := state.VersionFromPB(item.Version).Less(state.HeldVersion(c)) || state.HeldVersion(c).Less(due)
 	switch {
 	case item.State != stateGood:
 		w.verifyOrRecopy(h, b)
-	case state.VersionFromPB(item.Version).Less(state.HeldVersion(c)) || state.HeldVersion(c).Less(due):
+	case state.HasPieceOn(b, w.node):
+		w.checkPiece(h, b, item, open)
+	case open:
 		w.out.Open++
 		w.addOrder(h, w.newCopyOrder(h, w.sources(h, b)))
+	}
+}
+
+// checkPiece makes the node touch a piece with an order that names its form. Beside a suspect piece, that is one
+// whose file has another version or size than the piece: a client may have stored it again, in another form.
+func (w *walker) checkPiece(h protocol.Hash, b *record.Block, item *pb.InventoryItem, open bool) {
+	seats, changed := w.seatsOn(b, w.node), false
+	for _, s := range seats {
+		piece := s.piece()
+		open = open || !state.IsTrustedPiece(w.cluster, piece)
+		changed = changed || state.VersionFromPB(item.Version) != state.PieceVersion(piece) || len(piece.Form) > 0 && item.StoredSize != piece.Size
+	}
+	if open {
+		w.out.Open++
+	}
+	if len(seats) > 0 && (open || changed) {
+		w.addOrder(h, w.newMakeOrder(&w.obs, seats[0], b, w.node, false))
 	}
 }
 
@@ -278,7 +314,7 @@ func PlanVerification(r state.Reader, obs Observation, refs []Ref) ([]NodeOrders
 				return nil, err
 			}
 			if c := copyOn(b, uint32(n.ID)); c != nil {
-				batch.Orders = append(batch.Orders, pic.newVerifyOrder(ref.Hash, c))
+				batch.Orders = append(batch.Orders, pic.newVerifyOrder(ref.Hash, b, c))
 			}
 		}
 		if len(batch.Orders) > 0 {
@@ -286,45 +322,55 @@ func PlanVerification(r state.Reader, obs Observation, refs []Ref) ([]NodeOrders
 			out = append(out, batch)
 		}
 	}
-	return out, nil
+	return out, pic.failed
 }
 
 // newVerifyOrder returns an order to verify a counted copy. A trusted copy was acknowledged
 // after the node last registered its disks, so it cannot be on a missing disk. The order
 // names that registration, because it may reach the node after the next one.
-func (p *picture) newVerifyOrder(h protocol.Hash, c *record.Held) *pb.Order {
-	return &pb.Order{
+func (p *picture) newVerifyOrder(h protocol.Hash, b *record.Block, c *record.Held) *pb.Order {
+	o := &pb.Order{
 		Kind: pb.OrderKind_ORDER_KIND_VERIFY, Hash: h[:], Version: state.VersionToPB(state.HeldVersion(c)),
 		Trusted: p.isTrusted(c), Incarnation: p.node(c.Node).GetIncarnation(),
 	}
+	if seats := p.seatsOn(b, c.Node); len(seats) > 0 {
+		o.Form = seats[0].piece().Form
+	}
+	return o
 }
 
-// CopiesToVerify lists the copies to verify after failed copy orders. These are the counted
-// copies on other nodes, since one of those nodes did not deliver good bytes.
+// CopiesToVerify lists the copies to verify after failed orders that read from other nodes. These are
+// the counted copies of the block and of its recipe, since one of them was not good.
 func CopiesToVerify(r state.Reader, node protocol.NodeID, sent []*pb.Order, answers []*pb.OrderAnswer) ([]Ref, error) {
 	var out []Ref
 	orders := append([]*pb.Order(nil), sent...)
 	for _, a := range answers {
 		o := takeOrder(orders, a.GetId())
-		if o == nil || o.Kind != pb.OrderKind_ORDER_KIND_COPY || a.Outcome != pb.Outcome_OUTCOME_FAILED || !isSourceFailure(protocol.Kind(a.Kind)) {
+		if o == nil || !readsOtherNodes(o.Kind) || a.Outcome != pb.Outcome_OUTCOME_FAILED || !isSourceFailure(protocol.Kind(a.Kind)) {
 			continue
 		}
-		h, err := protocol.HashFromBytes(o.Hash)
-		if err != nil {
-			return nil, err
+		hashes := [][]byte{o.Hash}
+		for _, piece := range o.GetRecipe().GetPieces() {
+			hashes = append(hashes, piece.Hash)
 		}
-		b, _, err := state.BlockRow(r, h)
-		if err != nil {
-			return nil, err
-		}
-		for _, c := range b.GetCopies() {
-			if protocol.NodeID(c.Node) != node {
-				out = append(out, Ref{h, protocol.NodeID(c.Node)})
+		for _, hash := range hashes {
+			h, err := protocol.HashFromBytes(hash)
+			if err != nil {
+				return nil, err
+			}
+			b, _, err := state.BlockRow(r, h)
+			if err != nil {
+				return nil, err
+			}
+			for _, c := range b.GetCopies() {
+				if protocol.NodeID(c.Node) != node || o.Kind != pb.OrderKind_ORDER_KIND_COPY {
+					out = append(out, Ref{h, protocol.NodeID(c.Node)})
+				}
 			}
 		}
 	}
 	SortRefs(out)
-	return out, nil
+	return slices.Compact(out), nil
 }
 
 // isSourceFailure reports whether a copy order failed because a node to copy from has no

@@ -52,13 +52,18 @@ func (m *mover) moveBlock(w state.DueWork) (verdict, error) {
 	if len(m.drops) >= most || len(m.settled) >= most*protocol.HashSize {
 		return full, nil
 	}
-	s := m.placing.StandingOf(w.Hash[:], b)
+	s := m.standingOf(w.Hash, b)
 	if s.IsInPlace() {
 		m.settled = append(m.settled, w.Hash[:]...)
 		return acted, nil
 	}
 	if m.isBeingWritten(b, w) {
 		return blocked, nil
+	}
+	if len(s.Misplaced) > 0 {
+		if v := m.movePieces(b, w, s.Misplaced); len(s.Lacking) == 0 {
+			return v, m.failed
+		}
 	}
 	if len(s.Lacking) > 0 {
 		return m.orderLackingCopies(b, w, &s)
@@ -139,6 +144,13 @@ func formatNodes(nodes []uint32) (out []string) {
 	return out
 }
 
+func formatTargets(s *state.Standing) string {
+	if len(s.Targets) == 0 {
+		return "one node of its stripe"
+	}
+	return strings.Join(formatNodes(s.Targets), ", ")
+}
+
 func (m *mover) flush() {
 	for size := m.obs.Limits.Batch; len(m.drops) > 0; {
 		n := min(size, len(m.drops))
@@ -185,11 +197,16 @@ func (b *batch) hasCopyOrder(h protocol.Hash) bool {
 
 // explainMove says what a marked block waits for.
 func (p *planner) explainMove(h protocol.Hash, b *record.Block) (string, error) {
-	s := p.placing.StandingOf(h[:], b)
-	text := fmt.Sprintf("it stands on nodes %s and is to stand on %s", formatHolders(b.Copies), strings.Join(formatNodes(s.Targets), ", "))
+	s := p.standingOf(h, b)
+	text := fmt.Sprintf("it stands on nodes %s and is to stand on %s", formatHolders(b.Copies), formatTargets(&s))
 	switch node, suspect := p.findSuspectTarget(b, &s); {
 	case s.IsInPlace():
 		text = "it stands where it is to stand; its mark is to be taken off"
+	case len(s.Misplaced) > 0:
+		text = fmt.Sprintf("its piece is to leave node %d", s.Misplaced[0].Node)
+		if why := p.whyPiecesStay(b, s.Misplaced); why != "" {
+			return text + "; " + why, nil
+		}
 	case len(s.Lacking) > 0:
 		for _, node := range s.Lacking {
 			if p.obs.isInFlight(h, node) {
@@ -221,7 +238,7 @@ func (p *planner) explainUnmarked(b *record.Block, s *state.Standing) (string, e
 	if err != nil {
 		return "", err
 	}
-	text := fmt.Sprintf("it stands on nodes %s, and the layout has it on %s", formatHolders(b.Copies), strings.Join(formatNodes(s.Targets), ", "))
+	text := fmt.Sprintf("it stands on nodes %s, and the layout has it on %s", formatHolders(b.Copies), formatTargets(s))
 	if sweep != nil && !sweep.Walked {
 		return fmt.Sprintf("%s; sweep %d has not come to it yet", text, number), nil
 	}

@@ -21,12 +21,17 @@ func NextPlan(r state.Reader, obs Observation) (Plan, error) {
 	p := &planner{picture: pic, obs: obs}
 	p.openBatches()
 	for _, class := range []func(*planner) error{
-		(*planner).planBackupOfAll, (*planner).planDeletes, (*planner).planRedundancy, (*planner).planMoves, (*planner).planCondemn, (*planner).planReap, (*planner).planCleaning,
+		(*planner).planBackupOfAll, (*planner).planDeletes, (*planner).planRepairs, (*planner).planMoves, (*planner).planCoding,
+		(*planner).planCondemn, (*planner).planReap, (*planner).planCleaning,
 	} {
 		if err := class(p); err != nil {
 			return Plan{}, err
 		}
 	}
+	if p.failed != nil {
+		return Plan{}, p.failed
+	}
+	p.plan.Commands = append(p.plan.Commands, p.takeCommands()...)
 	p.closeBatches()
 	return p.plan, nil
 }
@@ -34,6 +39,7 @@ func NextPlan(r state.Reader, obs Observation) (Plan, error) {
 // planner holds the data of one call of NextPlan.
 type planner struct {
 	picture
+	stripeChanges
 	obs     Observation
 	plan    Plan
 	batches []batch // in the order of obs.Nodes
@@ -46,6 +52,8 @@ type batch struct {
 	slots   int
 	orders  []*pb.Order
 	deletes []*pb.Order
+	// recipes counts the orders that have one.
+	recipes int
 }
 
 // openBatches sets the number of slots for each node that answers.
@@ -133,9 +141,7 @@ func (p *planner) addCommand(c *record.Command) { p.plan.Commands = append(p.pla
 // after the place from. noteNextDue records when w is due, and counts w and all later rows
 // of the lane as waiting.
 func (p *planner) noteNextDue(w state.DueWork, from state.Place) error {
-	if due := state.AddWait(p.obs.NowUnixMs, uint64(p.timeUntilDue(w))); p.plan.NextDueUnixMs == 0 || due < p.plan.NextDueUnixMs {
-		p.plan.NextDueUnixMs = due
-	}
+	p.noteDue(w)
 	rows, err := state.ListDueWork(p.r, w.Class, w.Lane, math.MaxInt64, from, p.obs.Limits.Count)
 	why := "another try, the first in " + p.waitText(w) + " after " + protocol.Kind(w.Cause).String()
 	if w.Class == state.ClassCondemn && w.Attempts == 0 {
@@ -143,6 +149,13 @@ func (p *planner) noteNextDue(w state.DueWork, from state.Place) error {
 	}
 	p.addWaiting(w.Class, w.Lane, len(rows), why)
 	return err
+}
+
+// noteDue records when a row that has to wait is due.
+func (p *planner) noteDue(w state.DueWork) {
+	if due := state.AddWait(p.obs.NowUnixMs, uint64(p.timeUntilDue(w))); p.plan.NextDueUnixMs == 0 || due < p.plan.NextDueUnixMs {
+		p.plan.NextDueUnixMs = due
+	}
 }
 
 // waitText says for people how much longer a row waits.
@@ -172,16 +185,18 @@ func (p *planner) scanLanes(class uint32, why func(lane uint32) string, fn func(
 		return err
 	}
 	for _, lane := range lanes {
-		if reason := why(lane); reason != "" {
-			err = p.addWaitingLane(class, lane, reason)
-		} else {
-			err = p.scanLane(class, lane, fn)
-		}
-		if err != nil {
+		if err := p.scanLaneUnless(why(lane), class, lane, fn); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (p *planner) scanLaneUnless(why string, class, lane uint32, fn func(w state.DueWork) (verdict, error)) error {
+	if why != "" {
+		return p.addWaitingLane(class, lane, why)
+	}
+	return p.scanLane(class, lane, fn)
 }
 
 // whyPaused returns a function for scanLanes. It gives the same reason for every lane if
@@ -252,14 +267,19 @@ pages:
 // period has ended. This is allowed while a node is full. Free space is then worth more
 // than the chance that a client needs the block again and can save its upload.
 func (p *planner) canSkipGrace(w state.DueWork) bool {
-	return w.Class == state.ClassCondemn && w.Attempts == 0 && slices.ContainsFunc(p.obs.Nodes, func(n Node) bool { return n.Full && n.Reachable })
+	return w.Class == state.ClassCondemn && w.Attempts == 0 && slices.ContainsFunc(p.obs.Nodes, isFullAndReachable)
 }
+
+func isFullAndReachable(n Node) bool { return n.Full && n.Reachable }
 
 // mustWait reports whether a row is not due yet.
 func (p *planner) mustWait(w state.DueWork) bool { return p.timeUntilDue(w) > 0 }
 
 // timeUntilDue returns how many milliseconds a row still has to wait, or 0 if it is due.
 func (p *planner) timeUntilDue(w state.DueWork) int64 {
+	if wait, counted := state.CodingWaitMs(p.cluster, w.Class, w.Lane); counted && w.DueUnixMs > 0 {
+		return max(state.AddWait(w.DueUnixMs, wait)-p.elapsed(), 0)
+	}
 	if p.usesElapsedTime(w.Class) {
 		return state.GraceLeft(p.cluster, w.DueUnixMs, p.elapsed())
 	}

@@ -34,6 +34,11 @@ type Observation struct {
 	// InFlight lists the copies for which an order was sent that has had no effect yet,
 	// sorted by SortRefs.
 	InFlight []Ref
+	// Surveyed lists the blocks of the surveys in flight, sorted.
+	Surveyed []protocol.Hash
+	// SkipsCoding leaves the classes code, recode and seal to a later plan. They are never urgent, and
+	// rows that wait in them are read again by each plan.
+	SkipsCoding bool
 	// StrayAbove is the highest version of a stray file that can be deleted only once the
 	// reap watermark W is above that version. Zero means that no such file is known.
 	StrayAbove protocol.Version
@@ -59,6 +64,8 @@ type Node struct {
 	Full bool
 	// Missing says that the node reports that it runs without one of its disks.
 	Missing bool
+	// LacksPieces says that the node runs a release without the orders for stripes.
+	LacksPieces bool
 	// FreeSlots is how many more orders the node accepts now.
 	FreeSlots int
 }
@@ -137,6 +144,11 @@ func (o *Observation) node(id uint32) *Node {
 // isInFlight reports whether an order for the copy of h on this node is in flight.
 func (o *Observation) isInFlight(h protocol.Hash, node uint32) bool {
 	_, found := slices.BinarySearchFunc(o.InFlight, Ref{h, protocol.NodeID(node)}, Ref.Compare)
+	return found
+}
+
+func (o *Observation) isSurveyed(h protocol.Hash) bool {
+	_, found := slices.BinarySearchFunc(o.Surveyed, h, protocol.Hash.Compare)
 	return found
 }
 

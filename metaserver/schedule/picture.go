@@ -21,6 +21,14 @@ type picture struct {
 	nodes []*record.Node
 	// placing says where blocks belong.
 	placing *state.Placing
+	// failed is the first error of reading a stripe. What was decided after it must not be used.
+	failed error
+}
+
+func (p *picture) noteError(err error) {
+	if p.failed == nil {
+		p.failed = err
+	}
 }
 
 func readPicture(r state.Reader) (p picture, err error) {
@@ -129,6 +137,9 @@ func (p *picture) canDrop(obs *Observation, h protocol.Hash, b *record.Block, n 
 // whyDropWaits says why the copies on the targets are not enough to drop the others, or returns ""
 // if they are. It is stricter than the state machine, because the log learns late that a node is down.
 func (p *picture) whyDropWaits(obs *Observation, b *record.Block, targets []uint32) string {
+	if why := p.whyStripeKeepsCopies(obs, b); why != "" {
+		return why
+	}
 	var doubtful []uint32
 	for _, node := range targets {
 		if n := obs.node(node); n == nil || n.IsUnreliable() || p.node(node).GetState() != pb.NodeState_NODE_STATE_UP {

@@ -22,6 +22,8 @@ type Plan struct {
 	NextDueUnixMs int64
 	// Backup says how soon garbage needs a new backup of the metadata.
 	Backup BackupNeed
+	// Coding says that the plan has looked at the classes code, recode and seal.
+	Coding bool
 	// Cursors belong into the next observation.
 	Cursors []Cursor
 }
@@ -57,6 +59,14 @@ func ClassName(class uint32) string {
 		return "reap"
 	case state.ClassScrub:
 		return "scrub"
+	case state.ClassCode:
+		return "code"
+	case state.ClassRebuild:
+		return "rebuild"
+	case state.ClassRecode:
+		return "recode"
+	case state.ClassSeal:
+		return "seal"
 	}
 	return fmt.Sprintf("class-%d", class)
 }
@@ -87,6 +97,9 @@ func (p Plan) Steps() []string {
 			line := fmt.Sprintf("node %s at %s: %s %x at %s", n.Node, n.Address, OrderKindName(o.Kind), o.Hash, state.VersionFromPB(o.Version))
 			if len(o.Sources) > 0 {
 				line += " from " + strings.Join(o.Sources, ", ")
+			}
+			if o.Recipe != nil {
+				line += fmt.Sprintf(" for stripe %016x", o.Recipe.Stripe)
 			}
 			out = append(out, line)
 		}
@@ -125,6 +138,18 @@ func describeCommand(c *record.Command) string {
 		return fmt.Sprintf("%d copies are held", len(b.Copied.Claims))
 	case *record.Command_Lost:
 		return fmt.Sprintf("%d copies are lost", len(b.Lost.Items))
+	case *record.Command_AddStripes:
+		return fmt.Sprintf("begin %d stripes", len(b.AddStripes.Stripes))
+	case *record.Command_PlacePieces:
+		return fmt.Sprintf("%d pieces are held", len(b.PlacePieces.Items))
+	case *record.Command_SealStripes:
+		return fmt.Sprintf("seal %d stripes", len(b.SealStripes.Stripes))
+	case *record.Command_EndStripes:
+		return fmt.Sprintf("give the blocks of %d stripes copies again", len(b.EndStripes.Stripes))
+	case *record.Command_DissolveStripes:
+		return fmt.Sprintf("dissolve %d stripes", len(b.DissolveStripes.Stripes))
+	case *record.Command_LeaveOver:
+		return fmt.Sprintf("%d blocks find no stripe", len(b.LeaveOver.Hashes)/protocol.HashSize)
 	case *record.Command_Postpone:
 		return fmt.Sprintf("postpone %d rows", len(b.Postpone.Items))
 	}

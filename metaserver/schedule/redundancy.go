@@ -11,10 +11,24 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// planRedundancy orders more copies of live blocks that have too few. Blocks with the
-// fewest copies come first.
-func (p *planner) planRedundancy() error {
-	return p.scanLanes(state.ClassRedundancy, p.whyPaused(state.ClassRedundancy), p.repairBlock)
+// planRepairs orders more copies of live blocks that have too few, and the pieces that stripes
+// lack. The lanes of both say how many nodes must be lost before data is, and the lowest come first.
+func (p *planner) planRepairs() error {
+	blocks, err := state.ListLanes(p.r, state.ClassRedundancy)
+	var stripes []uint32
+	if err == nil && len(p.cluster.GetCodes()) > 0 {
+		stripes, err = state.ListLanes(p.r, state.ClassRebuild)
+	}
+	for err == nil && len(blocks)+len(stripes) > 0 {
+		class, lanes, repair := state.ClassRedundancy, &blocks, p.repairBlock
+		if len(blocks) == 0 || len(stripes) > 0 && stripes[0] <= blocks[0] {
+			class, lanes, repair = state.ClassRebuild, &stripes, p.rebuildStripe
+		}
+		lane := (*lanes)[0]
+		*lanes = (*lanes)[1:]
+		err = p.scanLaneUnless(p.whyPaused(class)(lane), class, lane, repair)
+	}
+	return err
 }
 
 // repairBlock orders the copies that one block lacks.
@@ -93,7 +107,7 @@ func (p *planner) candidates(b *record.Block, w state.DueWork) []uint32 {
 // block.
 func (p *planner) orderCopy(b *record.Block, w state.DueWork, node uint32) verdict {
 	at := p.batchFor(node)
-	if p.obs.isInFlight(w.Hash, node) || at != nil && at.hasCopyOrder(w.Hash) {
+	if p.isOrdered(w.Hash, node) {
 		return acted
 	}
 	if at == nil || !at.node.Reachable {
@@ -101,6 +115,9 @@ func (p *planner) orderCopy(b *record.Block, w state.DueWork, node uint32) verdi
 	}
 	sources := p.sourcesOf(&p.obs, b, node, seedOf(w.Hash)+uint64(w.Attempts))
 	if len(sources) == 0 {
+		if s, found := p.findComputable(&p.obs, b); found {
+			return p.orderMake(s, b, node, w)
+		}
 		return blocked
 	}
 	if len(at.orders) >= at.copySlots(p.obs.Chance) || at.hasDeleteOrder(w.Hash) {
@@ -108,6 +125,12 @@ func (p *planner) orderCopy(b *record.Block, w state.DueWork, node uint32) verdi
 	}
 	at.orders = append(at.orders, p.newCopyOrder(w.Hash, sources))
 	return acted
+}
+
+// isOrdered reports whether the node has an order for the block in flight or in this plan.
+func (p *planner) isOrdered(h protocol.Hash, node uint32) bool {
+	at := p.batchFor(node)
+	return p.obs.isInFlight(h, node) || at != nil && at.hasCopyOrder(h)
 }
 
 // hasDeleteOrder reports whether the batch has a delete order for the block. There may be
@@ -141,8 +164,11 @@ func (p *planner) whyNoCopy(b *record.Block, w state.DueWork) string {
 
 // whyNoSource says why the block cannot be copied from any node, or returns "" if it can.
 func (p *planner) whyNoSource(b *record.Block) string {
-	switch {
-	case len(p.sourcesOf(&p.obs, b, 0, 0)) > 0:
+	if len(p.sourcesOf(&p.obs, b, 0, 0)) > 0 {
+		return ""
+	}
+	switch _, computable := p.findComputable(&p.obs, b); {
+	case computable:
 		return ""
 	case len(b.Copies) == 0:
 		return "no copy is counted anywhere"

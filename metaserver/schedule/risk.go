@@ -1,6 +1,9 @@
 package schedule
 
 import (
+	"cmp"
+	"math"
+
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -27,19 +30,41 @@ func (k *Risk) AddBlocks(r state.Reader, obs *Observation, after protocol.Hash, 
 	last = after
 	err = state.ScanBlocks(r, after, scan, func(h protocol.Hash, b *record.Block) bool {
 		seen, last = seen+1, h
-		if b.Phase != record.Block_LIVE {
+		if b.Phase != record.Block_LIVE || b.Refs == 0 {
 			return true
 		}
-		switch answering := p.countReadableCopies(obs, b); {
+		switch answering, wanted := p.readableStrength(obs, b); {
 		case answering == 0:
 			k.Unreadable++
 			k.Blocks++
-		case answering < p.redundancy(b):
+		case answering < wanted:
 			k.Blocks++
 		}
 		return true
 	})
-	return last, seen == scan, err
+	return last, seen == scan, cmp.Or(err, p.failed)
+}
+
+// readableStrength returns how many copies the readable copies or pieces of a block are worth, and how many they should be.
+func (p *picture) readableStrength(obs *Observation, b *record.Block) (strength, wanted int) {
+	strength, wanted = p.countReadableCopies(obs, b), p.redundancy(b)
+	weakest := math.MaxInt
+	for _, s := range p.seatsOf(b.Stripes) {
+		if s.isForming() {
+			continue
+		}
+		strength = max(strength, s.strengthBy(func(piece *record.Piece) bool {
+			n := obs.node(piece.Node)
+			return n != nil && n.Reachable && p.isMember(piece.Node) && (!n.Missing || state.IsTrustedPiece(p.cluster, piece))
+		}))
+		if s.isSealed() {
+			weakest = min(weakest, s.code.Parity()+1)
+		}
+	}
+	if state.IsCoded(b) {
+		wanted = min(weakest, state.BlockCode(b).Parity()+1)
+	}
+	return strength, wanted
 }
 
 // countReadableCopies counts the readable copies of a block.
@@ -70,6 +95,34 @@ func (o *Observation) UnreliableNodes() (nodes []protocol.NodeID) {
 // numbers in the state: how many blocks have how many copies, and the copies of each node.
 // doubtful are the nodes with copies that may not be readable.
 func BoundRisk(c *pb.Counters, nodes []*record.Node, doubtful []protocol.NodeID) Risk {
+	k := boundRiskOfCopies(c, nodes, doubtful)
+	var weakened, unreadable uint64
+	for lack, stripes := range c.GetStripesByLack() {
+		if lack > 0 {
+			weakened += stripes
+		}
+	}
+	for _, n := range doubtful {
+		if int(n) <= len(nodes) {
+			for _, stripes := range nodes[n-1].GetStripesByStrength() {
+				weakened += stripes
+			}
+		}
+	}
+	for strength, stripes := range c.GetStripesByStrength() {
+		if strength <= len(doubtful) {
+			unreadable += stripes
+		}
+	}
+	blocksOf := func(stripes uint64) uint64 { return min(stripes*protocol.MaxDataBlocks, c.GetCodedBlocks()) }
+	if weakened > 0 {
+		k.Blocks = min(k.Blocks+blocksOf(weakened), c.GetLiveBlocks()-c.GetParityBlocks()-c.GetSpentBlocks())
+		k.Unreadable, k.AtMost = min(k.Unreadable+blocksOf(min(unreadable, weakened)), k.Blocks), true
+	}
+	return k
+}
+
+func boundRiskOfCopies(c *pb.Counters, nodes []*record.Node, doubtful []protocol.NodeID) Risk {
 	short := c.GetUnderReplicatedBlocks()
 	byCopies := c.GetReferencedByCopies()
 	if len(doubtful) == 0 {

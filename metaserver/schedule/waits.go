@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -103,20 +104,24 @@ func (p *planner) findBlockedMove(node uint32) (marked bool, why string, err err
 		return why == "" && seen < maxWaitScan
 	})
 	if err == nil {
-		err = failed
+		err = cmp.Or(failed, p.failed)
 	}
 	return marked, why, err
 }
 
 // whyMoveBlocked says what one marked block waits for, or returns "" if it can be moved.
 func (p *planner) whyMoveBlocked(w state.DueWork, b *record.Block) string {
-	s := p.placing.StandingOf(w.Hash[:], b)
+	s := p.standingOf(w.Hash, b)
 	suspect, untrusted := p.findSuspectTarget(b, &s)
 	switch {
 	case s.IsInPlace():
 		return ""
 	case p.mustWait(w):
 		return fmt.Sprintf("block %s, which failed %d times, last with %s; the next try is in %s", w.Hash, w.Attempts, protocol.Kind(w.Cause), p.waitText(w))
+	case len(s.Misplaced) > 0:
+		if why := p.whyPiecesStay(b, s.Misplaced); why != "" {
+			return fmt.Sprintf("block %s: %s", w.Hash, why)
+		}
 	case len(s.Lacking) > 0 && (p.whyNoSource(b) != "" || !p.anyTakesBlocks(s.Lacking)):
 		return fmt.Sprintf("block %s: %s", w.Hash, p.whyTargetsLackCopies(b, &s))
 	case len(s.Lacking) == 0 && untrusted:

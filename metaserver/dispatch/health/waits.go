@@ -16,6 +16,7 @@ func IsRunning(j *pb.JobInfo) bool { return j.GetState() == "running" }
 // ExplainWaits sets, for each running job, the one thing that it waits for: a node, a
 // setting, or other work that comes first. A job that makes progress waits for nothing.
 func ExplainWaits(r state.Reader, obs schedule.Observation, jobs []*pb.JobInfo) error {
+	obs.SkipsCoding = true
 	plan, err := schedule.NextPlan(r, obs)
 	if err != nil {
 		return err
@@ -41,7 +42,7 @@ func ExplainWaits(r state.Reader, obs schedule.Observation, jobs []*pb.JobInfo) 
 func mainReason(waiting []schedule.Waiting) (why string) {
 	most := 0
 	for _, w := range waiting {
-		if w.Class != state.ClassMove && w.Class != state.ClassRedundancy || strings.Contains(w.Why, "slot free") || w.Count <= most {
+		if w.Class != state.ClassMove && w.Class != state.ClassRedundancy && w.Class != state.ClassRebuild || strings.Contains(w.Why, "slot free") || w.Count <= most {
 			continue
 		}
 		most, why = w.Count, w.Why

@@ -85,13 +85,17 @@ func (m *Memory) beginBatch(now time.Time, n schedule.Node, planned []*pb.Order,
 	}
 	at.errands.endForbidden(t)
 	at.pausedDeletes = at.pausedDeletes || t.pauseDeletes
-	b.errands = at.errands.takeFirst(min(len(at.errands.list), max(0, at.freeSlots(now, t.most)-len(b.Orders))))
+	b.errands = at.errands.takeFirst(at.errands.countFitting(at.freeSlots(now, t.most) - len(b.Orders)))
 	for _, e := range b.errands {
 		b.Orders = append(b.Orders, e.order)
 	}
 	at.sent = at.sent[:0]
 	for i, o := range b.Orders {
 		o.Id = uint64(i + 1)
+		if o.Kind == pb.OrderKind_ORDER_KIND_SURVEY {
+			at.surveyed = append(at.surveyed, schedule.SurveyedBlocks(o)...)
+			continue
+		}
 		at.sent = append(at.sent, schedule.Ref{Hash: protocol.Hash(o.Hash), Node: n.ID})
 	}
 	at.busy = true
@@ -105,7 +109,7 @@ func (m *Memory) beginBatch(now time.Time, n schedule.Node, planned []*pb.Order,
 // counts the node's failed batches in a row.
 func (m *Memory) EndBatch(now time.Time, b *Batch, ans *pb.OrdersAnswer, err error, rest time.Duration) (failures int) {
 	at := m.link(b.Node.ID)
-	at.busy, at.sent = false, at.sent[:0]
+	at.busy, at.sent, at.surveyed = false, at.sent[:0], nil
 	if err != nil {
 		m.noteFailure(at, now)
 		for _, e := range b.errands {
@@ -122,6 +126,7 @@ func (m *Memory) EndBatch(now time.Time, b *Batch, ans *pb.OrdersAnswer, err err
 	planned := len(b.Orders) - len(b.errands)
 	for i, order := range b.Orders {
 		switch {
+		case order.Kind == pb.OrderKind_ORDER_KIND_SURVEY:
 		case !back[order.Id]:
 			at.answered.add(order, now.Add(m.timing.EffectWait))
 			if i >= planned {

@@ -44,6 +44,17 @@ func (e *errands) add(one errand) {
 	e.list = append(e.list, one)
 }
 
+// maxRecipeBytes bounds the recipes in the errands of one batch, so that its node accepts the request.
+const maxRecipeBytes = 256 << 10
+
+// countFitting returns how many of the first errands fit into a batch with this many free slots.
+func (e *errands) countFitting(slots int) (n int) {
+	for size := 0; n < min(len(e.list), slots) && size < maxRecipeBytes; n++ {
+		size += e.list[n].order.Recipe.SizeVT()
+	}
+	return n
+}
+
 // takeFirst removes the first n errands from the queue and returns them.
 func (e *errands) takeFirst(n int) []errand {
 	out := e.list[:n:n]

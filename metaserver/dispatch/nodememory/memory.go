@@ -73,6 +73,8 @@ type Sight struct {
 	Acks uint64
 	// FoundBad is how many bad copies it has ever set aside.
 	FoundBad uint64
+	// LacksPieces means that it does not know the orders for stripes.
+	LacksPieces bool
 }
 
 // Memory is what a leader knows about the blockservers in one term.
@@ -107,6 +109,8 @@ type link struct {
 	// about.
 	busy bool
 	sent []schedule.Ref
+	// surveyed are the blocks of its surveys. A survey changes no copy, so other orders need not wait for it.
+	surveyed []protocol.Hash
 	// answered are the orders that were answered recently.
 	answered answered
 	// credit is how many orders the node takes, according to its last answer.
@@ -176,12 +180,14 @@ func (m *Memory) Observe(r state.Reader, now time.Time, obs *schedule.Observatio
 		free := at.freeSlots(now, most)
 		obs.Nodes = append(obs.Nodes, schedule.Node{
 			ID: id, Incarnation: protocol.Incarnation(n.Incarnation), Address: n.Address, FreeSlots: free - min(len(at.errands.list), (free+1)/2),
-			Reachable: at.failures < failuresUntilSilent && seen.Reachable, Full: seen.Full, Missing: seen.BadDisks > 0,
+			Reachable: at.failures < failuresUntilSilent && seen.Reachable, Full: seen.Full, Missing: seen.BadDisks > 0, LacksPieces: seen.LacksPieces,
 		})
 		obs.InFlight = at.appendRefs(obs.InFlight, id, now)
+		obs.Surveyed = append(obs.Surveyed, at.surveyed...)
 		obs.StrayAbove = obs.StrayAbove.Max(at.stray)
 	}
 	schedule.SortRefs(obs.InFlight)
+	slices.SortFunc(obs.Surveyed, protocol.Hash.Compare)
 	return nil
 }
 

@@ -1,0 +1,102 @@
+package schedule
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+)
+
+// assignNodes returns, by position, the node to which each missing or misplaced piece goes; 0 for the others, and
+// if no node is left. Any piece may be on any wanted node. The result depends on no free slots, so that the plans
+// for one stripe agree with each other.
+func (p *planner) assignNodes(s *stripe) []uint32 {
+	free := slices.DeleteFunc(p.placing.FreeNodes(s.Stripe), func(node uint32) bool { return !p.makesPieces(node) })
+	slices.SortStableFunc(free, func(x, y uint32) int { return compareFalseFirst(p.isFull(x), p.isFull(y)) })
+	open, to := p.openPositions(s), make([]uint32, len(s.Pieces))
+	takeFirst := func(at int, fits func(node uint32) bool) {
+		if i := slices.IndexFunc(free, func(node uint32) bool { return !slices.Contains(to, node) && fits(node) }); i >= 0 && to[at] == 0 {
+			to[at] = free[i]
+		}
+	}
+	for _, at := range open {
+		takeFirst(at, func(node uint32) bool { return p.isOrdered(s.hashAt(at), node) })
+	}
+	open = slices.DeleteFunc(open, func(at int) bool { return to[at] != 0 })
+	blocks := p.blocksOf(s)
+	matchHolders(blocks, open, free, to)
+	if slices.Contains(free, s.Surveyor) && !slices.Contains(to, s.Surveyor) {
+		seatSurveyor(s, open, to)
+	}
+	for _, at := range open {
+		takeFirst(at, func(node uint32) bool { return node != s.Surveyor || at < s.code.Data() || len(blocks[at].Copies) > 0 })
+	}
+	return to
+}
+
+// openPositions lists the pieces that need a node: the missing ones, then those that cannot be read, then the rest.
+func (p *planner) openPositions(s *stripe) (open []int) {
+	wanted := p.placing.WantedForStripe(s.code, s.Partition)
+	for at, piece := range s.Pieces {
+		if !slices.Contains(wanted, piece.Node) {
+			open = append(open, at)
+		}
+	}
+	slices.SortStableFunc(open, func(i, j int) int {
+		x, y := s.Pieces[i].Node, s.Pieces[j].Node
+		return cmp.Or(compareFalseFirst(x != 0, y != 0), compareFalseFirst(p.anyReachable([]uint32{x}), p.anyReachable([]uint32{y})))
+	})
+	return open
+}
+
+func compareFalseFirst(x, y bool) int {
+	switch {
+	case x == y:
+		return 0
+	case y:
+		return -1
+	}
+	return 1
+}
+
+// matchHolders gives as many open positions as possible a free node that has their block already. It is Kuhn's
+// algorithm for bipartite matching. Nodes that to has at the start keep their positions.
+func matchHolders(blocks []*record.Block, open []int, free, to []uint32) (matched int) {
+	fixed := slices.Clone(to)
+	var tried []uint32
+	var match func(at int) bool
+	match = func(at int) bool {
+		for _, c := range blocks[at].Copies {
+			if !slices.Contains(free, c.Node) || slices.Contains(fixed, c.Node) || slices.Contains(tried, c.Node) {
+				continue
+			}
+			tried = append(tried, c.Node)
+			if other := slices.Index(to, c.Node); other < 0 || match(other) {
+				to[at] = c.Node
+				return true
+			}
+		}
+		return false
+	}
+	for _, at := range open {
+		if tried = tried[:0]; match(at) {
+			matched++
+		}
+	}
+	return matched
+}
+
+// seatSurveyor gives the surveyor a data block, because parity that it has computed twice does not count
+// (ParityTwice). It prefers a block that has to be sent anyway.
+func seatSurveyor(s *stripe, open []int, to []uint32) {
+	data := slices.DeleteFunc(slices.Clone(open), func(at int) bool { return at >= s.code.Data() })
+	if len(data) > 0 {
+		to[data[max(slices.IndexFunc(data, func(at int) bool { return to[at] == 0 }), 0)]] = s.Surveyor
+	}
+}
+
+// makesPieces reports whether the node answers, and knows the orders for stripes.
+func (p *planner) makesPieces(node uint32) bool {
+	n := p.obs.node(node)
+	return n != nil && n.Reachable && !n.LacksPieces && p.isMember(node)
+}

@@ -1,0 +1,249 @@
+package schedule
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// Limits of forming stripes. They take more space than copies do, until a backup lets them be sealed.
+const (
+	// maxIncomplete is the most that lack pieces.
+	maxIncomplete = 1024
+	// There may be maxForming in all, or one for formingShare live blocks if that is more.
+	maxForming   = 100_000
+	formingShare = 100
+)
+
+// coder groups the blocks of one plan into stripes.
+type coder struct {
+	*planner
+	pools []*pool
+	// whyNoSurvey is why no stripe is begun in this plan, if none is.
+	whyNoSurvey string
+	// overdue are stripes whose blocks have waited long enough for partners. grouped have a block that has found some.
+	overdue, grouped []uint64
+	leftOver         []byte
+}
+
+// pool has fewer than k blocks of one lane of the class code.
+type pool struct {
+	lane    uint32
+	members []member
+}
+
+// member is a block that looks for a stripe. leaves is the stripe that the new one replaces, or 0.
+type member struct {
+	hash   protocol.Hash
+	row    *record.Block
+	leaves uint64
+}
+
+// planCoding begins, seals, replaces and dissolves stripes.
+func (p *planner) planCoding() error {
+	switch {
+	case len(p.cluster.GetCodes()) == 0:
+		return nil
+	case p.obs.SkipsCoding:
+		for _, c := range p.obs.Cursors {
+			if c.Class == state.ClassCode || c.Class == state.ClassRecode || c.Class == state.ClassSeal {
+				p.plan.Cursors = append(p.plan.Cursors, c)
+			}
+		}
+		return nil
+	}
+	p.plan.Coding = true
+	c := &coder{planner: p}
+	for _, step := range []func() error{p.planSeals, c.checkSurveys, c.planRecodes, c.planCodes} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	for _, id := range c.overdue {
+		if !slices.Contains(c.grouped, id) {
+			addStripe(&p.ends, id)
+		}
+	}
+	for _, hashes := range p.splitHashes(c.leftOver) {
+		p.addCommand(&record.Command{Body: &record.Command_LeaveOver{LeaveOver: &record.LeaveOver{Hashes: hashes}}})
+	}
+	return nil
+}
+
+// checkSurveys finds out whether more stripes may be begun.
+func (c *coder) checkSurveys() error {
+	incomplete, err := state.ListDueWork(c.r, state.ClassSeal, state.SealLacking, math.MaxInt64, state.Place{}, maxIncomplete)
+	switch {
+	case c.isPaused(state.ClassCode):
+		c.whyNoSurvey = "the class code is paused"
+	case len(incomplete) == maxIncomplete || c.hasTooManyForming():
+		c.whyNoSurvey = "the stripes that are forming to be sealed"
+	}
+	return err
+}
+
+func (p *picture) hasTooManyForming() bool {
+	n := p.cluster.GetCounters()
+	return n.GetFormingStripes() >= max(maxForming, n.GetLiveBlocks()/formingShare)
+}
+
+// planCodes groups the blocks that have waited long enough. The lanes take turns to be first.
+func (c *coder) planCodes() error {
+	lanes, err := state.ListLanes(c.r, state.ClassCode)
+	if err != nil {
+		return err
+	}
+	for _, lane := range rotate(lanes, c.obs.Chance) {
+		if c.whyNoSurvey == "" {
+			err = c.groupLane(lane)
+		} else {
+			var count int
+			count, err = c.countLane(state.ClassCode, lane)
+			c.addWaiting(state.ClassCode, 0, count, c.whyNoSurvey)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return c.failed
+}
+
+// groupLane groups the blocks of one lane in the order of their commits. The rest is left over, unless younger
+// blocks will make up a stripe with it.
+func (c *coder) groupLane(lane uint32) error {
+	ripe := c.ripeUpto(state.ClassCode, lane)
+	complete, err := c.scanUpto(state.ClassCode, lane, ripe, c.obs.Limits.Scan, func(w state.DueWork) verdict {
+		if c.obs.isSurveyed(w.Hash) {
+			return acted
+		}
+		b, found, err := state.BlockRow(c.r, w.Hash)
+		if c.noteError(err); !found {
+			return blocked
+		}
+		if len(c.sourcesOf(&c.obs, b, 0, 0)) == 0 {
+			c.addWaiting(state.ClassCode, 0, 1, "no node that holds them answers")
+			return blocked
+		}
+		return c.offer(lane, member{hash: w.Hash, row: b})
+	})
+	if err != nil || !complete {
+		return err
+	}
+	code, _ := state.SplitCodeLane(lane)
+	younger, err := c.listYounger(state.ClassCode, lane, ripe, code.Data())
+	c.addWaiting(state.ClassCode, 0, min(len(younger), c.obs.Limits.Count), "the time of --code-after to pass, or another try")
+	if rest := c.poolOf(lane).members; len(rest)+len(younger) < code.Data() {
+		for _, m := range rest {
+			if m.leaves == 0 && !m.row.LeftOver && len(c.leftOver) < maxCommands*c.obs.Limits.Batch*protocol.HashSize {
+				c.leftOver = append(c.leftOver, m.hash[:]...)
+			}
+		}
+	}
+	return err
+}
+
+func (c *coder) poolOf(lane uint32) *pool {
+	at := slices.IndexFunc(c.pools, func(p *pool) bool { return p.lane == lane })
+	if at < 0 {
+		at, c.pools = len(c.pools), append(c.pools, &pool{lane: lane})
+	}
+	return c.pools[at]
+}
+
+// offer adds a block to the pool of its lane, and orders a survey when that has k blocks. It returns full if the
+// survey cannot be ordered now.
+func (c *coder) offer(lane uint32, m member) verdict {
+	code, _ := state.SplitCodeLane(lane)
+	pool := c.poolOf(lane)
+	if slices.ContainsFunc(pool.members, func(other member) bool { return other.hash == m.hash }) {
+		return acted
+	}
+	if pool.members = append(pool.members, m); len(pool.members) < code.Data() {
+		return acted
+	}
+	group := pool.members
+	pool.members = nil
+	for _, m := range group {
+		if m.leaves != 0 {
+			c.grouped = append(c.grouped, m.leaves)
+		}
+	}
+	switch c.orderSurvey(code, group) {
+	case acted:
+		return acted
+	case blocked:
+		c.addWaiting(state.ClassCode, 0, len(group), c.whyNoPartition(code))
+	}
+	return full
+}
+
+// whyNoPartition says why no nodes are found for a new stripe.
+func (p *planner) whyNoPartition(code protocol.Code) string {
+	if have := p.placing.CountPlaceable(); have < code.Pieces() {
+		return fmt.Sprintf("more nodes: a stripe of the code %s needs %d, and %d are left", code, code.Pieces(), have)
+	}
+	var nodes []uint32
+	for _, n := range p.obs.Nodes {
+		if !p.isAway(uint32(n.ID)) {
+			nodes = append(nodes, uint32(n.ID))
+		}
+	}
+	if why := p.whyNodesTakeNoPiece(nodes); why != "" {
+		return why
+	}
+	return fmt.Sprintf("nodes in other zones: a stripe of the code %s would not survive the loss of one", code)
+}
+
+// ripeAt returns the latest due time of the rows that have waited long enough, in a lane whose rows have the
+// counted time at which they began to wait.
+func (p *picture) ripeAt(elapsed int64, class, lane uint32) int64 {
+	wait, _ := state.CodingWaitMs(p.cluster, class, lane)
+	return max(elapsed-state.AddWait(0, wait), 0)
+}
+
+func (p *planner) ripeUpto(class, lane uint32) int64 { return p.ripeAt(p.elapsed(), class, lane) }
+
+// scanUpto is scanLane for such a lane. It passes the rows up to a due time to fn, until limit of them were blocked.
+// complete says that it has reached the last one.
+func (p *planner) scanUpto(class, lane uint32, due int64, limit int, fn func(state.DueWork) verdict) (complete bool, err error) {
+	const page = 2 * protocol.MaxDataBlocks
+	from := p.obs.cursor(class, lane)
+	if from.DueUnixMs > due {
+		from = state.Place{}
+	}
+	for {
+		rows, err := state.ListDueWork(p.r, class, lane, due, from, page)
+		if err != nil {
+			return false, err
+		}
+		for _, w := range rows {
+			from = state.Place{DueUnixMs: w.DueUnixMs, Hash: w.Hash}
+			switch fn(w) {
+			case full:
+				p.keepCursor(class, lane)
+				return false, p.failed
+			case blocked:
+				if limit--; limit == 0 {
+					p.plan.Cursors = append(p.plan.Cursors, Cursor{class, lane, from})
+					return false, p.failed
+				}
+			}
+		}
+		if len(rows) < page {
+			return true, p.failed
+		}
+	}
+}
+
+// listYounger lists the first rows after a due time, at least count if there are so many, and notes when they are due.
+func (p *planner) listYounger(class, lane uint32, due int64, count int) ([]state.DueWork, error) {
+	rows, err := state.ListDueWork(p.r, class, lane, math.MaxInt64, state.Place{DueUnixMs: due, Hash: LastHash()}, max(count, p.obs.Limits.Count))
+	if len(rows) > 0 {
+		p.noteDue(rows[0])
+	}
+	return rows, err
+}

@@ -1,0 +1,178 @@
+package schedule
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// maxRecipes is the most orders with a recipe in one batch. Each makes its node read k blocks.
+const maxRecipes = 32
+
+// rebuildStripe orders the pieces that a sealed or ending stripe lacks.
+func (p *planner) rebuildStripe(w state.DueWork) (verdict, error) {
+	s := p.readStripe(state.StripeOfWork(w.Hash))
+	switch {
+	case s == nil:
+		return acted, p.failed
+	case w.Lane == 0 && s.isSealed():
+		// It protects nothing any more, so the blocks that are left need copies.
+		return addStripe(&p.ends, s.id), nil
+	case !p.hasCopySlot():
+		return full, nil
+	case p.isAboutToGo(s):
+		return blocked, p.failed
+	}
+	return p.orderMissingPieces(s, w), p.failed
+}
+
+// isAboutToGo reports whether the class recode dissolves the stripe now.
+func (p *planner) isAboutToGo(s *stripe) bool {
+	_, due, err := state.FindWork(p.r, state.StripeWorkHash(s.id), state.ClassRecode, state.RecodeDissolve)
+	p.noteError(err)
+	return due && !p.isPaused(state.ClassRecode) && p.mayDissolve(s)
+}
+
+// orderMissingPieces orders the pieces that have no node. A stripe whose nodes are busy counts as blocked, which
+// bounds the rows that a plan reads.
+func (p *planner) orderMissingPieces(s *stripe, w state.DueWork) verdict {
+	free := slices.DeleteFunc(p.placing.FreeNodes(s.Stripe), func(node uint32) bool { return !p.makesPieces(node) })
+	if len(free) > 0 && !slices.ContainsFunc(free, p.takesRecipe) {
+		return blocked
+	}
+	result, stuck := blocked, true
+	for at, node := range p.assignNodes(s) {
+		if node == 0 || s.Pieces[at].Node != 0 {
+			continue
+		}
+		switch p.orderMake(seat{s, at}, p.blocksOf(s)[at], node, w) {
+		case acted:
+			result, stuck = acted, false
+		case full:
+			stuck = false
+		}
+	}
+	if stuck {
+		p.addWaiting(w.Class, w.Lane, 1, p.whyNoPiece(s))
+	}
+	return result
+}
+
+// movePieces orders the misplaced pieces of one block on the nodes where they belong.
+func (p *planner) movePieces(b *record.Block, w state.DueWork, links []*record.StripeLink) verdict {
+	if !p.hasCopySlot() {
+		return full
+	}
+	result := blocked
+	for _, s := range p.seatsOf(links) {
+		node := p.assignNodes(s.stripe)[s.at]
+		if node != 0 && (!p.isFull(node) || copyOn(b, node) != nil) && p.orderMake(s, b, node, w) != blocked {
+			result = acted
+		} else {
+			p.addWaiting(state.ClassMove, w.Lane, 1, p.whyNoPiece(s.stripe))
+		}
+	}
+	return result
+}
+
+// orderMake is to a piece what orderCopy is to a copy.
+func (p *planner) orderMake(s seat, b *record.Block, node uint32, w state.DueWork) verdict {
+	h, at := s.hashAt(s.at), p.batchFor(node)
+	switch {
+	case p.isOrdered(h, node):
+		return acted
+	case !p.makesPieces(node):
+		return blocked
+	case !p.takesRecipe(node) || at.hasDeleteOrder(h):
+		return full
+	}
+	o := p.newMakeOrder(&p.obs, s, b, node, w.Attempts > 0)
+	if o == nil {
+		return blocked
+	}
+	at.addOrder(o)
+	return acted
+}
+
+// takesRecipe reports whether the node's batch has room for another order, also for one with a recipe.
+func (p *planner) takesRecipe(node uint32) bool {
+	at := p.batchFor(node)
+	return at != nil && len(at.orders) < at.copySlots(p.obs.Chance) && at.recipes < maxRecipes
+}
+
+func (b *batch) addOrder(o *pb.Order) {
+	if b.orders = append(b.orders, o); o.Recipe != nil {
+		b.recipes++
+	}
+}
+
+// whyNoPiece says why the pieces of a stripe that need a node do not get one.
+func (p *planner) whyNoPiece(s *stripe) string {
+	if why := p.whyNodesTakeNoPiece(p.placing.FreeNodes(s.Stripe)); why != "" {
+		return why
+	}
+	if len(p.placing.WantedForStripe(s.code, s.Partition)) < s.code.Pieces() {
+		return fmt.Sprintf("more nodes: a stripe of the code %s needs %d", s.code, s.code.Pieces())
+	}
+	return fmt.Sprintf("fewer than %d pieces of the stripe are on nodes that answer", s.code.Data())
+}
+
+// whyNodesTakeNoPiece names the nodes that take no new piece, or returns "" if all do.
+func (p *planner) whyNodesTakeNoPiece(nodes []uint32) string {
+	var silent, old, filled []uint32
+	for _, node := range nodes {
+		switch n := p.obs.node(node); {
+		case n == nil || !n.Reachable:
+			silent = append(silent, node)
+		case n.LacksPieces:
+			old = append(old, node)
+		case n.Full:
+			filled = append(filled, node)
+		}
+	}
+	list := func(nodes []uint32) string {
+		slices.Sort(nodes)
+		return strings.Join(formatNodes(nodes), ", ")
+	}
+	switch {
+	case len(silent) > 0:
+		return "these nodes do not answer: " + list(silent)
+	case len(old) > 0:
+		return "these nodes run a release without erasure coding: " + list(old)
+	case len(filled) > 0:
+		return "these nodes are full: " + list(filled)
+	}
+	return ""
+}
+
+// addStripe adds a stripe to the list for a command, if the plan has room.
+func addStripe(list *[]uint64, id uint64) verdict {
+	if len(*list) >= maxCommands*state.MaxStripeBatch {
+		return full
+	}
+	if !slices.Contains(*list, id) {
+		*list = append(*list, id)
+	}
+	return acted
+}
+
+// stripeChanges collects the stripes that change their state.
+type stripeChanges struct{ seals, ends, dissolves []uint64 }
+
+func (c *stripeChanges) takeCommands() (out []*record.Command) {
+	for ids := range slices.Chunk(c.seals, state.MaxStripeBatch) {
+		out = append(out, &record.Command{Body: &record.Command_SealStripes{SealStripes: &record.StripeList{Stripes: ids}}})
+	}
+	for ids := range slices.Chunk(c.ends, state.MaxStripeBatch) {
+		out = append(out, &record.Command{Body: &record.Command_EndStripes{EndStripes: &record.StripeList{Stripes: ids}}})
+	}
+	for ids := range slices.Chunk(c.dissolves, state.MaxStripeBatch) {
+		out = append(out, &record.Command{Body: &record.Command_DissolveStripes{DissolveStripes: &record.StripeList{Stripes: ids}}})
+	}
+	*c = stripeChanges{}
+	return out
+}

@@ -1,0 +1,111 @@
+package schedule
+
+import (
+	"math"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// maxRecodeScan is the most stripes of one lane whose blocks a plan reads.
+const maxRecodeScan = 256
+
+// planRecodes dissolves the stripes that no block needs, and finds new ones for the blocks that still need theirs.
+func (c *coder) planRecodes() error {
+	if c.isPaused(state.ClassRecode) {
+		return c.scanLanes(state.ClassRecode, c.whyPaused(state.ClassRecode), nil)
+	}
+	if err := c.scanLane(state.ClassRecode, state.RecodeDissolve, c.dissolveStripe); err != nil {
+		return err
+	}
+	for _, lane := range []uint32{state.RecodeSoon, state.RecodeLater} {
+		ripe := c.ripeUpto(state.ClassRecode, lane)
+		upto := ripe
+		if slices.ContainsFunc(c.obs.Nodes, isFullAndReachable) {
+			upto = math.MaxInt64
+		}
+		if _, err := c.scanUpto(state.ClassRecode, lane, upto, maxRecodeScan, c.replaceStripe); err != nil {
+			return err
+		}
+		younger, err := c.listYounger(state.ClassRecode, lane, ripe, 1)
+		if err != nil {
+			return err
+		}
+		c.addWaiting(state.ClassRecode, lane, len(younger), recodeWaitText(lane))
+	}
+	return nil
+}
+
+func recodeWaitText(lane uint32) string {
+	if lane == state.RecodeSoon {
+		return "the grace period to end"
+	}
+	return "more of their blocks to be deleted, or the time of --recode-within to pass"
+}
+
+func (c *coder) dissolveStripe(w state.DueWork) (verdict, error) {
+	switch s := c.readStripe(state.StripeOfWork(w.Hash)); {
+	case s == nil:
+		return acted, c.failed
+	case c.mayDissolve(s):
+		return addStripe(&c.dissolves, s.id), nil
+	}
+	c.addWaiting(w.Class, w.Lane, 1, "their blocks to have enough copies, or a new stripe that is whole")
+	return blocked, c.failed
+}
+
+// replaceStripe looks for partners for the blocks that need a sealed stripe. It ends the stripe if no block can
+// expect a new one. That costs m+1 copies of each block, so the blocks first wait for partners as long as new ones do.
+func (c *coder) replaceStripe(w state.DueWork) verdict {
+	s := c.readStripe(state.StripeOfWork(w.Hash))
+	if s == nil {
+		return blocked
+	}
+	left := c.timeUntilDue(w)
+	if left > 0 && !slices.ContainsFunc(s.Pieces, func(piece *record.Piece) bool { return c.isFull(piece.Node) }) {
+		return blocked
+	}
+	members, underWay := c.sortBlocks(s)
+	switch {
+	case left == 0 && !underWay && (len(members) == 0 || w.Attempts >= maxStripeAttempts):
+		return addStripe(&c.ends, s.id)
+	case len(members) > 0 && c.whyNoSurvey != "":
+		c.addWaiting(w.Class, w.Lane, 1, c.whyNoSurvey)
+		return blocked
+	}
+	for _, m := range members {
+		c.offer(state.CodeLane(s.code, m.row.StoredSize), m)
+	}
+	patience := state.AddWait(w.DueUnixMs, state.CodeAfterMs(c.cluster))
+	if !underWay && (w.DueUnixMs == 0 || patience <= c.ripeUpto(w.Class, w.Lane)) {
+		c.overdue = append(c.overdue, s.id)
+	} else {
+		c.addWaiting(w.Class, w.Lane, 1, "their blocks to find partners, and the new stripes to be sealed")
+	}
+	return blocked
+}
+
+// sortBlocks returns the blocks that need a stripe and can join another one now. underWay says that some other block
+// is about to get a new stripe, or may once its node answers.
+func (c *coder) sortBlocks(s *stripe) (members []member, underWay bool) {
+	for at, b := range c.blocksOf(s)[:s.code.Data()] {
+		h, use := s.hashAt(at), s.Pieces[at].Use
+		switch {
+		case use == pb.PieceUse_PIECE_USE_UNUSED || use == pb.PieceUse_PIECE_USE_REPLACED:
+		case c.obs.isSurveyed(h) || slices.ContainsFunc(b.Stripes, isFormingLink):
+			underWay = true
+		case !state.CanJoinStripe(b, state.BlockCode(b)):
+		case use == pb.PieceUse_PIECE_USE_OTHER:
+			underWay = underWay || !b.LeftOver // it waits in the class code
+		case len(c.sourcesOf(&c.obs, b, 0, 0)) == 0:
+			underWay = true
+		default:
+			members = append(members, member{h, b, s.id})
+		}
+	}
+	return members, underWay
+}
+
+func isFormingLink(l *record.StripeLink) bool { return l.State == pb.StripeState_STRIPE_STATE_FORMING }

@@ -1,0 +1,95 @@
+package schedule
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// maxStripeAttempts is after how many failures a forming stripe is dissolved, and one that should be replaced is ended.
+const maxStripeAttempts = 6
+
+// planSeals completes forming stripes and seals them.
+func (p *planner) planSeals() error {
+	return p.scanLanes(state.ClassSeal, p.whyPaused(state.ClassSeal), func(w state.DueWork) (verdict, error) {
+		s := p.readStripe(state.StripeOfWork(w.Hash))
+		if s == nil {
+			return acted, p.failed
+		}
+		v, why := p.formStripe(s, w)
+		if why != "" {
+			p.addWaiting(w.Class, w.Lane, 1, why)
+		}
+		return v, p.failed
+	})
+}
+
+// formStripe takes the next step for a forming stripe, or says what it waits for.
+func (p *planner) formStripe(s *stripe, w state.DueWork) (v verdict, why string) {
+	switch {
+	case p.isHopeless(s, w) && p.mayDissolve(s):
+		return addStripe(&p.dissolves, s.id), ""
+	case w.Lane == state.SealLacking:
+		// The stripe needs all its nodes. If it went on without the surveyor, only parity might be left for that one.
+		if why := p.whyNodesTakeNoPiece(p.placing.FreeNodes(s.Stripe)); why != "" {
+			return blocked, why
+		}
+		if !p.hasCopySlot() {
+			return full, ""
+		}
+		return p.orderMissingPieces(s, w), ""
+	case !p.placing.IsWhole(p.cluster, s.Stripe):
+		return blocked, "pieces that have to move, or that are on nodes whose inventory is outstanding"
+	case !p.placing.IsSpread(p.cluster, s.Stripe):
+		return blocked, "the stripe would not survive the loss of a zone; it is dissolved when its blocks have their copies"
+	case !p.isBackedUp(s):
+		if p.hasTooManyForming() || slices.ContainsFunc(p.obs.Nodes, isFullAndReachable) {
+			p.needBackup(BackupNow)
+		} else {
+			p.needBackup(BackupSoon)
+		}
+		return blocked, p.withBackupFailure("the next backup of the metadata, because the newest one does not know where the pieces are")
+	}
+	return addStripe(&p.seals, s.id), ""
+}
+
+// isBackedUp reports whether the newest backup of the metadata knows all pieces of a forming stripe. A backup that
+// does not would name only copies that the seal lets go.
+func (p *planner) isBackedUp(s *stripe) bool {
+	pin := p.cluster.GetBackupPin()
+	return !p.obs.MakesBackups || pin.GetComplete() && !state.VersionFromPB(pin.After).Less(state.VersionFromPB(s.Placed))
+}
+
+// isHopeless reports whether a forming stripe cannot be completed, or would be replaced as soon as it is.
+func (p *planner) isHopeless(s *stripe, w state.DueWork) bool {
+	spent := 0
+	for _, piece := range s.Pieces {
+		switch piece.Use {
+		case pb.PieceUse_PIECE_USE_OTHER:
+			return true
+		case pb.PieceUse_PIECE_USE_UNUSED:
+			spent++
+		}
+	}
+	wanted, free := p.placing.WantedForStripe(s.code, s.Partition), p.placing.FreeNodes(s.Stripe)
+	if w.Attempts >= maxStripeAttempts || 4*spent >= s.code.Data() || !p.canHoldStripe(s.code, wanted) {
+		return true
+	}
+	onlyParityLacks := !slices.ContainsFunc(s.Pieces[:s.code.Data()], func(piece *record.Piece) bool { return !slices.Contains(wanted, piece.Node) })
+	return slices.ContainsFunc(free, func(node uint32) bool {
+		n := p.obs.node(node)
+		return n != nil && n.Reachable && (n.Full || n.LacksPieces) || node == s.Surveyor && onlyParityLacks && w.Lane == state.SealLacking
+	})
+}
+
+// canHoldStripe reports whether a stripe with a piece on each of these nodes could be sealed.
+func (p *picture) canHoldStripe(code protocol.Code, nodes []uint32) bool {
+	s := &record.Stripe{Code: uint32(code)}
+	for _, node := range nodes {
+		s.Pieces = append(s.Pieces, &record.Piece{Node: node})
+	}
+	return len(nodes) == code.Pieces() && p.placing.IsSpread(p.cluster, s)
+}

@@ -1,0 +1,124 @@
+package schedule
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// placePieces turns a claim into the block's pieces that it makes or confirms, and reports whether there are any.
+// The command also counts the copy.
+func (s *interpreter) placePieces(b *record.Block, o *pb.Order, ack *pb.Ack) (placed bool) {
+	v := state.VersionFromPB(ack.GetVersion())
+	if len(b.GetStripes()) == 0 || !isValidAck(o, s.node, ack) || v.Less(s.floor(b)) {
+		return false
+	}
+	for _, seat := range s.seatsOf(b.Stripes) {
+		piece := seat.piece()
+		confirms := piece.Node == s.node && state.PieceVersion(piece).Less(v)
+		makes := o.Kind == pb.OrderKind_ORDER_KIND_MAKE && s.isOpenFor(seat, s.node)
+		if (confirms || makes) && (len(piece.Form) == 0 || bytes.Equal(piece.Form, ack.Form)) {
+			s.pieces, placed = append(s.pieces, &record.PieceClaim{Stripe: seat.id, Ack: ack}), true
+		}
+	}
+	return placed
+}
+
+// handleOtherForm handles a good file that has another form than the order names. If it is a piece, that piece is
+// lost. If the piece should go there, the stripe cannot become whole, because no node replaces a good file.
+func (s *interpreter) handleOtherForm(h protocol.Hash, b *record.Block, o *pb.Order, ack *pb.Ack) error {
+	seats := slices.DeleteFunc(s.seatsOf(b.GetStripes()), func(seat seat) bool { return len(o.Form) == 0 || !bytes.Equal(seat.piece().Form, o.Form) })
+	if held := copyOn(b, s.node); held != nil && slices.ContainsFunc(seats, func(seat seat) bool { return seat.piece().Node == s.node }) {
+		s.lost = append(s.lost, &record.NodeBlock{Hash: o.Hash, Node: s.node, Version: state.VersionToPB(state.HeldVersion(held))})
+		return nil
+	}
+	s.countClaim(h, b, ack)
+	if seats = slices.DeleteFunc(seats, func(seat seat) bool { return !s.isOpenFor(seat, s.node) }); len(seats) == 0 {
+		return nil
+	}
+	for _, seat := range seats {
+		switch {
+		case seat.isSealed():
+			addStripe(&s.ends, seat.id)
+		case seat.isForming():
+			addStripe(&s.dissolves, seat.id)
+		}
+	}
+	return s.postponeMake(h, b, &pb.OrderAnswer{Kind: uint32(protocol.Changed), Detail: "the node has the block in another form"})
+}
+
+// addSurveyed begins the stripe of a survey. An answer that does not fit the order is a failure.
+func (s *interpreter) addSurveyed(o *pb.Order, a *pb.OrderAnswer) error {
+	asked, got := o.GetRecipe(), a.GetSurveyed()
+	stripe := &record.NewStripe{Recipe: got, Partition: partitionOfStripe(asked.GetStripe()), Surveyor: s.node}
+	sameHash := func(x, y *pb.RecipePiece) bool { return bytes.Equal(x.Hash, y.Hash) }
+	if state.ValidateNewStripe(stripe) != nil || got.Stripe != asked.GetStripe() || got.Code != asked.GetCode() ||
+		!slices.EqualFunc(asked.Pieces, got.Pieces[:protocol.Code(got.Code).Data()], sameHash) {
+		return s.postponeSurvey(o, &pb.OrderAnswer{Kind: uint32(protocol.InvalidArgument), Detail: "the answer does not fit the survey"})
+	}
+	s.stripes = append(s.stripes, stripe)
+	return nil
+}
+
+// postponeSurvey postpones the work of the block that the answer blames, or else of each block by another time.
+// So a bad block does not hold up the same partners again.
+func (s *interpreter) postponeSurvey(o *pb.Order, a *pb.OrderAnswer) error {
+	hashes := SurveyedBlocks(o)
+	if at := slices.IndexFunc(hashes, func(h protocol.Hash) bool { return bytes.Equal(h[:], a.Unreadable) }); at >= 0 {
+		hashes = hashes[at : at+1]
+	}
+	for _, h := range hashes {
+		rows, err := state.ListBlockWork(s.r, h)
+		if err != nil {
+			return err
+		}
+		// A block waits in the class code. Or it is in a stripe that has waited, and should be replaced.
+		at := slices.IndexFunc(rows, func(w state.DueWork) bool {
+			_, counted := state.CodingWaitMs(s.cluster, w.Class, w.Lane)
+			return counted
+		})
+		if at >= 0 {
+			s.postponeWork(rows[at], a)
+		}
+	}
+	return nil
+}
+
+// postponeMake postpones the work for which a block is made: its copies, its move, and the stripes that lack it.
+func (s *interpreter) postponeMake(h protocol.Hash, b *record.Block, a *pb.OrderAnswer) error {
+	rows, err := state.ListBlockWork(s.r, h)
+	for _, w := range rows {
+		lacksIt := (w.Class == state.ClassRebuild || w.Class == state.ClassSeal) &&
+			slices.ContainsFunc(b.GetStripes(), func(l *record.StripeLink) bool { return l.Stripe == state.StripeOfWork(w.Hash) && l.Node == 0 })
+		if lacksIt || w.Class == state.ClassRedundancy || w.Class == state.ClassMove {
+			s.postponeWork(w, a)
+		}
+	}
+	return err
+}
+
+// flushStripes turns the collected items about stripes into commands.
+func (s *interpreter) flushStripes() {
+	for items := range slices.Chunk(s.pieces, state.MaxPieceBatch) {
+		s.commands = append(s.commands, &record.Command{Body: &record.Command_PlacePieces{PlacePieces: &record.PlacePieces{Items: items}}})
+	}
+	for stripes := range slices.Chunk(s.stripes, state.MaxStripeBatch) {
+		s.commands = append(s.commands, &record.Command{Body: &record.Command_AddStripes{AddStripes: &record.AddStripes{Stripes: stripes}}})
+	}
+	s.commands = append(s.commands, s.takeCommands()...)
+	s.pieces, s.stripes = nil, nil
+}
+
+// SurveyedBlocks returns the blocks of a survey, and none for any other order.
+func SurveyedBlocks(o *pb.Order) (hashes []protocol.Hash) {
+	if o.Kind == pb.OrderKind_ORDER_KIND_SURVEY {
+		for _, piece := range o.GetRecipe().GetPieces() {
+			hashes = append(hashes, protocol.Hash(piece.Hash))
+		}
+	}
+	return hashes
+}

@@ -1,0 +1,84 @@
+package schedule
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// A new stripe gets the best of partitionChoices partitions that can take it, among partitionTries random ones.
+	// More choices would save transfers, but fill the nodes unevenly.
+	partitionChoices = 8
+	partitionTries   = 64
+	// maxSurveys is the most surveys in one batch. Each is followed by k+m orders.
+	maxSurveys = 8
+	// A stripe's id begins with its partition, so the answer to a survey says where the stripe goes.
+	stripeIDRandomBits = 52
+)
+
+func partitionOfStripe(id uint64) uint32 { return uint32(id >> stripeIDRandomBits) }
+
+// orderSurvey orders a node to compute the parity of k blocks. It returns blocked if no partition can take the
+// stripe, and full if its nodes are busy.
+func (p *planner) orderSurvey(code protocol.Code, group []member) verdict {
+	if !p.hasCopySlot() {
+		return full
+	}
+	seed := scramble(p.obs.Chance ^ seedOf(group[0].hash) ^ scramble(p.version.Counter))
+	partition, holders := p.choosePartition(code, group, seed)
+	if holders == nil {
+		return blocked
+	}
+	var surveyor *batch
+	for _, node := range holders {
+		at := p.batchFor(node)
+		if p.takesRecipe(node) && at.recipes < maxSurveys && !p.isOrdered(group[0].hash, node) && !at.hasDeleteOrder(group[0].hash) &&
+			(surveyor == nil || len(at.orders) < len(surveyor.orders)) {
+			surveyor = at
+		}
+	}
+	if surveyor == nil {
+		return full
+	}
+	recipe := &pb.Recipe{Stripe: uint64(partition)<<stripeIDRandomBits | seed>>(64-stripeIDRandomBits) | 1, Code: uint32(code)}
+	for i, m := range group {
+		// The form of the first source becomes that of the piece, so it is the copy that will stay.
+		recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: m.hash[:], Size: m.row.StoredSize, Sources: p.sourcesFrom(&p.obs, m.row, holders[i], 0)})
+	}
+	surveyor.addOrder(&pb.Order{Kind: pb.OrderKind_ORDER_KIND_SURVEY, Hash: recipe.Pieces[0].Hash, Version: state.VersionToPB(p.version), Recipe: recipe})
+	return acted
+}
+
+// choosePartition prefers a partition whose nodes have many of the blocks already. It also returns the node of each
+// data block; nil if it finds no partition.
+func (p *planner) choosePartition(code protocol.Code, group []member, seed uint64) (partition uint32, holders []uint32) {
+	blocks, open := make([]*record.Block, len(group)), make([]int, len(group))
+	for at, m := range group {
+		blocks[at], open[at] = m.row, at
+	}
+	var nodes []uint32
+	best := -1
+	for try, choices := 0, 0; try < partitionTries && choices < partitionChoices && best < len(group); try++ {
+		seed = scramble(seed)
+		candidate := uint32(seed % protocol.Partitions)
+		wanted := p.placing.WantedForStripe(code, candidate)
+		if p.whyNodesTakeNoPiece(wanted) != "" || !p.canHoldStripe(code, wanted) {
+			continue
+		}
+		choices++
+		to := make([]uint32, len(group))
+		if matched := matchHolders(blocks, open, wanted, to); matched > best {
+			best, partition, holders, nodes = matched, candidate, to, wanted
+		}
+	}
+	for at := range holders {
+		if holders[at] == 0 {
+			holders[at] = nodes[slices.IndexFunc(nodes, func(node uint32) bool { return !slices.Contains(holders, node) })]
+		}
+	}
+	return partition, holders
+}
