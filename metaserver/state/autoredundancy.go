@@ -93,7 +93,7 @@ func settingsWithout(c *record.Cluster, nodes []*record.Node, id uint32) *record
 
 // withSettings returns what placement needs of the cluster's row, as it would be with other settings.
 func withSettings(c *record.Cluster, s *record.Settings) *record.Cluster {
-	return &record.Cluster{Settings: s, Counters: c.Counters, AskedRedundancies: c.AskedRedundancies}
+	return &record.Cluster{Settings: s, Counters: c.Counters, AskedRedundancies: c.AskedRedundancies, Codes: c.Codes}
 }
 
 // sameThresholds reports whether two settings ask the same of blocks.
