@@ -90,17 +90,8 @@ func (a *API) workRow(cluster *record.Cluster, w state.DueWork) *pb.WorkRow {
 // dueByClock returns when work is due, for display. Rows about codes have the log's count of the time at which
 // their wait began.
 func dueByClock(cluster *record.Cluster, w state.DueWork, now time.Time) int64 {
-	var wait uint64
-	switch {
-	case w.DueUnixMs == 0:
-		return 0
-	case w.Class == state.ClassCode:
-		wait = state.CodeAfterMs(cluster)
-	case w.Class == state.ClassRecode && w.Lane == state.RecodeSoon:
-		wait = cluster.GetSettings().GetGraceMs()
-	case w.Class == state.ClassRecode && w.Lane == state.RecodeLater:
-		wait = state.RecodeWithinMs(cluster)
-	default:
+	wait, counted := state.CodingWaitMs(cluster, w.Class, w.Lane)
+	if !counted || w.DueUnixMs == 0 {
 		return w.DueUnixMs
 	}
 	return now.UnixMilli() + w.DueUnixMs + int64(wait) - int64(cluster.GetElapsedMs())

@@ -34,6 +34,7 @@
 //   - rounds asks package schedule for a plan and sends each node its orders (send.go). It
 //     turns the answers into commands, and proposes these and the plan's own commands. A
 //     round begins when something has happened, when postponed work is due, or on a tick.
+//     Only some rounds look at new and spent stripes (codingpace.go).
 //   - risks counts the blocks with too few copies on nodes that answer, while some node is
 //     silent or lacks a disk.
 //   - walks reads every node's inventory, page by page. While a node is suspect, it reads

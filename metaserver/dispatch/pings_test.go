@@ -79,7 +79,7 @@ func TestSightingTells(t *testing.T) {
 		{"none works", []*pb.DiskStatus{broken}, Sighting{Known: true, Used: 5, Full: true, BadDisks: 1}},
 	} {
 		got := Sighting{Used: 1, Free: 1}
-		got.update(&pb.BlockserverStatus{Disks: tc.disks})
+		got.update(&pb.BlockserverStatus{Disks: tc.disks, MakesPieces: true})
 		if len(got.Devices) != len(tc.disks)-got.BadDisks {
 			t.Errorf("%s: %d devices", tc.name, len(got.Devices))
 		}

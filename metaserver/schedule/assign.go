@@ -11,7 +11,10 @@ import (
 // if no node is left. Any piece may be on any wanted node. The result depends on no free slots, so that the plans
 // for one stripe agree with each other.
 func (p *planner) assignNodes(s *stripe) []uint32 {
-	free := slices.DeleteFunc(p.placing.FreeNodes(s.Stripe), func(node uint32) bool { return !p.makesPieces(node) })
+	free := p.usableFreeNodes(s)
+	if len(free) == 0 {
+		return make([]uint32, len(s.Pieces))
+	}
 	slices.SortStableFunc(free, func(x, y uint32) int { return compareFalseFirst(p.isFull(x), p.isFull(y)) })
 	open, to := p.openPositions(s), make([]uint32, len(s.Pieces))
 	takeFirst := func(at int, fits func(node uint32) bool) {
@@ -93,6 +96,10 @@ func seatSurveyor(s *stripe, open []int, to []uint32) {
 	if len(data) > 0 {
 		to[data[max(slices.IndexFunc(data, func(at int) bool { return to[at] == 0 }), 0)]] = s.Surveyor
 	}
+}
+
+func (p *planner) usableFreeNodes(s *stripe) []uint32 {
+	return slices.DeleteFunc(p.placing.FreeNodes(s.Stripe), func(node uint32) bool { return !p.makesPieces(node) })
 }
 
 // makesPieces reports whether the node answers, and knows the orders for stripes.

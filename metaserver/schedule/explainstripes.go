@@ -80,7 +80,7 @@ func (p *planner) explainStripe(s *stripe, w state.DueWork) (string, error) {
 // whyPiecesStay says why a block's misplaced pieces do not move, or returns "" if one can.
 func (p *planner) whyPiecesStay(b *record.Block, links []*record.StripeLink) (why string) {
 	for _, s := range p.seatsOf(links) {
-		if node := p.assignNodes(s.stripe)[s.at]; node != 0 && (!p.isFull(node) || copyOn(b, node) != nil) && p.newMakeOrder(&p.obs, s, b, node, false) != nil {
+		if node := p.destinationOf(s, b); node != 0 && p.newMakeOrder(&p.obs, s, b, node, false) != nil {
 			return ""
 		}
 		why = p.whyNoPiece(s.stripe)

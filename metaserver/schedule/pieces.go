@@ -40,8 +40,7 @@ func (p *planner) isAboutToGo(s *stripe) bool {
 // orderMissingPieces orders the pieces that have no node. A stripe whose nodes are busy counts as blocked, which
 // bounds the rows that a plan reads.
 func (p *planner) orderMissingPieces(s *stripe, w state.DueWork) verdict {
-	free := slices.DeleteFunc(p.placing.FreeNodes(s.Stripe), func(node uint32) bool { return !p.makesPieces(node) })
-	if len(free) > 0 && !slices.ContainsFunc(free, p.takesRecipe) {
+	if p.areFreeNodesBusy(s) {
 		return blocked
 	}
 	result, stuck := blocked, true
@@ -62,6 +61,13 @@ func (p *planner) orderMissingPieces(s *stripe, w state.DueWork) verdict {
 	return result
 }
 
+// areFreeNodesBusy reports whether the nodes that could take a piece have no room in this plan. It spares reading
+// the stripe's blocks.
+func (p *planner) areFreeNodesBusy(s *stripe) bool {
+	free := p.usableFreeNodes(s)
+	return len(free) > 0 && !slices.ContainsFunc(free, p.takesRecipe)
+}
+
 // movePieces orders the misplaced pieces of one block on the nodes where they belong.
 func (p *planner) movePieces(b *record.Block, w state.DueWork, links []*record.StripeLink) verdict {
 	if !p.hasCopySlot() {
@@ -69,14 +75,23 @@ func (p *planner) movePieces(b *record.Block, w state.DueWork, links []*record.S
 	}
 	result := blocked
 	for _, s := range p.seatsOf(links) {
-		node := p.assignNodes(s.stripe)[s.at]
-		if node != 0 && (!p.isFull(node) || copyOn(b, node) != nil) && p.orderMake(s, b, node, w) != blocked {
+		if p.areFreeNodesBusy(s.stripe) {
+			result = acted
+		} else if node := p.destinationOf(s, b); node != 0 && p.orderMake(s, b, node, w) != blocked {
 			result = acted
 		} else {
 			p.addWaiting(state.ClassMove, w.Lane, 1, p.whyNoPiece(s.stripe))
 		}
 	}
 	return result
+}
+
+// destinationOf returns the node to which a misplaced piece moves, or 0. A full node keeps its reserve for repairs.
+func (p *planner) destinationOf(s seat, b *record.Block) uint32 {
+	if node := p.assignNodes(s.stripe)[s.at]; !p.isFull(node) || copyOn(b, node) != nil {
+		return node
+	}
+	return 0
 }
 
 // orderMake is to a piece what orderCopy is to a copy.

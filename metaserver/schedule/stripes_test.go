@@ -1,0 +1,339 @@
+package schedule_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/metaserver/schedule"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+func TestBlocksWaitAndAreGroupedByCommit(t *testing.T) {
+	b := newStripeBed(t, 8)
+	texts := b.commitBlocks(9)
+	b.pass(codeAfterMs / 2)
+	b.wantCopies(3, texts...)
+	b.wantWaiting("--code-after")
+	b.wantExplanation(texts[0], "it is to join a stripe of the code 4+3 in ")
+	if wait, waits, err := state.TimeToNextDue(b.table, b.elapsed); err != nil || !waits || wait > codeAfterMs/2 {
+		t.Errorf("the log counts time for %d ms: %v, %v", wait, waits, err)
+	}
+
+	b.pass(codeAfterMs)
+	b.wantCoded(texts[:8]...)
+	for i, text := range texts[:8] {
+		if _, s := b.stripeOf(text); state.PositionOf(s, hashBytes(text)) != i%4 || state.PositionOf(s, hashBytes(texts[i/4*4])) != 0 {
+			t.Errorf("%s is in %v", text, s)
+		}
+	}
+	b.wantCopies(4, texts[8])
+	b.wantExplanation(texts[8], "when 3 more blocks")
+	b.wantExplanation(texts[0], "nothing")
+}
+
+func TestBlockIsNotLeftOverWhilePartnersRipen(t *testing.T) {
+	b := newStripeBed(t, 8)
+	texts := b.commitBlocks(4)
+	b.pass(codeAfterMs - 2)
+	b.wantCopies(3, texts...)
+	b.pass(2)
+	b.wantCoded(texts...)
+}
+
+func TestCodingLeavesDataWhereItIs(t *testing.T) {
+	b := newStripeBed(t, 7)
+	texts := b.commitBlocks(4)
+	b.pass(2 * codeAfterMs)
+	b.wantCoded(texts...)
+	// Three copies on seven nodes give at least three blocks a node of their own.
+	if most := 4*(3+1) + 1; b.reads > most {
+		t.Errorf("%d reads, not at most %d", b.reads, most)
+	}
+}
+
+func TestSurveyInFlightIsNotRepeated(t *testing.T) {
+	b := newStripeBed(t, 8)
+	b.commitBlocks(4)
+	b.elapsed += 2 * codeAfterMs
+	obs := b.sight()
+	p := b.plan(obs)
+	if len(p.Orders) != 1 || len(p.Orders[0].Orders) != 1 {
+		t.Fatalf("planned:\n%s", p)
+	}
+	obs.Surveyed = schedule.SurveyedBlocks(p.Orders[0].Orders[0])
+	slices.SortFunc(obs.Surveyed, protocol.Hash.Compare)
+	if p := b.plan(obs); !p.IsEmpty() {
+		t.Errorf("planned again:\n%s", p)
+	}
+}
+
+func TestWhatKeepsCodingFromBeginning(t *testing.T) {
+	b := newStripeBed(t, 7)
+	b.commitBlocks(4)
+	b.elapsed += 2 * codeAfterMs
+	for why, change := range map[string]func(*schedule.Node){
+		"do not answer: 2":          func(n *schedule.Node) { n.Reachable = false },
+		"are full: 2":               func(n *schedule.Node) { n.Full = true },
+		"without erasure coding: 2": func(n *schedule.Node) { n.LacksPieces = true },
+	} {
+		obs := b.sight()
+		change(&obs.Nodes[1])
+		if p := b.plan(obs); !p.IsEmpty() || !hasWaiting(p, state.ClassCode, why) {
+			t.Errorf("want %q; planned:\n%s", why, p)
+		}
+	}
+	obs := b.sight()
+	obs.SkipsCoding = true
+	if p := b.plan(obs); !p.IsEmpty() || p.Coding {
+		t.Errorf("coding is not skipped:\n%s", p)
+	}
+	b.changeSettings(func(s *record.Settings) { s.PausedClasses = 1 << state.ClassCode })
+	if p := b.plan(b.sight()); !p.IsEmpty() || !hasWaiting(p, state.ClassCode, "paused") {
+		t.Errorf("coding is not paused:\n%s", p)
+	}
+}
+
+func TestSealWaitsForBackupThatHasThePieces(t *testing.T) {
+	b := newStripeBed(t, 8)
+	b.makesBackups = true
+	texts := b.commitBlocks(4)
+	early := b.mustApply(&record.Command{Body: &record.Command_BeginBackup{BeginBackup: &record.BeginBackup{}}}).Version
+	b.pass(2 * codeAfterMs)
+	b.mustApply(&record.Command{Body: &record.Command_CompleteBackup{CompleteBackup: &record.CompleteBackup{Begun: early}}})
+	b.pass(0)
+	if p := b.plan(b.sight()); b.counters().FormingStripes != 1 || p.Backup != schedule.BackupSoon || !hasWaiting(p, state.ClassSeal, "backup") {
+		t.Fatalf("need %d; planned:\n%s", p.Backup, p)
+	}
+	b.backUp()
+	b.pass(0)
+	b.wantCoded(texts...)
+}
+
+func TestUnreadableBlockDoesNotHoldUpItsPartners(t *testing.T) {
+	b := newStripeBed(t, 8)
+	texts := b.commitBlocks(5)
+	for _, files := range b.files {
+		delete(files, hashOf(texts[1]))
+	}
+	b.pass(2 * codeAfterMs)
+	b.wantCoded(texts[0], texts[2], texts[3], texts[4])
+	b.wantExplanation(texts[1], "it failed 1 times")
+}
+
+func TestStripeWithWrongParityIsDissolved(t *testing.T) {
+	b := newStripeBed(t, 8)
+	texts := b.commitBlocks(4)
+	b.refuse = func(o *pb.Order) protocol.Kind {
+		if o.Kind == pb.OrderKind_ORDER_KIND_MAKE && len(o.Form) == 0 {
+			return protocol.HashMismatch
+		}
+		return 0
+	}
+	b.pass(2 * codeAfterMs)
+	first, _ := b.stripeOf(texts[0])
+	for range 6 {
+		b.now += schedule.MaxBackoffMs
+		b.pass(0)
+	}
+	b.wantCopies(3, texts...)
+	b.refuse = nil
+	b.pass(2 * codeAfterMs)
+	b.wantCoded(texts...)
+	if id, _ := b.stripeOf(texts[0]); id == first {
+		t.Error("the stripe has the id, and so the parity, of the one that failed")
+	}
+}
+
+// losePieces deletes the files of some pieces, and lets the inventories find that out.
+func (b *stripeBed) losePieces(text string, positions ...int) {
+	b.tb.Helper()
+	_, s := b.stripeOf(text)
+	for _, at := range positions {
+		piece := s.Pieces[at]
+		delete(b.files[piece.Node-1], protocol.Hash(piece.Hash))
+		b.takeInventory(protocol.NodeID(piece.Node))
+	}
+}
+
+func TestLostPiecesAreRebuiltWeakestFirst(t *testing.T) {
+	b, texts := codedBed(t, 7, 8)
+	b.losePieces(texts[0], 0)
+	b.losePieces(texts[4], 0, 1, 2)
+	b.wantExplanation(texts[0], "lacks pieces")
+	weakest, s := b.stripeOf(texts[4])
+	obs := b.sight()
+	for i := range obs.Nodes {
+		obs.Nodes[i].FreeSlots = 1
+	}
+	ordered := 0
+	for _, n := range b.plan(obs).Orders {
+		if n.Orders[0].GetRecipe().GetStripe() == weakest {
+			ordered++
+		}
+	}
+	if ordered != 3 {
+		t.Errorf("%d pieces of %v are ordered first", ordered, s)
+	}
+	b.pass(0)
+	b.wantCoded(texts...)
+	if b.reads != 4*4 {
+		t.Errorf("%d reads for four pieces", b.reads)
+	}
+}
+
+func TestStripeBelowKPiecesEnds(t *testing.T) {
+	b, texts := codedBed(t, 8, 4)
+	b.losePieces(texts[0], 0, 4, 5, 6)
+	b.pass(0)
+	for _, text := range texts[1:] {
+		if holders := b.holdersOf(hashBytes(text)); len(holders) < 4 {
+			t.Errorf("%s has files on %v", text, holders)
+		}
+	}
+	b.deleteObject(texts[0])
+	b.pass(0)
+	b.wantCopies(4, texts[1:]...)
+}
+
+func TestPieceOfAwayNodeIsComputedAndReturns(t *testing.T) {
+	b, texts := codedBed(t, 8, 4)
+	node := b.nodeOfPiece(texts[0])
+	b.down[node] = true
+	var risk schedule.Risk
+	obs := b.sight()
+	if _, _, err := risk.AddBlocks(b.table, &obs, protocol.Hash{}, 100); err != nil || risk != (schedule.Risk{Blocks: 4}) {
+		t.Errorf("at risk: %+v, %v", risk, err)
+	}
+	nodes, err := state.Nodes(b.table)
+	b.require(err)
+	if bound := schedule.BoundRisk(b.counters(), nodes, obs.UnreliableNodes()); bound.Blocks != 4 || bound.Unreadable != 0 {
+		t.Errorf("at risk at most: %+v", bound)
+	}
+
+	b.setNodeState(uint32(node), pb.NodeState_NODE_STATE_DOWN, false)
+	b.setNodeState(uint32(node), pb.NodeState_NODE_STATE_DOWN, true)
+	b.pass(0)
+	b.wantCoded(texts...)
+	if b.reads != 4 {
+		t.Errorf("%d reads for one piece", b.reads)
+	}
+
+	b.down[node] = false
+	b.setNodeState(uint32(node), pb.NodeState_NODE_STATE_UP, false)
+	b.pass(0)
+	b.wantCoded(texts...)
+	if b.nodeOfPiece(texts[0]) != node || b.reads != 4 {
+		t.Errorf("the piece is on node %s, not %s, after %d reads", b.nodeOfPiece(texts[0]), node, b.reads)
+	}
+}
+
+func TestDrainMovesPiecesAndLeavesEnoughNodes(t *testing.T) {
+	b, texts := codedBed(t, 8, 8)
+	node := b.nodeOfPiece(texts[0])
+	b.changeLayout(pb.NodeChange_DRAIN, uint32(node))
+	pieces := len(b.files[node-1])
+	b.pass(0)
+	b.wantCoded(texts...)
+	if len(b.files[node-1]) != 0 || b.reads != pieces {
+		t.Errorf("%d of %d pieces are left after %d reads", len(b.files[node-1]), pieces, b.reads)
+	}
+	_, err := state.PlanLayout(b.table, []*pb.NodeChange{{Node: uint32(b.nodeOfPiece(texts[0])), Kind: pb.NodeChange_DRAIN}})
+	if protocol.KindOf(err) != protocol.PreconditionFailed || !strings.Contains(err.Error(), "6 nodes would be left to hold the 7 pieces") {
+		t.Errorf("another drain: %v", err)
+	}
+}
+
+func TestSuspectPieceIsTouchedWithItsForm(t *testing.T) {
+	b, texts := codedBed(t, 8, 4)
+	node := b.nodeOfPiece(texts[0])
+	if w := b.takeInventory(node); len(w.Orders) != 0 {
+		t.Fatalf("orders for a healthy node: %v", w.Orders)
+	}
+	b.registerNode(uint32(node), 2, 5)
+	b.registerNode(uint32(node), 3, 0)
+	if w := b.takeInventory(node); w.Open != 1 || len(w.Orders) != 1 || w.Orders[0].Kind != pb.OrderKind_ORDER_KIND_MAKE || len(w.Orders[0].Form) == 0 {
+		t.Fatalf("%d open, orders %v", w.Open, w.Orders)
+	}
+	if w := b.takeInventory(node); w.Open != 0 || len(w.Orders) != 0 {
+		t.Errorf("still %d open, orders %v", w.Open, w.Orders)
+	}
+	b.wantCoded(texts...)
+}
+
+func TestPieceInAnotherFormReplacesTheStripe(t *testing.T) {
+	b, texts := codedBed(t, 8, 4)
+	first, _ := b.stripeOf(texts[0])
+	node := b.nodeOfPiece(texts[0])
+	b.storeFiles(texts[0], node)
+	b.otherForm[schedule.Ref{Hash: hashOf(texts[0]), Node: node}] = true
+	b.takeInventory(node)
+	if b.nodeOfPiece(texts[0]) != 0 {
+		t.Fatal("the piece is still counted")
+	}
+	b.pass(0)
+	b.wantCopies(4, texts...)
+	if _, found, err := state.StripeRow(b.table, first); found || err != nil {
+		t.Errorf("the stripe stays: %v", err)
+	}
+}
+
+func TestDeletedStripeGoesWithoutReads(t *testing.T) {
+	b, texts := codedBed(t, 8, 4)
+	for _, text := range texts {
+		b.deleteObject(text)
+	}
+	b.pass(0)
+	n := b.counters()
+	if b.reads != 0 || n.SealedStripes+n.LiveBlocks+n.UnreferencedBlocks+n.CondemnedBlocks != 0 ||
+		slices.ContainsFunc(b.files, func(files map[protocol.Hash]protocol.Version) bool { return len(files) > 0 }) {
+		t.Errorf("%d reads; left: %v, %v", b.reads, n, b.files)
+	}
+}
+
+func TestSurvivorsJoinNewStripeOrGetCopies(t *testing.T) {
+	b, texts := codedBed(t, 8, 8)
+	for _, i := range []int{0, 4, 5} {
+		b.deleteObject(texts[i])
+	}
+	b.pass(1)
+	b.pass(2 * codeAfterMs)
+	coded, copied := 0, 0
+	for _, i := range []int{1, 2, 3, 6, 7} {
+		if state.IsCoded(b.blockRow(texts[i])) {
+			coded++
+			b.wantCoded(texts[i])
+		} else {
+			copied++
+			b.wantCopies(4, texts[i])
+		}
+	}
+	if n := b.counters(); coded != 4 || copied != 1 || n.SealedStripes != 1 || n.EndingStripes+n.SpentBlocks != 0 {
+		t.Errorf("%d blocks are coded, %d have copies: %v", coded, copied, n)
+	}
+}
+
+func TestAnotherCodeAndBackToCopies(t *testing.T) {
+	b, texts := codedBed(t, 8, 4)
+	b.setCode("small", twoOne)
+	for _, text := range texts {
+		b.commitTo("small", text, nil)
+		b.deleteObject(text)
+	}
+	b.pass(1)
+	b.wantCoded(texts...)
+	b.pass(2 * codeAfterMs)
+	b.wantCoded(texts...)
+	if _, s := b.stripeOf(texts[0]); protocol.Code(s.Code) != twoOne || b.counters().SealedStripes != 2 {
+		t.Errorf("the stripe is %v: %v", s, b.counters())
+	}
+	for _, text := range texts {
+		b.commitTo("plain", text, nil)
+	}
+	b.pass(1)
+	b.wantCopies(3, texts...)
+	b.wantInPlace(texts)
+}
