@@ -2,21 +2,15 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/survival"
 	"github.com/ashlar/ashlar/metaserver/state"
-	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
-
-// survivalSample bounds the block records that are read to see where copies are. They come in the order of their
-// hashes, so the first ones are a random sample.
-const survivalSample = 20_000
 
 // firstPingWait bounds how long findings wait for nodes that are new to the leader. firstPingPoll is how often they look.
 const (
@@ -60,13 +54,12 @@ func (a *API) readHardware(r state.Reader, _ struct{}) (*survival.Cluster, error
 			Host: survival.HostOf(m.GetClientAddress()), Machine: m.GetMachine(), Disk: a.deviceOf(m.GetId()), Voter: m.GetVoter(), Down: m.GetSilent(),
 		})
 	}
-	var complete bool
-	if c.Stored, complete, err = sampleCopies(r); !complete {
-		c.FewestCopies = max(0, slices.IndexFunc(status.GetCounters().GetReferencedByCopies(), func(n uint64) bool { return n > 0 }))
+	if err := sampleBlocks(r, c, status.GetCounters()); err != nil {
+		return nil, err
 	}
 	for _, n := range status.GetNodes() {
 		isUnplaced := n.GetState() == pb.NodeState_NODE_STATE_JOINING || n.GetState() == pb.NodeState_NODE_STATE_DRAINED
-		if isUnplaced && !slices.ContainsFunc(c.Stored, func(set []uint32) bool { return slices.Contains(set, n.GetNode()) }) {
+		if isUnplaced && !c.HasBlocksOn(n.GetNode()) {
 			continue
 		}
 		seen := a.cfg.Observed(protocol.NodeID(n.GetNode()))
@@ -75,7 +68,7 @@ func (a *API) readHardware(r state.Reader, _ struct{}) (*survival.Cluster, error
 			Down: !seen.Reachable, Doubtful: n.GetSuspect(),
 		})
 	}
-	return c, err
+	return c, nil
 }
 
 func (a *API) deviceOf(member string) uint64 {
@@ -100,25 +93,6 @@ func tablesInUse(l *pb.Layout, counters *pb.Counters) []survival.Table {
 		}
 	}
 	return tables
-}
-
-// sampleCopies returns the different sets of nodes on which live blocks are, and whether it has read all records.
-func sampleCopies(r state.Reader) (sets [][]uint32, complete bool, err error) {
-	seen, count := map[string]bool{}, 0
-	err = state.ScanBlocks(r, protocol.Hash{}, survivalSample, func(_ protocol.Hash, b *record.Block) bool {
-		if count++; b.GetPhase() != record.Block_LIVE {
-			return true
-		}
-		var set []uint32
-		for _, held := range b.GetCopies() {
-			set = append(set, held.GetNode())
-		}
-		if key := fmt.Sprint(set); !seen[key] {
-			seen[key], sets = true, append(sets, set)
-		}
-		return true
-	})
-	return sets, count < survivalSample, err
 }
 
 // checkKeepsRunning refuses the stop of a node without which the cluster would stop.

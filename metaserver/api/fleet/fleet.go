@@ -137,7 +137,11 @@ func (v *Verbs) NodeStop(ctx context.Context, q *pb.NodeStopRequest) (*pb.NodeSt
 		if err != nil {
 			return err
 		}
-		ans.CriticalBlocks = n.GetCriticalBlocks()
+		cluster, err := state.ClusterRow(r)
+		if err != nil {
+			return err
+		}
+		ans.CriticalBlocks = n.GetCriticalBlocks() + state.CriticalStripes(cluster, n)
 		if ans.Version, err = currentVersion(r); err != nil {
 			return err
 		}

@@ -36,6 +36,8 @@ type judge struct {
 	Cluster
 	// holdersWith[i] lists the holders that have node i.
 	holdersWith [][]*holders
+	// stripedWith[i] lists the blocks in stripes that have a copy or a piece on node i.
+	stripedWith [][]*striped
 	// unreliable counts the nodes whose copies do not count.
 	unreliable int
 	// lostAlready: some blocks have no good copy even now.
@@ -74,6 +76,7 @@ func newJudge(c Cluster) *judge {
 		j.lostAlready = j.lostAlready || len(h.nodes) == 0
 		j.addHolders(h)
 	}
+	j.addStripes(index)
 	return j
 }
 
@@ -138,6 +141,9 @@ func (j *judge) judgeBlocks(l loss) pb.LossOutcome_Data {
 	var zones []string
 	for _, i := range l.nodes {
 		gone[i], zones = true, append(zones, j.Nodes[i].Zone)
+	}
+	if j.losesStripedBlock(l, gone) {
+		return lost
 	}
 	mayHaveQuorum := !j.QuorumSpansZones || hasTwo(zones)
 	data := kept

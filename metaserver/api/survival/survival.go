@@ -32,9 +32,12 @@ type Cluster struct {
 	QuorumSpansZones bool
 	// Tables say where new blocks go, one for each replication factor in use.
 	Tables []Table
-	// Stored has the sets of nodes on which blocks have their copies. It may be a sample. Then FewestCopies is the
-	// lowest number of copies of any block; otherwise it is 0.
+	// Planned says where new stripes go: one for each partition of each code in use.
+	Planned []Stripe
+	// Stored has the sets of nodes on which blocks have their copies, and Striped the blocks that are in stripes. They
+	// may be a sample. Then FewestCopies is the lowest strength of any block; otherwise it is 0.
 	Stored       [][]uint32
+	Striped      []Striped
 	FewestCopies int
 }
 
@@ -80,6 +83,7 @@ func Usually(c Cluster) *pb.Survival {
 		return nil
 	}
 	c.Metaservers, c.Nodes, c.Stored, c.FewestCopies = slices.Clone(c.Metaservers), slices.Clone(c.Nodes), nil, 0
+	c.Striped = nil
 	for i := range c.Metaservers {
 		c.Metaservers[i].Down = false
 	}

@@ -32,7 +32,8 @@ func nodeMayStopCommand(a *app.App) *cobra.Command {
 		"for no. If blocks would be left with too few copies, it lists them. The answer is valid only for\n" +
 		"this moment. `ashlar node maintenance` makes the same check and reserves the permission.\n\n" +
 		"The answer is also no if the cluster would stop. A node of `ashlar server` stops with the whole\n" +
-		"process, so the answer is for all disks and metaservers of that machine."
+		"process, so the answer is for all disks and metaservers of that machine.\n\n" +
+		"A stripe of the code K+M with all its pieces counts as M+1 copies."
 	cmd.Example = "  ashlar node may-stop 3 && echo yes"
 	cmd.Flags().IntVar(&limit, "limit", defaultCriticalBlocks, "list at most this many `blocks`")
 	return cmd

@@ -1,0 +1,103 @@
+package api
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/api/survival"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// survivalSample bounds the block records that are read to see where copies are. They come in the order of their
+	// hashes, so the first ones are a random sample.
+	survivalSample = 20_000
+	// stripedSample bounds those among them whose stripes are read too. Each stripe is a read at a random place.
+	stripedSample = 4_000
+)
+
+// sampleBlocks adds to c where blocks are stored, and where the stripes of their codes go.
+func sampleBlocks(r state.Reader, c *survival.Cluster, counters *pb.Counters) error {
+	seen, codes, count := map[string]bool{}, map[protocol.Code]bool{}, 0
+	var failed error
+	err := state.ScanBlocks(r, protocol.Hash{}, survivalSample, func(_ protocol.Hash, b *record.Block) bool {
+		if count++; b.GetRefs() == 0 { // garbage, parity, or kept only by its stripe
+			return true
+		}
+		if code := state.BlockCode(b); code != 0 {
+			codes[code] = true
+		}
+		var copies []uint32
+		for _, held := range b.GetCopies() {
+			copies = append(copies, held.GetNode())
+		}
+		if len(b.GetStripes()) == 0 {
+			if key := fmt.Sprint(copies); !seen[key] {
+				seen[key], c.Stored = true, append(c.Stored, copies)
+			}
+		} else if len(c.Striped) < stripedSample {
+			var stripes []survival.Stripe
+			stripes, failed = readStripesOf(r, b)
+			c.Striped = append(c.Striped, survival.Striped{Copies: copies, Stripes: stripes})
+		}
+		return failed == nil
+	})
+	if err = cmp.Or(err, failed); err != nil {
+		return err
+	}
+	if count == survivalSample || len(c.Striped) == stripedSample {
+		c.FewestCopies = lowestStrength(counters)
+	}
+	c.Planned, err = listPlannedStripes(r, codes)
+	return err
+}
+
+func readStripesOf(r state.Reader, b *record.Block) (stripes []survival.Stripe, err error) {
+	for _, link := range b.GetStripes() {
+		row, _, err := state.StripeRow(r, link.GetStripe())
+		if err != nil {
+			return nil, err
+		}
+		s := survival.Stripe{Needed: protocol.Code(link.GetCode()).Data()}
+		for _, piece := range row.GetPieces() {
+			if piece.GetNode() != 0 {
+				s.Nodes = append(s.Nodes, piece.GetNode())
+			}
+		}
+		stripes = append(stripes, s)
+	}
+	return stripes, nil
+}
+
+// lowestStrength returns the least that any block or stripe is worth, in copies; 0 if there are none.
+func lowestStrength(c *pb.Counters) int {
+	isUsed := func(n uint64) bool { return n > 0 }
+	blocks, stripes := slices.IndexFunc(c.GetReferencedByCopies(), isUsed), slices.IndexFunc(c.GetStripesByStrength(), isUsed)
+	if blocks < 0 || stripes < 0 {
+		return max(blocks, stripes, 0)
+	}
+	return min(blocks, stripes)
+}
+
+// listPlannedStripes returns the wanted nodes of each partition of these codes.
+func listPlannedStripes(r state.Reader, codes map[protocol.Code]bool) (planned []survival.Stripe, err error) {
+	if len(codes) == 0 {
+		return nil, nil
+	}
+	p, err := state.ReadPlacing(r)
+	if err != nil {
+		return nil, err
+	}
+	for code := range codes {
+		for partition := range uint32(protocol.Partitions) {
+			if nodes := p.StripeNodes(code, partition); len(nodes) >= code.Pieces() {
+				planned = append(planned, survival.Stripe{Nodes: nodes[:code.Pieces()], Needed: code.Data()})
+			}
+		}
+	}
+	return planned, nil
+}
