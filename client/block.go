@@ -56,6 +56,17 @@ type BlockCopy struct {
 // default number of copies, and returns its hash. No object refers to the block, so the
 // cluster deletes it after a while.
 func (c *Client) PutBlock(ctx context.Context, plain []byte) (Hash, error) {
+	return c.storeBlock(ctx, plain, nil)
+}
+
+// RepairBlock is PutBlock for a block that objects use, and whose copies are lost. It also tells the metaservers of
+// the new copies, in the background; Close waits for that. If it fails, the next inventory finds them.
+func (c *Client) RepairBlock(ctx context.Context, plain []byte) (Hash, error) {
+	return c.storeBlock(ctx, plain, func(claim protocol.Claim) { c.fleet.QueueClaims(claim) })
+}
+
+// storeBlock passes each claim to claimed, unless that is nil.
+func (c *Client) storeBlock(ctx context.Context, plain []byte, claimed func(protocol.Claim)) (Hash, error) {
 	if len(plain) == 0 || len(plain) > protocol.MaxBlockSize {
 		return Hash{}, protocol.Errorf(protocol.TooLarge, "a block has 1 to %d bytes, not %d", protocol.MaxBlockSize, len(plain))
 	}
@@ -73,8 +84,14 @@ func (c *Client) PutBlock(ctx context.Context, plain []byte) (Hash, error) {
 	parcel := c.compressPiece(protocol.HashOf(plain), pc)
 	parcel.Hold()
 	defer parcel.Release()
-	if _, err := c.fleet.Store(ctx, parcel, c.meta.HighestSeen(), blocks.Need{}, nil); err != nil {
+	claims, err := c.fleet.Store(ctx, parcel, c.meta.HighestSeen(), blocks.Need{}, claimed)
+	if err != nil {
 		return Hash{}, err
+	}
+	if claimed != nil {
+		for _, claim := range claims {
+			claimed(claim)
+		}
 	}
 	c.stats.addSent(len(parcel.Body))
 	return parcel.Hash, nil

@@ -25,12 +25,17 @@ type Loss struct {
 	Nodes   int              `json:"nodes"`
 	// Blocks counts the referenced blocks in the backup.
 	Blocks uint64 `json:"blocks"`
-	// Missing counts the referenced blocks that no source has, and Unreadable the objects
+	// Decodable counts the referenced blocks that no source has, but that the restored cluster
+	// computes from their stripes. Salvageable counts those that need `ashlar salvage` for that.
+	Decodable   uint64 `json:"decodable_blocks"`
+	Salvageable uint64 `json:"salvageable_blocks"`
+	// Missing counts the other referenced blocks that no source has, and Unreadable the objects
 	// that need one of them.
 	Missing    uint64 `json:"missing_blocks"`
 	Unreadable uint64 `json:"unreadable_objects"`
 	// Newer counts the blocks that the backup does not know, because they were stored
-	// after it or were being uploaded when it was made. NewerBytes is their stored size.
+	// after it or were being uploaded when it was made. Newer parity is among them. NewerBytes
+	// is their stored size.
 	Newer      uint64 `json:"newer_blocks"`
 	NewerBytes uint64 `json:"newer_stored_bytes"`
 	// RecoveryKey is the end of the recovery key that opens the secrets in the backup; empty if it has none.
@@ -92,28 +97,41 @@ func FindLosses(ctx context.Context, file string, sources []inventory.Source, kn
 	// If the log has no record of a block and the file's version is below the watermark,
 	// the file is left over from an upload before the backup. Such a file is no loss.
 	watermark := inventory.VersionFromWire(row.GetWatermark())
-	missing := map[protocol.Hash]bool{}
+	gaps := inventory.NewGaps(sources)
 	for b, err := range inventory.Compare(ctx, records, sources) {
 		if err != nil {
 			return loss, err
 		}
-		good := inventory.BestCopy(b.Copies)
-		switch {
-		case own[b.Hash]:
+		if own[b.Hash] {
+			continue
+		}
+		gaps.Note(b)
+		switch good := inventory.BestCopy(b.Copies); {
 		case b.Record.GetReferences() > 0:
 			loss.Blocks++
-			if good == nil {
-				loss.Missing++
-				missing[b.Hash] = true
-				if tell.Missing != nil {
-					tell.Missing(b.Hash, b.Record.GetPlainSize())
-				}
-			}
 		case b.Record == nil && good != nil && !inventory.VersionFromWire(good.GetVersion()).Less(watermark):
 			loss.Newer++
 			loss.NewerBytes += uint64(good.GetStoredSize())
 			if tell.Newer != nil {
 				tell.Newer(b.Hash, good.GetPlainSize(), inventory.VersionFromWire(good.GetVersion()), sources[good.Source])
+			}
+		}
+	}
+	missing := map[protocol.Hash]bool{}
+	for gap, err := range gaps.Judge(ctx) {
+		if err != nil {
+			return loss, err
+		}
+		switch gap.Fate {
+		case inventory.Decodable:
+			loss.Decodable++
+		case inventory.Salvageable:
+			loss.Salvageable++
+		case inventory.Lost:
+			loss.Missing++
+			missing[gap.Hash] = true
+			if tell.Missing != nil {
+				tell.Missing(gap.Hash, gap.Size)
 			}
 		}
 	}

@@ -4,7 +4,8 @@
 // A [Source] is a running blockserver, or the data folders of one that is not running.
 // [Compare] reads the records of the log and the inventories of all sources side by side,
 // in the order of hashes, so its memory does not grow with their number. Package backup
-// uses it to find what restored metadata lacks.
+// uses it to find what restored metadata lacks. [Gaps] finds out which of the missing blocks
+// can be computed from stripes, also from parity that the log does not know.
 //
 // Invariant: looking changes nothing, except that a bad file may be set aside, as it may
 // after any read.

@@ -33,6 +33,10 @@ type Source interface {
 	ReadManifest(ctx context.Context, slot int) ([]byte, error)
 	// ReadBlock returns the plain bytes of a block, after comparing them with the hash.
 	ReadBlock(ctx context.Context, h protocol.Hash) ([]byte, error)
+	// ReadStart returns up to size plain bytes from the start of a block. Only the node has compared them with the hash.
+	ReadStart(ctx context.Context, h protocol.Hash, size int) ([]byte, error)
+	// ReadFrames returns the zstd frames of the node's own file. Nobody has verified them.
+	ReadFrames(ctx context.Context, h protocol.Hash) ([]byte, error)
 	// List returns a page of the inventory: files with hashes above after, in the order of
 	// hashes. On the last page, the field next is empty.
 	List(ctx context.Context, after protocol.Hash) (*pb.InventoryPage, error)
@@ -108,6 +112,20 @@ func (s stored) ReadBlock(ctx context.Context, h protocol.Hash) ([]byte, error) 
 	return plain, errors.Join(err, block.Close())
 }
 
+func (s stored) ReadStart(ctx context.Context, h protocol.Hash, size int) ([]byte, error) {
+	plain, err := s.ReadBlock(ctx, h)
+	return plain[:min(len(plain), size)], err
+}
+
+func (s stored) ReadFrames(ctx context.Context, h protocol.Hash) ([]byte, error) {
+	block, err := s.store.Get(ctx, h)
+	if err != nil {
+		return nil, err
+	}
+	frames, err := block.AppendStored(nil)
+	return frames, errors.Join(err, block.Close())
+}
+
 func (s stored) List(ctx context.Context, after protocol.Hash) (*pb.InventoryPage, error) {
 	items, next, more, err := s.store.List(ctx, after, protocol.MaxInventoryPage)
 	if err != nil {
@@ -174,12 +192,18 @@ func (s *served) Close() error {
 	return nil
 }
 
-func (s *served) get(ctx context.Context, path string) ([]byte, error) {
+// header is a header of a request.
+type header struct{ name, value string }
+
+func (s *served) get(ctx context.Context, path string, headers ...header) ([]byte, error) {
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
 	defer fasthttp.ReleaseResponse(resp)
 	req.Header.SetMethod(fasthttp.MethodGet)
 	req.Header.Set(fasthttp.HeaderAccept, protocol.TypeProtobuf)
+	for _, h := range headers {
+		req.Header.Set(h.name, h.value)
+	}
 	if err := s.client.Do(ctx, s.addr, path, req, resp); err != nil {
 		return nil, err
 	}
@@ -196,6 +220,14 @@ func (s *served) ReadBlock(ctx context.Context, h protocol.Hash) ([]byte, error)
 		err = h.Verify(plain)
 	}
 	return plain, err
+}
+
+func (s *served) ReadStart(ctx context.Context, h protocol.Hash, size int) ([]byte, error) {
+	return s.get(ctx, protocol.PathBlocks+"/"+h.String(), header{fasthttp.HeaderRange, "bytes=0-" + strconv.Itoa(size-1)})
+}
+
+func (s *served) ReadFrames(ctx context.Context, h protocol.Hash) ([]byte, error) {
+	return s.get(ctx, protocol.PathBlocks+"/"+h.String(), header{fasthttp.HeaderAcceptEncoding, "zstd"}, header{protocol.HeaderOwnFile, "1"})
 }
 
 func (s *served) List(ctx context.Context, after protocol.Hash) (*pb.InventoryPage, error) {

@@ -30,6 +30,10 @@ const (
 	// Extra: a file that the log does not know, and that is too old to belong to an upload
 	// in progress.
 	Extra Wrong = "extra"
+	// NoPiece: a sealed or ending stripe lacks this block, even by the count of the log.
+	NoPiece Wrong = "no-piece"
+	// OtherForm: a stripe relies on a good file whose frames do not fit its parity.
+	OtherForm Wrong = "other-form"
 )
 
 // Finding is one problem.
@@ -77,7 +81,7 @@ type Verifier struct {
 	// Nodes are the nodes that answer. Copies on other nodes are not checked.
 	Nodes map[protocol.NodeID]Source
 	// Read: read every file and compare its bytes with the hash, instead of checking only
-	// the header.
+	// the header. It also compares the pieces of stripes with their forms.
 	Read bool
 	// Found is called for each problem. Passed is called with the last hash of each range
 	// that is done; it may be nil.
@@ -115,7 +119,8 @@ func (v *Verifier) Run(ctx context.Context) (sums Sums, err error) {
 		if len(before.GetNext()) > 0 {
 			end = protocol.Hash(before.GetNext())
 		}
-		files, err := v.listFiles(ctx, after, end)
+		forms := newFormCheck(before)
+		files, err := v.listFiles(ctx, after, end, forms)
 		if err != nil {
 			return sums, err
 		}
@@ -128,6 +133,7 @@ func (v *Verifier) Run(ctx context.Context) (sums Sums, err error) {
 		}
 		sums.To = version
 		v.checkRange(&sums, before, now, files)
+		forms.report(now, files, v.Found)
 		if v.Passed != nil {
 			v.Passed(end)
 		}
@@ -148,7 +154,7 @@ type copyAt struct {
 }
 
 // listFiles reads the part of all inventories with hashes above after, up to end.
-func (v *Verifier) listFiles(ctx context.Context, after, end protocol.Hash) (map[copyAt]*pb.InventoryItem, error) {
+func (v *Verifier) listFiles(ctx context.Context, after, end protocol.Hash, forms *formCheck) (map[copyAt]*pb.InventoryItem, error) {
 	var mu sync.Mutex
 	all := map[copyAt]*pb.InventoryItem{}
 	group, ctx := errgroup.WithContext(ctx)
@@ -161,7 +167,7 @@ func (v *Verifier) listFiles(ctx context.Context, after, end protocol.Hash) (map
 				}
 				some := slices.DeleteFunc(page.GetItems(), func(i *pb.InventoryItem) bool { return end.Compare(protocol.Hash(i.GetHash())) < 0 })
 				if v.Read {
-					if err := readFiles(ctx, source, some); err != nil {
+					if err := readFiles(ctx, formReader{source, node, forms}, some); err != nil {
 						return err
 					}
 				}
@@ -321,7 +327,7 @@ func (v *Verifier) recheckDoubtful(ctx context.Context) error {
 			return err
 		}
 		for h, b := range now {
-			if f := v.doubtful[h]; b.GetPhase() == "live" && len(b.GetCopies()) == f.Copies && int(b.GetRedundancy()) == f.Wanted {
+			if f := v.doubtful[h]; f == judgeCount(b) {
 				still[h] = f
 			}
 		}
@@ -334,15 +340,24 @@ func (v *Verifier) recheckDoubtful(ctx context.Context) error {
 }
 
 // checkCopyCount adds a block to the doubtful ones if it had the same wrong number of
-// copies at both reads.
+// copies at both reads, or if a stripe lacked it.
 func (v *Verifier) checkCopyCount(before, now *pb.BlockInfoAnswer) {
-	copies, wanted := len(now.GetCopies()), int(now.GetRedundancy())
-	if now.GetPhase() != "live" || before.GetPhase() != "live" || len(before.GetCopies()) != copies || copies == wanted {
-		return
+	if f := judgeCount(now); f.What != "" && f == judgeCount(before) {
+		v.doubtful[f.Hash] = f
 	}
-	f := Finding{What: Few, Hash: protocol.Hash(now.GetHash()), Copies: copies, Wanted: wanted}
-	if copies > wanted {
+}
+
+// judgeCount returns what is wrong with a record by itself. What is empty if nothing is.
+func judgeCount(b *pb.BlockInfoAnswer) Finding {
+	f := Finding{Hash: protocol.Hash(b.GetHash()), Copies: len(b.GetCopies()), Wanted: int(b.GetRedundancy())}
+	switch ordinary := countOrdinaryCopies(b); {
+	case b.GetPhase() != "live":
+	case f.Copies < ordinary:
+		f.What = Few
+	case isLackingPiece(b):
+		f.What = NoPiece
+	case f.Copies-countPieceCopies(b) > ordinary:
 		f.What = Many
 	}
-	v.doubtful[f.Hash] = f
+	return f
 }

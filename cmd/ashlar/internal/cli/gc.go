@@ -54,17 +54,7 @@ func gcCommand(a *app.App) *cobra.Command {
 				return changeWorkSettings(cmd.Context(), a, &pb.WorkSetRequest{Pause: reclamation})
 			},
 		},
-		&cobra.Command{
-			Use: "resume", Example: "  ashlar gc resume", Short: "Continue after a pause, or after a restore of metadata", Args: cobra.NoArgs,
-			Long: "resume continues garbage collection after a pause. Restoring metadata also pauses it, and\n" +
-				"other work: jobs on prefixes that were running when the backup was made, lifecycle rules, and the\n" +
-				"emptying of the trash.\n\n" +
-				"After a restore, first look at this work with `ashlar job list` and `ashlar ls --deleted`, and\n" +
-				"cancel what should not continue. The leader then backs the metadata up before it deletes anything.",
-			RunE: func(cmd *cobra.Command, _ []string) error {
-				return changeWorkSettings(cmd.Context(), a, &pb.WorkSetRequest{Resume: reclamation | 1<<pausedNames})
-			},
-		},
+		gcResumeCommand(a),
 		gcSetCommand(a),
 	)
 	return cmd

@@ -170,6 +170,9 @@ func printRebuilt(a *app.App, r report.Rebuilt, asked int) error {
 		{"newer", fmt.Sprintf("%d blocks, %s, came after it: their names cannot be known, nor can small objects that came after it", l.Newer, terminal.FormatBytes(l.NewerBytes))},
 		{"report", r.Report + " lists them"},
 	}
+	if computed := l.Decodable + l.Salvageable; computed > 0 {
+		rows = append(rows, []string{"parity", fmt.Sprintf("%d of the readable blocks have no file, and are computed from their stripes", computed)})
+	}
 	if err := a.Screen.PrintTable(rows); err != nil {
 		return err
 	}
@@ -184,6 +187,9 @@ func printRebuilt(a *app.App, r report.Rebuilt, asked int) error {
 		"  ashlar metaserver --dir NEW-FOLDER --restore-from %s --restore-generation %d%s\n\n"+
 		"Then start the blockservers. With `ashlar server`, add the flags after NEW-FOLDER to its line instead.\n"+
 		"Nothing is deleted until you say `ashlar gc resume`.\n", r.File, r.Generation, withKey)
+	if l.Salvageable > 0 {
+		a.Screen.Printf("Before that, run `ashlar salvage`: %d blocks are only in parity that this backup does not rely on.\n", l.Salvageable)
+	}
 	if l.RecoveryKey != "" {
 		a.Screen.Printf("\nThe command asks for the recovery key that ends in %s. If you do not have it, leave out\n"+
 			"--recovery-key-file; then all servers and clients have to join again, unless they have certificates\n"+

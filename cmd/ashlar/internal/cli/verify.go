@@ -30,7 +30,9 @@ func verifyCommand(a *app.App) *cobra.Command {
 			"nothing: what is wrong is mended by the scrub and the leader's own inventories.\n\n" +
 			"verify reads only the header of each file. The blockservers read all files in their scrub; the\n" +
 			"last line says when, and how many bad copies were found. --read reads and checks every block\n" +
-			"now, which takes as long as reading all disks.",
+			"now, which takes as long as reading all disks.\n\n" +
+			"With erasure codes, verify also tells stripes that lack a piece, and pieces that do not fit their\n" +
+			"parity. Without --read it notices those only if their size differs.",
 		Example: "  ashlar verify\n  ashlar verify -o json | jq .counts",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -42,10 +44,6 @@ func verifyCommand(a *app.App) *cobra.Command {
 }
 
 func verifyCluster(ctx context.Context, a *app.App, c *client.Client, read bool) error {
-	certificate, err := a.Trust()
-	if err != nil {
-		return err
-	}
 	status, err := c.Status(ctx)
 	if err != nil {
 		return err
@@ -53,32 +51,19 @@ func verifyCluster(ctx context.Context, a *app.App, c *client.Client, read bool)
 	out := report.Verified{
 		Counts: map[inventory.Wrong]uint64{}, Findings: []inventory.Finding{}, Unasked: []uint32{}, Scrub: report.SumScrubs(status.GetNodes()),
 	}
-	nodes := map[protocol.NodeID]inventory.Source{}
-	defer func() {
-		for _, s := range nodes {
-			_ = s.Close() // only connections
-		}
-	}()
-	for _, n := range status.GetNodes() {
-		s, err := inventory.OpenNode(ctx, n.GetAddress(), protocol.NodeID(n.GetNode()), certificate)
-		if err != nil {
-			out.Unasked = append(out.Unasked, n.GetNode())
-			a.Screen.Notef("node %d is left out: %v", n.GetNode(), err)
-			continue
-		}
-		nodes[protocol.NodeID(n.GetNode())] = s
+	nodes, err := openNodes(ctx, a, status, func(node uint32, err error) {
+		out.Unasked = append(out.Unasked, node)
+		a.Screen.Notef("node %d is left out: %v", node, err)
+	})
+	if err != nil {
+		return err
 	}
+	defer closeNodes(nodes)
 	bar := a.Screen.ShowProgress("verify", 1<<16)
 	done := bar.CountPart()
 	v := inventory.Verifier{
-		Records: func(ctx context.Context, after protocol.Hash) (*pb.BlockListAnswer, error) {
-			q, ans := &pb.BlockListRequest{}, &pb.BlockListAnswer{}
-			if !after.IsZero() {
-				q.After = after[:]
-			}
-			return ans, c.Ask(ctx, protocol.PathBlockList, q, ans)
-		},
-		Nodes: nodes, Read: read,
+		Records: recordsOf(c),
+		Nodes:   nodes, Read: read,
 		Found: func(f inventory.Finding) {
 			if out.Counts[f.What]++; len(out.Findings) < maxVerifyFindings {
 				out.Findings = append(out.Findings, f)
@@ -95,6 +80,40 @@ func verifyCluster(ctx context.Context, a *app.App, c *client.Client, read bool)
 		return err
 	}
 	return printVerified(a, out)
+}
+
+// openNodes opens the blockservers of a cluster, and calls leftOut for each that does not answer.
+func openNodes(ctx context.Context, a *app.App, status *pb.ClusterStatus, leftOut func(node uint32, err error)) (map[protocol.NodeID]inventory.Source, error) {
+	certificate, err := a.Trust()
+	if err != nil {
+		return nil, err
+	}
+	nodes := map[protocol.NodeID]inventory.Source{}
+	for _, n := range status.GetNodes() {
+		s, err := inventory.OpenNode(ctx, n.GetAddress(), protocol.NodeID(n.GetNode()), certificate)
+		if err != nil {
+			leftOut(n.GetNode(), err)
+			continue
+		}
+		nodes[protocol.NodeID(n.GetNode())] = s
+	}
+	return nodes, nil
+}
+
+func closeNodes(nodes map[protocol.NodeID]inventory.Source) {
+	for _, s := range nodes {
+		_ = s.Close() // only connections
+	}
+}
+
+func recordsOf(c *client.Client) inventory.Records {
+	return func(ctx context.Context, after protocol.Hash) (*pb.BlockListAnswer, error) {
+		q, ans := &pb.BlockListRequest{}, &pb.BlockListAnswer{}
+		if !after.IsZero() {
+			q.After = after[:]
+		}
+		return ans, c.Ask(ctx, protocol.PathBlockList, q, ans)
+	}
 }
 
 // recountRows has the leader count its rows anew.
@@ -133,6 +152,9 @@ func printVerified(a *app.App, v report.Verified) error {
 		{"uploads", numberText(v.Uploading) + " files that an upload may need yet"},
 		{"set aside", numberText(v.Aside) + " bad files that are no copies any more"},
 		{"counters", v.CountersText()},
+	}
+	if lacking, unfit := v.Counts[inventory.NoPiece], v.Counts[inventory.OtherForm]; lacking+unfit > 0 {
+		rows = append(rows, []string{"stripes", fmt.Sprintf("%d pieces are lacking, %d do not fit their parity", lacking, unfit)})
 	}
 	if v.Garbage > 0 {
 		rows = append(rows, []string{"garbage", numberText(v.Garbage) + " copies went with a disk; no object needs them"})

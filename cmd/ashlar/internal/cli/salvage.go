@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/inventory"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// salvageCommand makes `ashlar salvage`.
+func salvageCommand(a *app.App) *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "salvage",
+		Short: "Disaster recovery: compute lost blocks from parity that restored metadata does not know",
+		Long: "Blocks that were erasure coded after a backup of the metadata have one copy, and the backup does not\n" +
+			"know their stripes. If such a copy is lost too, only its parity has the block.\n\n" +
+			"salvage finds this parity on the blockservers, computes the blocks that objects lack, checks them\n" +
+			"against their hashes and stores them. It deletes nothing, and you can run it again.\n\n" +
+			"Run it after a restore, when all blockservers that are left run, and before `ashlar gc resume`,\n" +
+			"which deletes unknown parity.",
+		Example: "  ashlar salvage --dry-run\n  ashlar salvage",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return withClient(cmd, a, func(c *client.Client) error { return runSalvage(cmd.Context(), a, c, dryRun) })
+		},
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "compute the blocks, but store nothing")
+	return cmd
+}
+
+func runSalvage(ctx context.Context, a *app.App, c *client.Client, dryRun bool) error {
+	status, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	out := report.Salvaged{DryRun: dryRun, Unasked: []uint32{}}
+	leftOut := func(node uint32, err error) {
+		out.Unasked = append(out.Unasked, node)
+		a.Screen.Notef("node %d is left out: %v", node, err)
+	}
+	err = visitGaps(ctx, a, c, status, leftOut, func(gap inventory.Gap) (err error) {
+		switch gap.Fate {
+		case inventory.Decodable:
+			out.Decodable++
+		case inventory.Lost:
+			out.Lost++
+		case inventory.Salvageable:
+			if out.Salvaged++; !dryRun {
+				_, err = c.RepairBlock(ctx, gap.Plain)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return printSalvaged(a, out)
+}
+
+// visitGaps calls visit for each block that objects use, and of which no node that answers has a good file.
+func visitGaps(ctx context.Context, a *app.App, c *client.Client, status *pb.ClusterStatus, leftOut func(uint32, error), visit func(inventory.Gap) error) error {
+	nodes, err := openNodes(ctx, a, status, leftOut)
+	if err != nil {
+		return err
+	}
+	defer closeNodes(nodes)
+	sources := slices.Collect(maps.Values(nodes))
+	gaps := inventory.NewGaps(sources)
+	for b, err := range inventory.Compare(ctx, recordsOf(c), sources) {
+		if err != nil {
+			return err
+		}
+		gaps.Note(b)
+	}
+	for gap, err := range gaps.Judge(ctx) {
+		if err == nil {
+			err = visit(gap)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func printSalvaged(a *app.App, s report.Salvaged) error {
+	if a.Screen.JSON {
+		return a.Screen.PrintJSON(s)
+	}
+	salvaged := " blocks were computed from parity, and stored"
+	if s.DryRun {
+		salvaged = " blocks can be computed from parity; nothing was stored"
+	}
+	lost := " blocks"
+	if s.Lost > 0 {
+		lost += "; when the missing nodes are removed, `ashlar scrub damaged` lists their objects"
+	}
+	return a.Screen.PrintTable([][]string{
+		{"salvaged", numberText(s.Salvaged) + salvaged},
+		{"in stripes", numberText(s.Decodable) + " blocks have no file, and the cluster makes them again by itself"},
+		{"lost", numberText(s.Lost) + lost},
+	})
+}

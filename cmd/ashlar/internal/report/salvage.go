@@ -1,0 +1,14 @@
+package report
+
+// Salvaged is the result of `ashlar salvage`. It counts blocks that objects use, and of which no node that
+// answered has a good file.
+type Salvaged struct {
+	// Salvaged were computed from parity, and stored unless DryRun is set.
+	Salvaged uint64 `json:"salvaged_blocks"`
+	DryRun   bool   `json:"dry_run"`
+	// Decodable are made again by the cluster itself. Lost cannot be computed.
+	Decodable uint64 `json:"decodable_blocks"`
+	Lost      uint64 `json:"lost_blocks"`
+	// Unasked are the nodes that did not answer.
+	Unasked []uint32 `json:"unasked_nodes"`
+}
