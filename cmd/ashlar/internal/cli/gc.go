@@ -140,7 +140,7 @@ func gcSetCommand(a *app.App) *cobra.Command {
 	cmd.Flags().Uint32Var(&audit, "audit-rows", 0, "keep at most this many `rows` of the audit log; 0 means the default")
 	cmd.Flags().DurationVar(&grace, "grace", 0, "grace period: keep a block for this `time` after its last object was deleted")
 	cmd.Flags().String("code-after", "", "a block of a bucket with a code keeps its copies for this `time`; at first 1d")
-	cmd.Flags().String("recode-within", "", "a stripe keeps a deleted block for at most this `time`; at first 30d")
+	cmd.Flags().String("recode-within", "", "replace a stripe with few deleted blocks after this `time`; at first 30d")
 	cmd.Flags().Uint32Var(&tranquility, "tranquility", 0, "pause between two steps for this `percent` of the time that the last step took")
 	cmd.Flags().Uint32Var(&orders, "orders-per-node", 0, "send at most this many `orders` to a node at once; 0 means the default")
 	return cmd
