@@ -68,7 +68,7 @@ func (p *pass) run(ctx context.Context) {
 		p.busy, p.begun, p.back = len(walks), time.Now(), back
 		for _, w := range walks {
 			p.running.Go(func() {
-				if w.Enter(section); p.advanceWalk(ctx, w) {
+				if w.Enter(section); p.advanceInventory(ctx, w) {
 					back <- w
 				} else {
 					back <- nil

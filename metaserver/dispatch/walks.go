@@ -24,7 +24,7 @@ func (l *leading) readInventories(ctx context.Context) {
 	start := func(w *nodememory.Walk, shared bool) {
 		switch {
 		case !shared:
-			walking.Go(func() { l.advanceWalk(ctx, w) })
+			walking.Go(func() { l.advanceInventory(ctx, w) })
 		case w.IsSuspect():
 			urgent.join(ctx, w)
 		default:
@@ -63,8 +63,8 @@ func (l *leading) startWalks(ctx context.Context, start func(w *nodememory.Walk,
 	})
 }
 
-// advanceWalk reads an inventory until the walk needs its next section, or ends. It reports whether the walk goes on.
-func (l *leading) advanceWalk(ctx context.Context, w *nodememory.Walk) bool {
+// advanceInventory reads an inventory until the walk needs its next section, or ends. It reports whether the walk goes on.
+func (l *leading) advanceInventory(ctx context.Context, w *nodememory.Walk) bool {
 	more, err := l.readPages(ctx, w)
 	if !more {
 		l.endWalk(ctx, w, err)
