@@ -38,7 +38,7 @@ func (w *Worker) makePiece(ctx context.Context, h protocol.Hash, v protocol.Vers
 	if len(o.GetSources()) == 0 && o.GetRecipe() == nil {
 		return nil, protocol.Errorf(protocol.NotFound, "this node has no good file of block %s, and the order names no source or recipe", h)
 	}
-	q := pieces.Request{Hash: h, Form: o.GetForm(), Plain: len(o.GetForm()) == 0, Sources: o.GetSources()}
+	q := pieces.Request{Hash: h, Form: o.GetForm(), Plain: len(o.GetForm()) == 0, Size: o.GetSize(), Sources: o.GetSources()}
 	if o.GetRecipe() != nil {
 		q.Recipes = []*pb.Recipe{o.GetRecipe()}
 	}

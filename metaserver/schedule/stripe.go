@@ -133,7 +133,7 @@ func (p *picture) whyStripeKeepsCopies(obs *Observation, b *record.Block) (why s
 func (p *picture) newMakeOrder(obs *Observation, s seat, b *record.Block, node uint32, doubtful bool) *pb.Order {
 	piece := s.piece()
 	o := &pb.Order{
-		Kind: pb.OrderKind_ORDER_KIND_MAKE, Hash: piece.Hash, Version: state.VersionToPB(p.version), Form: piece.Form,
+		Kind: pb.OrderKind_ORDER_KIND_MAKE, Hash: piece.Hash, Version: state.VersionToPB(p.version), Form: piece.Form, Size: piece.Size,
 		Sources: p.sourcesFrom(obs, b, piece.Node, node),
 	}
 	hasCopy := len(o.Sources) > 0 || copyOn(b, node) != nil

@@ -11376,7 +11376,9 @@ type Order struct {
 	Form []byte `protobuf:"bytes,100,opt,name=form,proto3" json:"form,omitempty"`
 	// survey: only the data blocks, with hashes and sources; hash is the first of them. make: all pieces,
 	// or absent if the block must come from sources.
-	Recipe        *Recipe `protobuf:"bytes,101,opt,name=recipe,proto3" json:"recipe,omitempty"`
+	Recipe *Recipe `protobuf:"bytes,101,opt,name=recipe,proto3" json:"recipe,omitempty"`
+	// make: the size of the piece, as in RecipePiece, so that the node can reserve memory. 0: unknown.
+	Size          uint32 `protobuf:"varint,120,opt,name=size,proto3" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11472,6 +11474,13 @@ func (x *Order) GetRecipe() *Recipe {
 		return x.Recipe
 	}
 	return nil
+}
+
+func (x *Order) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
 }
 
 type OrdersRequest struct {
@@ -24639,7 +24648,7 @@ const file_wire_proto_rawDesc = "" +
 	"\fseals_claims\x18\t \x01(\bR\vsealsClaims\x121\n" +
 	"\n" +
 	"first_lock\x182 \x01(\v2\x12.ashlar.v1.VersionR\tfirstLock\x12!\n" +
-	"\fmakes_pieces\x18d \x01(\bR\vmakesPieces\"\x98\x02\n" +
+	"\fmakes_pieces\x18d \x01(\bR\vmakesPieces\"\xac\x02\n" +
 	"\x05Order\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12(\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x14.ashlar.v1.OrderKindR\x04kind\x12\x12\n" +
@@ -24649,7 +24658,8 @@ const file_wire_proto_rawDesc = "" +
 	"\atrusted\x18\x06 \x01(\bR\atrusted\x12 \n" +
 	"\vincarnation\x18\a \x01(\x04R\vincarnation\x12\x12\n" +
 	"\x04form\x18d \x01(\fR\x04form\x12)\n" +
-	"\x06recipe\x18e \x01(\v2\x11.ashlar.v1.RecipeR\x06recipe\"\xbe\x01\n" +
+	"\x06recipe\x18e \x01(\v2\x11.ashlar.v1.RecipeR\x06recipe\x12\x12\n" +
+	"\x04size\x18x \x01(\rR\x04size\"\xbe\x01\n" +
 	"\rOrdersRequest\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\rR\n" +

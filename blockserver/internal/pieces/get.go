@@ -2,6 +2,7 @@ package pieces
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -17,7 +18,9 @@ type Request struct {
 	// Form, if it is set, is the form that the frames must have. Verifying their hash is then the caller's job.
 	Form []byte
 	// Plain asks the sources for the plain bytes, as parity needs them.
-	Plain   bool
+	Plain bool
+	// Size is that of the piece, if it is known. It only says how much memory to reserve.
+	Size    uint32
 	Sources []string
 	// Recipes are those of the block's stripes, the best first.
 	Recipes []*pb.Recipe
@@ -79,14 +82,15 @@ func (f *Fetcher) getCopy(ctx context.Context, q Request, r round) (*Piece, erro
 	return piece, nil
 }
 
-// estimateSize returns the size of the block's piece, or the largest one if no recipe tells.
+// estimateSize returns the size of the block's piece, or the largest one if nothing tells.
 func (q Request) estimateSize() int {
+	size := q.Size
 	for _, recipe := range q.Recipes {
 		if position := findPosition(recipe, q.Hash); position >= 0 {
-			return int(min(recipe.GetPieces()[position].GetSize(), protocol.MaxBlockSize))
+			size = recipe.GetPieces()[position].GetSize()
 		}
 	}
-	return protocol.MaxCodedSize
+	return int(min(cmp.Or(size, protocol.MaxCodedSize), protocol.MaxBlockSize))
 }
 
 func findPosition(recipe *pb.Recipe, h protocol.Hash) int {
