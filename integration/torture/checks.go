@@ -37,6 +37,7 @@ func (t *run) checkAll(ctx context.Context) error {
 		{"what is there reads back", t.checkReads},
 		{"gateways read the same", t.checkGateways},
 		{"abandoned uploads end", t.endUploads},
+		{"objects change their code, if the run has codes", t.checkCodes},
 		{"redundancy is full and the garbage is gone", t.waitForRepair},
 		{"the metaservers hold the same state", t.checkSameState},
 		{"their counters are right", t.checkRecounts},
@@ -80,7 +81,7 @@ type fatalError struct{ error }
 // newChecker returns a client that records what it reads, like the others.
 func (t *run) newChecker(sdk *client.Client) *worker {
 	return &worker{
-		pacer: pacer{r: rand.New(rand.NewPCG(t.cfg.Seed, 3)), careful: true}, id: t.allClients(), sdk: sdk, keys: t.keys, contents: newContents(t.cfg.Seed + 1),
+		pacer: pacer{r: rand.New(rand.NewPCG(t.cfg.Seed, 3)), careful: true}, id: t.allClients(), sdk: sdk, keys: t.keys, contents: newContents(t.cfg.Seed+1, t.cfg.Codes),
 		record: t.record, surprise: t.addSurprise,
 	}
 }

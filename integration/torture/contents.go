@@ -5,8 +5,10 @@ import (
 )
 
 const (
-	// blockSize is small, so that objects have several blocks.
-	blockSize = 4 << 10
+	// plainBlockSize is small, so that objects have several blocks. Blocks of codedBlockSize are just large enough
+	// for a stripe.
+	plainBlockSize = 4 << 10
+	codedBlockSize = 40 << 10
 	// sharedBlocks is the number of blocks that many objects share.
 	sharedBlocks = 8
 	// partSize is the least size that S3 allows for a part that is not the last one.
@@ -18,16 +20,20 @@ const (
 // client may delete the last object with a block while another client stores an object with
 // the same block.
 type contents struct {
-	shared [sharedBlocks][]byte
+	blockSize int
+	shared    [sharedBlocks][]byte
 	// part is the first part of every multipart upload with two parts.
 	part []byte
 }
 
-func newContents(seed uint64) *contents {
-	c := &contents{}
+func newContents(seed uint64, coded bool) *contents {
+	c := &contents{blockSize: plainBlockSize}
+	if coded {
+		c.blockSize = codedBlockSize
+	}
 	r := rand.New(rand.NewPCG(seed, 7))
 	for i := range c.shared {
-		c.shared[i] = noise(r, blockSize)
+		c.shared[i] = noise(r, c.blockSize)
 	}
 	c.part = noise(r, partSize)
 	return c
@@ -40,7 +46,7 @@ func (c *contents) draw(r *rand.Rand, tag string) []byte {
 	case k < 5:
 		return append([]byte(tag), noise(r, r.IntN(1000))...)
 	case k < 7:
-		return noise(r, n*blockSize-r.IntN(blockSize))
+		return noise(r, n*c.blockSize-r.IntN(c.blockSize))
 	case k < 8:
 		// The same shared blocks as in other objects, in the same order.
 		first := r.IntN(2)
@@ -51,7 +57,7 @@ func (c *contents) draw(r *rand.Rand, tag string) []byte {
 		if r.IntN(2) == 0 {
 			out = append(out, c.shared[r.IntN(sharedBlocks)]...)
 		} else {
-			out = append(out, noise(r, blockSize)...)
+			out = append(out, noise(r, c.blockSize)...)
 		}
 	}
 	return out

@@ -33,6 +33,8 @@ type Config struct {
 	// Clients use the SDK, and S3Clients the gateways. Each runs Rate operations per second.
 	Clients, S3Clients int
 	Rate               float64
+	// Codes gives the bucket erasure codes, which change during the run. It needs CodedNodes blockservers.
+	Codes bool
 	// Log receives progress messages; nil means none.
 	Log func(format string, args ...any)
 }
@@ -100,6 +102,9 @@ func (t *run) runAll(ctx context.Context) (err error) {
 	if err := t.removeGrace(ctx); err != nil {
 		return fmt.Errorf("set the grace: %w", err)
 	}
+	if err := t.startCoding(ctx); err != nil {
+		return fmt.Errorf("set the code: %w", err)
+	}
 	t.faults = allFaults(t.cluster, t.r, t.completing)
 	fault, err := findFault(t.faults, t.cfg.Fault)
 	if err != nil {
@@ -141,6 +146,9 @@ func (t *run) runLoad(ctx context.Context, fault Fault) (err error) {
 		w := t.newS3Worker(t.cfg.Clients + i)
 		working.Go(func() { w.run(stop) })
 	}
+	if t.cfg.Codes {
+		working.Go(func() { t.changeCodes(ctx, t.workers[0].sdk, stop) })
+	}
 	direct = t.startDirectReaders(&working, stop)
 	began, tenth := time.Now(), t.cfg.Load/10
 	sleep.For(ctx, tenth)
@@ -161,7 +169,7 @@ func (t *run) runLoad(ctx context.Context, fault Fault) (err error) {
 
 // startWorkers creates the clients of the SDK. Each writes once before anything breaks.
 func (t *run) startWorkers(ctx context.Context) error {
-	c := newContents(t.cfg.Seed)
+	c := newContents(t.cfg.Seed, t.cfg.Codes)
 	for i := range t.cfg.Clients {
 		sdk, err := t.cluster.Client(ctx)
 		if err != nil {
@@ -196,7 +204,7 @@ func (t *run) newPacer(id int) pacer {
 
 func (t *run) newS3Worker(id int) *s3Worker {
 	return &s3Worker{
-		pacer: t.newPacer(id), id: id, gateways: t.gateways, keys: t.keys, contents: newContents(t.cfg.Seed), etags: t.etags,
+		pacer: t.newPacer(id), id: id, gateways: t.gateways, keys: t.keys, contents: newContents(t.cfg.Seed, t.cfg.Codes), etags: t.etags,
 		record: t.record, surprise: t.addSurprise, completing: t.completing,
 	}
 }

@@ -27,6 +27,7 @@ var (
 	race    = flag.Bool("torture.race", false, "build the servers with the race detector")
 	atOnce  = flag.Int("torture.at-once", 1, "how many runs are under way at a time")
 	through = flag.Bool("torture.through", false, "go on after a run that failed, and fail at the end")
+	codes   = flag.Bool("torture.codes", false, "give the bucket erasure codes that change")
 	out     = flag.String("torture.out", "", "folder for what is kept, and for the figures")
 )
 
@@ -52,7 +53,11 @@ func beds(t *testing.T, short bool) []torture.Bed {
 	for _, what := range faults.Missing() {
 		t.Logf("not on this machine: %s", what)
 	}
-	const nodes, disk = 4, 256 << 20
+	const disk = 256 << 20
+	nodes := 4
+	if *codes {
+		nodes = torture.CodedNodes
+	}
 	// A gateway that was killed leaves sessions, for which the checks after the run would wait ten minutes.
 	idle := "--session-idle=5s"
 	flags := []string{faults.TrailingLogs, idle}
@@ -95,7 +100,7 @@ func campaignOfFlags(t *testing.T) torture.Campaign {
 	short := *runs == 0 && *minutes == 0
 	c := torture.Campaign{
 		Config: torture.Config{
-			Binary: binary, Dir: *out, Seed: *seed, Load: *load, Clients: 6, S3Clients: 3, Rate: 20,
+			Binary: binary, Dir: *out, Seed: *seed, Load: *load, Clients: 6, S3Clients: 3, Rate: 20, Codes: *codes,
 			Log: func(format string, args ...any) {
 				t.Logf("%s "+format, append([]any{time.Now().Format(time.TimeOnly)}, args...)...)
 			},

@@ -152,7 +152,7 @@ func (w *worker) sendOperation(ctx context.Context, o *history.Operation, conten
 	}
 	switch o.Verb {
 	case history.Put:
-		opts = append(opts, client.WithBlockSize(blockSize), client.WithContentType(o.Tag))
+		opts = append(opts, client.WithBlockSize(w.contents.blockSize), client.WithContentType(o.Tag))
 		obj, err := w.sdk.Put(ctx, bucket, o.Key, bytes.NewReader(content), opts...)
 		if err == nil {
 			o.Seen = &history.Seen{Version: obj.Version, Tag: obj.ContentType, Size: obj.Size, Digest: o.Digest}
