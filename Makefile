@@ -31,6 +31,7 @@ MINUTES  ?= 10
 RUNS     ?= 200
 ATONCE   ?= 2
 CUTS     ?= 4
+CODES    ?= false
 SECONDS  ?= 60
 # The first run's seed, 0 to draw one, and its number: faults go by number.
 SEED     ?= 0
@@ -47,7 +48,7 @@ RELEASE  := ASHLAR_TIER=release $(GO) test -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
 .PHONY: help build install static dist demo test ci full release-check long race lint fmt api rules sim s3-tests mutants torture campaign races \
-	scale powercut spec fuzz fuzz-build bench peers integration outside faults browser screenshots vuln generate clean
+	scale powercut codes spec fuzz fuzz-build bench peers integration outside faults browser screenshots vuln generate clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -123,7 +124,7 @@ torture: ## real processes under faults for MINUTES (10): first each fault, then
 
 campaign: ## RUNS (200) torture runs, ATONCE (2) at a time, through all failures; then the table of all that is kept in KEEP
 	@status=0; $(FULL) -timeout 0 -run TestTorture ./integration/torture -torture.runs $(RUNS) -torture.at-once $(ATONCE) \
-		-torture.through -torture.seed $(SEED) -torture.from $(FROM) -torture.out $(KEEP) || status=$$?; \
+		-torture.through -torture.codes=$(CODES) -torture.seed $(SEED) -torture.from $(FROM) -torture.out $(KEEP) || status=$$?; \
 	$(GO) run ./integration/torture/sum $(KEEP) && exit $$status
 
 races: ## copies, replacements, deletes and their clean-up race for SECONDS (60) on real processes
@@ -136,8 +137,11 @@ scale: ## full sizes, with their times: cp and mv of 10 GiB and of 100,000 objec
 	$(RELEASE) -timeout 30m -run TestSlowViewers ./cmd/ashlar/internal/gateway
 	$(RELEASE) -timeout 3h -v -run TestGrowth ./integration/madeup ./cmd/backup
 
+codes: ## erasure coding at full size: every loss of three nodes, space and traffic, the same files in MinIO, 20 power cuts
+	$(RELEASE) -timeout 3h -run 'TestAnyThreeNodes|TestCodeCosts|TestPowerCutWhileCoding' ./integration -powercut.cuts 20
+
 powercut: ## cut the power of a whole cluster CUTS (4) times under small puts, replacements and deletes (root, ext4, XFS)
-	$(FULL) -timeout 30m -run TestPowerCut ./integration -powercut.cuts $(CUTS)
+	$(FULL) -timeout 30m -run 'TestPowerCut$$' ./integration -powercut.cuts $(CUTS)
 
 spec: ## model-check the TLA+ specification (needs Java, and TLA2TOOLS=path of tla2tools.jar)
 	docs/internals/spec/check

@@ -57,3 +57,12 @@ func checkAcked(t *testing.T, ctx context.Context, c *cluster.Cluster, acked *sy
 		return true
 	})
 }
+
+// killAll ends processes at once.
+func killAll(members []*cluster.Member) {
+	var wg sync.WaitGroup
+	for _, m := range members {
+		wg.Go(m.Kill)
+	}
+	wg.Wait()
+}

@@ -38,6 +38,42 @@ type step struct {
 // What was acknowledged before the cut is there, and what was deleted is not.
 func TestPowerCut(t *testing.T) {
 	tier.Need(t, tier.Full)
+	cutPower(t, cluster.Config{}, smallestPut, func(context.Context, *cluster.Cluster) {}, nil)
+}
+
+// TestPowerCutWhileCoding does the same while blocks are coded with 6+3, and stripes are replaced. After each cut, the
+// objects are read once more without one of the nodes.
+func TestPowerCutWhileCoding(t *testing.T) {
+	tier.Need(t, tier.Release)
+	var sealed uint64
+	cutPower(t, cluster.Config{Blockservers: 10}, codedSize, func(ctx context.Context, c *cluster.Cluster) {
+		sdk := openClient(t, ctx, c)
+		defer func() { _ = sdk.Close() }()
+		setCode(t, ctx, sdk, "cut", sixThree)
+	}, func(ctx context.Context, c *cluster.Cluster) {
+		sdk := openClient(t, ctx, c)
+		defer func() { _ = sdk.Close() }()
+		status, err := sdk.Status(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sealed += status.GetCounters().GetSealedStripes()
+		checkNoDrift(t, ctx, c)
+		lost := c.Block[rand.IntN(len(c.Block))]
+		t.Logf("%d sealed and %d forming stripes; %s is killed", status.GetCounters().GetSealedStripes(), status.GetCounters().GetFormingStripes(), lost.Name)
+		lost.Kill()
+	})
+	if sealed == 0 {
+		t.Error("no stripe was sealed before any cut")
+	}
+}
+
+// smallestPut is just too large for an object to be stored in the metadata.
+const smallestPut = 4200
+
+// cutPower calls prepare before the clients begin, whose objects have at least this size. After each cut it compares the
+// names. If there is weaken, it calls that and compares them again.
+func cutPower(t *testing.T, cfg cluster.Config, least int, prepare, weaken func(context.Context, *cluster.Cluster)) {
 	cluster.SkipRaced(t)
 	if os.Getuid() != 0 {
 		t.Skip("mounting a file system takes root")
@@ -62,17 +98,19 @@ func TestPowerCut(t *testing.T) {
 		}
 	})
 
-	c, err := cluster.Start(ctx, cluster.Config{Binary: binary, Dir: disk})
+	cfg.Binary, cfg.Dir = binary, disk
+	c, err := cluster.Start(ctx, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Stop)
+	prepare(ctx, c)
 	type cut struct {
 		image         string
 		before, after time.Time
 	}
 	var cuts []cut
-	names := churn(t, ctx, c, seed, func(work func(int)) {
+	names := churn(t, ctx, c, seed, least, func(work func(int)) {
 		for i := range *powerCuts {
 			next := cut{image: filepath.Join(clones, fmt.Sprintf("cut%d", i))}
 			work(500)
@@ -97,6 +135,10 @@ func TestPowerCut(t *testing.T) {
 			t.Fatal(err)
 		}
 		checkNames(t, ctx, c, names, next.before, next.after)
+		if weaken != nil {
+			weaken(ctx, c)
+			checkNames(t, ctx, c, names, next.before, next.after)
+		}
 		t.Logf("cut %d: %d names compared", i, len(names))
 		killAll(c.Members())
 		unmount(t, disk)
@@ -111,7 +153,7 @@ func TestKillAllBlockservers(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	c, ctx := startCluster(t, cluster.Config{})
-	names := churn(t, ctx, c, seed, func(work func(int)) {
+	names := churn(t, ctx, c, seed, smallestPut, func(work func(int)) {
 		for range 5 {
 			work(300)
 			killAll(c.Block)
@@ -132,7 +174,7 @@ func TestKillAllBlockservers(t *testing.T) {
 
 // churn puts, replaces and deletes objects until meanwhile returns, whose argument waits for
 // this many more acknowledgements. It returns what was done to each name, in order.
-func churn(t *testing.T, ctx context.Context, c *cluster.Cluster, seed uint64, meanwhile func(work func(int))) map[string][]step {
+func churn(t *testing.T, ctx context.Context, c *cluster.Cluster, seed uint64, least int, meanwhile func(work func(int))) map[string][]step {
 	const writers = 12
 	sdk, err := c.Client(ctx)
 	if err != nil {
@@ -150,7 +192,7 @@ func churn(t *testing.T, ctx context.Context, c *cluster.Cluster, seed uint64, m
 			random := rand.New(rand.NewPCG(seed, uint64(w)))
 			for working.Err() == nil {
 				name := fmt.Sprintf("%d/%d", w, random.IntN(200))
-				done := change(working, sdk, random, name)
+				done := change(working, sdk, random, name, least)
 				all.Lock()
 				names[name] = append(names[name], done)
 				all.Unlock()
@@ -206,7 +248,7 @@ func checkNames(t *testing.T, ctx context.Context, c *cluster.Cluster, names map
 	}
 }
 
-func change(ctx context.Context, sdk *client.Client, random *rand.Rand, name string) step {
+func change(ctx context.Context, sdk *client.Client, random *rand.Rand, name string, least int) step {
 	s := step{begin: time.Now()}
 	var err error
 	if random.IntN(4) == 0 {
@@ -215,7 +257,7 @@ func change(ctx context.Context, sdk *client.Client, random *rand.Rand, name str
 			err = nil
 		}
 	} else {
-		size := 4200 + random.IntN(17_000)
+		size := least + random.IntN(17_000)
 		if random.IntN(20) == 0 {
 			size *= 20
 		}
@@ -259,15 +301,6 @@ func possible(steps []step, before, after time.Time, got [sha256.Size]byte) bool
 		may[s.digest] = true
 	}
 	return may[got]
-}
-
-// killAll ends processes at once.
-func killAll(members []*cluster.Member) {
-	var wg sync.WaitGroup
-	for _, m := range members {
-		wg.Go(m.Kill)
-	}
-	wg.Wait()
 }
 
 // unmount detaches a file system. The kernel may let go of an image that was mounted from it

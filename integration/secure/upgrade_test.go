@@ -26,34 +26,17 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// The released commits. The first one has no TLS.
-const firstRelease, lastRelease = "0c14d28", "11bdf3a3"
-
 // downloadReleasedModules gets the libraries of the released commits. It must run before the tests enter their own
-// network, which reaches no other. If it fails, buildReleased says what is missing.
+// network, which reaches no other. If it fails, cluster.BuildReleased says what is missing.
 func downloadReleasedModules() {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	const script = `dir=$(mktemp -d); trap 'rm -r "$dir"' EXIT
 git -C ../.. archive "$0" | tar -x -C "$dir"
 go -C "$dir" list -deps ./cmd/ashlar`
-	for _, released := range []string{firstRelease, lastRelease} {
+	for _, released := range []string{cluster.FirstRelease, cluster.LastRelease} {
 		_ = exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", script, released).Run()
 	}
-}
-
-// buildReleased builds the command of a released commit, from the history of this repository.
-func buildReleased(t *testing.T, ctx context.Context, released string) string {
-	t.Helper()
-	dir := t.TempDir()
-	if out, err := exec.CommandContext(ctx, "git", "-C", "../..", "rev-parse", "--verify", released+"^{commit}").CombinedOutput(); err != nil {
-		t.Skipf("the released commit %s is not in the history of this folder: %v: %s", released, err, out)
-	}
-	build := "git -C ../.. archive " + released + " | tar -x -C " + dir + " && cd " + dir + " && go build -o released ./cmd/ashlar"
-	if out, err := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", build).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	return filepath.Join(dir, "released")
 }
 
 // TestUpgrade: an open cluster of the first release is upgraded server by server, and gets TLS after that, while
@@ -63,7 +46,7 @@ func TestUpgrade(t *testing.T) {
 	tier.Need(t, tier.Full)
 	tier.NeedProgram(t, "curl")
 	ctx := begin(t)
-	old := buildReleased(t, ctx, firstRelease)
+	old := cluster.BuildReleased(t, ctx, cluster.FirstRelease)
 	c, err := cluster.Start(ctx, cluster.Config{Binary: old, Released: true, Dir: t.TempDir(), Machines: true})
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +88,7 @@ func TestUpgrade(t *testing.T) {
 // key. No operation fails, and the cluster reaches today's feature level.
 func TestFollowTheUpgradePage(t *testing.T) {
 	s := newSite(t)
-	p := deployBinary(s, buildReleased(t, s.ctx, lastRelease))
+	p := deployBinary(s, cluster.BuildReleased(t, s.ctx, cluster.LastRelease))
 	page := p.open("operate/upgrade")
 	kept := p.putMany("kept", 5)
 	page.follow("Back up the metadata")
