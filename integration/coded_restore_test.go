@@ -14,7 +14,7 @@ import (
 // TestRebuildWithStripes loses all metadata and one node. It finds the newest backup in the folders of the other nodes.
 func TestRebuildWithStripes(t *testing.T) {
 	tier.Need(t, tier.Full)
-	b := newCodedBed(t, 10, "--backup-every", "1h")
+	b := newCodedBed(t, 10, "--backup-every", "2s")
 	b.putStripes(3)
 	b.awaitCoded()
 	b.runCommand("cluster", "backup", "--into-blocks")
