@@ -213,7 +213,7 @@ func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Buc
 	}
 	rows = append(rows, []string{"trash", setup.TrashText(b.TrashKeep)})
 	if b.Code != 0 {
-		rows = append(rows, []string{"code", report.CodeText(b.Code, fitCode(ctx, c, b.Code))})
+		rows = append(rows, []string{"code", report.CodeText(b.Code, report.FitCode(ctx, c, b.Code))})
 	} else {
 		rows = append(rows, []string{"copies", setup.CopiesText(b.Redundancy)})
 	}

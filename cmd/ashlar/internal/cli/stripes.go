@@ -7,22 +7,12 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/metaserver/api/findings"
 )
-
-// fitCode judges a bucket's code by the cluster's nodes. It returns zero for a key that may not see them.
-func fitCode(ctx context.Context, c *client.Client, code client.Code) findings.Fit {
-	if code == 0 {
-		return findings.Fit{}
-	}
-	status, _ := c.Status(ctx)
-	return findings.FitOf(code, status.GetNodes())
-}
 
 // noteChangedCode says what a new code, or its end, does not do by itself. It ignores errors, because the settings
 // are stored already.
 func noteChangedCode(ctx context.Context, a *app.App, c *client.Client, b client.Bucket) {
-	if b.Code != 0 && fitCode(ctx, c, b.Code).Nodes == b.Code.Pieces() {
+	if b.Code != 0 && report.FitCode(ctx, c, b.Code).Nodes == b.Code.Pieces() {
 		a.Screen.Notef("ashlar: warning: the code %s needs all %d blockservers; with one more, the pieces of a lost one could be rebuilt at once", b.Code, b.Code.Pieces())
 	}
 	for _, err := range c.List(ctx, b.Name, client.WithPageSize(1)) {

@@ -1,11 +1,13 @@
 package report
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/protocol"
@@ -112,6 +114,15 @@ func (s *Status) StripesSurviveText() string {
 		return "some may not survive the loss of another node"
 	}
 	return "each survives the loss of " + CountText(uint64(spare), "node") + " now"
+}
+
+// FitCode judges a bucket's code by the cluster's nodes. It returns zero for a key that may not see them.
+func FitCode(ctx context.Context, c *client.Client, code client.Code) findings.Fit {
+	if code == 0 {
+		return findings.Fit{}
+	}
+	status, _ := c.Status(ctx)
+	return findings.FitOf(code, status.GetNodes())
 }
 
 // CodeText says what a code costs, and what it survives on these nodes.

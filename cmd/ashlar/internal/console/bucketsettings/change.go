@@ -21,6 +21,7 @@ var plainSettings = []plainSetting{
 	{"lock", "object lock"},
 	{"retention", "the default retention"},
 	{"copies", "the replication factor"},
+	{"code", "the erasure code"},
 	{"quota", "the size quota"},
 	{"quota-objects", "the object quota"},
 	{"feed", "the time in the change feed"},
@@ -31,6 +32,7 @@ func (s plainSetting) save(r *web.Request) error {
 	if err := setup.ParseBucketSetting(s.name, s.readValue(r), &change); err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "%s is %s", s.subject, err.Error())
 	}
+	change.AcceptZoneLoss = s.name == "code" && r.PostFormValue("accept-zone-loss") != ""
 	if isIrreversible(change) {
 		if err := r.Confirm(r.PathValue("bucket")); err != nil {
 			return err
@@ -64,14 +66,30 @@ func isIrreversible(change client.BucketChange) bool {
 func apply(r *web.Request, change client.BucketChange) error {
 	name := r.PathValue("bucket")
 	var err error
-	if change.TrashKeep != nil || change.Redundancy != nil { // an operator's request, which knows no delegation
+	switch {
+	case change.Redundancy != nil:
+		err = setCopies(r, name, change)
+	case change.TrashKeep != nil, change.Code != nil, change.AutoCode: // an operator's request, which knows no delegation
 		_, err = r.Direct.SetBucket(r.DirectContext(), name, change)
-	} else {
+	default:
 		_, err = r.Client.SetBucket(r.Context(), name, change)
 	}
 	if errors.Is(err, client.ErrNotAdopted) {
 		return protocol.Errorf(protocol.KindOf(err), "a gateway keeps the settings of this bucket; an operator moves them with `ashlar s3 adopt %s`", name)
 	}
+	return err
+}
+
+// setCopies refuses a bucket with a code, because any number of copies would end it. The page may be older than the code.
+func setCopies(r *web.Request, name string, change client.BucketChange) error {
+	b, err := r.Direct.Bucket(r.DirectContext(), name)
+	if err != nil {
+		return err
+	}
+	if b.Code != 0 {
+		return protocol.Errorf(protocol.InvalidArgument, "the bucket has the erasure code %s in place of copies; turn it off first", b.Code)
+	}
+	_, err = r.Direct.SetBucket(r.DirectContext(), name, change, client.IfVersion(b.Version))
 	return err
 }
 

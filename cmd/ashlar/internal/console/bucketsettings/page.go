@@ -5,12 +5,15 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 type settingsView struct {
 	client.Bucket
 	IsOperator bool
+	// CodeEffect says what the code costs and survives. It is "" without one.
+	CodeEffect string
 	// Usage is nil below feature level 3. Rules and Policy are nil if the key may not read them.
 	Usage  *client.Usage
 	Rules  *storedRules
@@ -24,6 +27,9 @@ func showSettings(r *web.Request) (err error) {
 		return render(r, "refused.html", nil)
 	} else if err != nil {
 		return err
+	}
+	if v.Code != 0 {
+		v.CodeEffect = report.CodeText(v.Code, report.FitCode(r.DirectContext(), r.Direct, v.Code))
 	}
 	if v.Usage, err = ifReadable(r.Client.Usage(r.Context(), name)); err != nil {
 		return err

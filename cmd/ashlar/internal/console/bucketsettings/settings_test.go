@@ -34,6 +34,7 @@ func TestSettings(t *testing.T) {
 		run    func(site)
 	}{
 		{"plain", testPlainSettings},
+		{"coded", testCode},
 		{"lock", testLock},
 		{"dry-run", testDryRunFirst},
 		{"kept", testNothingIsDropped},
@@ -137,6 +138,19 @@ func testPlainSettings(s site) {
 	if p := s.Post("/buckets/marked/settings/versioning", "value", "enabled"); p.Status == 200 || !strings.Contains(p.Text(), "ashlar s3 adopt marked") {
 		s.Errorf("%d: %s", p.Status, p.Text())
 	}
+}
+
+func testCode(s site) {
+	s.Post(s.url("/code"), "value", "6").Expect(400, "data blocks")
+	s.Post(s.url("/code"), "value", "off", "accept-zone-loss", "on").Expect(400, "together with a code")
+	s.Post(s.url("/code"), "value", "2+1").Expect(200, "2+1: 1.5 times the size").ExpectNo("/settings/copies")
+	s.Post(s.url("/copies"), "value", "default").Expect(400, "turn it off first")
+	s.Post(s.url("/trash"), "value", "7d").Expect(200)
+	if code := s.settings().Code; code.String() != "2+1" {
+		s.Errorf("other settings have changed the code to %s", code)
+	}
+	s.Post(s.url("/code"), "value", "off").Expect(200).ExpectNo("times the size")
+	s.Post(s.url("/copies"), "value", "2").Expect(200, "2 copies")
 }
 
 func testLock(s site) {
@@ -261,6 +275,7 @@ func testRights(s site) {
 	owner := signIn("all,configure:rights")
 	owner.Post(s.url("/versioning"), "value", "enabled").Expect(200, "Enabled", "s3:GetObject")
 	owner.Post(s.url("/quota"), "value", "1GB").Expect(403)
+	owner.Post(s.url("/code"), "value", "2+1").Expect(403)
 
 	const hidden = `{"Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:GetBucketPolicy", "Resource": "arn:aws:s3:::rights"}]}`
 	s.must(s.client.SetBucketPolicy(s.Context(), s.bucket, hidden))
