@@ -67,11 +67,6 @@ func stripeRows(code client.Code, strength int, stripes []client.Stripe) (rows [
 	return rows
 }
 
-var pieceUses = map[string]string{
-	"needed": "data", "parity": "parity", "unused": "data that no object uses", "replaced": "data that is in a newer stripe",
-	"other": "data that asks for copies or another code",
-}
-
 func pieceText(p client.Piece) string {
 	where := "on node " + p.Copy.Node.String()
 	switch {
@@ -80,5 +75,5 @@ func pieceText(p client.Piece) string {
 	case !p.Copy.Trusted:
 		where += ", not trusted"
 	}
-	return p.Hash.String() + " " + pieceUses[p.Use] + ", " + where
+	return p.Hash.String() + " " + report.PieceUseText(p) + ", " + where
 }

@@ -137,3 +137,11 @@ func CodeText(code protocol.Code, fit findings.Fit) string {
 	}
 	return text
 }
+
+var pieceUses = map[string]string{
+	"needed": "data", "parity": "parity", "unused": "data that no object uses", "replaced": "data that is in a newer stripe",
+	"other": "data that asks for copies or another code",
+}
+
+// PieceUseText says what a piece is to its stripe.
+func PieceUseText(p client.Piece) string { return pieceUses[p.Use] }

@@ -20,8 +20,12 @@ func readFilter(r *web.Request) filter {
 
 func (f filter) IsSet() bool { return f != filter{} }
 
-// garbageKinds follow each delete, and would hide the other rows. They are shown if the kind or a block is asked for.
-var garbageKinds = []pb.AuditKind{pb.AuditKind_AUDIT_KIND_UNREFERENCE, pb.AuditKind_AUDIT_KIND_CONDEMN, pb.AuditKind_AUDIT_KIND_DROP, pb.AuditKind_AUDIT_KIND_REAP}
+// routineKinds follow each delete and each stripe, and would hide the other rows. They are shown if the kind or a block
+// is asked for.
+var routineKinds = []pb.AuditKind{
+	pb.AuditKind_AUDIT_KIND_UNREFERENCE, pb.AuditKind_AUDIT_KIND_CONDEMN, pb.AuditKind_AUDIT_KIND_DROP, pb.AuditKind_AUDIT_KIND_REAP,
+	pb.AuditKind_AUDIT_KIND_SEALED, pb.AuditKind_AUDIT_KIND_DISSOLVED,
+}
 
 func (f filter) request() (*pb.AuditRequest, error) {
 	q := &pb.AuditRequest{Bucket: f.Bucket, Name: f.Name}
@@ -47,7 +51,7 @@ func (f filter) request() (*pb.AuditRequest, error) {
 
 // keeps is the part of the filter that the metaservers do not apply.
 func (f filter) keeps(r *pb.AuditRow) bool {
-	if f.Kind == "" && f.Hash == "" && slices.Contains(garbageKinds, r.GetKind()) {
+	if f.Kind == "" && f.Hash == "" && slices.Contains(routineKinds, r.GetKind()) {
 		return false
 	}
 	return f.Key == "" || f.Key == r.GetKey() || f.Key == r.GetByKey() || f.Key == r.GetForKey()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/metaserver/api"
@@ -23,6 +24,9 @@ type blockView struct {
 func (v blockView) CopiesText() string {
 	return report.CopiesText(v.Redundancy, v.ReferencesByRedundancy)
 }
+
+// UseText says what a piece is to its stripe.
+func (blockView) UseText(p client.Piece) string { return report.PieceUseText(p) }
 
 // HasUploads reports that a holder is known only by the id of its upload.
 func (v blockView) HasUploads() bool {

@@ -68,15 +68,17 @@ func (b block) GoodCopies() (n uint32) {
 	return n
 }
 
-// Tone is "bad" without a good copy, "warn" with too few, "info" while the block waits for something else, and
+// Tone is "bad" without good strength, "warn" with too little, "info" while the block waits for something else, and
 // otherwise "ok".
 func (b block) Tone() string {
-	switch good := b.GoodCopies(); {
+	switch good := b.GoodStrength(); {
 	case b.Phase != "live":
+		return "info"
+	case b.References == 0 && len(b.Stripes) > 0 && !b.IsCoded(): // parity that may not be made yet
 		return "info"
 	case good == 0:
 		return "bad"
-	case good < b.Redundancy:
+	case good < b.WantedStrength():
 		return "warn"
 	case b.Waits() != "":
 		return "info"
@@ -88,10 +90,8 @@ func (b block) Tone() string {
 // only for a short time, but an operator wants to know of it.
 func (b block) Waits() string {
 	var reasons []string
-	for _, c := range b.Copies {
-		if b.markOf(c) == markSilent {
-			reasons = append(reasons, fmt.Sprintf("node %d does not answer", c.Node))
-		}
+	for _, node := range b.silentHolders() {
+		reasons = append(reasons, fmt.Sprintf("node %d does not answer", node))
 	}
 	if !strings.HasPrefix(b.WaitsFor, "nothing:") {
 		reasons = append(reasons, b.WaitsFor)
@@ -108,6 +108,10 @@ func judge(blocks []block, where string) verdict {
 	for _, b := range blocks {
 		tones[b.Tone()]++
 	}
+	parts, unreadable := "copies", "No trusted copy answers"
+	if slices.ContainsFunc(blocks, block.IsCoded) {
+		parts, unreadable = "copies or pieces", "No trusted copy answers, and too few pieces do"
+	}
 	say := func(tone, icon, text string) verdict {
 		if len(blocks) > 1 {
 			text = fmt.Sprintf("%s: %d of the %d blocks%s", text, tones[tone], len(blocks), where)
@@ -116,13 +120,13 @@ func judge(blocks []block, where string) verdict {
 	}
 	switch {
 	case tones["bad"] > 0:
-		return say("bad", "error", "No trusted copy answers")
+		return say("bad", "error", unreadable)
 	case tones["warn"] > 0:
-		return say("warn", "alert", "Readable, but with too few good copies")
+		return say("warn", "alert", "Readable, but with too few good "+parts)
 	case tones["info"] > 0:
 		return say("info", "info", "Waiting for background work")
 	case len(blocks) == 1:
-		return verdict{"ok", "check", "The block" + where + " has all its copies, and waits for nothing."}
+		return verdict{"ok", "check", "The block" + where + " has all its " + parts + ", and waits for nothing."}
 	}
-	return verdict{"ok", "check", "Every block" + where + " has all its copies, and waits for nothing."}
+	return verdict{"ok", "check", "Every block" + where + " has all its " + parts + ", and waits for nothing."}
 }

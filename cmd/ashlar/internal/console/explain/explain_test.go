@@ -14,6 +14,9 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 const blockSize = client.MinBlockSize
@@ -54,6 +57,36 @@ func findLinks(p *consoletest.Page, text string) (addresses []string) {
 }
 
 const shortHash = "[0-9a-f]{12}"
+
+func TestCodedObject(t *testing.T) {
+	tier.Need(t, tier.Full)
+	t.Parallel()
+	c := consoletest.Start(t)
+	operator := c.SignInOperator()
+	code, err := protocol.ParseCode("2+1")
+	must(t, err)
+	_, err = c.Client.CreateBucket(t.Context(), "docs", client.BucketChange{})
+	must(t, err)
+	_, err = c.Client.SetBucket(t.Context(), "docs", client.BucketChange{Code: &code})
+	must(t, err)
+	must(t, c.Client.Ask(t.Context(), protocol.PathWorkSet, &pb.WorkSetRequest{CodeAfterMs: new(uint64(1)), GraceMs: new(uint64(0))}, &pb.WorkSetAnswer{}))
+	content := make([]byte, 2*protocol.DefaultBlockSize)
+	_, _ = rand.Read(content)
+	_, err = c.Client.Put(t.Context(), "docs", "one", bytes.NewReader(content))
+	must(t, err)
+
+	const whole = "Every block has all its copies or pieces"
+	var p *consoletest.Page
+	wait.For(func() bool {
+		p = operator.Get(addressOf("one"))
+		return strings.Contains(p.Text(), whole)
+	})
+	p.Expect(200, whole, "2 of 2 coded")
+	operator.Get(findLinks(p, shortHash)[0]).Expect(200, "2+1, sealed, whole", "This block data Node", "parity Node")
+
+	operator.Get("/audit").Expect(200, "code from off to 2+1").ExpectNo(">sealed</span>")
+	operator.Get("/audit?kind=sealed").Expect(200).ExpectNo("No such rows")
+}
 
 func TestExplain(t *testing.T) {
 	t.Parallel()

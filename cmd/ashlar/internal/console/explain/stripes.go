@@ -1,0 +1,72 @@
+package explain
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/client"
+)
+
+// isRelied reports that the blocks of a stripe can be computed from it.
+func isRelied(s client.Stripe) bool { return s.State != "forming" }
+
+// IsCoded reports that a stripe protects the block.
+func (b block) IsCoded() bool { return slices.ContainsFunc(b.Stripes, isRelied) }
+
+// MarkOfPiece says in which condition a piece is.
+func (b block) MarkOfPiece(p client.Piece) mark {
+	switch {
+	case p.Copy.Node == 0:
+		return markWanted
+	case slices.Contains(b.SilentNodes, uint32(p.Copy.Node)):
+		return markSilent
+	case !p.Copy.Trusted:
+		return markUntrusted
+	}
+	return markCopy
+}
+
+// GoodStrength is how many nodes must be lost before the block is. Unlike Strength, it leaves out silent nodes.
+func (b block) GoodStrength() uint32 {
+	strength := b.GoodCopies()
+	for _, s := range b.Stripes {
+		good := 0
+		for _, p := range s.Pieces {
+			if b.MarkOfPiece(p) == markCopy {
+				good++
+			}
+		}
+		if isRelied(s) {
+			strength = max(strength, uint32(s.Code.Strength(good)))
+		}
+	}
+	return strength
+}
+
+// WantedStrength is what GoodStrength is when nothing is missing.
+func (b block) WantedStrength() uint32 {
+	strength := b.Redundancy
+	for _, s := range b.Stripes {
+		if s.State == "sealed" {
+			strength = max(strength, uint32(s.Code.Strength(s.Code.Pieces())))
+		}
+	}
+	return strength
+}
+
+// silentHolders returns the nodes that do not answer, and have a copy of the block or a piece that it relies on.
+func (b block) silentHolders() (nodes []uint32) {
+	for _, c := range b.Copies {
+		if b.markOf(c) == markSilent {
+			nodes = append(nodes, c.Node)
+		}
+	}
+	for _, s := range b.Stripes {
+		for _, p := range s.Pieces {
+			if isRelied(s) && b.MarkOfPiece(p) == markSilent {
+				nodes = append(nodes, uint32(p.Copy.Node))
+			}
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
