@@ -148,7 +148,7 @@ func scalar(f protoreflect.FieldDescriptor, n uint64) protoreflect.Value {
 		return protoreflect.ValueOfBool(true)
 	case protoreflect.Uint32Kind:
 		return protoreflect.ValueOfUint32(uint32(n))
-	case protoreflect.Uint64Kind:
+	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
 		return protoreflect.ValueOfUint64(n)
 	case protoreflect.Int64Kind:
 		return protoreflect.ValueOfInt64(-int64(n))
