@@ -6,9 +6,14 @@ import (
 	"github.com/ashlar/ashlar/metaserver/schedule"
 )
 
-// codingShare limits the plans that look at new and spent stripes to one part in codingShare of the time. Each
-// commit may start a round, and each such plan reads the blocks that wait for partners or for a backup again.
-const codingShare = 10
+// The plans that look at new and spent stripes take one part in codingShare of the time, and one in idleCodingShare
+// while they find nothing to do. Each commit may start a round, and each such plan reads the blocks that wait for
+// partners or for a backup again. maxCodingRest keeps one stall of the leader from stopping coding for minutes.
+const (
+	codingShare     = 10
+	idleCodingShare = 100
+	maxCodingRest   = 2 * time.Second
+)
 
 // codingPace decides which plans those are. Only the loop of rounds uses it.
 type codingPace struct {
@@ -21,9 +26,14 @@ type codingPace struct {
 func (c *codingPace) restLeft(now time.Time) time.Duration { return max(c.next.Sub(now), 0) }
 
 // notePlan records a plan that was made between begun and now, and returns how soon a backup is needed.
-func (c *codingPace) notePlan(plan schedule.Plan, begun, now time.Time) schedule.BackupNeed {
+// inFlight says that nodes had orders at that time.
+func (c *codingPace) notePlan(plan schedule.Plan, inFlight bool, begun, now time.Time) schedule.BackupNeed {
 	if plan.Coding {
-		c.next, c.backup = begun.Add(codingShare*now.Sub(begun)), plan.Backup
+		share := time.Duration(codingShare)
+		if plan.IsEmpty() && !inFlight {
+			share = idleCodingShare
+		}
+		c.next, c.backup = now.Add(min((share-1)*now.Sub(begun), maxCodingRest)), plan.Backup
 	}
 	return max(plan.Backup, c.backup)
 }

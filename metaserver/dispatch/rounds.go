@@ -40,9 +40,10 @@ func (l *leading) runRounds(ctx context.Context) {
 // planAndSend makes one plan, carries it out, and returns how long to wait before the next.
 func (l *leading) planAndSend(ctx context.Context, sending *sync.WaitGroup) (wait time.Duration, err error) {
 	var (
-		batches []*nodememory.Batch
-		plan    schedule.Plan
-		pace    int
+		batches  []*nodememory.Batch
+		plan     schedule.Plan
+		pace     int
+		inFlight bool
 	)
 	started := time.Now()
 	rest := l.coding.restLeft(started)
@@ -59,7 +60,7 @@ func (l *leading) planAndSend(ctx context.Context, sending *sync.WaitGroup) (wai
 		if err := l.verifyDoubts(r, obs); err != nil {
 			return err
 		}
-		obs.SkipsCoding = rest > 0
+		obs.SkipsCoding, inFlight = rest > 0, len(obs.InFlight)+len(obs.Surveyed) > 0
 		if plan, err = schedule.NextPlan(r, obs); err != nil {
 			return err
 		}
@@ -69,7 +70,7 @@ func (l *leading) planAndSend(ctx context.Context, sending *sync.WaitGroup) (wai
 	if err != nil {
 		return 0, err
 	}
-	l.backups.noteNeed(l.coding.notePlan(plan, started, time.Now()))
+	l.backups.noteNeed(l.coding.notePlan(plan, inFlight, started, time.Now()))
 	for _, b := range batches {
 		sending.Go(func() { l.sendBatch(ctx, b, pace) })
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -13,6 +14,22 @@ func TestBackoffDoubles(t *testing.T) {
 		if got := backoff(failures, time.Second, 30*time.Second); got != want {
 			t.Errorf("after %d failures: %v, want %v", failures, got, want)
 		}
+	}
+}
+
+func TestSurveyIsRememberedOnlyInFlight(t *testing.T) {
+	m := newTestMemory()
+	at := m.link(1)
+	at.met, at.credit = true, 4
+	survey := copyOrder("a")
+	survey.Kind, survey.Recipe = pb.OrderKind_ORDER_KIND_SURVEY, &pb.Recipe{Pieces: []*pb.RecipePiece{{Hash: survey.Hash}, {Hash: copyOrder("b").Hash}}}
+	b := m.beginBatch(start, schedule.Node{ID: 1}, []*pb.Order{survey}, terms{most: 100})
+	if refs := at.appendRefs(nil, 1, start); len(at.surveyed) != 2 || len(refs) != 0 {
+		t.Errorf("in flight: surveyed %v, copies %v", at.surveyed, refs)
+	}
+	m.EndBatch(start, b, ordersAnswer(4, &pb.OrderAnswer{Id: 1, Outcome: pb.Outcome_OUTCOME_SURVEYED}), nil, 0)
+	if refs := at.appendRefs(nil, 1, start); len(at.surveyed)+len(refs) != 0 {
+		t.Errorf("answered: surveyed %v, copies %v", at.surveyed, refs)
 	}
 }
 
