@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"fmt"
 	"math"
 	"slices"
 
@@ -25,22 +24,32 @@ type coder struct {
 	pools []*pool
 	// whyNoSurvey is why no stripe is begun in this plan, if none is.
 	whyNoSurvey string
-	// overdue are stripes whose blocks have waited long enough for partners. grouped have a block that has found some.
-	overdue, grouped []uint64
-	leftOver         []byte
+	// overdue are stripes whose blocks have waited long enough for partners.
+	overdue  []overdueStripe
+	leftOver []byte
+}
+
+// overdueStripe is ended, unless a pool of its blocks fills in this plan. Then its own turn may be next.
+type overdueStripe struct {
+	id    uint64
+	pools []*pool
 }
 
 // pool has fewer than k blocks of one lane of the class code.
 type pool struct {
 	lane    uint32
 	members []member
+	// filled says that it has had k blocks in this plan.
+	filled bool
 }
 
-// member is a block that looks for a stripe. leaves is the stripe that the new one replaces, or 0.
+// member is a block that looks for a stripe.
 type member struct {
-	hash   protocol.Hash
-	row    *record.Block
-	leaves uint64
+	hash protocol.Hash
+	row  *record.Block
+	// since is the counted time at which it began to wait in the class code. It is not set if the block replaces its stripe.
+	since    int64
+	replaces bool
 }
 
 // planCoding begins, seals, replaces and dissolves stripes.
@@ -63,9 +72,9 @@ func (p *planner) planCoding() error {
 			return err
 		}
 	}
-	for _, id := range c.overdue {
-		if !slices.Contains(c.grouped, id) {
-			addStripe(&p.ends, id)
+	for _, s := range c.overdue {
+		if !slices.ContainsFunc(s.pools, func(p *pool) bool { return p.filled }) {
+			addStripe(&p.ends, s.id)
 		}
 	}
 	for _, hashes := range p.splitHashes(c.leftOver) {
@@ -113,9 +122,10 @@ func (c *coder) planCodes() error {
 }
 
 // groupLane groups the blocks of one lane in the order of their commits. The rest is left over, unless younger
-// blocks will make up a stripe with it.
+// blocks will make up a stripe with it. Those may be deleted first, so it waits for them only once.
 func (c *coder) groupLane(lane uint32) error {
-	ripe := c.ripeUpto(state.ClassCode, lane)
+	code, _ := state.SplitCodeLane(lane)
+	ripe, fits := c.ripeUpto(state.ClassCode, lane), c.layoutFits(code)
 	complete, err := c.scanUpto(state.ClassCode, lane, ripe, c.obs.Limits.Scan, func(w state.DueWork) verdict {
 		if c.obs.isSurveyed(w.Hash) {
 			return acted
@@ -124,26 +134,57 @@ func (c *coder) groupLane(lane uint32) error {
 		if c.noteError(err); !found {
 			return blocked
 		}
+		if !fits {
+			return c.waitForLayout(code, w.Hash, b)
+		}
 		if len(c.sourcesOf(&c.obs, b, 0, 0)) == 0 {
 			c.addWaiting(state.ClassCode, 0, 1, "no node that holds them answers")
 			return blocked
 		}
-		return c.offer(lane, member{hash: w.Hash, row: b})
+		if c.offer(lane, member{hash: w.Hash, row: b, since: w.DueUnixMs}) != acted {
+			return full
+		}
+		return acted
 	})
 	if err != nil || !complete {
 		return err
 	}
-	code, _ := state.SplitCodeLane(lane)
 	younger, err := c.listYounger(state.ClassCode, lane, ripe, code.Data())
 	c.addWaiting(state.ClassCode, 0, min(len(younger), c.obs.Limits.Count), "the time of --code-after to pass, or another try")
-	if rest := c.poolOf(lane).members; len(rest)+len(younger) < code.Data() {
-		for _, m := range rest {
-			if m.leaves == 0 && !m.row.LeftOver && len(c.leftOver) < maxCommands*c.obs.Limits.Batch*protocol.HashSize {
-				c.leftOver = append(c.leftOver, m.hash[:]...)
-			}
+	rest := c.poolOf(lane).members
+	for _, m := range rest {
+		waitedTwice := m.since > 0 && m.since <= c.ripeAt(ripe, state.ClassCode, lane)
+		if !m.replaces && (len(rest)+len(younger) < code.Data() || waitedTwice) {
+			c.leaveOver(m.hash, m.row)
 		}
 	}
 	return err
+}
+
+// waitForLayout leaves a block over whose stripe would find too few nodes or zones. A block that relies on a stripe
+// of another code keeps that. The copies may be needless in an hour, so few are asked for at a time, and none while
+// a node is full.
+func (c *coder) waitForLayout(code protocol.Code, h protocol.Hash, b *record.Block) verdict {
+	c.addWaiting(state.ClassCode, 0, 1, c.whyLayoutDoesNotFit(code))
+	switch {
+	case c.cluster.GetCounters().GetUnderReplicatedBlocks() >= uint64(c.obs.Limits.Marked) || slices.ContainsFunc(c.obs.Nodes, isFullAndReachable):
+		return full
+	case state.IsCoded(b):
+		return blocked
+	}
+	return c.leaveOver(h, b)
+}
+
+// leaveOver gives a waiting block as many copies as its code is worth. It returns blocked if the block asks for them already.
+func (c *coder) leaveOver(h protocol.Hash, b *record.Block) verdict {
+	switch {
+	case b.LeftOver:
+		return blocked
+	case len(c.leftOver) >= maxCommands*c.obs.Limits.Batch*protocol.HashSize:
+		return full
+	}
+	c.leftOver = append(c.leftOver, h[:]...)
+	return acted
 }
 
 func (c *coder) poolOf(lane uint32) *pool {
@@ -154,8 +195,8 @@ func (c *coder) poolOf(lane uint32) *pool {
 	return c.pools[at]
 }
 
-// offer adds a block to the pool of its lane, and orders a survey when that has k blocks. It returns full if the
-// survey cannot be ordered now.
+// offer adds a block to the pool of its lane, and orders a survey when that has k blocks. It then returns what
+// orderSurvey does.
 func (c *coder) offer(lane uint32, m member) verdict {
 	code, _ := state.SplitCodeLane(lane)
 	pool := c.poolOf(lane)
@@ -166,36 +207,12 @@ func (c *coder) offer(lane uint32, m member) verdict {
 		return acted
 	}
 	group := pool.members
-	pool.members = nil
-	for _, m := range group {
-		if m.leaves != 0 {
-			c.grouped = append(c.grouped, m.leaves)
-		}
-	}
-	switch c.orderSurvey(code, group) {
-	case acted:
-		return acted
-	case blocked:
+	pool.members, pool.filled = nil, true
+	v := c.orderSurvey(code, group)
+	if v == blocked {
 		c.addWaiting(state.ClassCode, 0, len(group), c.whyNoPartition(code))
 	}
-	return full
-}
-
-// whyNoPartition says why no nodes are found for a new stripe.
-func (p *planner) whyNoPartition(code protocol.Code) string {
-	if have := p.placing.CountPlaceable(); have < code.Pieces() {
-		return fmt.Sprintf("more nodes: a stripe of the code %s needs %d, and %d are left", code, code.Pieces(), have)
-	}
-	var nodes []uint32
-	for _, n := range p.obs.Nodes {
-		if !p.isAway(uint32(n.ID)) {
-			nodes = append(nodes, uint32(n.ID))
-		}
-	}
-	if why := p.whyNodesTakeNoPiece(nodes); why != "" {
-		return why
-	}
-	return fmt.Sprintf("nodes in other zones: a stripe of the code %s would not survive the loss of one", code)
+	return v
 }
 
 // ripeAt returns the latest due time of the rows that have waited long enough, in a lane whose rows have the

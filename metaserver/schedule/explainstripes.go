@@ -40,11 +40,12 @@ func (p *planner) explainWaitForCode(w state.DueWork, b *record.Block) (string, 
 		return p.explainRow(w.Hash, w.Class, w.Lane, text)
 	case p.mustWait(w):
 		return text + " in " + p.waitText(w), nil
-	case b.LeftOver:
-		return fmt.Sprintf("%s when %d more blocks of about its size wait", text, code.Data()-1), nil
 	}
 	if _, holders := p.choosePartition(code, []member{{hash: w.Hash, row: b}}, p.obs.Chance); holders == nil {
-		return text + "; " + p.whyNoPartition(code), nil
+		return text + "; it waits: " + p.whyNoPartition(code), nil
+	}
+	if b.LeftOver {
+		return fmt.Sprintf("%s when %d more blocks of about its size wait", text, code.Data()-1), nil
 	}
 	return fmt.Sprintf("%s, with %d more blocks of about its size", text, code.Data()-1), nil
 }

@@ -20,6 +20,11 @@ func (b *bed) changeLayout(kind pb.NodeChange_Kind, nodes ...uint32) {
 	for _, n := range nodes {
 		changes = append(changes, &pb.NodeChange{Node: n, Kind: kind})
 	}
+	b.applyChanges(changes)
+}
+
+func (b *bed) applyChanges(changes []*pb.NodeChange) {
+	b.tb.Helper()
 	plan, err := state.PlanLayout(b.table, changes)
 	if err != nil {
 		b.tb.Fatal(err)

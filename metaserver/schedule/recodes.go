@@ -75,12 +75,18 @@ func (c *coder) replaceStripe(w state.DueWork) verdict {
 		c.addWaiting(w.Class, w.Lane, 1, c.whyNoSurvey)
 		return blocked
 	}
+	var pools []*pool
 	for _, m := range members {
-		c.offer(state.CodeLane(s.code, m.row.StoredSize), m)
+		lane := state.CodeLane(s.code, m.row.StoredSize)
+		if c.offer(lane, m) == full {
+			c.overdue = nil // their partners may come later in the lane
+			return full
+		}
+		pools = append(pools, c.poolOf(lane))
 	}
 	patience := state.AddWait(w.DueUnixMs, state.CodeAfterMs(c.cluster))
 	if !underWay && (w.DueUnixMs == 0 || patience <= c.ripeUpto(w.Class, w.Lane)) {
-		c.overdue = append(c.overdue, s.id)
+		c.overdue = append(c.overdue, overdueStripe{s.id, pools})
 	} else {
 		c.addWaiting(w.Class, w.Lane, 1, "their blocks to find partners, and the new stripes to be sealed")
 	}
@@ -102,7 +108,7 @@ func (c *coder) sortBlocks(s *stripe) (members []member, underWay bool) {
 		case len(c.sourcesOf(&c.obs, b, 0, 0)) == 0:
 			underWay = true
 		default:
-			members = append(members, member{h, b, s.id})
+			members = append(members, member{hash: h, row: b, replaces: true})
 		}
 	}
 	return members, underWay

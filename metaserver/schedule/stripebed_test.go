@@ -29,7 +29,9 @@ type stripeBed struct {
 	otherForm map[schedule.Ref]bool
 	// reads counts the files that nodes have fetched for surveys and pieces.
 	reads        int
+	committed    int
 	makesBackups bool
+	full         map[protocol.NodeID]bool
 	// refuse makes orders fail for which it returns a kind.
 	refuse func(*pb.Order) protocol.Kind
 }
@@ -66,14 +68,27 @@ func (b *stripeBed) setCode(bucket string, code protocol.Code) {
 // commitBlocks commits objects of one block, a millisecond apart, with copies on their wanted nodes.
 func (b *stripeBed) commitBlocks(count int) (texts []string) {
 	b.tb.Helper()
-	for i := range count {
-		text := fmt.Sprint("block", i)
+	for range count {
+		text := fmt.Sprint("block", b.committed)
+		b.committed++
 		nodes := b.partitionNodes(text)
 		b.elapsed++
 		b.commitTo("bucket", text, b.storeFiles(text, protocol.NodeID(nodes[0]), protocol.NodeID(nodes[1]), protocol.NodeID(nodes[2])))
 		texts = append(texts, text)
 	}
 	return texts
+}
+
+// setAway makes nodes go down for long, or return.
+func (b *stripeBed) setAway(away bool, nodes ...uint32) {
+	for _, node := range nodes {
+		if b.down[protocol.NodeID(node)] = away; away {
+			b.setNodeState(node, pb.NodeState_NODE_STATE_DOWN, false)
+			b.setNodeState(node, pb.NodeState_NODE_STATE_DOWN, true)
+		} else {
+			b.setNodeState(node, pb.NodeState_NODE_STATE_UP, false)
+		}
+	}
 }
 
 func (b *stripeBed) commitTo(bucket, text string, claims []*pb.Claim) {
@@ -87,6 +102,9 @@ func (b *stripeBed) commitTo(bucket, text string, claims []*pb.Claim) {
 func (b *stripeBed) sight() schedule.Observation {
 	obs := b.observe()
 	obs.MakesBackups = b.makesBackups
+	for i := range obs.Nodes {
+		obs.Nodes[i].Full = b.full[obs.Nodes[i].ID]
+	}
 	return obs
 }
 

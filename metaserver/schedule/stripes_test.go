@@ -1,6 +1,7 @@
 package schedule_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -42,6 +43,85 @@ func TestBlockIsNotLeftOverWhilePartnersRipen(t *testing.T) {
 	b.wantCopies(3, texts...)
 	b.pass(2)
 	b.wantCoded(texts...)
+}
+
+func TestShortLivedPartnersDoNotKeepBlockWaiting(t *testing.T) {
+	b := newStripeBed(t, 8)
+	stays := b.commitBlocks(1)
+	var young []string
+	for range 3 {
+		for _, text := range young {
+			b.deleteObject(text)
+		}
+		b.wantCopies(3, stays...)
+		young = b.commitBlocks(3)
+		b.pass(codeAfterMs * 3 / 4)
+	}
+	b.wantCopies(4, stays...)
+}
+
+func TestBlocksAreLeftOverWhileNodesAreTooFew(t *testing.T) {
+	b := newStripeBed(t, 7)
+	texts := b.commitBlocks(8)
+	b.down[2] = true
+	b.pass(2 * codeAfterMs)
+	if n := b.counters(); n.WaitingBlocks != 8 {
+		t.Fatalf("a node is only silent: %v", n)
+	}
+
+	b.setAway(true, 2)
+	b.full = map[protocol.NodeID]bool{3: true}
+	if b.pass(0); b.counters().WaitingBlocks != 8 {
+		t.Fatalf("a node is full: %v", b.counters())
+	}
+	b.full = nil
+	b.pass(0)
+	b.wantCopies(4, texts...)
+	b.wantExplanation(texts[0], "needs 7, and 6 are left")
+
+	b.setAway(false, 2)
+	b.pass(0)
+	b.wantCoded(texts...)
+}
+
+func TestFewBlocksAreLeftOverAtATime(t *testing.T) {
+	b := newStripeBed(t, 7)
+	b.commitBlocks(8)
+	b.setAway(true, 2)
+	b.pass(0)
+	b.changeSettings(func(s *record.Settings) { s.PausedClasses = 1 << state.ClassRedundancy })
+	b.elapsed += 2 * codeAfterMs
+	for range 3 {
+		obs := b.sight()
+		obs.Limits.Batch, obs.Limits.Marked = 1, 1
+		for _, c := range b.plan(obs).Commands {
+			b.mustApply(c)
+		}
+	}
+	if n := b.counters().WaitingBlocks; n == 0 || n == 8 {
+		t.Errorf("%d of 8 blocks are not left over", n)
+	}
+}
+
+func TestOldStripeStaysWhileNodesAreTooFewForNewCode(t *testing.T) {
+	const fourFour protocol.Code = 4<<8 | 4
+	b, texts := codedBed(t, 8, 4)
+	b.setCode("wide", fourFour)
+	b.setAway(true, 2)
+	for _, text := range texts {
+		b.commitTo("wide", text, nil)
+		b.deleteObject(text)
+	}
+	for range 2 {
+		b.pass(2 * codeAfterMs)
+	}
+	b.wantCoded(texts...)
+	b.setAway(false, 2)
+	b.pass(0)
+	b.wantCoded(texts...)
+	if _, s := b.stripeOf(texts[0]); protocol.Code(s.Code) != fourFour {
+		t.Errorf("the stripe is %v", s)
+	}
 }
 
 func TestCodingLeavesDataWhereItIs(t *testing.T) {
@@ -214,20 +294,68 @@ func TestPieceOfAwayNodeIsComputedAndReturns(t *testing.T) {
 		t.Errorf("at risk at most: %+v", bound)
 	}
 
-	b.setNodeState(uint32(node), pb.NodeState_NODE_STATE_DOWN, false)
-	b.setNodeState(uint32(node), pb.NodeState_NODE_STATE_DOWN, true)
+	b.setAway(true, uint32(node))
 	b.pass(0)
 	b.wantCoded(texts...)
 	if b.reads != 4 {
 		t.Errorf("%d reads for one piece", b.reads)
 	}
 
-	b.down[node] = false
-	b.setNodeState(uint32(node), pb.NodeState_NODE_STATE_UP, false)
+	b.setAway(false, uint32(node))
 	b.pass(0)
 	b.wantCoded(texts...)
 	if b.nodeOfPiece(texts[0]) != node || b.reads != 4 {
 		t.Errorf("the piece is on node %s, not %s, after %d reads", b.nodeOfPiece(texts[0]), node, b.reads)
+	}
+}
+
+func TestPiecesAreSpreadAgainWhenZoneReturns(t *testing.T) {
+	b := newStripeBed(t, 12)
+	var zones []*pb.NodeChange
+	for node := range uint32(12) {
+		zones = append(zones, &pb.NodeChange{Node: node + 1, Kind: pb.NodeChange_ZONE, Zone: fmt.Sprint("room-", node/4)})
+	}
+	b.applyChanges(zones)
+	texts := b.commitBlocks(12)
+	b.pass(2 * codeAfterMs)
+	mostInZone := func() (most int) {
+		for _, text := range texts {
+			var pieces [3]int
+			_, s := b.stripeOf(text)
+			for _, piece := range s.Pieces {
+				pieces[(piece.Node-1)/4]++
+			}
+			most = max(most, slices.Max(pieces[:]))
+		}
+		return most
+	}
+	if b.wantCoded(texts...); mostInZone() != 3 {
+		t.Fatalf("%d pieces in one zone", mostInZone())
+	}
+
+	b.setAway(true, 1, 2, 3, 4)
+	if b.pass(0); mostInZone() != 4 {
+		t.Fatalf("%d pieces in one zone while another is away", mostInZone())
+	}
+	b.reads = 0
+	b.setAway(false, 1, 2, 3, 4)
+	b.pass(0)
+	if b.wantCoded(texts...); mostInZone() != 3 || b.reads != 0 {
+		t.Errorf("%d pieces in one zone, after %d reads", mostInZone(), b.reads)
+	}
+}
+
+func TestPieceOnMissingDiskIsComputed(t *testing.T) {
+	b, texts := codedBed(t, 7, 4)
+	_, s := b.stripeOf(texts[0])
+	piece := s.Pieces[slices.IndexFunc(s.Pieces, func(p *record.Piece) bool { return p.Node == 1 })]
+	b.registerNode(1, 2, 5)
+	delete(b.files[0], protocol.Hash(piece.Hash))
+	b.registerNode(1, 3, 0)
+	w := b.compareWithDiskMissing(func(*schedule.Node) {})
+	b.send(1, w.Orders)
+	if b.wantCoded(texts...); b.reads != 4 {
+		t.Errorf("%d reads for the orders %v", b.reads, w.Orders)
 	}
 }
 
@@ -313,6 +441,43 @@ func TestSurvivorsJoinNewStripeOrGetCopies(t *testing.T) {
 	}
 	if n := b.counters(); coded != 4 || copied != 1 || n.SealedStripes != 1 || n.EndingStripes+n.SpentBlocks != 0 {
 		t.Errorf("%d blocks are coded, %d have copies: %v", coded, copied, n)
+	}
+}
+
+func TestFullNodeShortensWaitOfSpentStripes(t *testing.T) {
+	b, texts := codedBed(t, 10, 8)
+	b.changeSettings(func(s *record.Settings) { s.GraceMs = 100 * codeAfterMs })
+	for _, i := range []int{0, 1, 4, 5} {
+		b.deleteObject(texts[i])
+	}
+	if b.pass(1); b.counters().SpentBlocks != 4 {
+		t.Fatalf("within the grace period: %v", b.counters())
+	}
+	_, first := b.stripeOf(texts[2])
+	_, second := b.stripeOf(texts[6])
+	both := slices.IndexFunc(first.Pieces, func(p *record.Piece) bool {
+		return slices.ContainsFunc(second.Pieces, func(q *record.Piece) bool { return p.Node == q.Node })
+	})
+	b.full = map[protocol.NodeID]bool{protocol.NodeID(first.Pieces[both].Node): true}
+	b.pass(1)
+	b.wantCoded(texts[2], texts[3], texts[6], texts[7])
+	if n := b.counters(); n.SpentBlocks != 0 || n.SealedStripes != 1 {
+		t.Errorf("with a full node: %v", n)
+	}
+}
+
+func TestSurvivorsKeepTheirStripeWhileNodesAreBusy(t *testing.T) {
+	b, texts := codedBed(t, 8, 12)
+	for _, i := range []int{0, 4, 8} {
+		b.deleteObject(texts[i])
+	}
+	b.elapsed += 3 * codeAfterMs
+	obs := b.sight()
+	for i := range obs.Nodes {
+		obs.Nodes[i].FreeSlots = 0
+	}
+	if p := b.plan(obs); !p.IsEmpty() {
+		t.Errorf("planned:\n%s", p)
 	}
 }
 

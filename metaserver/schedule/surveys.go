@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -81,4 +82,37 @@ func (p *planner) choosePartition(code protocol.Code, group []member, seed uint6
 		}
 	}
 	return partition, holders
+}
+
+// layoutFits reports whether the nodes that are not away can hold stripes of a code. It does not ask whether they answer.
+func (p *planner) layoutFits(code protocol.Code) bool {
+	seed := p.obs.Chance
+	for range partitionTries {
+		seed = scramble(seed)
+		if p.canHoldStripe(code, p.placing.WantedForStripe(code, uint32(seed%protocol.Partitions))) {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *planner) whyLayoutDoesNotFit(code protocol.Code) string {
+	if have := p.placing.CountPlaceable(); have < code.Pieces() {
+		return fmt.Sprintf("more nodes: a stripe of the code %s needs %d, and %d are left", code, code.Pieces(), have)
+	}
+	return fmt.Sprintf("nodes in other zones: a stripe of the code %s would not survive the loss of one", code)
+}
+
+// whyNoPartition says why no nodes are found for a new stripe.
+func (p *planner) whyNoPartition(code protocol.Code) string {
+	var nodes []uint32
+	for _, n := range p.obs.Nodes {
+		if !p.isAway(uint32(n.ID)) {
+			nodes = append(nodes, uint32(n.ID))
+		}
+	}
+	if why := p.whyNodesTakeNoPiece(nodes); why != "" && p.layoutFits(code) {
+		return why
+	}
+	return p.whyLayoutDoesNotFit(code)
 }
