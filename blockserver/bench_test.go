@@ -10,6 +10,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -151,5 +152,34 @@ func BenchmarkPut(b *testing.B) {
 			})
 		}
 		all.Wait()
+	}
+}
+
+// BenchmarkStandIn reads a random block of 1 MiB in a stripe of the code 6+3: from its own node, and from a stand-in
+// while one or three pieces are away. The processor time is that of all nodes.
+func BenchmarkStandIn(b *testing.B) {
+	const size = 1 << 20
+	var data [][]byte
+	for i := range 6 {
+		data = append(data, randomBytes(uint64(i), size))
+	}
+	bed := newStripeBedOf(b, data, 3, func() store.Dir { return store.Dir{Path: b.TempDir()} })
+	path := pathOf(data[0])
+	for _, away := range []int{0, 1, 3} {
+		b.Run(strconv.Itoa(away)+"-away", func(b *testing.B) {
+			for position := range away {
+				bed.recipe.Pieces[position].Sources = nil
+			}
+			bed.publish()
+			client := &fasthttp.HostClient{Addr: bed.nodes[away].Addr()}
+			defer client.CloseIdleConnections()
+			b.SetBytes(size)
+			b.ReportAllocs()
+			var used spent
+			used.addRun(b, func() time.Duration {
+				return fetchAll(b, client, b.N, "zstd", size, bed.meta.cluster.String(), func(int) string { return "http://" + client.Addr + path })
+			})
+			b.ReportMetric(used.cpu.Seconds()*1000/float64(b.N), "cpu-ms/op")
+		})
 	}
 }

@@ -23,26 +23,37 @@ const (
 	otherForm                = pb.Outcome_OUTCOME_OTHER_FORM
 )
 
-// stripeBed is a stripe of the code 3+2 on five nodes, made by real orders.
+// stripeBed is a stripe with a node for each piece, made by real orders.
 type stripeBed struct {
-	t    *testing.T
-	meta *registrar
+	t       testing.TB
+	meta    *registrar
+	newDisk func() store.Dir
+	code    uint32
 	// nodes, and the pieces of recipe, are in the order of positions. plain and frames are those of the data.
 	nodes         []*node
 	recipe        *pb.Recipe
 	plain, frames [][]byte
 }
 
+// newStripeBed returns a stripe of the code 3+2.
 func newStripeBed(t *testing.T) *stripeBed {
 	t.Helper()
-	b := &stripeBed{t: t, meta: newRegistrar(t)}
-	for range stripeData + stripeParity {
+	var data [][]byte
+	for i := range stripeData {
+		data = append(data, storetest.Text(uint64(i), 50_000+1000*i))
+	}
+	return newStripeBedOf(t, data, stripeParity, func() store.Dir { return store.Dir{Path: "disk", FS: crashfs.New(crashfs.Config{})} })
+}
+
+func newStripeBedOf(t testing.TB, data [][]byte, parity int, newDisk func() store.Dir) *stripeBed {
+	t.Helper()
+	b := &stripeBed{t: t, meta: newRegistrar(t), newDisk: newDisk, code: uint32(len(data)<<8 | parity), plain: data}
+	for range len(data) + parity {
 		b.nodes = append(b.nodes, b.addNode())
 	}
-	for i, n := range b.nodes[:stripeData] {
-		plain := storetest.Text(uint64(i), 50_000+1000*i)
-		b.plain, b.frames = append(b.plain, plain), append(b.frames, compress(t, plain))
-		n.putFrames(plain, b.frames[i])
+	for i, plain := range data {
+		b.frames = append(b.frames, compress(t, plain))
+		b.nodes[i].putFrames(plain, b.frames[i])
 	}
 	b.recipe = b.nodes[0].wantOutcome(b.surveyOrder(), pb.Outcome_OUTCOME_SURVEYED, 0).GetSurveyed()
 	if len(b.recipe.GetPieces()) != len(b.nodes) {
@@ -58,7 +69,7 @@ func newStripeBed(t *testing.T) *stripeBed {
 func (b *stripeBed) addNode() *node {
 	b.t.Helper()
 	cfg := configFor(b.t, b.meta.addr)
-	cfg.Data = []store.Dir{{Path: "disk", FS: crashfs.New(crashfs.Config{})}}
+	cfg.Data = []store.Dir{b.newDisk()}
 	n := startNode(b.t, cfg)
 	n.waitReady()
 	return n
@@ -70,7 +81,7 @@ func (b *stripeBed) hash(position int) protocol.Hash {
 
 func (b *stripeBed) surveyOrder() *pb.Order {
 	o := newOrder(pb.OrderKind_ORDER_KIND_SURVEY, protocol.HashOf(b.plain[0]), 30)
-	o.Recipe = &pb.Recipe{Stripe: 99, Code: stripeData<<8 | stripeParity}
+	o.Recipe = &pb.Recipe{Stripe: 99, Code: b.code}
 	for i, plain := range b.plain {
 		h := protocol.HashOf(plain)
 		o.Recipe.Pieces = append(o.Recipe.Pieces, &pb.RecipePiece{Hash: h[:], Sources: []string{b.nodes[i].Addr()}})
@@ -111,7 +122,7 @@ func (n *node) wantFrames(plain, frames []byte) {
 }
 
 // listenAndHangUp returns the address of a server that closes each connection at once.
-func listenAndHangUp(t *testing.T) string {
+func listenAndHangUp(t testing.TB) string {
 	ln := listen(t)
 	var serving sync.WaitGroup
 	serving.Go(func() {
