@@ -1,6 +1,7 @@
 package blockserver
 
 import (
+	"net"
 	"net/http"
 	"strconv"
 	"sync"
@@ -171,7 +172,7 @@ func BenchmarkStandIn(b *testing.B) {
 				bed.recipe.Pieces[position].Sources = nil
 			}
 			bed.publish()
-			client := &fasthttp.HostClient{Addr: bed.nodes[away].Addr()}
+			client := &fasthttp.HostClient{Addr: bed.nodes[away].Addr(), Dial: func(addr string) (net.Conn, error) { return net.Dial("tcp", addr) }}
 			defer client.CloseIdleConnections()
 			b.SetBytes(size)
 			b.ReportAllocs()

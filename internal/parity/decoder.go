@@ -1,8 +1,6 @@
 package parity
 
 import (
-	"bytes"
-
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -33,17 +31,14 @@ func (d *Decoder) Add(position int, piece []byte) error {
 	if err := d.sums.checkOpen(position, s.Code.Pieces()); err != nil {
 		return err
 	}
-	if position < s.Code.Data() {
-		if b := s.Data[position]; len(piece) != b.Size || protocol.FormOf(piece) != b.Form {
-			return protocol.Errorf(protocol.HashMismatch, "the frames of block %s do not have the form that stripe %x needs", b.Hash, s.ID)
-		}
-		return d.sums.add(position, piece)
+	content, err := s.unwrap(position, piece)
+	if err != nil {
+		return err
 	}
-	parity, ok := bytes.CutPrefix(piece, s.appendHeader(nil, position))
-	if !ok || len(piece) != s.ParitySize() {
-		return protocol.Errorf(protocol.HashMismatch, "the block is not the parity at position %d of stripe %x", position, s.ID)
+	if position < s.Code.Data() && protocol.FormOf(piece) != s.Data[position].Form {
+		return s.wrongForm(position)
 	}
-	return d.sums.add(position, parity)
+	return d.sums.add(position, content)
 }
 
 // Lacks returns how many more pieces are needed.
@@ -63,12 +58,5 @@ func (d *Decoder) Piece(position int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if position >= s.Code.Data() {
-		return s.parityBlock(position, content), nil
-	}
-	b := s.Data[position]
-	if protocol.FormOf(content[:b.Size]) != b.Form {
-		return nil, protocol.Errorf(protocol.Corrupt, "the parity of stripe %x does not give the frames of block %s", s.ID, b.Hash)
-	}
-	return content[:b.Size], nil
+	return s.wrap(position, content)
 }

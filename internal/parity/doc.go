@@ -6,10 +6,11 @@
 // header that describes the whole stripe, and Reed-Solomon parity over the frames.
 //
 // An [Encoder] and a [Decoder] take pieces one at a time, in any order, and keep none. So they need memory for
-// m pieces, not for k, and a caller can replace a piece that it cannot get by any other.
+// m pieces, not for k, and a caller can replace a piece that it cannot get by any other. A [Shortcut] is faster if
+// all pieces are good.
 //
 // Invariants, by name:
-//   - The form decides: a Decoder takes and returns only frames that have the form in the header. Checking
-//     the hashes of blocks is the caller's job.
+//   - The form decides: a Decoder takes and returns only frames that have the form in the header, and a Shortcut
+//     returns no others. Checking the hashes of blocks is the caller's job.
 //   - One spelling: the same stripe always has the same parity, on every machine and in every release.
 package parity

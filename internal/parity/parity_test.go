@@ -140,6 +140,51 @@ func TestAnyKPiecesGiveTheOthers(t *testing.T) {
 	}
 }
 
+// takeShortcut returns the piece at a position, or the first error.
+func takeShortcut(s Stripe, pieces [][]byte, position int, from []int) ([]byte, error) {
+	c, err := NewShortcut(s, position, from)
+	if err != nil {
+		return nil, err
+	}
+	for _, i := range slices.Backward(from) {
+		if err := c.Add(i, pieces[i]); err != nil {
+			return nil, err
+		}
+	}
+	return c.Piece()
+}
+
+func TestShortcutGivesEveryPiece(t *testing.T) {
+	for _, c := range []struct{ k, m, size int }{{2, 1, 1}, {2, 4, 100}, {6, 3, 70_017}, {16, 4, 4001}} {
+		s, pieces := encodeRandom(t, c.k, c.m, c.size)
+		order := rand.New(rand.NewPCG(1, 2))
+		for range 100 {
+			chosen := order.Perm(len(pieces))
+			position, from := chosen[0], chosen[1:c.k+1]
+			if got, err := takeShortcut(s, pieces, position, from); err != nil || !bytes.Equal(got, pieces[position]) {
+				t.Fatalf("%s: piece %d from %v is wrong: %v", s.Code, position, from, err)
+			}
+		}
+	}
+}
+
+func TestShortcutRefuses(t *testing.T) {
+	s, pieces := encodeRandom(t, 2, 2, 100)
+	for _, from := range [][]int{{1}, {1, 1}, {0, 1}, {1, 4}, {-1, 1}, {1, 2, 3}} {
+		_, err := NewShortcut(s, 0, from)
+		wantKind(t, fmt.Sprint("from ", from), err, protocol.InvalidArgument)
+	}
+	c := must(NewShortcut(s, 0, []int{1, 2}))
+	wantKind(t, "a piece that was not chosen", c.Add(3, pieces[3]), protocol.InvalidArgument)
+	wantKind(t, "other parity", c.Add(2, pieces[3]), protocol.HashMismatch)
+	wantKind(t, "short frames", c.Add(1, pieces[1][1:]), protocol.HashMismatch)
+	_, err := c.Piece()
+	wantKind(t, "no pieces", err, protocol.DataLost)
+	pieces[1][0] ^= 1
+	_, err = takeShortcut(s, pieces, 0, []int{1, 2})
+	wantKind(t, "a rotten piece", err, protocol.Corrupt)
+}
+
 func flipLast(piece []byte) []byte {
 	piece = slices.Clone(piece)
 	piece[len(piece)-1] ^= 1

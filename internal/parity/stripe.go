@@ -1,6 +1,7 @@
 package parity
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 
@@ -100,6 +101,37 @@ func (s Stripe) appendHeader(dst []byte, position int) []byte {
 // parityBlock returns the plain bytes of the block with this parity.
 func (s Stripe) parityBlock(position int, parity []byte) []byte {
 	return append(s.appendHeader(make([]byte, 0, s.ParitySize()), position), parity...)
+}
+
+// unwrap returns the bytes of a piece that the code covers. It returns HashMismatch for a wrong size or header.
+func (s Stripe) unwrap(position int, piece []byte) ([]byte, error) {
+	if position < s.Code.Data() {
+		if len(piece) != s.Data[position].Size {
+			return nil, s.wrongForm(position)
+		}
+		return piece, nil
+	}
+	parity, ok := bytes.CutPrefix(piece, s.appendHeader(nil, position))
+	if !ok || len(piece) != s.ParitySize() {
+		return nil, protocol.Errorf(protocol.HashMismatch, "the block is not the parity at position %d of stripe %x", position, s.ID)
+	}
+	return parity, nil
+}
+
+func (s Stripe) wrongForm(position int) error {
+	return protocol.Errorf(protocol.HashMismatch, "the frames of block %s do not have the form that stripe %x needs", s.Data[position].Hash, s.ID)
+}
+
+// wrap returns the piece with these computed bytes, which may have padding. It returns Corrupt for a wrong form.
+func (s Stripe) wrap(position int, content []byte) ([]byte, error) {
+	if position >= s.Code.Data() {
+		return s.parityBlock(position, content), nil
+	}
+	b := s.Data[position]
+	if protocol.FormOf(content[:b.Size]) != b.Form {
+		return nil, protocol.Errorf(protocol.Corrupt, "the parity of stripe %x does not give the frames of block %s", s.ID, b.Hash)
+	}
+	return content[:b.Size], nil
 }
 
 // ParseHeader reads the first plain bytes of a block. It returns InvalidArgument if the block is no parity, and

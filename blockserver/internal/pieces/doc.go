@@ -5,6 +5,9 @@
 // nodes that have done so lately. Only if that is not enough does it wait for them. So a node that hangs delays one
 // read, not all, and a node that is only slow fails none.
 //
+// A block is first computed from k pieces that are not verified, because the result's form or hash proves them. Only
+// if that fails are they fetched again, and verified one by one.
+//
 // Invariants, by name:
 //   - Only own files: each request has protocol.HeaderOwnFile, so no request between servers starts a decode.
 //   - Copies first: a block is computed only if no copy can be fetched, because that takes k reads.

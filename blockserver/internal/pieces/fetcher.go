@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
@@ -19,6 +20,9 @@ const (
 	avoidFor = 15 * time.Second
 	// memoryWait bounds the wait for memory that the Fetcher's other work uses.
 	memoryWait = 2 * time.Second
+	// The second round asks a busy node again so often. The pause doubles each time.
+	maxBusyRetries = 6
+	firstBusyPause = 20 * time.Millisecond
 	// One stripe has at most inFlightBytes on their way, but at least minInFlight pieces.
 	inFlightBytes = 16 << 20
 	minInFlight   = 2
@@ -94,6 +98,8 @@ type wanted struct {
 	sources []string
 	// plain asks for the plain bytes instead of the frames.
 	plain bool
+	// position is that in the stripe, if the block is fetched to compute another.
+	position int
 	// reportsFirst: the first source should have the piece, so the leader hears if it sends something else.
 	reportsFirst bool
 	// take uses the bytes and must not keep them. Its error is HashMismatch or Corrupt if they are wrong.
@@ -118,35 +124,38 @@ func provesAbsence(err error) bool {
 
 // gather fetches until need of the blocks are taken, or none is left to try. It prefers the first ones.
 func (f *Fetcher) gather(ctx context.Context, all []*wanted, need, inFlight int) {
-	for _, r := range []round{hasty, patient} {
-		line, tickets := make(chan *wanted, len(all)), make(chan struct{}, need)
-		lacking := need
-		for _, w := range all {
-			if w.taken {
-				lacking--
-			} else if w.isOpen() {
-				line <- w
-			}
+	f.gatherOnce(ctx, all, need, inFlight, hasty)
+	f.gatherOnce(ctx, all, need, inFlight, patient)
+}
+
+func (f *Fetcher) gatherOnce(ctx context.Context, all []*wanted, need, inFlight int, r round) {
+	line, tickets := make(chan *wanted, len(all)), make(chan struct{}, need)
+	lacking := need
+	for _, w := range all {
+		if w.taken {
+			lacking--
+		} else if w.isOpen() {
+			line <- w
 		}
-		for range lacking {
-			tickets <- struct{}{}
-		}
-		close(line)
-		close(tickets)
-		var group sync.WaitGroup
-		for range min(inFlight, lacking) {
-			group.Go(func() {
-				for range tickets {
-					for w := range line {
-						if f.fetch(ctx, w, r); w.taken {
-							break
-						}
+	}
+	for range lacking {
+		tickets <- struct{}{}
+	}
+	close(line)
+	close(tickets)
+	var group sync.WaitGroup
+	for range min(inFlight, lacking) {
+		group.Go(func() {
+			for range tickets {
+				for w := range line {
+					if f.fetch(ctx, w, r); w.taken {
+						break
 					}
 				}
-			})
-		}
-		group.Wait()
+			}
+		})
 	}
+	group.Wait()
 }
 
 // fetch tries the sources in turn. If all fail, w.err is NotFound or Unavailable.
@@ -181,7 +190,7 @@ func (f *Fetcher) read(ctx context.Context, source string, w *wanted, r round, t
 		}
 		return take(content, 0)
 	}
-	if r == hasty && f.isAvoided(source) {
+	if r == hasty && !f.beginAsking(source) {
 		return protocol.Errorf(protocol.Unavailable, "the node has not answered lately")
 	}
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
@@ -219,7 +228,7 @@ func (f *Fetcher) readOwn(ctx context.Context, w *wanted) ([]byte, error) {
 
 func (f *Fetcher) send(ctx context.Context, source, path string, req *fasthttp.Request, resp *fasthttp.Response, r round) error {
 	if r == patient {
-		return f.cfg.Client.Do(ctx, source, path, req, resp)
+		return f.sendWhileBusy(ctx, source, path, req, resp)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -228,16 +237,35 @@ func (f *Fetcher) send(ctx context.Context, source, path string, req *fasthttp.R
 	return f.cfg.Client.Do(rpc.OnProgress(ctx, func() { silence.Reset(f.cfg.Patience) }), source, path, req, resp)
 }
 
-func (f *Fetcher) isAvoided(source string) bool {
+// sendWhileBusy waits for a node that has no memory now. While m nodes are away, no other can replace it.
+func (f *Fetcher) sendWhileBusy(ctx context.Context, source, path string, req *fasthttp.Request, resp *fasthttp.Response) error {
+	for tries := 0; ; tries++ {
+		err := f.cfg.Client.Do(ctx, source, path, req, resp)
+		if protocol.KindOf(err) != protocol.Busy || tries == maxBusyRetries || !sleep.For(ctx, firstBusyPause<<tries) {
+			return err
+		}
+	}
+}
+
+// mayAsk reports whether the first round would ask a source.
+func (f *Fetcher) mayAsk(source string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if until, ok := f.avoided[source]; ok && time.Now().After(until) {
-		// Only this request finds out whether the node is back.
-		f.avoided[source] = time.Now().Add(avoidFor)
+	return time.Now().After(f.avoided[source])
+}
+
+// beginAsking is mayAsk for a request that is sent now. Only one request finds out whether a silent node is back.
+func (f *Fetcher) beginAsking(source string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	until, wasSilent := f.avoided[source]
+	if !time.Now().After(until) {
 		return false
 	}
-	_, ok := f.avoided[source]
-	return ok
+	if wasSilent {
+		f.avoided[source] = time.Now().Add(avoidFor)
+	}
+	return true
 }
 
 func (f *Fetcher) noteAnswer(source string, err error) {

@@ -5,9 +5,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 
-	"github.com/ashlar/ashlar/internal/parity"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -65,6 +63,9 @@ func (f *Fetcher) Get(ctx context.Context, q Request) (*Piece, error) {
 }
 
 func (f *Fetcher) getCopy(ctx context.Context, q Request, r round) (*Piece, error) {
+	if len(q.Sources) == 0 {
+		return nil, protocol.Errorf(protocol.NotFound, "block %s has no copy", q.Hash)
+	}
 	release, err := f.reserve(ctx, 2, q.estimateSize())
 	if err != nil {
 		return nil, err
@@ -112,90 +113,4 @@ func (f *Fetcher) check(ctx context.Context, q Request, content []byte, zstd boo
 		}
 	}
 	return piece, err
-}
-
-// compute computes the block from k other pieces.
-func (f *Fetcher) compute(ctx context.Context, q Request, recipe *pb.Recipe) (*Piece, error) {
-	stripe, err := parity.FromRecipe(recipe)
-	if err != nil {
-		return nil, err
-	}
-	position := findPosition(recipe, q.Hash)
-	if position < 0 {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "block %s is not in the recipe of stripe %x", q.Hash, stripe.ID)
-	}
-	const whileSolving = 3
-	inFlight := countInFlight(stripe.Code, stripe.ParitySize())
-	release, err := f.reserve(ctx, stripe.Code.Parity()+max(inFlight, whileSolving), stripe.ParitySize())
-	if err != nil {
-		return nil, err
-	}
-	content, err := f.decode(ctx, stripe, recipe, position, inFlight)
-	if err != nil {
-		release()
-		return nil, err
-	}
-	piece, err := f.check(ctx, q, content, position < stripe.Code.Data())
-	if err != nil {
-		release()
-		if provesAbsence(err) {
-			err = protocol.Errorf(protocol.Corrupt, "the pieces of stripe %x do not give block %s: %v", stripe.ID, q.Hash, err)
-		}
-		return nil, err
-	}
-	piece.Computed, piece.Release = true, release
-	return piece, nil
-}
-
-func (f *Fetcher) decode(ctx context.Context, stripe parity.Stripe, recipe *pb.Recipe, position, inFlight int) ([]byte, error) {
-	decoder, err := parity.NewDecoder(stripe)
-	if err != nil {
-		return nil, err
-	}
-	var adding sync.Mutex
-	var others []*wanted
-	for i, p := range recipe.GetPieces() {
-		if i == position {
-			continue
-		}
-		w := &wanted{hash: protocol.Hash(p.GetHash()), sources: p.GetSources(), plain: i >= stripe.Code.Data(), reportsFirst: true}
-		w.take = func(content []byte) error {
-			if w.plain {
-				if err := w.hash.Verify(content); err != nil {
-					return err
-				}
-			}
-			adding.Lock()
-			defer adding.Unlock()
-			return decoder.Add(i, content)
-		}
-		at := len(others)
-		if len(w.sources) > 0 && w.sources[0] == f.cfg.Self {
-			at = 0 // it costs no traffic
-		}
-		others = slices.Insert(others, at, w)
-	}
-	f.gather(ctx, others, stripe.Code.Data(), inFlight)
-	if decoder.Lacks() > 0 {
-		return nil, explainLack(stripe, others, decoder.Lacks())
-	}
-	return decoder.Piece(position)
-}
-
-// explainLack returns Unavailable if silent nodes may have the lacking pieces, and otherwise NotFound.
-func explainLack(stripe parity.Stripe, others []*wanted, lacks int) error {
-	var silent, absent []error
-	for _, w := range others {
-		if w.isOpen() {
-			silent = append(silent, w.err)
-		} else if !w.taken {
-			absent = append(absent, w.err)
-		}
-	}
-	kind, causes := protocol.NotFound, absent
-	if len(silent) >= lacks {
-		kind, causes = protocol.Unavailable, silent
-	}
-	k := stripe.Code.Data()
-	return protocol.Errorf(kind, "stripe %x needs %d pieces, and only %d could be read; one cause: %v", stripe.ID, k, k-lacks, causes[0])
 }

@@ -1,0 +1,149 @@
+package pieces
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/ashlar/ashlar/internal/parity"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// computation computes one block from k other pieces of a stripe.
+type computation struct {
+	*Fetcher
+	request            Request
+	recipe             *pb.Recipe
+	stripe             parity.Stripe
+	position, inFlight int
+}
+
+// compute tries the shortcut, and if that fails, verifies each piece.
+func (f *Fetcher) compute(ctx context.Context, q Request, recipe *pb.Recipe) (*Piece, error) {
+	stripe, err := parity.FromRecipe(recipe)
+	if err != nil {
+		return nil, err
+	}
+	c := computation{f, q, recipe, stripe, findPosition(recipe, q.Hash), countInFlight(stripe.Code, stripe.ParitySize())}
+	if c.position < 0 {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "block %s is not in the recipe of stripe %x", q.Hash, stripe.ID)
+	}
+	const whileSolving = 3
+	release, err := f.reserve(ctx, stripe.Code.Parity()+max(c.inFlight, whileSolving), stripe.ParitySize())
+	if err != nil {
+		return nil, err
+	}
+	piece, err := c.takeShortcut(ctx)
+	if err != nil {
+		piece, err = c.decode(ctx)
+	}
+	if err != nil {
+		release()
+		return nil, err
+	}
+	piece.Computed, piece.Release = true, release
+	return piece, nil
+}
+
+// listOthers returns the other pieces, the cheapest first: this node's, then the data.
+func (c computation) listOthers() (others []*wanted) {
+	for i, p := range c.recipe.GetPieces() {
+		if i == c.position {
+			continue
+		}
+		w := &wanted{hash: protocol.Hash(p.GetHash()), sources: p.GetSources(), plain: i >= c.stripe.Code.Data(), position: i}
+		at := len(others)
+		if len(w.sources) > 0 && w.sources[0] == c.cfg.Self {
+			at = 0
+		}
+		others = slices.Insert(others, at, w)
+	}
+	return others
+}
+
+// takeShortcut relies on the first k pieces whose nodes have not been silent. Its errors prove nothing.
+func (c computation) takeShortcut(ctx context.Context) (*Piece, error) {
+	chosen := slices.DeleteFunc(c.listOthers(), func(w *wanted) bool { return !slices.ContainsFunc(w.sources, c.mayAsk) })
+	chosen = chosen[:min(len(chosen), c.stripe.Code.Data())]
+	var from []int
+	for _, w := range chosen {
+		from = append(from, w.position)
+	}
+	shortcut, err := parity.NewShortcut(c.stripe, c.position, from)
+	if err != nil {
+		return nil, err
+	}
+	var adding sync.Mutex
+	for _, w := range chosen {
+		w.take = func(content []byte) error {
+			adding.Lock()
+			defer adding.Unlock()
+			return shortcut.Add(w.position, content)
+		}
+	}
+	c.gatherOnce(ctx, chosen, len(chosen), c.inFlight, hasty)
+	content, err := shortcut.Piece()
+	if err != nil {
+		return nil, err
+	}
+	return c.checkResult(ctx, content)
+}
+
+// decode uses any k good pieces, and reports the bad ones that it meets.
+func (c computation) decode(ctx context.Context) (*Piece, error) {
+	decoder, err := parity.NewDecoder(c.stripe)
+	if err != nil {
+		return nil, err
+	}
+	var adding sync.Mutex
+	others := c.listOthers()
+	for _, w := range others {
+		w.reportsFirst = true
+		w.take = func(content []byte) error {
+			if w.plain {
+				if err := w.hash.Verify(content); err != nil {
+					return err
+				}
+			}
+			adding.Lock()
+			defer adding.Unlock()
+			return decoder.Add(w.position, content)
+		}
+	}
+	c.gather(ctx, others, c.stripe.Code.Data(), c.inFlight)
+	if decoder.Lacks() > 0 {
+		return nil, explainLack(c.stripe, others, decoder.Lacks())
+	}
+	content, err := decoder.Piece(c.position)
+	if err != nil {
+		return nil, err
+	}
+	return c.checkResult(ctx, content)
+}
+
+func (c computation) checkResult(ctx context.Context, content []byte) (*Piece, error) {
+	piece, err := c.check(ctx, c.request, content, c.position < c.stripe.Code.Data())
+	if provesAbsence(err) {
+		err = protocol.Errorf(protocol.Corrupt, "the pieces of stripe %x do not give block %s: %v", c.stripe.ID, c.request.Hash, err)
+	}
+	return piece, err
+}
+
+// explainLack returns Unavailable if silent nodes may have the lacking pieces, and otherwise NotFound.
+func explainLack(stripe parity.Stripe, others []*wanted, lacks int) error {
+	var silent, absent []error
+	for _, w := range others {
+		if w.isOpen() {
+			silent = append(silent, w.err)
+		} else if !w.taken {
+			absent = append(absent, w.err)
+		}
+	}
+	kind, causes := protocol.NotFound, absent
+	if len(silent) >= lacks {
+		kind, causes = protocol.Unavailable, silent
+	}
+	k := stripe.Code.Data()
+	return protocol.Errorf(kind, "stripe %x needs %d pieces, and only %d could be read; one cause: %v", stripe.ID, k, k-lacks, causes[0])
+}
