@@ -19,11 +19,13 @@ func (s *Server) getBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 	if err := s.checkPass(ctx, access.Read, h); err != nil {
 		return err
 	}
-	defer rpc.BeginSpan(ctx, trace.Disk).End()
+	onDisk := rpc.BeginSpan(ctx, trace.Disk)
 	block, err := s.store.Get(rpc.Context(ctx), h)
 	if err != nil {
+		onDisk.End()
 		return s.standIn(ctx, h, err)
 	}
+	defer onDisk.End()
 	defer func() { _ = block.Close() }()
 	wanted, err := readWanted(&ctx.Request.Header, h)
 	if err != nil {

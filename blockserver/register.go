@@ -5,6 +5,7 @@ import (
 	"context"
 	"math/bits"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -321,21 +322,31 @@ func (s *Server) reportCopy(ctx context.Context, h protocol.Hash, node protocol.
 	_ = s.askLeader(ctx, protocol.PathReport, q, &pb.ReportAnswer{})
 }
 
-// askLeader sends a request to the leader, and returns the last error if it finds none. Several
-// metaservers may have the request at once, so each gets an answer of its own.
+// askLeader sends a request to the leader, and returns the last error if it finds none. It begins with the metaserver
+// that has answered last, so that one that hangs does not delay every request. Several metaservers may have the
+// request at once, so each gets an answer of its own.
 func (s *Server) askLeader(ctx context.Context, path string, q, answer rpc.Message) error {
-	empty := proto.CloneOf(answer)
-	got, err := search[rpc.Message]{
-		addrs: s.metaservers(), limit: askTimeout,
-		ask: func(ctx context.Context, addr string) (rpc.Message, error) {
+	type reply struct {
+		from   string
+		answer rpc.Message
+	}
+	addrs, empty := s.metaservers(), proto.CloneOf(answer)
+	if last := s.answered.Load(); last != nil {
+		first := max(slices.Index(addrs, *last), 0)
+		addrs = slices.Concat(addrs[first:], addrs[:first])
+	}
+	got, err := search[reply]{
+		addrs: addrs, limit: askTimeout,
+		ask: func(ctx context.Context, addr string) (reply, error) {
 			own := proto.CloneOf(empty)
-			return own, s.peers.Call(ctx, addr, path, q, own)
+			return reply{addr, own}, s.peers.Call(ctx, addr, path, q, own)
 		},
 		isFinal: func(error) bool { return false },
 		prefer:  preferRefusal,
 	}.run(ctx)
 	if err == nil {
-		proto.Merge(answer, got)
+		s.answered.Store(&got.from)
+		proto.Merge(answer, got.answer)
 	}
 	return err
 }
@@ -373,7 +384,7 @@ func (s *Server) acceptRegistration(m *membership) error {
 	}
 	s.noteVersion(m.version)
 	if m.hasCodes {
-		s.hasCodes.Store(true)
+		s.noteStripes(s.life)
 	}
 	s.member.Store(m)
 	s.opened.Do(func() { close(s.ready) })

@@ -40,10 +40,9 @@ type Server struct {
 	orders *orders.Worker
 	peers  *rpc.Client
 	scrub  *scrub.Scrub
-	// standIns gets the blocks that clients ask this node for in place of another. hasCodes is set once that
-	// can happen.
+	// standIns gets the blocks that clients ask this node for in place of another.
 	standIns *pieces.Fetcher
-	hasCodes atomic.Bool
+	leftOut  leftOut
 
 	// touches limits the touch requests, and slots the blocks that they verify at the same
 	// time.
@@ -61,6 +60,8 @@ type Server struct {
 	// best is the index of the metaserver that reported the version in newest.
 	best   atomic.Int32
 	asking chan struct{}
+	// answered is the metaserver that has answered askLeader last.
+	answered atomic.Pointer[string]
 	// keys are those for passes and claims; nil until the metaservers have answered a request for them.
 	keys atomic.Pointer[passKeys]
 	// revokedMarks has the mark of the last list of revoked certificates from each metaserver, by its address.
@@ -376,7 +377,7 @@ func (s *Server) carryOutOrders(ctx context.Context, q *pb.OrdersRequest) (*pb.O
 		s.endRegistration(m, q)
 		return nil, protocol.Errorf(protocol.NotRegistered, "the node was admitted as incarnation %d in generation %d, and the leader is in generation %d and knows incarnation %d; it registers anew", m.incarnation, m.version.Generation, q.GetGeneration(), q.GetIncarnation())
 	}
-	s.notePieces(q)
+	s.notePieces(ctx, q)
 	answer, err := s.orders.CarryOut(ctx, q)
 	if err == nil {
 		answer.Node, answer.Incarnation = uint32(m.node), uint64(m.incarnation)

@@ -10,7 +10,9 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
@@ -21,6 +23,15 @@ const (
 	// How long reads and orders wait for a silent node before they try other pieces.
 	readPatience  = time.Second
 	orderPatience = 5 * time.Second
+)
+
+// rule is a rule of stripes.md. A build with the tag mutants can switch it off.
+type rule string
+
+const (
+	standInOnlyReads  rule = "StandInOnlyReads"
+	standInSaysBusy   rule = "StandInSaysBusy"
+	standInAsksLeader rule = "StandInAsksLeader"
 )
 
 // newFetcher returns a Fetcher that may use this much of the memory for blocks.
@@ -34,12 +45,19 @@ func (s *Server) newFetcher(memory int64, patience time.Duration) *pieces.Fetche
 }
 
 // notePieces notices orders about stripes. Only they make a node a stand-in, so until then a read of a missing block
-// costs no request to the metaservers. After a start, the registration tells.
-func (s *Server) notePieces(q *pb.OrdersRequest) {
+// costs no request to the metaservers.
+func (s *Server) notePieces(ctx context.Context, q *pb.OrdersRequest) {
 	if slices.ContainsFunc(q.GetOrders(), func(o *pb.Order) bool {
 		return o.GetKind() == pb.OrderKind_ORDER_KIND_MAKE || len(o.GetForm()) > 0
 	}) {
-		s.hasCodes.Store(true)
+		s.noteStripes(ctx)
+	}
+}
+
+// noteStripes makes the node a stand-in, also between its next start and its registration.
+func (s *Server) noteStripes(ctx context.Context) {
+	if err := s.store.NoteStripes(ctx); err != nil {
+		s.cfg.Logger.Warn("cannot record that this node has pieces of stripes; after its next start it computes blocks only once it has registered", "error", err)
 	}
 }
 
@@ -47,11 +65,14 @@ func (s *Server) notePieces(q *pb.OrdersRequest) {
 // SDK. Other programs, and servers, learn what this node has.
 func (s *Server) mayStandIn(ctx *fasthttp.RequestCtx, h protocol.Hash, cause error) bool {
 	kind, header := protocol.KindOf(cause), &ctx.Request.Header
-	if kind != protocol.NotFound && kind != protocol.Quarantined && kind != protocol.Disk || s.wasReady() && !s.hasCodes.Load() {
+	if !s.store.HasStripes() || kind != protocol.NotFound && kind != protocol.Quarantined && kind != protocol.Disk {
+		return false
+	}
+	if wantsOwnFile(ctx) && s.leftOut.enforces(standInOnlyReads) {
 		return false
 	}
 	wanted, err := readWanted(header, h)
-	return err == nil && wanted.zstd && !wanted.notModified && len(header.Peek(protocol.HeaderCluster)) > 0 && !wantsOwnFile(ctx)
+	return err == nil && wanted.zstd && !wanted.notModified && len(header.Peek(protocol.HeaderCluster)) > 0
 }
 
 func wantsOwnFile(ctx *fasthttp.RequestCtx) bool {
@@ -78,7 +99,7 @@ func (s *Server) standIn(ctx *fasthttp.RequestCtx, h protocol.Hash, cause error)
 		return cause
 	case err != nil:
 		s.metrics.standIns.WithLabelValues("busy").Inc()
-		return protocol.Errorf(protocol.Busy, "this node lacks block %s and cannot compute it now; try again: %v", h, err)
+		return s.explainBusy(ctx, h, err)
 	case piece.Computed:
 		s.metrics.standIns.WithLabelValues("computed").Inc()
 	default:
@@ -87,13 +108,26 @@ func (s *Server) standIn(ctx *fasthttp.RequestCtx, h protocol.Hash, cause error)
 	return nil
 }
 
+// explainBusy returns the error of a stand-in that cannot tell now. cause can name the hashes of other keys' blocks, so
+// only a client that may read all blocks gets its text.
+func (s *Server) explainBusy(ctx *fasthttp.RequestCtx, h protocol.Hash, cause error) error {
+	kind, why := protocol.Busy, cause.Error()
+	if !s.leftOut.enforces(standInSaysBusy) {
+		kind = protocol.KindOf(cause)
+	}
+	if s.checkPass(ctx, access.Read, protocol.Hash{}) != nil {
+		why = "the cause is " + protocol.KindOf(cause).String() + ", and an operator who reads the block sees more"
+	}
+	return protocol.Errorf(kind, "this node lacks block %s and cannot compute it now; try again: %s", h, why)
+}
+
 // findElsewhere gets a block by the recipe of any metaserver, and if that fails, by the leader's. So NotFound
 // rests on a linearizable read.
 func (s *Server) findElsewhere(ctx context.Context, h protocol.Hash) (piece *pieces.Piece, failed error) {
 	var tried *pb.RecipeAnswer
 	for _, level := range []pb.Level{pb.Level_LEVEL_STALE, pb.Level_LEVEL_LINEARIZABLE} {
-		answer := &pb.RecipeAnswer{}
-		if err := s.askLeader(ctx, protocol.PathRecipe, &pb.RecipeRequest{Hash: h[:], Level: level}, answer); err != nil {
+		answer, err := s.askRecipes(ctx, h, level)
+		if err != nil {
 			failed = err // NotFound comes from a metaserver that knows no stripes
 			if level == pb.Level_LEVEL_STALE {
 				break // the leader was asked too
@@ -111,11 +145,21 @@ func (s *Server) findElsewhere(ctx context.Context, h protocol.Hash) (piece *pie
 	return piece, failed
 }
 
+func (s *Server) askRecipes(ctx context.Context, h protocol.Hash, level pb.Level) (*pb.RecipeAnswer, error) {
+	defer trace.Begin(ctx, trace.Metaservers).End()
+	if !s.leftOut.enforces(standInAsksLeader) {
+		level = pb.Level_LEVEL_STALE
+	}
+	answer := &pb.RecipeAnswer{}
+	return answer, s.askLeader(ctx, protocol.PathRecipe, &pb.RecipeRequest{Hash: h[:], Level: level}, answer)
+}
+
 func (s *Server) followRecipes(ctx context.Context, h protocol.Hash, answer *pb.RecipeAnswer) (*pieces.Piece, error) {
 	// If this node should have the block, the client has to hear that it does not. Its report starts the repair.
 	if len(answer.GetRecipes()) == 0 || slices.Contains(answer.GetSources(), s.cfg.Advertise) {
 		return nil, protocol.Errorf(protocol.NotFound, "this node is no stand-in for block %s", h)
 	}
+	defer trace.Begin(ctx, trace.Blockservers).End()
 	return s.standIns.Get(ctx, pieces.Request{Hash: h, Sources: answer.GetSources(), Recipes: answer.GetRecipes()})
 }
 

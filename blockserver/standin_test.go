@@ -2,16 +2,26 @@ package blockserver
 
 import (
 	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/valyala/fasthttp"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/trust"
+	"github.com/ashlar/ashlar/protocol/trust/trusttest"
 )
 
 func (r *registrar) setRecipes(fn func(*pb.RecipeRequest) (*pb.RecipeAnswer, error)) {
@@ -52,27 +62,65 @@ func (b *stripeBed) readUntilSure(n *node) (a answer) {
 	return a
 }
 
-func (b *stripeBed) wantRead(n *node) {
-	b.t.Helper()
-	if a := b.readUntilSure(n); a.StatusCode != http.StatusOK || a.Header.Get("Content-Encoding") != "zstd" || !bytes.Equal(decompress(b.t, a.body), b.plain[0]) {
-		b.t.Fatalf("answered %d with %d bytes", a.StatusCode, len(a.body))
+func (b *stripeBed) checkRead(n *node) error {
+	a := b.readUntilSure(n)
+	if a.StatusCode != http.StatusOK || a.Header.Get("Content-Encoding") != "zstd" || !bytes.Equal(decompress(b.t, a.body), b.plain[0]) {
+		return fmt.Errorf("a read was answered with %d %s, and %d bytes", a.StatusCode, a.kind(), len(a.body))
 	}
 	n.wantNoLease()
+	return nil
 }
 
-func TestStandInOnlyReads(t *testing.T) {
+func (b *stripeBed) wantRead(n *node) {
+	b.t.Helper()
+	if err := b.checkRead(n); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func checkKind(what string, a answer, kind protocol.Kind) error {
+	if a.kind() != kind.String() {
+		return fmt.Errorf("%s: answered %d %s, not %s", what, a.StatusCode, a.kind(), kind)
+	}
+	return nil
+}
+
+// standInChecks must pass, and each must fail without its rule.
+var standInChecks = map[rule]func(*stripeBed) error{
+	standInOnlyReads: checkStandInOnlyReads, standInSaysBusy: checkStandInSaysBusy, standInAsksLeader: checkStandInAsksLeader,
+}
+
+func TestWhy(t *testing.T) {
 	t.Parallel()
-	b := newStripeBed(t)
+	for r, check := range standInChecks {
+		t.Run(string(r), func(t *testing.T) {
+			t.Parallel()
+			if err := check(newStripeBed(t)); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func checkStandInOnlyReads(b *stripeBed) error {
 	b.remove(0)
 	b.remove(1)
 	b.publish()
 	for _, n := range b.nodes[2:] {
 		acks := n.store.Disks()[0].Acks
-		b.wantRead(n)
+		if err := b.checkRead(n); err != nil {
+			return err
+		}
 		if _, err := n.store.Stat(b.hash(0)); protocol.KindOf(err) != protocol.NotFound || n.store.Disks()[0].Acks != acks {
-			t.Errorf("the stand-in has stored or claimed something: %v", err)
+			return fmt.Errorf("the stand-in has stored or claimed something: %v", err)
 		}
 	}
+	move := b.makeOrder(0, b.nodes[2].Addr())
+	move.Recipe = nil
+	if a := b.nodes[1].runOrder(move); protocol.Kind(a.GetKind()) != protocol.NotFound {
+		return fmt.Errorf("another node's request has started a decode: its order ends with %v %s", a.GetOutcome(), a.GetDetail())
+	}
+	return nil
 }
 
 func TestStandInTriesTheCopyFirst(t *testing.T) {
@@ -97,15 +145,14 @@ func TestStandInPassesOverNodesThatHang(t *testing.T) {
 	b.wantRead(b.nodes[2])
 }
 
-func TestStandInSaysBusy(t *testing.T) {
-	t.Parallel()
-	b := newStripeBed(t)
+func checkStandInSaysBusy(b *stripeBed) error {
 	n := b.nodes[4]
+	defer n.wantNoLease()
 	b.remove(0)
 	b.remove(1)
-	b.recipe.Pieces[2].Sources = []string{listenAndHangUp(t)}
+	b.recipe.Pieces[2].Sources = []string{listenAndHangUp(b.t)}
 	b.publish()
-	n.wantKind(b.read(n), protocol.Busy)
+	withoutPieces := checkKind("while a needed node is down", b.read(n), protocol.Busy)
 
 	// Without a leader, a follower's word does not prove that the block is gone.
 	b.meta.setRecipes(func(q *pb.RecipeRequest) (*pb.RecipeAnswer, error) {
@@ -114,13 +161,10 @@ func TestStandInSaysBusy(t *testing.T) {
 		}
 		return &pb.RecipeAnswer{}, nil
 	})
-	n.wantKind(b.read(n), protocol.Busy)
-	n.wantNoLease()
+	return errors.Join(withoutPieces, checkKind("without a leader", b.read(n), protocol.Busy))
 }
 
-func TestStandInAsksLeader(t *testing.T) {
-	t.Parallel()
-	b := newStripeBed(t)
+func checkStandInAsksLeader(b *stripeBed) error {
 	n := b.nodes[4]
 	b.remove(0)
 	present, old := b.recipeAnswer(), b.recipeAnswer()
@@ -134,11 +178,13 @@ func TestStandInAsksLeader(t *testing.T) {
 			}
 			return stale, nil
 		})
-		b.wantRead(n)
+		if err := b.checkRead(n); err != nil {
+			return err
+		}
 	}
 	b.remove(1)
 	b.remove(2)
-	n.wantKind(b.readUntilSure(n), protocol.NotFound)
+	return checkKind("with too few pieces", b.readUntilSure(n), protocol.NotFound)
 }
 
 // The client's report of the missing copy starts its repair.
@@ -168,4 +214,86 @@ func TestOnlyTheSDKStartsADecode(t *testing.T) {
 	}
 	// A node that starts now learns of the codes when it registers.
 	b.wantRead(b.addNode())
+}
+
+// Before its registration, only the node's disks say whether a missing block may be coded.
+func TestAnUnregisteredNodeKnowsWhetherItIsAStandIn(t *testing.T) {
+	t.Parallel()
+	b := newStripeBed(t)
+	withoutPieces := b.addNode()
+	b.remove(0)
+	asked := b.publish()
+	b.meta.setAnswer(func(*pb.RegisterRequest) (*pb.RegisterAnswer, error) {
+		return nil, protocol.Errorf(protocol.Unavailable, "no leader")
+	})
+	restart := func(n *node) *node {
+		n.stop()
+		cfg := configFor(t, b.meta.addr)
+		cfg.Data = n.cfg.Data
+		return startNode(t, cfg)
+	}
+	withoutPieces = restart(withoutPieces)
+	if withoutPieces.wantKind(b.read(withoutPieces), protocol.NotFound); asked.Load() != 0 {
+		t.Errorf("a node without pieces has asked for %d recipes", asked.Load())
+	}
+	b.wantRead(restart(b.nodes[4]))
+}
+
+func TestStandInBeginsWithTheMetaserverThatAnswers(t *testing.T) {
+	t.Parallel()
+	b := newStripeBed(t)
+	b.publish()
+	failing, asked := newRegistrar(t), new(atomic.Int32)
+	failing.setRecipes(func(*pb.RecipeRequest) (*pb.RecipeAnswer, error) {
+		asked.Add(1)
+		return nil, protocol.Errorf(protocol.Unavailable, "stopping")
+	})
+	cfg := configFor(t, failing.addr, b.meta.addr)
+	n := startNode(t, cfg)
+	n.waitReady()
+	wait.Until(t, "a read that does not ask the first metaserver", func() bool {
+		before := asked.Load()
+		b.wantRead(n)
+		return before > 0 && asked.Load() == before
+	})
+}
+
+// A key that may read only some objects learns no hash of another block from an error.
+func TestStandInNamesNoNeighbours(t *testing.T) {
+	t.Parallel()
+	b, a := newStripeBed(t), trusttest.New(t)
+	open := func(role trust.Roles) *trust.Source { return trusttest.Open(t, a.Issue(role)) }
+	b.meta = newTLSRegistrar(t, open(trust.Meta))
+	secret := access.BlockSecret{1}.Keys(b.meta.cluster, 5)
+	sent := secret.For(7)
+	b.meta.giveKeys(&pb.NodeKeysAnswer{First: sent.First, Present: sent.Present, PassKeys: sent.Pass, ClaimKeys: sent.Claim})
+	down := listenAndHangUp(t)
+	for _, piece := range b.recipe.Pieces {
+		piece.Sources = []string{down}
+	}
+	b.recipe.Pieces[0].Sources = nil
+	b.publish()
+	cfg := configFor(t, b.meta.addr)
+	cfg.TLS = a.Issue(trust.Block)
+	n := startNode(t, cfg)
+	n.waitReady()
+	pass := secret.Give(access.Pass{Verbs: access.Read, Hash: b.hash(0), Holder: "ASHKAEBAGBAFAYDQQCIK", Until: time.Now().Add(time.Hour)})
+	read := func(role trust.Roles) string {
+		c := rpc.NewClient(rpc.ClientConfig{Cluster: b.meta.cluster, Trust: open(role), Servers: trust.Block})
+		defer c.Close()
+		var q fasthttp.Request
+		q.Header.Set(fasthttp.HeaderAcceptEncoding, "zstd")
+		q.Header.Set(protocol.HeaderPass, base64.RawURLEncoding.EncodeToString([]byte(pass)))
+		var err error
+		wait.Until(t, "busy", func() bool {
+			err = c.Do(t.Context(), n.Addr(), pathOf(b.plain[0]), &q, &fasthttp.Response{})
+			return protocol.KindOf(err) == protocol.Busy
+		})
+		return err.Error()
+	}
+	neighbour := b.hash(1).Short()
+	wait.Until(t, "an operator to see the cause", func() bool { return strings.Contains(read(trust.Admin), neighbour) })
+	if text := read(trust.Client); strings.Contains(text, neighbour) {
+		t.Errorf("a key is told: %s", text)
+	}
 }

@@ -38,11 +38,15 @@ type stripeBed struct {
 // newStripeBed returns a stripe of the code 3+2.
 func newStripeBed(t *testing.T) *stripeBed {
 	t.Helper()
-	var data [][]byte
+	return newStripeBedOf(t, stripeBlocks(), stripeParity, func() store.Dir { return store.Dir{Path: "disk", FS: crashfs.New(crashfs.Config{})} })
+}
+
+// stripeBlocks returns blocks that shrink to some KiB, each to another size.
+func stripeBlocks() (data [][]byte) {
 	for i := range stripeData {
-		data = append(data, storetest.Text(uint64(i), 50_000+1000*i))
+		data = append(data, append(storetest.Text(uint64(i), 50_000), randomBytes(uint64(i), 5000+300*i)...))
 	}
-	return newStripeBedOf(t, data, stripeParity, func() store.Dir { return store.Dir{Path: "disk", FS: crashfs.New(crashfs.Config{})} })
+	return data
 }
 
 func newStripeBedOf(t testing.TB, data [][]byte, parity int, newDisk func() store.Dir) *stripeBed {
@@ -256,6 +260,29 @@ func TestAPieceOfAnotherFormIsReportedAndPassedOver(t *testing.T) {
 		spare.wantOutcome(b.makeOrder(0), held, 0)
 		return slices.ContainsFunc(b.meta.reportRequests(), func(q *pb.ReportRequest) bool { return protocol.Hash(q.Hash) == b.hash(1) })
 	})
+}
+
+// A data piece is sent unverified, so its reader reports it. Parity is verified by its own node.
+func TestARottenPieceIsFoundAndPassedOver(t *testing.T) {
+	t.Parallel()
+	b := newStripeBedOf(t, stripeBlocks(), stripeParity+1, func() store.Dir { return store.Dir{Path: t.TempDir()} })
+	for _, position := range []int{0, 1, stripeData} {
+		flipByte(t, b.nodes[position], b.hash(position))
+	}
+	b.publish()
+	b.wantRead(b.nodes[2])
+	if _, err := b.nodes[stripeData].store.Stat(b.hash(stripeData)); err == nil {
+		t.Error("the rotten parity is not in quarantine")
+	}
+	wait.Until(t, "the report", func() bool {
+		b.wantRead(b.nodes[2])
+		return slices.ContainsFunc(b.meta.reportRequests(), func(q *pb.ReportRequest) bool { return protocol.Hash(q.Hash) == b.hash(1) })
+	})
+	// A rotten file has another form too, but that must not end the stripe.
+	for position := range 2 {
+		b.nodes[position].wantOutcome(b.makeOrder(position), held, 0)
+		b.nodes[position].wantFrames(b.plain[position], b.frames[position])
+	}
 }
 
 func TestMakeStoresNothingThatARecipeGetsWrong(t *testing.T) {

@@ -143,6 +143,7 @@ func (f *fetched) sendRequest(ctx context.Context, source string, ask func(*fast
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
 	defer fasthttp.ReleaseResponse(resp)
+	req.Header.Set(protocol.HeaderOwnFile, "1")
 	ask(req)
 	if err := f.worker.cfg.Client.Do(ctx, source, f.path, req, resp); err != nil {
 		return err

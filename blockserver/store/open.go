@@ -32,6 +32,7 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	s.readFirstLock()
+	s.readHasStripes()
 	for _, d := range s.disks {
 		d.committer.start()
 	}

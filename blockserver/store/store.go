@@ -118,9 +118,11 @@ type Store struct {
 	// EndRegistration.
 	admission atomic.Pointer[admission]
 	adopting  sync.Mutex
-	// manifests is held while a manifest or firstLock is replaced.
+	// manifests is held while a manifest, firstLock or the file about stripes is replaced.
 	manifests sync.Mutex
 	firstLock atomic.Pointer[protocol.Version]
+	// notedStripes is set once the file for hasStripes was written, or has failed, since the start.
+	hasStripes, notedStripes atomic.Bool
 
 	// Every operation holds a read lock on gate, and Close holds the write lock.
 	gate   sync.RWMutex

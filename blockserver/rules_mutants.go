@@ -1,0 +1,13 @@
+//go:build mutants
+
+package blockserver
+
+import "sync"
+
+// leftOut has the rules that a test has switched off.
+type leftOut struct{ rules sync.Map }
+
+func (l *leftOut) enforces(r rule) bool {
+	_, off := l.rules.Load(r)
+	return !off
+}
