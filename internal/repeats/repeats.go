@@ -29,10 +29,12 @@ const (
 type Limiter[K comparable] struct {
 	// Burst replaces DefaultBurst, unless it is 0.
 	Burst int
+	// MaxKeys replaces maxKeys, unless it is 0.
+	MaxKeys int
 
 	mu     sync.Mutex
 	series map[K]*series
-	// others stands for the keys above maxKeys.
+	// others stands for the keys above the limit.
 	others series
 	swept  time.Time
 }
@@ -68,11 +70,12 @@ func (l *Limiter[K]) seriesOf(key K, now time.Time) *series {
 	if s := l.series[key]; s != nil {
 		return s
 	}
-	if len(l.series) >= maxKeys && now.Sub(l.swept) > forgetAfter {
+	most := cmp.Or(l.MaxKeys, maxKeys)
+	if len(l.series) >= most && now.Sub(l.swept) > forgetAfter {
 		l.swept = now
 		maps.DeleteFunc(l.series, func(_ K, s *series) bool { return now.Sub(s.last) > forgetAfter })
 	}
-	if len(l.series) >= maxKeys {
+	if len(l.series) >= most {
 		return &l.others
 	}
 	if l.series == nil {

@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"log/slog"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -77,6 +78,19 @@ func TestFailuresAreLoggedWithTheirID(t *testing.T) {
 	op.Report("two words")
 	if got := log.take(); strings.Contains(got, "two words") {
 		t.Errorf("a client writes its own text to the log: %s", got)
+	}
+}
+
+func TestNewCodesDoNotFloodTheLog(t *testing.T) {
+	s, log := newLoggingServer(nil)
+	s.HandleFailureReports()
+	addr, c := startServer(t, s), newTestClient(t, ClientConfig{})
+	const reports = 4 * reportBurst
+	for i := range reports {
+		c.ReportFailure(t.Context(), addr, "id", "Code"+strconv.Itoa(i))
+	}
+	if lines := strings.Count(log.take(), "\n"); lines == 0 || lines > reports/2 {
+		t.Errorf("%d reports with different codes have made %d lines", reports, lines)
 	}
 }
 

@@ -35,6 +35,8 @@ const (
 	// reportBurst is how many reports of the same failure a server logs before it skips some. It is high because clients
 	// skip repeated failures already, and an id that they log should be in the server's log too.
 	reportBurst = 100
+	// maxReportCodes bounds the codes of reports that have a burst of their own. Clients choose the codes.
+	maxReportCodes = 16
 	// maxProblem bounds the error body that the client reads.
 	maxProblem = 256 << 10
 )
