@@ -59,12 +59,17 @@ func (a *applier) storeNewJob(job *record.PrefixJob, kind pb.AuditKind) *record.
 		job.Owner = owner
 	}
 	job.Upto, job.Request, job.ByKey, job.StartedUnixMs = VersionToPB(upto), a.asked.request, a.asked.key, a.nowUnixMs
-	if a.level() >= 3 && a.asked.forKey != "" {
+	if a.level() >= 3 && a.knowsKey(a.asked.forKey) {
 		job.ByKey = a.asked.forKey // the job ends with the key whose rights allowed it
 	}
 	a.store(keyPrefixJob(upto), job)
 	a.addAuditRow(auditRowOfJob(kind, job))
 	return a.success()
+}
+
+// knowsKey reports whether the cluster has this key, or has revoked it. An operator may act for any id.
+func (a *applier) knowsKey(id string) bool {
+	return id != "" && (a.load(keyClientKey(id), &record.Key{}) || CheckNotRevoked(a, id) != nil)
 }
 
 func auditRowOfJob(kind pb.AuditKind, job *record.PrefixJob) *pb.AuditRow {
