@@ -17,4 +17,6 @@ type Delegate interface {
 // ForDelegate returns a context whose requests about buckets and objects are decided for d, and not for the client's own
 // key. nil undoes that. It takes the grant gateway or the rights of an operator, and feature level 3: older metaservers
 // ignore d. So ask admin.Client.Ticket first. d must be safe for concurrent use.
+//
+// In such a context, nobody can set the trash, the redundancy or the code of a bucket.
 func ForDelegate(ctx context.Context, d Delegate) context.Context { return meta.ForDelegate(ctx, d) }

@@ -160,6 +160,15 @@ func (c *cluster) testGatewayBucket(t *testing.T) {
 		"cp -r": func(c *client.Client, name string) error {
 			return errorOf(c.CopyPrefix(ctx, protocol.GatewayBucket, name, "elsewhere", ""))
 		},
+		"cp -r to": func(c *client.Client, prefix string) error {
+			return errorOf(c.CopyPrefix(ctx, protocol.GatewayBucket, "draft/", protocol.GatewayBucket, prefix))
+		},
+		"mv -r to": func(c *client.Client, prefix string) error {
+			return errorOf(c.MovePrefix(ctx, protocol.GatewayBucket, "draft/", protocol.GatewayBucket, prefix))
+		},
+		"undelete": func(c *client.Client, name string) error {
+			return errorOf(c.Undelete(ctx, protocol.GatewayBucket, name))
+		},
 	}
 	const refused = protocol.Unauthorized
 	for _, one := range []struct {
@@ -169,6 +178,14 @@ func (c *cluster) testGatewayBucket(t *testing.T) {
 		{"own", "put", "bucket/old", 0},
 		{"guest", "put", "bucket/older", refused},
 		{"wide", "put", "bucket/older", refused},
+		{"gateway", "put", "bucket/unmarked", refused},
+		{"gateway", "undelete", "bucket/unmarked", refused},
+		{"gateway", "put", "setting/old/bucket/acl", 0},
+		{"gateway", "put", "draft/unmarked", 0},
+		{"gateway", "cp -r to", "bucket/", refused},
+		{"gateway", "cp -r to", "setting/unmarked/", refused},
+		{"gateway", "mv -r to", "b", refused},
+		{"gateway", "cp -r to", "copy/", 0},
 		{"own", "put", record("old/a", "1"), 0},
 		{"own", "put", part("1"), 0},
 		{"own", "get", part("1"), 0},

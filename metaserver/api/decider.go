@@ -209,6 +209,9 @@ func (d *decider) hasPolicy(rules *access.Bucket) bool {
 func (d *decider) require(requests ...access.Request) error {
 	for _, q := range requests {
 		if q.Bucket == protocol.GatewayBucket {
+			if err := d.guardOldSettings(q); err != nil {
+				return err
+			}
 			if d.caller.serves.Action != 0 {
 				q = d.caller.serves
 			} else if err := d.guardUploads(q); err != nil {

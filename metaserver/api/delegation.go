@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 // This file has what the grant gateway is for: to act for clients, and to look after buckets that are not adopted.
@@ -118,14 +119,29 @@ func (d *decider) seesOldBucket(bucket string) (bool, error) {
 
 // guardOldSettings keeps the grant gateway from giving a bucket its first marker or setting outside the log, in a cluster
 // that has no use for them. With these and an adoption, a gateway could make any bucket of the SDK public.
-func (d *decider) guardOldSettings(name string) error {
-	sender, bucket := d.caller.sender(), state.SubjectOfOld(name)
-	if bucket == "" || !d.cluster.GetCreatesRows() || !sender.IsGateway() || sender.IsOperator() {
+func (d *decider) guardOldSettings(q access.Request) error {
+	sender := d.caller.sender()
+	if q.Action != access.PutObject || !state.CoversOld(q.Bucket, q.Name) || !d.cluster.GetCreatesRows() || !sender.IsGateway() || sender.IsOperator() {
 		return nil
 	}
-	s, err := state.FindBucketState(d.view, d.cluster, bucket)
-	if err == nil && (s == pb.BucketState_BUCKET_STATE_IMPLICIT || s == pb.BucketState_BUCKET_STATE_ABSENT) {
-		err = protocol.RefusedGrant.Errorf("this cluster keeps the settings of new buckets in the log, and not in %s", protocol.GatewayBucket)
+	if !q.IsPrefix {
+		bucket := state.SubjectOfOld(q.Name)
+		if bucket == "" {
+			return nil
+		}
+		s, err := state.FindBucketState(d.view, d.cluster, bucket)
+		if err != nil || s != pb.BucketState_BUCKET_STATE_IMPLICIT && s != pb.BucketState_BUCKET_STATE_ABSENT {
+			return err
+		}
 	}
-	return err
+	return protocol.RefusedGrant.Errorf("this cluster keeps the settings of new buckets in the log, and not in %s", protocol.GatewayBucket)
+}
+
+// checkNoDelegate is for an operator's request that the SDK sends as a part of a call about a bucket. A gateway that
+// is an operator would otherwise lend its client that right.
+func checkNoDelegate[Q any](ctx context.Context, _ Q) error {
+	if rpc.DelegationOf(ctx) != "" {
+		return protocol.RefusedGrant.Errorf("only an operator may change this setting, and not through a gateway")
+	}
+	return nil
 }

@@ -30,7 +30,7 @@ var endpoints = []endpoint{
 
 	// Buckets and their trash.
 	forReaders(protocol.PathBucketGet, (*API).bucketGet, access.ListBucket, needsOfBucketGet),
-	forOperators(protocol.PathBucketSet, (*API).bucketSet),
+	forOperators(protocol.PathBucketSet, (*API).bucketSet, checkNoDelegate),
 	forClients(protocol.PathBucketCreate, (*API).bucketCreate, access.CreateBucket, needsOfBucketCreate),
 	forClients(protocol.PathBucketUpdate, (*API).bucketUpdate, access.PutBucketTagging, needsOfBucketUpdate),
 	forClients(protocol.PathBucketDelete, (*API).bucketDelete, access.DeleteBucket, needsOfBucketDelete),

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 
@@ -144,7 +143,7 @@ func needsOfCommit(d *decider, action access.Action, q *pb.CommitRequest) error 
 		q.AttributesFrom = nil
 	}
 	if put.Bucket == protocol.GatewayBucket {
-		err = cmp.Or(d.require(put), d.guardOldSettings(put.Name))
+		err = d.require(put)
 	} else {
 		err = d.requirePut(put, q)
 	}

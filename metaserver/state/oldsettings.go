@@ -87,11 +87,13 @@ func (a *applier) guardOldWrite(bucket, name string) error {
 // mayChangeOld reports whether a job on a prefix may store or delete markers or old settings. Such a job and an
 // adoption never run at the same time.
 func mayChangeOld(job *record.PrefixJob) bool {
-	covers := func(bucket, prefix string) bool {
-		overlaps := func(other string) bool { return strings.HasPrefix(prefix, other) || strings.HasPrefix(other, prefix) }
-		return bucket == protocol.GatewayBucket && (overlaps(markerPrefix) || overlaps(oldSettingPrefix))
-	}
-	return covers(job.Copy.GetToBucket(), job.Copy.GetToPrefix()) || (job.Copy == nil || job.Copy.Moves) && covers(job.Bucket, job.Prefix)
+	return CoversOld(job.Copy.GetToBucket(), job.Copy.GetToPrefix()) || (job.Copy == nil || job.Copy.Moves) && CoversOld(job.Bucket, job.Prefix)
+}
+
+// CoversOld reports whether a name with this prefix can be that of a gateway's marker or old setting.
+func CoversOld(bucket, prefix string) bool {
+	overlaps := func(other string) bool { return strings.HasPrefix(prefix, other) || strings.HasPrefix(other, prefix) }
+	return bucket == protocol.GatewayBucket && (overlaps(markerPrefix) || overlaps(oldSettingPrefix))
 }
 
 // readOldSettings returns the first objects whose keys begin with prefix, from the key lower on.

@@ -66,12 +66,9 @@ func isIrreversible(change client.BucketChange) bool {
 func apply(r *web.Request, change client.BucketChange) error {
 	name := r.PathValue("bucket")
 	var err error
-	switch {
-	case change.Redundancy != nil:
+	if change.Redundancy != nil {
 		err = setCopies(r, name, change)
-	case change.TrashKeep != nil, change.Code != nil, change.AutoCode: // an operator's request, which knows no delegation
-		_, err = r.Direct.SetBucket(r.DirectContext(), name, change)
-	default:
+	} else {
 		_, err = r.Client.SetBucket(r.Context(), name, change)
 	}
 	if errors.Is(err, client.ErrNotAdopted) {
@@ -82,14 +79,14 @@ func apply(r *web.Request, change client.BucketChange) error {
 
 // setCopies refuses a bucket with a code, because any number of copies would end it. The page may be older than the code.
 func setCopies(r *web.Request, name string, change client.BucketChange) error {
-	b, err := r.Direct.Bucket(r.DirectContext(), name)
+	b, err := r.Client.Bucket(r.Context(), name)
 	if err != nil {
 		return err
 	}
 	if b.Code != 0 {
 		return protocol.Errorf(protocol.InvalidArgument, "the bucket has the erasure code %s in place of copies; turn it off first", b.Code)
 	}
-	_, err = r.Direct.SetBucket(r.DirectContext(), name, change, client.IfVersion(b.Version))
+	_, err = r.Client.SetBucket(r.Context(), name, change, client.IfVersion(b.Version))
 	return err
 }
 
