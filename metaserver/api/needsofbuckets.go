@@ -208,18 +208,22 @@ func needsOfBucketAdopt(d *decider, action access.Action, q *pb.BucketAdoptReque
 	return d.refuseByGrants("adopt buckets, which takes write on the bucket and on " + protocol.GatewayBucket)
 }
 
-// sees reports whether the caller's list of buckets has b.
-func (d *decider) sees(b *pb.BucketInfo) bool {
+// viewer returns the caller with the rights that show the names of buckets. With a wildcard, only list has ever shown them.
+func (d *decider) viewer() *access.Principal {
+	p := d.caller.Principal
+	p.Grants = slices.DeleteFunc(slices.Clone(p.Grants), func(g access.Grant) bool {
+		return g.Bucket == "" && g.Verbs&^(access.Read|access.Write|access.Delete) == 0
+	})
+	return &p
+}
+
+// sees reports whether the caller's list of buckets has b. viewer is from d.viewer.
+func (d *decider) sees(viewer *access.Principal, b *pb.BucketInfo) bool {
 	c, owner := &d.caller, cmp.Or(b.GetOwner(), protocol.DefaultOwner)
 	if b.GetState() != pb.BucketState_BUCKET_STATE_CREATED && c.via == nil && c.Owner == protocol.DefaultOwner {
 		owner = c.Owner
 	}
-	// With a wildcard, only list has ever shown the names of buckets.
-	p := c.Principal
-	p.Grants = slices.DeleteFunc(slices.Clone(p.Grants), func(g access.Grant) bool {
-		return g.Bucket == "" && g.Verbs&^(access.Read|access.Write|access.Delete) == 0
-	})
-	return p.Sees(b.GetBucket(), owner) && (c.limit == nil || c.limit.Allows(access.Request{Action: access.HeadBucket, Bucket: b.GetBucket()}, nil))
+	return viewer.Sees(b.GetBucket(), owner) && (c.limit == nil || c.limit.Allows(access.Request{Action: access.HeadBucket, Bucket: b.GetBucket()}, nil))
 }
 
 // removeForeignBuckets removes from the older form of that list the buckets of other owners in the state r.

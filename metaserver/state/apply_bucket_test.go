@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -196,24 +197,36 @@ func TestListBucketsMergesAllStates(t *testing.T) {
 	}
 	b.setTrash("bbc", 1000) // settings alone make no bucket
 	all := []string{"aaa CREATED", "aaa-a IMPLICIT", "aaa.b CREATED", "aaa0 MARKED", "ashlar.s3 IMPLICIT", "bbb MARKED", "ccc CREATED", "ddd IMPLICIT"}
-	for _, prefix := range []string{"", "aaa", "aaa.", "b", "z"} {
-		want := slices.DeleteFunc(slices.Clone(all), func(line string) bool { return !strings.HasPrefix(line, prefix) })
-		for limit := range uint32(4) {
-			var got []string
-			for q := (&pb.BucketListRequest{Prefix: prefix, Limit: limit}); ; {
-				ans, err := state.ListBuckets(b.table, q)
-				if err != nil {
-					t.Fatal(err)
+	one := func(name string) access.BucketRange { return access.BucketRange{Name: name} }
+	from := func(prefix string) access.BucketRange { return access.BucketRange{Name: prefix, IsPrefix: true} }
+	for _, ranges := range [][]access.BucketRange{
+		{from("")},
+		nil,
+		{one("aa"), one("aaa"), from("aaa."), one("bbb"), from("d")},
+		{from("aa"), from("bbb\x00"), one("bbc"), one("ccc")},
+	} {
+		for _, prefix := range []string{"", "aaa", "aaa.", "b", "z"} {
+			want := slices.DeleteFunc(slices.Clone(all), func(line string) bool {
+				name, _, _ := strings.Cut(line, " ")
+				return !strings.HasPrefix(name, prefix) || !slices.ContainsFunc(ranges, func(r access.BucketRange) bool { return r.Contains(name) })
+			})
+			for limit := range uint32(4) {
+				var got []string
+				for q, pages := (&pb.BucketListRequest{Prefix: prefix, Limit: limit}), 0; ; pages++ {
+					ans, err := state.ListBuckets(b.table, q, ranges)
+					if err != nil || pages > len(want) || limit > 0 && len(ans.Buckets) > int(limit) {
+						t.Fatalf("page %d of %v: %v, %v", pages, ranges, ans, err)
+					}
+					for _, info := range ans.Buckets {
+						got = append(got, fmt.Sprint(info.Bucket, " ", strings.TrimPrefix(info.State.String(), "BUCKET_STATE_")))
+					}
+					if q.After = ans.Next; q.After == "" {
+						break
+					}
 				}
-				for _, info := range ans.Buckets {
-					got = append(got, fmt.Sprint(info.Bucket, " ", strings.TrimPrefix(info.State.String(), "BUCKET_STATE_")))
+				if !slices.Equal(got, want) {
+					t.Errorf("prefix %q in %v and pages of %d: %q, want %q", prefix, ranges, limit, got, want)
 				}
-				if q.After = ans.Next; q.After == "" {
-					break
-				}
-			}
-			if !slices.Equal(got, want) {
-				t.Errorf("prefix %q in pages of %d: %q, want %q", prefix, limit, got, want)
 			}
 		}
 	}

@@ -2,9 +2,13 @@ package state
 
 import (
 	"bytes"
+	"cmp"
+	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -42,7 +46,8 @@ func BucketSettings(r Reader, q *pb.BucketGetRequest) (*pb.BucketGetAnswer, erro
 }
 
 // ListBuckets answers with one page of the buckets that exist, in any state. The limit is that of ListObjects.
-func ListBuckets(r Reader, q *pb.BucketListRequest) (*pb.BucketListAnswer, error) {
+// It reads only those in ranges, which are sorted and do not overlap.
+func ListBuckets(r Reader, q *pb.BucketListRequest, ranges []access.BucketRange) (*pb.BucketListAnswer, error) {
 	if err := validateList(&pb.ListRequest{Prefix: q.Prefix, After: q.After}); err != nil {
 		return nil, err
 	}
@@ -50,7 +55,7 @@ func ListBuckets(r Reader, q *pb.BucketListRequest) (*pb.BucketListAnswer, error
 	if err != nil {
 		return nil, err
 	}
-	names, next, err := listBucketNames(r, q.Prefix, q.After, q.Limit, true)
+	names, next, err := listNamesInRanges(r, q, ranges)
 	if err != nil {
 		return nil, err
 	}
@@ -67,6 +72,36 @@ func ListBuckets(r Reader, q *pb.BucketListRequest) (*pb.BucketListAnswer, error
 		ans.Buckets = append(ans.Buckets, info)
 	}
 	return ans, nil
+}
+
+func listNamesInRanges(r Reader, q *pb.BucketListRequest, ranges []access.BucketRange) (names []string, next string, err error) {
+	limit := min(cmp.Or(q.Limit, protocol.MaxListPage), protocol.MaxListPage)
+	for _, within := range ranges {
+		prefix, room := within.Name, limit-uint32(len(names))
+		switch {
+		case protocol.CheckPrefix(prefix) != nil: // a policy may name anything
+			continue
+		case within.Contains(q.Prefix):
+			prefix = q.Prefix
+		case !strings.HasPrefix(within.Name, q.Prefix):
+			continue
+		}
+		if room == 0 {
+			return names, names[len(names)-1], nil
+		}
+		if !within.IsPrefix {
+			room = 1 // A name comes before the others that begin with it.
+		}
+		found, next, err := listBucketNames(r, prefix, q.After, room, true)
+		if err != nil {
+			return nil, "", err
+		}
+		names = append(names, slices.DeleteFunc(found, func(name string) bool { return !within.Contains(name) })...)
+		if within.IsPrefix && next != "" {
+			return names, next, nil
+		}
+	}
+	return names, "", nil
 }
 
 // FrozenBuckets returns the buckets whose adoption has begun and is not finished. Without one, it reads no bucket's row.

@@ -3,7 +3,6 @@ package browse
 import (
 	"errors"
 	"iter"
-	"slices"
 	"strings"
 	"time"
 
@@ -46,34 +45,12 @@ func listBuckets(r *web.Request) error {
 	return r.Render("buckets.html", web.Page{Title: "Buckets", Nav: "buckets", Data: v})
 }
 
-// findBuckets asks only for the buckets that the grants of a key name, if they all name one. Metaservers remove foreign
-// buckets from each page, so a whole listing would walk all of them.
 func findBuckets(r *web.Request, prefix, after string) iter.Seq2[client.Bucket, error] {
-	var names []string
-	for _, g := range readOwnGrants(r) {
-		names = append(names, g.GetBucket())
+	size := protocol.MaxListPage // metaservers remove the buckets of other owners from each page
+	if r.Who.Operator {
+		size = web.PageRows + 3 // one more, and the cluster's own two
 	}
-	if len(names) == 0 || slices.Contains(names, "") {
-		size := protocol.MaxListPage
-		if r.Who.Operator {
-			size = web.PageRows + 3 // one more, and the cluster's own two
-		}
-		return r.Client.ListBuckets(r.Context(), client.WithPrefix(prefix), client.StartAfter(after), client.WithPageSize(size))
-	}
-	slices.Sort(names)
-	return func(yield func(client.Bucket, error) bool) {
-		for _, name := range slices.Compact(names) {
-			if name <= after || !strings.HasPrefix(name, prefix) {
-				continue
-			}
-			for b, err := range r.Client.ListBuckets(r.Context(), client.WithPrefix(name)) {
-				if (err != nil || b.Name == name) && !yield(b, err) {
-					return
-				}
-				break
-			}
-		}
-	}
+	return r.Client.ListBuckets(r.Context(), client.WithPrefix(prefix), client.StartAfter(after), client.WithPageSize(size))
 }
 
 // usageReaders bounds the requests for usage that one page has under way.
