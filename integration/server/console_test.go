@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,7 +18,12 @@ import (
 func signIn(t *testing.T, c http.Client, console string, form url.Values) string {
 	t.Helper()
 	c.Jar, _ = cookiejar.New(nil)
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, console+"/signin", strings.NewReader(form.Encode()))
+	return postForm(t, c, console, "/signin", form)
+}
+
+func postForm(t *testing.T, c http.Client, console, path string, form url.Values) string {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, console+path, strings.NewReader(form.Encode()))
 	must(t, err)
 	r.Header = http.Header{"Origin": {console}, "Accept": {"text/html"}, "Content-Type": {"application/x-www-form-urlencoded"}}
 	ans, err := c.Do(r)
@@ -75,6 +81,7 @@ func TestConsoleBeyondLoopback(t *testing.T) {
 	}
 	browser := *m.S3(first, first.Key()).HTTP
 	expect(t, signIn(t, browser, first.Console, createLink(t, m, first.Console)), "200 OK /\n", "Overview")
+	testTokenEndsWithKey(t, m, browser, first.Console)
 	ans, err := browser.Get("http://" + m.Address + ":7490/signin")
 	must(t, err)
 	defer ans.Body.Close()
@@ -84,5 +91,28 @@ func TestConsoleBeyondLoopback(t *testing.T) {
 	m.Stop()
 	if second := m.Start(bays[0].dir, "--listen", m.Address, "--s3-listen", "127.0.0.1:7480", "--allow-http"); second.Console != "http://127.0.0.1:7490" {
 		t.Errorf("S3 is on loopback, and the console at %s", second.Console)
+	}
+}
+
+// testTokenEndsWithKey: a stolen admin key leaves no join token behind when it is revoked.
+func testTokenEndsWithKey(t *testing.T, m *Machine, browser http.Client, console string) {
+	var key struct{ ID, Secret string }
+	must(t, json.Unmarshal([]byte(m.Run("key", "create", "--allow", "admin", "-o", "json")), &key))
+	browser.Jar, _ = cookiejar.New(nil)
+	expect(t, postForm(t, browser, console, "/signin", url.Values{"id": {key.ID}, "secret": {key.Secret}}), "200 OK /\n")
+	listTokens := func() (ids []string) {
+		var tokens []struct{ ID string }
+		must(t, json.Unmarshal([]byte(m.Run("token", "list", "-o", "json")), &tokens))
+		for _, token := range tokens {
+			ids = append(ids, token.ID)
+		}
+		return ids
+	}
+	before := listTokens()
+	expect(t, postForm(t, browser, console, "/cluster/add", nil), "200 OK", "--token")
+	made := slices.DeleteFunc(listTokens(), func(id string) bool { return slices.Contains(before, id) })
+	m.Run("key", "revoke", key.ID)
+	if after := listTokens(); len(made) != 1 || slices.Contains(after, made[0]) {
+		t.Errorf("the key has made the tokens %v, and %v are left after its revocation", made, after)
 	}
 }

@@ -116,6 +116,9 @@ type NewToken struct {
 	KeepMs uint64 `json:"keep_ms"`
 	// Uses is how many certificates it gives.
 	Uses uint32 `json:"uses"`
+	// EndsWithKey makes the token in the name of the admin key that the request shows, also if the certificate alone
+	// would do. The token then ends when that key is revoked.
+	EndsWithKey bool `json:"ends_with_key,omitempty"`
 }
 
 // CreatedToken has a new join token. Nobody can read its text later.

@@ -50,7 +50,7 @@ func NewTLSClient(cluster protocol.ID, source *trust.Source) *Client {
 	}}
 }
 
-// UseKey makes c show a key with each request over TLS. Call it before the first request.
+// UseKey makes c show a key with each request over TLS. Call it while no request runs.
 func (c *Client) UseKey(key access.Key) { c.key = key }
 
 // send sends req, with the proof of the key if there is one. The proof is different for each connection, so it is

@@ -186,6 +186,7 @@ func (s *server) guardCluster(mux *http.ServeMux) http.Handler {
 			s.refuse(w, err)
 			return
 		}
+		r = r.WithContext(context.WithValue(r.Context(), proofKey{}, r.Header.Get("Authorization")))
 		key, err := s.checkRole(pattern, w, r)
 		if err != nil {
 			s.refuse(w, err)

@@ -70,10 +70,12 @@ func pathOf(pattern string) string {
 	return path
 }
 
-// connKey is the key of the connection in the context of a request, and holderKey that of the client's key.
+// connKey is the key of the connection in the context of a request, holderKey that of the client's key, and
+// proofKey that of the header Authorization.
 type (
 	connKey   struct{}
 	holderKey struct{}
+	proofKey  struct{}
 )
 
 // WithConn is for http.Server.ConnContext. It adds the connection to the context of its requests,
@@ -134,7 +136,7 @@ func (s *server) checkRole(pattern string, w http.ResponseWriter, r *http.Reques
 	if refused == nil || s.cfg.FindKey == nil || c.Check(trust.Client) != nil {
 		return nil, refused
 	}
-	key, granted, err := s.findKey(c, r)
+	key, granted, err := s.findKey(r.Context(), c)
 	if err != nil || granted&roles != 0 {
 		return key, err
 	}
@@ -143,12 +145,24 @@ func (s *server) checkRole(pattern string, w http.ResponseWriter, r *http.Reques
 
 // findKey returns the key that a client shows, if there is one, and its roles. With an admin key, a client may do
 // what an operator may.
-func (s *server) findKey(c *trust.Conn, r *http.Request) (key any, granted trust.Roles, err error) {
-	shown := rpc.KeyShown{Header: r.Header.Get("Authorization"), Certificate: c.Name()}
+func (s *server) findKey(ctx context.Context, c *trust.Conn) (key any, granted trust.Roles, err error) {
+	shown := rpc.KeyShown{Certificate: c.Name()}
+	shown.Header, _ = ctx.Value(proofKey{}).(string)
 	if shown.Header != "" {
 		if shown.Binding, err = c.Binding(); err != nil {
 			return nil, 0, protocol.RefusedKey.Errorf("the connection cannot prove a key: %w", err)
 		}
 	}
-	return s.cfg.FindKey(r.Context(), shown)
+	return s.cfg.FindKey(ctx, shown)
+}
+
+// actAsAdminKey returns a context whose commands name the admin key that the request shows.
+func (s *server) actAsAdminKey(ctx context.Context) (context.Context, error) {
+	if c, ok := ctx.Value(connKey{}).(*trust.Conn); ok && s.cfg.FindKey != nil {
+		key, granted, err := s.findKey(ctx, c)
+		if err != nil || granted&trust.Admin != 0 {
+			return context.WithValue(ctx, holderKey{}, key), err
+		}
+	}
+	return ctx, protocol.RefusedGrant.Errorf("the request must show a key with the permission admin")
 }

@@ -34,6 +34,11 @@ func (s *server) createToken(ctx context.Context, q NewToken) (a CreatedToken, e
 	if _, err := trust.ParseRole(q.Role); err != nil {
 		return a, err
 	}
+	if q.EndsWithKey {
+		if ctx, err = s.actAsAdminKey(ctx); err != nil {
+			return a, err
+		}
+	}
 	t := join.NewToken(s.cfg.Authority().Pin())
 	put := &record.Command_PutJoinToken{PutJoinToken: &record.PutJoinToken{Id: t.ID[:], Role: q.Role, SecretHash: t.SecretHash(), KeepMs: q.KeepMs, Uses: q.Uses}}
 	_, err = s.propose(ctx, &record.Command{Body: put})

@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 )
 
 // serverConsoleFlags are the flags of `ashlar server` for its console.
@@ -85,10 +86,10 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 	return err
 }
 
-func (s *runningServer) invite(ctx context.Context) (string, error) {
+func (s *runningServer) invite(ctx context.Context, key access.Key) (string, error) {
 	if s.machine.Host() == "" {
 		return "", protocol.Errorf(protocol.PreconditionFailed, "this machine listens on loopback, so no other can reach it; start it again with `--listen HOST`")
 	}
-	address, token, err := s.machine.Invite(ctx, 1, metaserver.InvitationTime)
+	address, token, err := s.machine.Invite(ctx, key, 1, metaserver.InvitationTime)
 	return joinLine(address, token), err
 }

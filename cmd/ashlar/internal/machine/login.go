@@ -377,8 +377,14 @@ func (m *Machine) askLeader(ctx context.Context, certificate string, ask func(c 
 
 // createToken returns a join token, and the admin address of the leader.
 func (m *Machine) createToken(ctx context.Context, certificate string, role trust.Roles, uses uint32, valid time.Duration) (token, leader string, err error) {
+	return m.createTokenFor(ctx, certificate, access.Key{}, role, uses, valid)
+}
+
+// createTokenFor is createToken for a token that ends with an admin key, unless that is zero.
+func (m *Machine) createTokenFor(ctx context.Context, certificate string, key access.Key, role trust.Roles, uses uint32, valid time.Duration) (token, leader string, err error) {
 	err = m.askLeader(ctx, certificate, func(c *admin.Client, address string) error {
-		t, err := c.CreateToken(ctx, address, admin.NewToken{Role: role.String(), Uses: uses, KeepMs: uint64(valid.Milliseconds())})
+		c.UseKey(key)
+		t, err := c.CreateToken(ctx, address, admin.NewToken{Role: role.String(), Uses: uses, KeepMs: uint64(valid.Milliseconds()), EndsWithKey: key.ID != ""})
 		token, leader = t.Token, address
 		return err
 	})

@@ -12,6 +12,7 @@ import (
 	metaadmin "github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -51,7 +52,7 @@ func (m *Machine) Welcome(ctx context.Context, wishes Wishes, show func(Welcome)
 			w.RecoveryKey, err = m.createRecoveryKey(ctx)
 		}
 		if err == nil && r.OwesInvitation && wishes.Invitation {
-			w.Join, w.Token, err = m.Invite(ctx, InvitedMachines, metaserver.InvitationTime)
+			w.Join, w.Token, err = m.Invite(ctx, access.Key{}, InvitedMachines, metaserver.InvitationTime)
 		}
 		return err
 	})
@@ -82,10 +83,11 @@ func (m *Machine) createRecoveryKey(ctx context.Context) (string, error) {
 	return key.Text(), nil
 }
 
-// Invite returns the values of Config.Join and Config.Token for so many other machines. Call it after AwaitClient.
-func (m *Machine) Invite(ctx context.Context, machines uint32, valid time.Duration) (address, token string, err error) {
+// Invite returns the values of Config.Join and Config.Token for so many other machines. The token ends with key,
+// unless that is zero. Call it after AwaitClient.
+func (m *Machine) Invite(ctx context.Context, key access.Key, machines uint32, valid time.Duration) (address, token string, err error) {
 	login, _ := m.findLogin()
-	token, address, err = m.createToken(ctx, login, trust.Admin, machines, valid)
+	token, address, err = m.createTokenFor(ctx, login, key, trust.Admin, machines, valid)
 	return ShortAddress(address), token, err
 }
 

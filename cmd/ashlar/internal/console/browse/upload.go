@@ -28,7 +28,9 @@ const (
 // upload is one put whose content arrives in parts. The browser says at which offset each part begins, and learns how much
 // has arrived. So it can send any part again, also while a broken request for that part is still being read.
 type upload struct {
-	size  int64
+	size int64
+	// ctx is that of the put, and abort ends it.
+	ctx   context.Context
 	abort context.CancelFunc
 	// idle belongs to uploads.
 	idle *time.Timer
@@ -126,19 +128,20 @@ func beginUpload(r *web.Request, size int64) (*upload, error) {
 	if err := foreseeRefusal(r, bucket, name, size); err != nil {
 		return nil, err
 	}
-	ctx, abort := context.WithCancel(context.WithoutCancel(r.Context()))
+	u.ctx, u.abort = context.WithCancel(r.SignInContext())
 	var err error
-	if u.writer, err = r.Client.NewWriter(ctx, bucket, name, opts...); err != nil {
-		abort()
+	if u.writer, err = r.Client.NewWriter(u.ctx, bucket, name, opts...); err != nil {
+		u.abort()
 	}
-	u.abort = abort
 	return u, err
 }
 
-// foreseeRefusal stops an upload that its commit would refuse. The blocks are stored with the console's rights,
-// so without it a key that may not write could fill the disks.
+// foreseeRefusal stops an upload unless the metaservers say that it may be committed. The blocks are stored with the
+// console's rights, so without it a key that may not write could fill the disks.
 func foreseeRefusal(r *web.Request, bucket, name string, size int64) error {
-	if err := r.Client.CheckQuota(r.Context(), bucket, name, size); errors.Is(err, client.ErrQuotaExceeded) || isRefusal(err) {
+	// Below feature level 3 there is no such check, but then r.Client has only the rights of the sign-in.
+	err := r.Client.CheckQuota(r.Context(), bucket, name, size)
+	if err != nil && (protocol.KindOf(err) != protocol.Unsupported || r.Client != r.Direct) {
 		return err
 	}
 	if size > r.ContentLength && param(r, "replaces") == "" {

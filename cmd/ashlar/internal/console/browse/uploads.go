@@ -1,11 +1,11 @@
 package browse
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -22,14 +22,14 @@ const (
 	maxUploadID        = 64
 )
 
-// uploadKey names an upload. With the client in it, nobody can add to an upload that runs with the rights of another.
+// uploadKey names an upload. With the sign-in in it, nobody can add to an upload that runs with the rights of another.
 type uploadKey struct {
-	client                        *client.Client
+	signIn                        <-chan struct{}
 	keyID, bucket, name, size, id string
 }
 
 func keyOfUpload(r *web.Request) uploadKey {
-	return uploadKey{r.Direct, r.Who.Key.ID, r.PathValue("bucket"), param(r, "name"), param(r, "size"), param(r, "id")}
+	return uploadKey{r.SignInContext().Done(), r.Who.Key.ID, r.PathValue("bucket"), param(r, "name"), param(r, "size"), param(r, "id")}
 }
 
 // uploads are the uploads of one console.
@@ -67,7 +67,8 @@ func (all *uploads) add(key uploadKey, u *upload) (*upload, error) {
 		return nil, protocol.Errorf(protocol.Busy, "too many uploads are running: %d of yours, and %d in all; try again when some have ended", own, len(all.running))
 	}
 	all.running[key] = u
-	u.idle = time.AfterFunc(maxUploadPause, func() { all.end(key, u, false) })
+	u.idle = time.AfterFunc(maxUploadPause, u.abort)
+	context.AfterFunc(u.ctx, func() { all.end(key, u, false) })
 	return u, nil
 }
 

@@ -77,7 +77,7 @@ func (v *review) try(r *web.Request, rules *lifecycle.Config) (err error) {
 	if v.Days, err = strconv.Atoi(days); err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "a dry run looks a number of days ahead, not %s", protocol.Quote(days))
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), dryRunTime)
+	ctx, cancel := context.WithTimeout(r.Context(), r.Stretch(dryRunTime))
 	defer cancel()
 	run := &dryRun{}
 	for e, err := range r.Client.PreviewLifecycle(ctx, v.Bucket.Name, rules, v.Days) {

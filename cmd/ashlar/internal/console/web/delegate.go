@@ -29,7 +29,7 @@ func (s *Server) delegateToBrowser(r *Request) error {
 	if bucket := r.PathValue("bucket"); bucket == protocol.BackupBucket || bucket == protocol.GatewayBucket {
 		return protocol.Errorf(protocol.Unauthorized, "the bucket %s is the cluster's own", bucket)
 	}
-	d := &delegate{gateway: admin.New(s.cfg.Client), key: r.Who.Key, facts: s.collectFacts(r.Request)}
+	d := &delegate{gateway: admin.New(s.cfg.Client), key: r.Who.Key, facts: s.collectFacts(r.Request), timeout: s.pageLimit()}
 	switch err := d.RenewTicket(r.Context()); {
 	case protocol.KindOf(err) == protocol.Unsupported: // below feature level 3, the metaservers know no policies
 		return nil
@@ -39,6 +39,7 @@ func (s *Server) delegateToBrowser(r *Request) error {
 		return err
 	}
 	r.Client, r.Request = s.cfg.Client, r.WithContext(client.ForDelegate(r.Context(), d))
+	r.lasting = client.ForDelegate(r.lasting, d)
 	return nil
 }
 
@@ -73,6 +74,7 @@ type delegate struct {
 	gateway *admin.Client
 	key     access.Key
 	facts   access.Facts
+	timeout time.Duration
 	encoded atomic.Pointer[[]byte]
 }
 
@@ -81,7 +83,7 @@ func (d *delegate) Delegation() []byte { return *d.encoded.Load() }
 
 // RenewTicket implements client.Delegate. The console has the key's secret, so it signs in place of an S3 client.
 func (d *delegate) RenewTicket(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	day, text := time.Now().UTC().Format("20060102"), []byte("ashlar console")
 	mac := hmac.New(sha256.New, d.key.SigningKey(day, s3.DefaultRegion, "s3"))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -103,13 +104,21 @@ func (s *Server) redeemKey(ctx context.Context, token string) (*signIn, error) {
 		defer cancel()
 		_ = admin.New(in.client).RevokeKey(ctx, in.key.ID) // if the cluster does not answer, the key still expires
 	}
-	// Of two browsers with one link, only one finds the key.
-	if err := in.client.Ask(ctx, protocol.PathKeyRevoke, &pb.KeyRevokeRequest{Id: id}, &pb.KeyRevokeAnswer{}); err != nil {
+	if err := claimKey(ctx, in.client, info); err != nil {
 		in.release()
-		if protocol.KindOf(err) == protocol.NotFound {
-			err = refuseLink()
-		}
 		return nil, err
 	}
+	_ = admin.New(in.client).RevokeKey(ctx, id) // nobody has its secret any more, and it expires
 	return in, nil
+}
+
+// claimKey gives the key of a link a secret that nobody gets. Of two browsers with one link, only one succeeds. A revocation
+// cannot tell that: after a lost answer, the winner would find the key gone too.
+func claimKey(ctx context.Context, c *client.Client, link *pb.KeyInfo) error {
+	secret := access.Secret(draw.Bytes(len(access.Secret{})))
+	err := c.Ask(ctx, protocol.PathKeyRotate, &pb.KeyRotateRequest{Id: link.GetId(), Secret: secret.Text(), IfVersion: link.GetVersion()}, &pb.KeyRotateAnswer{})
+	if kind := protocol.KindOf(err); kind == protocol.NotFound || kind == protocol.Changed {
+		return refuseLink()
+	}
+	return err
 }

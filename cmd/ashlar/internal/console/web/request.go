@@ -40,10 +40,15 @@ type Request struct {
 	Invite       func(context.Context) (string, error)
 	Blockservers *rpc.Client
 
-	server *Server
-	pages  pages
-	signIn *signIn
+	server  *Server
+	pages   pages
+	signIn  *signIn
+	lasting context.Context
 }
+
+// SignInContext is the context for calls of r.Client that outlast the request. It ends with the sign-in, and all
+// requests of a sign-in get the same channel from its Done.
+func (r *Request) SignInContext() context.Context { return r.lasting }
 
 func (r *Request) parseForm() error {
 	r.Body = http.MaxBytesReader(r.W, r.Body, maxForm)
@@ -68,6 +73,9 @@ func (r *Request) HasKeys() bool { return r.server.cfg.OpenWithKey != nil }
 
 // Patience is how long a page waits for a part that it can do without.
 func (r *Request) Patience() time.Duration { return r.server.cfg.CheckTimeout }
+
+// Stretch returns limit, or Patience if that is longer.
+func (r *Request) Stretch(limit time.Duration) time.Duration { return r.server.stretch(limit) }
 
 // Confirm fails unless the user has typed text into the form's field confirm.
 func (r *Request) Confirm(text string) error {

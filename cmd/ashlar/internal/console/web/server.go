@@ -69,8 +69,8 @@ type Config struct {
 	OwnKey s3.OneKey
 	// S3 is the gateway, without its Key.
 	S3 Gateway
-	// Invite returns the command line that adds a machine. It may be nil.
-	Invite func(context.Context) (string, error)
+	// Invite returns the command line that adds a machine. Its token must end with the key, unless that is zero. It may be nil.
+	Invite func(context.Context, access.Key) (string, error)
 	// Blockservers connects to them as an operator, to list their disks. It may be nil.
 	Blockservers *rpc.Client
 	// URL is where browsers reach the console, such as https://host1:7490. Without TLS, its host is the only DNS name
@@ -80,6 +80,7 @@ type Config struct {
 	ProxiedClient func(*http.Request) (netip.Addr, bool)
 	Logger        *slog.Logger
 	// CheckTimeout bounds the check of a sign-in before each page, and is Request.Patience; 0 means defaultCheckTimeout.
+	// No other wait for the cluster is shorter (Request.Stretch).
 	CheckTimeout time.Duration
 	// Now replaces time.Now in tests.
 	Now func() time.Time
@@ -168,6 +169,11 @@ func (s *Server) EndExpired() {
 	s.signIns.endIf(func(in *signIn) bool { return in.hasExpired(now) })
 }
 
+func (s *Server) stretch(limit time.Duration) time.Duration { return max(limit, s.cfg.CheckTimeout) }
+
+// pageLimit leaves time for the check of the sign-in and for a part that the page can do without.
+func (s *Server) pageLimit() time.Duration { return max(pageTimeout, 3*s.cfg.CheckTimeout) }
+
 // serve applies the limits of a route, and shows the error of handle.
 func (s *Server) serve(pages pages, route Route, handle func(*Request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, plain *http.Request) {
@@ -175,7 +181,7 @@ func (s *Server) serve(pages pages, route Route, handle func(*Request) error) ht
 		ctx := plain.Context()
 		if !route.Stream {
 			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, pageTimeout)
+			ctx, cancel = context.WithTimeout(ctx, s.pageLimit())
 			defer cancel()
 		}
 		r := &Request{Request: plain.WithContext(ctx), W: out, server: s, pages: pages}
@@ -221,20 +227,20 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 		if r.Who.Operator && err == nil {
 			r.Blockservers = s.cfg.Blockservers
 		}
-		if r.Who.Operator && err == nil && s.cfg.Invite != nil { // Invite has the machine's rights, and shows no key
+		if r.Who.Operator && err == nil && s.cfg.Invite != nil { // Invite has the machine's rights
 			r.Invite = func(ctx context.Context) (string, error) {
 				s.cfg.Logger.Info("somebody asks the console for a join token", "from", s.clientAddress(r.Request), "key", in.key.ID)
-				return s.cfg.Invite(ctx)
+				return s.cfg.Invite(ctx, in.key)
 			}
 		}
 		if route.Operator && !r.Who.Operator {
 			return protocol.Errorf(protocol.Unauthorized, "this page is for operators. Sign in with a key that has the permission `admin`, or with a link from `ashlar console link`")
 		}
+		ctx, cancel := context.WithCancel(r.Context())
+		defer cancel()
+		defer context.AfterFunc(in.life, cancel)() // Config.Client outlasts the sign-in, and a download must not
+		r.Request, r.lasting = r.WithContext(ctx), in.life
 		if in.ownsClient && !r.Who.Operator {
-			ctx, cancel := context.WithCancel(r.Context())
-			defer cancel()
-			defer context.AfterFunc(in.life, cancel)() // Config.Client outlasts the sign-in, and a download must not
-			r.Request = r.WithContext(ctx)
 			if err := s.delegateToBrowser(r); err != nil {
 				return err
 			}

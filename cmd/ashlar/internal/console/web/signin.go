@@ -109,15 +109,14 @@ func (s *Server) openWithKey(ctx context.Context, id, secret string) (*signIn, e
 	if err != nil || key.ID == "" || s.cfg.OpenWithKey == nil {
 		return nil, protocol.RefusedKey.Errorf("this is no key of the cluster")
 	}
-	opening, cancel := context.WithTimeout(ctx, openTimeout)
+	opening, cancel := context.WithTimeout(ctx, s.stretch(openTimeout))
 	defer cancel()
 	c, err := s.cfg.OpenWithKey(opening, key)
 	if err != nil {
 		return nil, hideServers(err)
 	}
 	in := &signIn{client: c, key: key, ownsClient: true}
-	in.life, in.endLife = context.WithCancel(context.Background())
-	if err := in.check(ctx, openTimeout); err != nil {
+	if err := in.check(ctx, s.stretch(openTimeout)); err != nil {
 		in.release()
 		return nil, hideServers(err)
 	}

@@ -34,7 +34,7 @@ type signIn struct {
 	key    access.Key
 	// ownsClient is false if client is Config.Client.
 	ownsClient bool
-	// life ends with the sign-in. It is set only with ownsClient.
+	// life ends with the sign-in.
 	life    context.Context
 	endLife context.CancelFunc
 	// revokeKey is set if the key was made for this sign-in alone.
@@ -80,6 +80,7 @@ type signIns struct {
 func (s *signIns) add(in *signIn, now time.Time) (token string) {
 	token = rand.Text()
 	in.token, in.began = digestOf(token), now
+	in.life, in.endLife = context.WithCancel(context.Background())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	rivals := slices.DeleteFunc(slices.Clone(s.all), func(other *signIn) bool { return other.key.ID != in.key.ID })
@@ -119,16 +120,16 @@ func (s *signIns) endIf(ends func(*signIn) bool) {
 
 func (s *signIns) endLocked(in *signIn) {
 	s.all = slices.DeleteFunc(s.all, func(other *signIn) bool { return other == in })
+	in.endLife()
 	s.closing.Go(in.release)
 }
 
-// release ends what the sign-in is doing.
+// release gives up the sign-in's own key and client.
 func (in *signIn) release() {
 	if in.revokeKey != nil {
 		in.revokeKey()
 	}
 	if in.ownsClient {
-		in.endLife()
 		_ = in.client.Close()
 	}
 }
