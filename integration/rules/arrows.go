@@ -69,8 +69,8 @@ var owners = map[string][]string{
 // topLayer may import every package, and tests may import it.
 var topLayer = []string{"cmd", "integration", "client/ashlartest", "client/embedded"}
 
-// testHelpers may be imported only by tests and by integration.
-var testHelpers = []string{"integration", "internal/tier"}
+// testHelpers may be imported only by tests and by each other.
+var testHelpers = []string{"integration", "internal/tier", "cmd/ashlar/internal/console/consoletest"}
 
 // CheckArrows finds imports that point up or sideways, folders that are not in rooms, and
 // libraries used outside their owner. Tests may also import the top layer and the other
@@ -109,7 +109,7 @@ func explainArrow(dir string, r *room, test bool, imported string) string {
 	if !isOurs {
 		return explainLibrary(dir, test, imported)
 	}
-	if !test && isInAny(ours, testHelpers) && !isWithin(dir, "integration") {
+	if !test && isInAny(ours, testHelpers) && !isInAny(dir, testHelpers) {
 		return fmt.Sprintf("%s must not import %s: only tests may", dir, ours)
 	}
 	if ours == dir || isWithin(ours, "internal") || isAllowed(r.may, ours) {

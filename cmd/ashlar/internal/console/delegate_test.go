@@ -1,13 +1,14 @@
 package console_test
 
 import (
-	"cmp"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -112,7 +113,11 @@ func TestPoliciesSeeTheBrowser(t *testing.T) {
 		b := signIn(t, c.URL, nil)
 		b.Post("/buckets/near/settings/copies", "value", "2").Expect(403)
 		b.Post("/buckets/near/settings/trash", "value", "1h").Expect(403)
-		b.Post("/buckets/near/trash/empty", "confirm", "near").Expect(403)
+		b.Post("/buckets/near/settings/code", "value", "2+1").Expect(403)
+		b.Post("/buckets", "name", "fresh", "trash", "on").Expect(200)
+		if fresh, err := c.Client.Bucket(t.Context(), "fresh"); err != nil || fresh.TrashKeep != 0 {
+			t.Errorf("a key has made a bucket with a trash: %+v, %v", fresh, err)
+		}
 		backup := web.BucketURL(protocol.BackupBucket, "/upload", "name", "a", "id", "1", "size", "1", "offset", "0", "type", protocol.TypeBackup)
 		b.Do("PUT", backup, strings.NewReader("x")).Expect(403)
 		setting := web.BucketURL(protocol.GatewayBucket, "/upload", "name", "a", "id", "1", "size", "1", "offset", "0")
@@ -123,23 +128,62 @@ func TestPoliciesSeeTheBrowser(t *testing.T) {
 	})
 }
 
-// With any other call, a key would get the rights of the console's process. Such a call belongs on Request.Direct.
+// With any other call, or another context, a key would get the rights of the console's process. Such a call belongs on
+// Request.Direct.
 func TestPagesOfKeysMakeOnlyDelegatedCalls(t *testing.T) {
 	delegated := strings.Fields(`Bucket CheckQuota Copy CreateBucket CreateSnapshot Delete DeleteBucket DeletePrefix DeleteSnapshot DeleteVersions
-		Find Get List ListBuckets ListDeleted ListVersions Move MovePrefix NewWriter Past PreviewLifecycle Put RestorePrefix Stat Undelete Usage`)
-	// The first is for a job that the request has begun, and the second for changes that are not an operator's.
-	reviewed := map[string]string{"WaitPrefix": "jobs.go", "SetBucket": "change.go"}
-	call := regexp.MustCompile(`\br\.Client\.(\w+)`)
-	browse, err := filepath.Glob("browse/*.go")
-	settings, other := filepath.Glob("bucketsettings/*.go")
-	must(t, cmp.Or(err, other))
-	for _, file := range slices.Concat(browse, settings) {
-		text, err := os.ReadFile(file)
+		Find Get List ListBuckets ListDeleted ListVersions Move MovePrefix NewWriter Past PreviewLifecycle Put RestorePrefix SetBucket Stat Undelete Usage`)
+	// The first is for a job that the request has begun. The others get the client, and make only delegated calls.
+	reviewed := strings.Fields("jobs.go:r.Client.WaitPrefix object.go:past.Versions place.go:m.Resolve restore.go:past.PlanRestore restore.go:past.NameUndo restore.go:past.Keep")
+	for _, folder := range []string{"browse", "bucketsettings"} {
+		files, err := filepath.Glob(folder + "/*.go")
 		must(t, err)
-		for _, m := range call.FindAllStringSubmatch(string(text), -1) {
-			if !slices.Contains(delegated, m[1]) && reviewed[m[1]] != filepath.Base(file) {
-				t.Errorf("%s calls %s; use r.Direct, unless the metaservers decide that call for a gateway's client", file, m[0])
-			}
+		calls := 0
+		for _, file := range slices.DeleteFunc(files, func(file string) bool { return strings.HasSuffix(file, "_test.go") }) {
+			tree, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
+			must(t, err)
+			ast.PreorderStack(tree, nil, func(n ast.Node, outer []ast.Node) bool {
+				selector, ok := n.(*ast.SelectorExpr)
+				if !ok {
+					return true
+				}
+				switch name := types.ExprString(selector); {
+				case slices.Contains([]string{"context.Background", "context.TODO", "client.ForDelegate"}, name):
+					t.Errorf("%s uses %s; a context must come from the request", file, name)
+				case name == "r.DirectContext":
+					if !slices.ContainsFunc(slices.Collect(ast.Preorder(outer[len(outer)-2])), isDirect) {
+						t.Errorf("%s uses %s without r.Direct", file, name)
+					}
+				case selector.Sel.Name == "Client" && name != "client.Client":
+					calls++
+					use := findUse(outer)
+					if method, _ := strings.CutPrefix(use, "r.Client."); use != "!=" && !slices.Contains(delegated, method) && !slices.Contains(reviewed, filepath.Base(file)+":"+use) {
+						t.Errorf("%s has %s in %s; use r.Direct, unless the metaservers decide that call for a gateway's client", file, name, use)
+					}
+				}
+				return true
+			})
+		}
+		if calls == 0 {
+			t.Errorf("%s has no call to check", folder)
 		}
 	}
+}
+
+func isDirect(n ast.Node) bool {
+	selector, ok := n.(*ast.SelectorExpr)
+	return ok && types.ExprString(selector) == "r.Direct"
+}
+
+// findUse names the method, the function or the operator that takes a value. outer has the nodes around that value.
+func findUse(outer []ast.Node) string {
+	switch parent := outer[len(outer)-1].(type) {
+	case *ast.SelectorExpr:
+		return types.ExprString(parent)
+	case *ast.CallExpr:
+		return types.ExprString(parent.Fun)
+	case *ast.BinaryExpr:
+		return parent.Op.String()
+	}
+	return "another statement"
 }

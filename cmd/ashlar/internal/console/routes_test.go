@@ -1,12 +1,15 @@
 package console_test
 
 import (
+	"errors"
 	"io/fs"
 	"log/slog"
 	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
@@ -18,9 +21,9 @@ import (
 
 var wildcard = regexp.MustCompile(`\{\w+(\.\.\.)?\}`)
 
-// forEachRoute calls try with a request for the object private/plan on every route of every page.
-func forEachRoute(b *consoletest.Browser, try func(pattern string, send func(header ...string) *consoletest.Page)) {
-	fields := web.URL("", "bucket", "private", "name", "plan", "confirm", "private", "to", "other", "for", "1h")
+// forEachRoute calls try with a request for the object private/plan and a key on every route of every page.
+func forEachRoute(b *consoletest.Browser, keyID string, try func(pattern string, send func(header ...string) *consoletest.Page)) {
+	fields := web.URL("", "bucket", "private", "name", "plan", "confirm", "private", "to", "other", "for", "1h", "id", keyID)
 	for _, section := range console.Sections(nil) {
 		for _, route := range section.Routes {
 			method, path, _ := strings.Cut(route.Pattern, " ")
@@ -42,10 +45,12 @@ func TestEveryRoute(t *testing.T) {
 	}
 	before, err := c.Client.Stat(t.Context(), "private", "plan")
 	must(t, err)
-	other := c.CreateKey("all:private")
+	other, unnamed := c.CreateKey("all:private"), c.CreateKey("all:private")
+	key, err := admin.New(c.Client).Key(t.Context(), other.ID)
+	must(t, err)
 
 	t.Run("needs a sign-in", func(t *testing.T) {
-		forEachRoute(consoletest.NewBrowser(t, c.URL), func(pattern string, send func(...string) *consoletest.Page) {
+		forEachRoute(consoletest.NewBrowser(t, c.URL), other.ID, func(pattern string, send func(...string) *consoletest.Page) {
 			if p := send(); !strings.HasPrefix(p.URL, "/signin") || send("Accept", "*/*").Status != 401 {
 				t.Errorf("%s: %d at %s", pattern, p.Status, p.URL)
 			}
@@ -53,7 +58,7 @@ func TestEveryRoute(t *testing.T) {
 	})
 
 	t.Run("refuses other pages", func(t *testing.T) {
-		forEachRoute(c.SignInOperator(), func(pattern string, send func(...string) *consoletest.Page) {
+		forEachRoute(c.SignInOperator(), other.ID, func(pattern string, send func(...string) *consoletest.Page) {
 			forged := [][]string{
 				{"Sec-Fetch-Site", "cross-site"},
 				{"Sec-Fetch-Site", "same-site", "Origin", c.S3},
@@ -75,8 +80,8 @@ func TestEveryRoute(t *testing.T) {
 	})
 
 	t.Run("shows a key for one bucket nothing else", func(t *testing.T) {
-		hidden := append(append([]string{canary, other.ID}, c.Cluster.Endpoints()...), c.Cluster.BlockEndpoints()...)
-		forEachRoute(c.SignIn(c.CreateKey("all,configure,history,purge:docs")), func(pattern string, send func(...string) *consoletest.Page) {
+		hidden := append(append([]string{canary, unnamed.ID, "all:private"}, c.Cluster.Endpoints()...), c.Cluster.BlockEndpoints()...)
+		forEachRoute(c.SignIn(c.CreateKey("all,configure,history,purge:docs")), other.ID, func(pattern string, send func(...string) *consoletest.Page) {
 			p := send().ExpectNo(hidden...)
 			if p.Status >= 500 || !strings.Contains(p.Header.Get("Content-Security-Policy"), "default-src 'none'") {
 				t.Errorf("%s: %d with %v: %s", pattern, p.Status, p.Header, p.Text())
@@ -87,8 +92,19 @@ func TestEveryRoute(t *testing.T) {
 	if after, err := c.Client.Stat(t.Context(), "private", "plan"); err != nil || after.Version != before.Version {
 		t.Errorf("the object was changed: %+v, %v", after, err)
 	}
-	_, err = admin.New(c.Client).Key(t.Context(), other.ID)
-	must(t, err)
+	if after, err := admin.New(c.Client).Key(t.Context(), other.ID); err != nil || !proto.Equal(after.GetVersion(), key.GetVersion()) {
+		t.Errorf("the key was changed: %v, %v", after, err)
+	}
+
+	// The same requests do reach the key.
+	forEachRoute(c.SignInOperator(), other.ID, func(pattern string, send func(...string) *consoletest.Page) {
+		if pattern == "POST /keys/revoke" {
+			send().Expect(200)
+		}
+	})
+	if _, err := admin.New(c.Client).Key(t.Context(), other.ID); !errors.Is(err, client.ErrNotFound) {
+		t.Errorf("after an operator's request: %v", err)
+	}
 }
 
 // Without TLS, the metaservers would take any secret.

@@ -1,28 +1,46 @@
 package console_test
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/protocol/access"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = consoletest.Must
 
 func isSignedIn(b *consoletest.Browser) bool {
 	return !strings.HasPrefix(b.Get("/nothing").URL, "/signin")
+}
+
+// losingConn breaks in place of an answer whenever loses says so.
+type losingConn struct {
+	net.Conn
+	loses func() bool
+}
+
+func (c losingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 && c.loses() {
+		return 0, cmp.Or(c.Close(), io.ErrUnexpectedEOF)
+	}
+	return n, err
 }
 
 // The parts share a console, and each leaves its clock so that no failure counts for the next.
@@ -89,6 +107,46 @@ func TestSignIn(t *testing.T) {
 			}
 			return true
 		})
+	})
+
+	run("such a link works if an answer is lost", func(t *testing.T, _ *consoletest.Browser) {
+		link, err := web.CreateLink(t.Context(), c.Client, c.URL)
+		must(t, err)
+		id, _, _ := strings.Cut(consoletest.TokenOf(link), ":")
+		unused, err := operator.Key(t.Context(), id)
+		must(t, err)
+		var isLost atomic.Bool
+		losesAnswer := func() bool {
+			now, _ := operator.Key(t.Context(), id)
+			return !proto.Equal(now.GetVersion(), unused.GetVersion()) && !isLost.Swap(true)
+		}
+		cfg := c.Config
+		cfg.OpenWithKey = func(ctx context.Context, key access.Key) (*client.Client, error) {
+			own := c.Connection
+			own.Key, own.WrapConn = key, func(conn net.Conn) net.Conn { return losingConn{conn, losesAnswer} }
+			return client.Open(ctx, own)
+		}
+		b := c.Serve(cfg)
+		b.Post("/signin", "link", consoletest.TokenOf(link), "next", "/signin").Expect(200)
+		if !isLost.Load() || !isSignedIn(b) {
+			t.Errorf("an answer was lost: %v", isLost.Load())
+		}
+		b.Post("/signin", "link", consoletest.TokenOf(link)).Expect(403, "used already")
+	})
+
+	run("no wait is shorter than the patience", func(t *testing.T, _ *consoletest.Browser) {
+		cfg, key := c.Config, c.CreateKey("all:docs")
+		cfg.CheckTimeout = time.Hour
+		check := func(ctx context.Context, what string) {
+			if end, _ := ctx.Deadline(); time.Until(end) < cfg.CheckTimeout/2 {
+				t.Errorf("%s ends in %v", what, time.Until(end))
+			}
+		}
+		cfg.OpenWithKey = func(ctx context.Context, key access.Key) (*client.Client, error) {
+			check(ctx, "a sign-in")
+			return c.Config.OpenWithKey(ctx, key)
+		}
+		c.Serve(cfg).Post("/signin", "id", key.ID, "secret", key.SecretText(), "next", "/signin").Expect(200)
 	})
 
 	run("another key is no link, and is not revoked as one", func(t *testing.T, b *consoletest.Browser) {

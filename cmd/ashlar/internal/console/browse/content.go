@@ -98,8 +98,14 @@ func readPreview(r *web.Request, o client.Object, which ...client.Option) previe
 	case typeOf(o) == "application/pdf":
 		return preview{Reason: "A PDF can contain scripts, so the console does not open it."}
 	}
-	head, err := readHead(r, o, which)
-	if err != nil {
+	// Without blockservers, the rest of the page is still of use.
+	ctx, cancel := context.WithTimeout(r.Context(), r.Patience())
+	defer cancel()
+	head, err := readHead(ctx, r, o, which)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return preview{Reason: "The content has not arrived in time. Load the page again."}
+	case err != nil:
 		return preview{Reason: "The content cannot be read: " + protocol.AsError(err).Detail + "."}
 	}
 	isCut := o.Size > int64(len(head))
@@ -112,10 +118,7 @@ func readPreview(r *web.Request, o client.Object, which ...client.Option) previe
 	return preview{Kind: "text", Text: string(head), IsCut: isCut}
 }
 
-func readHead(r *web.Request, o client.Object, which []client.Option) ([]byte, error) {
-	// Without blockservers, the rest of the page is still of use.
-	ctx, cancel := context.WithTimeout(r.Context(), r.Patience())
-	defer cancel()
+func readHead(ctx context.Context, r *web.Request, o client.Object, which []client.Option) ([]byte, error) {
 	content, err := r.Client.Get(ctx, o.Bucket, o.Name, append(which, client.IfVersion(o.Version), client.WithRange(0, maxPreviewText))...)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -77,10 +78,10 @@ func reviewDeletion(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	end := time.Now().Add(scanTime)
+	end, firstFolder := time.Now().Add(scanTime), slices.IndexFunc(d.Items, func(it item) bool { return it.IsFolder })
 	for i := range d.Items {
 		it := &d.Items[i]
-		if it.HoldsMore = it.IsFolder && i > 0 && time.Now().After(end); !it.IsFolder || it.HoldsMore {
+		if it.HoldsMore = it.IsFolder && i > firstFolder && time.Now().After(end); !it.IsFolder || it.HoldsMore {
 			continue
 		}
 		inTime := client.OnPage(func(string) bool {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 var (
@@ -40,6 +41,10 @@ func BenchmarkPages(b *testing.B) {
 		return err
 	})
 	oneBucket := s.as("all:docs")
+	withPolicy := func(owner, resource string) *site {
+		policy := `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::` + resource + `"}]}`
+		return &site{s.Console, s.SignIn(s.CreateKeyAs(&pb.KeyCreateRequest{Owner: owner, Policy: policy})), b, s.bucket}
+	}
 	for _, page := range []struct {
 		name    string
 		who     *site
@@ -48,6 +53,9 @@ func BenchmarkPages(b *testing.B) {
 		{"buckets", s, "/buckets"},
 		{"buckets-later", s, "/buckets?after=bucket-00500"},
 		{"buckets-of-one-key", oneBucket, "/buckets"},
+		{"buckets-of-a-policy", withPolicy("", "docs*"), "/buckets"},
+		{"buckets-of-a-wide-policy", withPolicy("", "*"), "/buckets"},
+		{"buckets-of-another-owner", withPolicy("tenant", "*"), "/buckets"},
 		{"folders", s, s.url("")},
 		{"objects", s, s.url("", "prefix", "0002/", "after", "0002/0500")},
 		{"versions", s, s.url("", "prefix", "0002/", "versions", "1")},

@@ -30,12 +30,7 @@ func openSite(t testing.TB, bucket string, settings client.BucketChange) *site {
 	return &site{c, c.SignInOperator(), t, bucket}
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = consoletest.Must
 
 // as returns the site for a new key.
 func (s *site) as(grants ...string) *site {

@@ -12,6 +12,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
+	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func randomText(n int) string {
@@ -89,6 +92,24 @@ func TestUploadReplacesOnlyWhatWasShown(t *testing.T) {
 	s.expect("a", "new", "empty", "")
 }
 
+func TestUploadsEndWithTheirSignIn(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, "docs", client.BucketChange{})
+	key := s.CreateKey("all:docs")
+	for _, signIn := range []func() *consoletest.Browser{s.SignInOperator, func() *consoletest.Browser { return s.SignIn(key) }} {
+		leaving, staying := &site{s.Console, signIn(), t, s.bucket}, &site{s.Console, signIn(), t, s.bucket}
+		for i := range 32 {
+			leaving.sendPart(strconv.Itoa(i), "a", 2, 0, "a")
+		}
+		leaving.Post("/signout").Expect(200)
+		wait.Until(t, "its uploads have left their places", func() bool { return staying.tryPart("next", "a", 2, 0, "a").Status == 200 })
+		if a := staying.sendPart("0", "a", 2, 1, "b"); a.Received != 0 {
+			t.Fatalf("an upload continues after its sign-in: %+v", a)
+		}
+	}
+	s.expect()
+}
+
 func TestUploadGuards(t *testing.T) {
 	t.Parallel()
 	s := openSite(t, "docs", client.BucketChange{QuotaBytes: new(int64(100))})
@@ -99,6 +120,9 @@ func TestUploadGuards(t *testing.T) {
 		t.Fatal("a file beyond the quota is accepted")
 	}
 	s.as("read:docs").tryPart("id", "a", 2, 0, "a").Expect(403)
+	// The metaservers refuse this one as NoSuchBucket.
+	stranger := s.SignIn(s.CreateKeyAs(&pb.KeyCreateRequest{Owner: "stranger"}, "read:*"))
+	(&site{s.Console, stranger, t, "missing"}).tryPart("id", "a", 2, 0, "a").Expect(404)
 
 	s.sendPart("id", "a", 2, 0, "a")
 	if a := s.as("all:docs").sendPart("id", "a", 2, 1, "b"); a.Received != 0 {

@@ -16,29 +16,10 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// await returns the page once its source has a text.
-func await(t testing.TB, b *consoletest.Browser, address, text string) (p *consoletest.Page) {
-	t.Helper()
-	wait.For(func() bool {
-		p = b.Get(address)
-		return strings.Contains(p.Body, text)
-	})
-	if !strings.Contains(p.Body, text) {
-		t.Fatalf("%s never had %s: %s", address, text, p.Text())
-	}
-	return p
-}
+var must = consoletest.Must
 
 var stampField = regexp.MustCompile(`name="plan" value="([^"]+)"`)
 
@@ -72,9 +53,9 @@ func TestPages(t *testing.T) {
 	page, drain := fmt.Sprint("/cluster/nodes/", first), fmt.Sprint("/cluster/plan?drain=", first)
 
 	t.Run("picture", func(t *testing.T) {
-		await(t, operator, "/cluster", "Every block has its copies").
+		operator.Await("/cluster", "Every block has its copies").
 			Expect(200, "4 nodes on 1 machine, in 4 zones", "Metaserver: leader", "Node 4", "zone-4", "No bucket follows another cluster")
-		await(t, operator, page, "Disks").Expect(200, c.Cluster.BlockEndpoints()[0], c.Cluster.BlockDir(0), "Works")
+		operator.Await(page, "Disks").Expect(200, c.Cluster.BlockEndpoints()[0], c.Cluster.BlockDir(0), "Works")
 		operator.Get("/cluster/add").Expect(200, "ashlar token create --machine", "No node waits")
 	})
 
@@ -116,16 +97,16 @@ func TestPages(t *testing.T) {
 	t.Run("a drain says what it waits for, and ends", func(t *testing.T) {
 		tier.Need(t, tier.Full)
 		must(t, c.Cluster.KillBlockserver(1))
-		await(t, operator, "/cluster", fmt.Sprintf(`href="/cluster/nodes/%d" data-state="silent"`, killed)).Expect(200, "No answer", "Nodes to watch")
+		operator.Await("/cluster", fmt.Sprintf(`href="/cluster/nodes/%d" data-state="silent"`, killed)).Expect(200, "No answer", "Nodes to watch")
 		operator.Get(fmt.Sprint("/cluster/nodes/", killed)).Expect(200, "fell silent")
 
 		plan := operator.Get(drain).Expect(200, fmt.Sprintf("Node %d gains blocks and does not answer", killed))
 		operator.Post(drain, "plan", stampOf(t, plan)).Expect(200, fmt.Sprint("Drain of node ", first), "Cancel the drain")
-		await(t, operator, page, "<strong>Waits for</strong>")
+		operator.Await(page, "<strong>Waits for</strong>")
 		operator.Get("/cluster").Expect(200, fmt.Sprint("Moves all copies off node ", first))
 
 		must(t, c.Cluster.RestartBlockserver(ctx, 1))
-		await(t, operator, page, `data-state="drained"`).Expect(200, fmt.Sprintf("Node %d is drained", first))
+		operator.Await(page, `data-state="drained"`).Expect(200, fmt.Sprintf("Node %d is drained", first))
 		operator.Post(page+"/remove").Expect(200, "was removed")
 		operator.Get("/cluster").Expect(200, "3 nodes on 1 machine")
 	})

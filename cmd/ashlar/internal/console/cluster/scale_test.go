@@ -68,7 +68,7 @@ func BenchmarkPages(b *testing.B) {
 		must(b, err)
 	}
 	operator := c.SignInOperator()
-	await(b, operator, "/cluster", fmt.Sprintf("shows %d more", *scaleNodes-3-50))
+	operator.Await("/cluster", fmt.Sprintf("shows %d more", *scaleNodes-3-50))
 
 	for _, page := range [][3]string{
 		{"overview", "/", "What the cluster survives"},

@@ -7,8 +7,11 @@ import (
 	"net/http/cookiejar"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ashlar/ashlar/integration/wait"
 )
 
 // Browser keeps cookies, follows redirects, and sends the headers of a page of the console.
@@ -42,6 +45,18 @@ func (b *Browser) Get(path string) *Page {
 	return b.Do(http.MethodGet, path, nil)
 }
 
+// Await opens a page until its text or its markup has all the texts.
+func (b *Browser) Await(path string, texts ...string) (p *Page) {
+	b.t.Helper()
+	if !wait.For(func() bool {
+		p = b.Get(path)
+		return !slices.ContainsFunc(texts, func(text string) bool { return !p.has(text) })
+	}) {
+		b.t.Fatalf("%s never had %q: %s", path, texts, p.Text())
+	}
+	return p.Expect(http.StatusOK)
+}
+
 // Post sends a form with these names and values.
 func (b *Browser) Post(path string, fields ...string) *Page {
 	b.t.Helper()
@@ -56,7 +71,7 @@ func (b *Browser) Post(path string, fields ...string) *Page {
 func (b *Browser) Do(method, path string, body io.Reader, header ...string) *Page {
 	b.t.Helper()
 	r, err := http.NewRequestWithContext(b.t.Context(), method, b.base+path, body)
-	must(b.t, err)
+	Must(b.t, err)
 	r.Header = b.Header.Clone()
 	for i := 0; i+1 < len(header); i += 2 {
 		if r.Header.Set(header[i], header[i+1]); header[i+1] == "" {
@@ -65,10 +80,10 @@ func (b *Browser) Do(method, path string, body io.Reader, header ...string) *Pag
 	}
 	r.Host = r.Header.Get("Host")
 	ans, err := b.HTTP.Do(r)
-	must(b.t, err)
+	Must(b.t, err)
 	defer ans.Body.Close()
 	text, err := io.ReadAll(ans.Body)
-	must(b.t, err)
+	Must(b.t, err)
 	return &Page{Status: ans.StatusCode, Header: ans.Header, Body: string(text), URL: ans.Request.URL.RequestURI(), t: b.t}
 }
 
@@ -82,6 +97,10 @@ var (
 func (p *Page) Text() string {
 	text := anyTag.ReplaceAllString(inlineTag.ReplaceAllString(toastTag.ReplaceAllString(p.Body, "$1"), ""), " ")
 	return html.UnescapeString(strings.Join(strings.Fields(text), " "))
+}
+
+func (p *Page) has(text string) bool {
+	return strings.Contains(p.Body, text) || strings.Contains(p.Text(), text)
 }
 
 // Expect ends the test unless the page has this status and shows these texts.
@@ -102,7 +121,7 @@ func (p *Page) Expect(status int, texts ...string) *Page {
 func (p *Page) ExpectNo(texts ...string) *Page {
 	p.t.Helper()
 	for _, text := range texts {
-		if strings.Contains(p.Body, text) || strings.Contains(p.Text(), text) {
+		if p.has(text) {
 			p.t.Fatalf("%s shows %q: %s", p.URL, text, p.Text())
 		}
 	}

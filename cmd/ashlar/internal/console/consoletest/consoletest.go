@@ -42,8 +42,10 @@ type Console struct {
 	URL, S3 string
 	// Config is that of the console. It trusts 127.0.0.1 as a proxy.
 	Config web.Config
-	t      testing.TB
-	ahead  atomic.Int64
+	// Connection is what Config.OpenWithKey opens, without the key.
+	Connection client.Config
+	t          testing.TB
+	ahead      atomic.Int64
 }
 
 // Start starts everything until the test ends. The cluster has one metaserver and three blockservers, unless opts say otherwise.
@@ -59,8 +61,8 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 		cfg.Dir = cmp.Or(cfg.Dir, t.TempDir())
 		for i := range cfg.Metaservers {
 			dir := filepath.Join(cfg.Dir, fmt.Sprint("meta-", i+1))
-			must(t, os.MkdirAll(dir, 0o700))
-			must(t, os.WriteFile(filepath.Join(dir, "ashlar-secrets.key"), []byte(strings.Repeat("s", 32)), 0o600))
+			Must(t, os.MkdirAll(dir, 0o700))
+			Must(t, os.WriteFile(filepath.Join(dir, "ashlar-secrets.key"), []byte(strings.Repeat("s", 32)), 0o600))
 		}
 	}
 	cluster := ashlartest.Start(t, slices.Concat([]ashlartest.Option{secure}, opts, []ashlartest.Option{addSecrets})...)
@@ -72,9 +74,9 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 	c := &Console{Cluster: cluster, Client: cluster.Open(client.Config{TLS: operator, AttemptTimeout: attempt}), t: t}
 	traffic := overview.NewTraffic("S3 requests", time.Now())
 	keys, err := s3.NewClusterKeys(t.Context(), c.Client)
-	must(t, err)
+	Must(t, err)
 	gateway, err := s3.New(s3.Config{Client: c.Client, Keys: keys, Served: traffic.Count})
-	must(t, err)
+	Must(t, err)
 	s3Server, server := httptest.NewServer(gateway), httptest.NewUnstartedServer(nil)
 	t.Cleanup(s3Server.Close)
 	c.URL, c.S3 = "http://"+server.Listener.Addr().String(), s3Server.URL
@@ -83,19 +85,22 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 	history := overview.NewHistory("", traffic)
 	history.FileSystems = overview.FindFileSystems(cluster.Cluster)
 	proxies, err := s3.ParseProxies([]string{"127.0.0.1"})
-	must(t, err)
+	Must(t, err)
+	c.Connection = client.Config{Endpoints: cluster.Endpoints(), TLS: operator, AttemptTimeout: attempt}
 	c.Config = web.Config{
 		ProxiedClient: proxies.ClientOf,
 		Blockservers:  nodes,
 		Client:        c.Client, URL: c.URL, S3: web.Gateway{Endpoint: c.S3}, Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		OpenWithKey: func(ctx context.Context, key access.Key) (*client.Client, error) {
-			return client.Open(ctx, client.Config{Endpoints: cluster.Endpoints(), TLS: operator, Key: key, AttemptTimeout: attempt})
+			own := c.Connection
+			own.Key = key
+			return client.Open(ctx, own)
 		},
 		CheckTimeout: patience,
 		Now:          func() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) },
 	}
 	c.Console, err = console.New(c.Config, history)
-	must(t, err)
+	Must(t, err)
 	t.Cleanup(c.Close)
 	server.Config.Handler = c.Console
 	server.Start()
@@ -103,11 +108,23 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 	return c
 }
 
-func must(t testing.TB, err error) {
+// Must ends the test if there is an error.
+func Must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// Serve starts another console on the same cluster, and returns a browser for it.
+func (c *Console) Serve(cfg web.Config, sections ...web.Section) *Browser {
+	c.t.Helper()
+	s, err := web.New(cfg, sections...)
+	Must(c.t, err)
+	c.t.Cleanup(s.Close)
+	server := httptest.NewServer(s)
+	c.t.Cleanup(server.Close)
+	return NewBrowser(c.t, server.URL)
 }
 
 // Advance moves the console's clock.
@@ -116,16 +133,21 @@ func (c *Console) Advance(d time.Duration) { c.ahead.Add(int64(d)) }
 // CreateKey makes a key with grants such as "all:docs".
 func (c *Console) CreateKey(grants ...string) access.Key {
 	c.t.Helper()
-	q := &pb.KeyCreateRequest{Name: "test"}
+	return c.CreateKeyAs(&pb.KeyCreateRequest{Name: "test"}, grants...)
+}
+
+// CreateKeyAs is CreateKey for a key with the owner and the policy in q.
+func (c *Console) CreateKeyAs(q *pb.KeyCreateRequest, grants ...string) access.Key {
+	c.t.Helper()
 	for _, text := range grants {
 		g, err := access.ParseGrant(text)
-		must(c.t, err)
+		Must(c.t, err)
 		q.Grants = append(q.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
 	}
 	made, err := admin.New(c.Client).CreateKey(c.t.Context(), q)
-	must(c.t, err)
+	Must(c.t, err)
 	key, err := access.NewKey(made.GetKey().GetId(), made.GetSecret())
-	must(c.t, err)
+	Must(c.t, err)
 	return key
 }
 

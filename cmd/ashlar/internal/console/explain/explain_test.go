@@ -13,7 +13,6 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/consoletest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -21,12 +20,7 @@ import (
 
 const blockSize = client.MinBlockSize
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = consoletest.Must
 
 // putBlocks stores an object whose blocks all differ. With too few, it would be inline.
 func putBlocks(t testing.TB, c *consoletest.Console, name string, blocks int) {
@@ -76,12 +70,7 @@ func TestCodedObject(t *testing.T) {
 	must(t, err)
 
 	const whole = "Every block has all its copies or pieces"
-	var p *consoletest.Page
-	wait.For(func() bool {
-		p = operator.Get(addressOf("one"))
-		return strings.Contains(p.Text(), whole)
-	})
-	p.Expect(200, whole, "2 of 2 coded")
+	p := operator.Await(addressOf("one"), whole).Expect(200, "2 of 2 coded")
 	operator.Get(findLinks(p, shortHash)[0]).Expect(200, "2+1, sealed, whole", "This block data Node", "parity Node")
 
 	operator.Get("/audit").Expect(200, "code from off to 2+1").ExpectNo(">sealed</span>")
@@ -93,20 +82,12 @@ func TestExplain(t *testing.T) {
 	c := consoletest.Start(t)
 	operator := c.SignInOperator()
 	const name = "<script>a//b"
-	await := func(address, text string) (p *consoletest.Page) {
-		t.Helper()
-		wait.For(func() bool {
-			p = operator.Get(address)
-			return strings.Contains(p.Text(), text)
-		})
-		return p.Expect(200, text)
-	}
 	putBlocks(t, c, name, 7)
 	repeat(t, c, "long", name, 40)
 
 	// From an object to its blocks and their holders.
 	details := web.BucketURL("docs", "/object", "name", name)
-	p := await(findLinks(operator.Get(details), "Show where")[0], "Every block has all its copies")
+	p := operator.Await(findLinks(operator.Get(details), "Show where")[0], "Every block has all its copies")
 	p.Expect(200, "in 7 blocks", "zone-1", "zone-3", "localhost", "Node 2", "7 copies", "3 of 3").ExpectNo("Next page")
 	if n := strings.Count(p.Body, `<rect class="mark-good"`); n != 3*7+1 || strings.Contains(p.Body, "<script>") { // one is the legend
 		t.Errorf("%d copies are drawn in %s", n, p.Body)
@@ -158,15 +139,15 @@ func TestExplain(t *testing.T) {
 	putBlocks(t, c, "garbage", 7)
 	block := findLinks(operator.Get(addressOf("garbage")), shortHash)[0]
 	must(t, c.Client.Delete(t.Context(), "docs", "garbage"))
-	await(block, "Nothing refers to it").ExpectNo("No trusted copy")
+	operator.Await(block, "Nothing refers to it").ExpectNo("No trusted copy")
 
 	// Nodes fail.
 	node := c.Cluster.NodeOf(0)
 	must(t, c.Cluster.KillBlockserver(0))
-	await(addressOf(name), fmt.Sprintf("2 of 3 Node %d does not answer", node)).Expect(200, "too few good copies: 7 of the 7 blocks", "Copy that does not answer")
+	operator.Await(addressOf(name), fmt.Sprintf("2 of 3 Node %d does not answer", node)).Expect(200, "too few good copies: 7 of the 7 blocks", "Copy that does not answer")
 	must(t, c.Cluster.KillBlockserver(1))
 	must(t, c.Cluster.KillBlockserver(2))
-	await(addressOf(name), "No trusted copy answers: 7 of the 7 blocks")
+	operator.Await(addressOf(name), "No trusted copy answers: 7 of the 7 blocks")
 }
 
 // BenchmarkLargeObject measures pages of an object with 100,000 blocks. Each should take less than 200 ms.

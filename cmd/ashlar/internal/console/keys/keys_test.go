@@ -20,12 +20,7 @@ import (
 
 const policy = "{\n\"Version\": \"2012-10-17\", \"Statement\": [{\"Effect\": \"Allow\", \"Action\": \"s3:GetObject\", \"Resource\": \"arn:aws:s3:::docs/*\"}]}"
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = consoletest.Must
 
 // find returns what the group of a pattern matches in a page.
 func find(t *testing.T, p *consoletest.Page, pattern string) string {

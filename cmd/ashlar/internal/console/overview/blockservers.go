@@ -43,7 +43,9 @@ func (s *Scraper) Run(ctx context.Context) {
 	tick := time.NewTicker(scrapeEvery)
 	defer tick.Stop()
 	for {
-		s.Scrape(ctx, time.Now())
+		round, cancel := context.WithTimeout(ctx, scrapeTimeout)
+		s.Scrape(round, time.Now())
+		cancel()
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -55,8 +57,6 @@ func (s *Scraper) Run(ctx context.Context) {
 // Scrape counts what has happened since the last round. A blockserver that misses a round or starts again is left out of
 // the next one, because its difference would be a false peak.
 func (s *Scraper) Scrape(ctx context.Context, now time.Time) {
-	ctx, cancel := context.WithTimeout(ctx, scrapeTimeout)
-	defer cancel()
 	status, _ := s.client.Status(ctx, client.WithLevel(client.Stale))
 	var mu sync.Mutex
 	var fetching errgroup.Group

@@ -82,21 +82,20 @@ func TestHistoryOfARealCluster(t *testing.T) {
 		t.Errorf("after a restart, the forecast is %+v", f)
 	}
 
-	// A round that times out loses its requests, so each try has a scraper of its own.
-	var s *Scraper
-	wait.Until(t, "two rounds in a row", func() bool {
-		s = NewScraper(c, nodes)
+	s := NewScraper(c, nodes)
+	scrape := func() (hour slot) {
 		s.Scrape(t.Context(), time.Now())
-		first := len(s.last)
-		put()
-		s.Scrape(t.Context(), time.Now())
-		return first == 1 && len(s.last) == 1
-	})
-	var hour slot
-	for i := range s.Traffic.slots {
-		hour.add(&s.Traffic.slots[i], 1)
+		for i := range s.Traffic.slots {
+			hour.add(&s.Traffic.slots[i], 1)
+		}
+		return hour
 	}
-	if hour.requests < 1 || hour.received < 1<<20 || hour.received >= 2<<20 || math.IsNaN(hour.quantile(0.5)) {
-		t.Errorf("one put of 1 MiB counts as %+v", hour)
+	scrape()
+	put()
+	hour := scrape()
+	// A block may be sent twice, so the blockserver's own count is the measure.
+	total := s.last[cluster.BlockEndpoints()[0]]
+	if total == nil || hour.requests < 1 || hour.received < 1<<20 || hour.received > total.received-1<<20 || math.IsNaN(hour.quantile(0.5)) {
+		t.Errorf("the second put of 1 MiB counts as %+v, and both as %+v", hour, total)
 	}
 }
