@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -32,7 +33,7 @@ func (w *world) drawAny() (c *record.Command) {
 	case *record.Command_StartGeneration:
 		b.StartGeneration.Generation = 0
 	case *record.Command_OpenSession:
-		b.OpenSession.Session = idOf("session")
+		b.OpenSession.Session = seeded.IDOf("session")
 	case *record.Command_Register:
 		b.Register.FirstLock, b.Register.HighestSeen = nil, nil
 	}
@@ -55,12 +56,12 @@ func (w *world) drawCall() *pb.Call {
 	if w.opened == nil {
 		return nil
 	}
-	return &pb.Call{Session: idOf("session"), Opened: w.opened, Sequence: w.calls, LowestUnacked: w.calls}
+	return &pb.Call{Session: seeded.IDOf("session"), Opened: w.opened, Sequence: w.calls, LowestUnacked: w.calls}
 }
 
 func (w *world) fill(m protoreflect.Message, about *state.Stored, depth int) {
 	if v, isVersion := m.Interface().(*pb.Version); isVersion {
-		proto.Merge(v, cmp.Or(pick(w, about.Version, about.Version, pick(w, w.recent...)), &pb.Version{}))
+		proto.Merge(v, cmp.Or(seeded.Pick(w.rng, about.Version, about.Version, seeded.Pick(w.rng, w.recent...)), &pb.Version{}))
 		return
 	}
 	fields := m.Descriptor().Fields()
@@ -104,10 +105,10 @@ func (w *world) drawValue(f protoreflect.FieldDescriptor, about *state.Stored) p
 	case protoreflect.Int64Kind:
 		return protoreflect.ValueOfInt64(int64(small))
 	case protoreflect.BytesKind:
-		if h := pick(w, hashes()...); strings.HasPrefix(name, "hash") {
+		if h := seeded.Pick(w.rng, hashes()...); strings.HasPrefix(name, "hash") {
 			return protoreflect.ValueOfBytes(h[:])
 		}
-		return protoreflect.ValueOfBytes(pick(w, idOf(name), idOf(name), idOf(name)[:8], append(idOf(name), idOf(name)...), nil))
+		return protoreflect.ValueOfBytes(seeded.Pick(w.rng, seeded.IDOf(name), seeded.IDOf(name), seeded.IDOf(name)[:8], append(seeded.IDOf(name), seeded.IDOf(name)...), nil))
 	case protoreflect.StringKind:
 		switch {
 		case strings.HasSuffix(name, "bucket"):

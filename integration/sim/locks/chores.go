@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -12,26 +13,26 @@ func (w *world) doChore() any {
 	switch w.rng.IntN(10) {
 	case 0:
 		w.apply(&pb.BucketCreateRequest{Bucket: "spare"})
-		return &pb.BucketDeleteRequest{Bucket: pick(w, "spare", buckets[0])}
+		return &pb.BucketDeleteRequest{Bucket: seeded.Pick(w.rng, "spare", buckets[0])}
 	case 1:
 		nodes := w.nodes()
 		at := w.rng.IntN(len(nodes))
-		next := pick(w, pb.NodeState_NODE_STATE_UP, pb.NodeState_NODE_STATE_DOWN, pb.NodeState_NODE_STATE_MAINTENANCE, pb.NodeState_NODE_STATE_DRAINED)
+		next := seeded.Pick(w.rng, pb.NodeState_NODE_STATE_UP, pb.NodeState_NODE_STATE_DOWN, pb.NodeState_NODE_STATE_MAINTENANCE, pb.NodeState_NODE_STATE_DRAINED)
 		return &record.SetNodeState{Node: uint32(at + 1), State: next, IfState: nodes[at].State, IfIncarnation: nodes[at].Incarnation, AcceptRisk: w.chance(0.5)}
 	case 2:
-		id, secret := idOf("id")[:8], protocol.HashOf(nil)
+		id, secret := seeded.IDOf("id")[:8], protocol.HashOf(nil)
 		w.apply(&record.PutJoinToken{Id: id, Role: "block", SecretHash: secret[:], KeepMs: hour, Uses: 1})
-		return pick[any](w, &record.UseJoinToken{Id: id, SecretHash: secret[:], Key: idOf("key")}, &record.RemoveJoinToken{Id: id})
+		return seeded.Pick[any](w.rng, &record.UseJoinToken{Id: id, SecretHash: secret[:], Key: seeded.IDOf("key")}, &record.RemoveJoinToken{Id: id})
 	case 3:
 		begun := w.apply(&record.BeginBackup{}).GetVersion()
-		return pick[any](w, &record.CompleteBackup{Begun: begun}, &record.ReleaseBackup{IfVersion: begun})
+		return seeded.Pick[any](w.rng, &record.CompleteBackup{Begun: begun}, &record.ReleaseBackup{IfVersion: begun})
 	case 4:
 		return &record.CancelPrefixJob{Job: w.apply(&pb.DeletePrefixRequest{Bucket: buckets[0]}).GetVersion()}
 	case 5:
 		return w.replaceAuthority()
 	case 6:
-		w.apply(&pb.SnapshotCreateRequest{Bucket: buckets[0], Name: pick(w, "first", "second")})
-		return &pb.SnapshotDeleteRequest{Bucket: buckets[0], Name: pick(w, "first", "second")}
+		w.apply(&pb.SnapshotCreateRequest{Bucket: buckets[0], Name: seeded.Pick(w.rng, "first", "second")})
+		return &pb.SnapshotDeleteRequest{Bucket: buckets[0], Name: seeded.Pick(w.rng, "first", "second")}
 	case 7:
 		w.apply(&pb.BucketUpdateRequest{Bucket: buckets[0], Change: &pb.BucketChange{FeedKeepMs: new(uint64(day))}})
 		w.apply(&pb.FeedReaderRequest{Bucket: buckets[0], Name: "site", Step: pb.FeedReaderRequest_ADD})
@@ -44,8 +45,8 @@ func (w *world) doChore() any {
 
 func (w *world) replaceAuthority() *record.DropOldAuthority {
 	present, err := state.Authorities(w.table)
-	w.require(err)
-	replaced := w.apply(&record.ReplaceAuthority{Certificates: [][]byte{idOf("new"), idOf("old")}, IfVersion: present.GetVersion()})
+	w.Require(err)
+	replaced := w.apply(&record.ReplaceAuthority{Certificates: [][]byte{seeded.IDOf("new"), seeded.IDOf("old")}, IfVersion: present.GetVersion()})
 	q := &record.DropOldAuthority{IfVersion: replaced.GetVersion(), Members: []string{keyID}}
 	for i := range w.nodes() {
 		q.Nodes = append(q.Nodes, uint32(i+1))
@@ -55,8 +56,8 @@ func (w *world) replaceAuthority() *record.DropOldAuthority {
 
 // addPage begins an upload with a block of any version, which may be locked.
 func (w *world) addPage() any {
-	v, upload := w.drawVersion(), idOf("upload")
-	w.apply(&record.OpenSession{Session: idOf("session")})
+	v, upload := w.drawVersion(), seeded.IDOf("upload")
+	w.apply(&record.OpenSession{Session: seeded.IDOf("session")})
 	w.apply(&pb.UploadAbortRequest{Call: w.drawCall(), Upload: upload})
 	w.apply(&record.CreateUpload{Call: w.drawCall(), Upload: upload, Bucket: v.Bucket})
 	if w.chance(0.3) {

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -84,11 +85,11 @@ func (w *world) drawCommand() any {
 }
 
 func (w *world) drawVersion() *state.Stored {
-	return cmp.Or(pick(w, w.seen.versions...), &state.Stored{Bucket: buckets[0], Name: names[0], Object: &record.Object{}})
+	return cmp.Or(seeded.Pick(w.rng, w.seen.versions...), &state.Stored{Bucket: buckets[0], Name: names[0], Object: &record.Object{}})
 }
 
 func (w *world) drawMode() pb.LockMode {
-	return pick(w, pb.LockMode_LOCK_MODE_GOVERNANCE, pb.LockMode_LOCK_MODE_COMPLIANCE)
+	return seeded.Pick(w.rng, pb.LockMode_LOCK_MODE_GOVERNANCE, pb.LockMode_LOCK_MODE_COMPLIANCE)
 }
 
 // drawLock returns a change of the lock old. It often keeps the mode, so that extensions are frequent.
@@ -100,7 +101,7 @@ func (w *world) drawLock(old *record.Lock) *pb.LockChange {
 		return &pb.LockChange{Retention: &pb.Retention{}}
 	}
 	asked := epoch + w.now + w.drawSkew(0.7)
-	r := &pb.Retention{Mode: w.drawMode(), AskedUnixMs: asked, RetainUntilUnixMs: asked + 1 + w.rng.Int64N(pick[int64](w, hour, day, 5*day))}
+	r := &pb.Retention{Mode: w.drawMode(), AskedUnixMs: asked, RetainUntilUnixMs: asked + 1 + w.rng.Int64N(seeded.Pick[int64](w.rng, hour, day, 5*day))}
 	if w.chance(0.6) {
 		r.Mode = cmp.Or(old.GetMode(), r.Mode)
 	}
@@ -109,7 +110,7 @@ func (w *world) drawLock(old *record.Lock) *pb.LockChange {
 
 // commit stores a block on some of the members, or inline bytes. It may move another object.
 func (w *world) commit() *pb.CommitRequest {
-	q := &pb.CommitRequest{Bucket: pick(w, buckets[0], buckets[0], buckets[1]), Name: pick(w, names...), Size: 1, Inline: []byte{byte(w.rng.Uint32())}}
+	q := &pb.CommitRequest{Bucket: seeded.Pick(w.rng, buckets[0], buckets[0], buckets[1]), Name: seeded.Pick(w.rng, names...), Size: 1, Inline: []byte{byte(w.rng.Uint32())}}
 	if w.chance(0.5) {
 		q.Lock = w.drawLock(nil)
 	}
@@ -131,17 +132,17 @@ func (w *world) commit() *pb.CommitRequest {
 }
 
 func (w *world) drawBlocks() *pb.Blocks {
-	h := pick(w, hashes()...)
+	h := seeded.Pick(w.rng, hashes()...)
 	return &pb.Blocks{Hashes: h[:], PlainSizes: []uint32{1}, StoredSizes: []uint32{1}}
 }
 
 func (w *world) changeBucket() any {
-	bucket, change := pick(w, buckets...), &pb.BucketChange{}
+	bucket, change := seeded.Pick(w.rng, buckets...), &pb.BucketChange{}
 	switch w.rng.IntN(8) {
 	case 0:
 		info, err := state.BucketSettings(w.table, &pb.BucketGetRequest{Bucket: bucket})
-		w.require(err)
-		return &record.PutBucket{Bucket: bucket, TrashKeepMs: pick[uint64](w, 0, day), Redundancy: w.rng.Uint32N(3), IfVersion: info.GetBucket().GetVersion()}
+		w.Require(err)
+		return &record.PutBucket{Bucket: bucket, TrashKeepMs: seeded.Pick[uint64](w.rng, 0, day), Redundancy: w.rng.Uint32N(3), IfVersion: info.GetBucket().GetVersion()}
 	case 1:
 		change.Versioning = pb.Versioning_VERSIONING_SUSPENDED
 	case 2:
@@ -151,7 +152,7 @@ func (w *world) changeBucket() any {
 	case 4, 5:
 		rule := lifecycle.Rule{Days: w.rng.Int64N(3), NoncurrentDays: 1}
 		value, err := lifecycle.Encode(lifecycle.Config{Rules: []lifecycle.Rule{rule}}, time.UnixMilli(w.leaderClock()))
-		w.require(err)
+		w.Require(err)
 		change.Settings = []*pb.BucketSetting{{Kind: pb.SettingKind_SETTING_KIND_LIFECYCLE, Value: value}}
 	default:
 		change.DefaultRetention = &pb.DefaultRetention{Mode: w.drawMode(), Days: 1 + w.rng.Uint32N(5)}
@@ -176,11 +177,11 @@ func (w *world) expire() *record.Expire {
 // runJob starts a job on a prefix or goes on with one, or uses the trash.
 func (w *world) runJob() any {
 	jobs, err := state.PrefixJobs(w.table, false)
-	w.require(err)
-	bucket := pick(w, buckets...)
+	w.Require(err)
+	bucket := seeded.Pick(w.rng, buckets...)
 	trash, err := state.ListTrash(w.table, &pb.TrashListRequest{Bucket: bucket})
-	w.require(err)
-	switch job, t := pick(w, jobs...), pick(w, trash.GetObjects()...); {
+	w.Require(err)
+	switch job, t := seeded.Pick(w.rng, jobs...), seeded.Pick(w.rng, trash.GetObjects()...); {
 	case t != nil && w.chance(0.2):
 		return &pb.UndeleteRequest{Bucket: bucket, Name: t.Object.Name, Version: t.Object.Version, Precondition: &pb.Precondition{}, KeepId: w.chance(0.5)}
 	case t != nil && w.chance(0.2):
@@ -190,9 +191,9 @@ func (w *world) runJob() any {
 	case job != nil:
 		return &record.DeletePrefixStep{Job: job.Upto, Cursor: job.Cursor, Count: 100}
 	case w.chance(0.4):
-		return &pb.DeletePrefixRequest{Bucket: bucket, Prefix: pick(w, "", "a/")}
+		return &pb.DeletePrefixRequest{Bucket: bucket, Prefix: seeded.Pick(w.rng, "", "a/")}
 	}
-	return &pb.CopyPrefixRequest{Bucket: bucket, Prefix: "a/", ToBucket: pick(w, buckets...), ToPrefix: "b/", Moves: w.chance(0.5)}
+	return &pb.CopyPrefixRequest{Bucket: bucket, Prefix: "a/", ToBucket: seeded.Pick(w.rng, buckets...), ToPrefix: "b/", Moves: w.chance(0.5)}
 }
 
 // operate returns what an operator or the leader does about nodes and settings.
@@ -221,7 +222,7 @@ func (w *world) operate() any {
 	case n < 10 || w.resort:
 		return w.putSettings(func(s *record.Settings) { s.PausedClasses = 0 })
 	}
-	return w.changeLayout(id, pick(w, pb.NodeChange_ADD, pb.NodeChange_DRAIN, pb.NodeChange_CANCEL_DRAIN))
+	return w.changeLayout(id, seeded.Pick(w.rng, pb.NodeChange_ADD, pb.NodeChange_DRAIN, pb.NodeChange_CANCEL_DRAIN))
 }
 
 func (w *world) changeLayout(id uint32, kind pb.NodeChange_Kind) *record.ChangeLayout {
@@ -244,12 +245,12 @@ func (w *world) register(machine int) *pb.RegisterRequest {
 	w.starts++
 	name := fmt.Sprintf("node%d", machine)
 	return &pb.RegisterRequest{
-		Identity: idOf(name), Address: name + ":1", Start: idOf(fmt.Sprint(w.starts)), FirstLock: w.firstLock[machine],
-		Disks: []*pb.DiskInfo{{Disk: idOf("disk of " + name), CapacityBytes: 1 << 30}},
+		Identity: seeded.IDOf(name), Address: name + ":1", Start: seeded.IDOf(fmt.Sprint(w.starts)), FirstLock: w.firstLock[machine],
+		Disks: []*pb.DiskInfo{{Disk: seeded.IDOf("disk of " + name), CapacityBytes: 1 << 30}},
 	}
 }
 
 func (w *world) startGeneration() *record.StartGeneration {
 	w.generation++
-	return &record.StartGeneration{Generation: w.generation, PausedClasses: pick[uint32](w, 0, state.HeldByRestore)}
+	return &record.StartGeneration{Generation: w.generation, PausedClasses: seeded.Pick[uint32](w.rng, 0, state.HeldByRestore)}
 }

@@ -5,8 +5,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/sim/locks"
-	"github.com/ashlar/ashlar/internal/tier"
-	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 )
 
 var (
@@ -14,31 +13,7 @@ var (
 	first = flag.Uint64("locks.first", 1, "the first seed")
 )
 
-// coveredSeeds are enough for every event.
-const coveredSeeds = 60
-
 func TestNoLockedVersionGoesEarly(t *testing.T) {
-	count := *seeds
-	if count == 0 {
-		count = tier.Pick[uint64](3, coveredSeeds, 2000)
-	}
-	counts := map[string]int{}
-	for seed := *first; seed < *first+count; seed++ {
-		r := locks.Run(seed, state.Open)
-		if r.Failure != "" {
-			for _, step := range r.Trace[max(len(r.Trace)-20, 0):] {
-				t.Log(step)
-			}
-			t.Fatalf("seed %d: %s", seed, r.Failure)
-		}
-		for event, n := range r.Counts {
-			counts[event] += n
-		}
-	}
-	t.Logf("%d seeds from %d: %v", count, *first, counts)
-	if count < coveredSeeds {
-		return
-	}
 	events := []string{
 		"version locked", "version bypassed", "version released by delete-versions", "version released by expire", "resumed", "stripe sealed",
 		"set-lock locked", "set-redundancy locked", "put-settings locked", "change-layout locked", "remove-node locked",
@@ -50,10 +25,8 @@ func TestNoLockedVersionGoesEarly(t *testing.T) {
 			events = append(events, command+" sent")
 		}
 	}
-	for _, event := range events {
-		if counts[event] == 0 {
-			t.Errorf("never happened beside a locked version: %s; let drawCommand make it", event)
-		}
+	for _, event := range seeded.RunSeeds(t, locks.Run, *first, *seeds, events) {
+		t.Errorf("never happened beside a locked version: %s; let drawCommand make it", event)
 	}
 }
 

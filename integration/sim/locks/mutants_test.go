@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/sim/locks"
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
 
@@ -16,18 +17,7 @@ const mutantSeeds = 500
 func TestMutants(t *testing.T) {
 	for rule := state.LockHolds; rule <= state.NodesRememberLocks; rule++ {
 		t.Run(rule.String(), func(t *testing.T) {
-			for seed := uint64(1); seed <= mutantSeeds; seed++ {
-				r := locks.Run(seed, func(table state.Table) (*state.Machine, error) { return state.OpenWithout(table, rule) })
-				if r.Failure == "" {
-					continue
-				}
-				if whole := locks.Run(seed, state.Open); whole.Failure != "" {
-					t.Fatalf("seed %d fails with the rule as well: %s", seed, whole.Failure)
-				}
-				t.Logf("seed %d, command %d: %.120s", seed, len(r.Trace), r.Failure)
-				return
-			}
-			t.Errorf("no checker has noticed in %d seeds", mutantSeeds)
+			seeded.CatchMutant(t, locks.Run, func(table state.Table) (*state.Machine, error) { return state.OpenWithout(table, rule) }, mutantSeeds)
 		})
 	}
 }

@@ -49,7 +49,7 @@ func (w *world) look() view {
 	nodes := w.nodes()
 	for _, h := range slices.Concat(hashes(), codedHashes()) {
 		row, _, err := state.BlockRow(w.table, h)
-		w.require(err)
+		w.Require(err)
 		v.readable[h] = slices.ContainsFunc(row.GetCopies(), func(c *record.Held) bool { return state.IsMember(nodes[c.Node-1]) }) ||
 			slices.ContainsFunc(row.GetStripes(), func(l *record.StripeLink) bool { return w.hasEnoughPieces(l.Stripe, nodes) })
 	}
@@ -58,7 +58,7 @@ func (w *world) look() view {
 
 func (w *world) hasEnoughPieces(stripe uint64, nodes []*record.Node) bool {
 	s, _, err := state.StripeRow(w.table, stripe)
-	w.require(err)
+	w.Require(err)
 	pieces := 0
 	for _, p := range s.GetPieces() {
 		if p.Node != 0 && state.IsMember(nodes[p.Node-1]) {
@@ -102,7 +102,7 @@ func (w *world) check(c *record.Command, r *record.Result, before view) {
 	}
 	if q := c.GetSetLock(); q != nil {
 		v, err := state.FindVersion(w.table, q.Bucket, q.Name, q.VersionId)
-		if w.require(err); v != nil {
+		if w.Require(err); v != nil {
 			w.promiseChange(keyOf(v), q.Change, q.BypassGovernance)
 		}
 	}
@@ -115,11 +115,11 @@ func (w *world) checkVersion(c *record.Command, v *state.Stored, before, after v
 	p := w.promises[k]
 	if kept := after.find(k); kept != nil {
 		if !bytes.Equal(kept.Inline, v.Inline) || !bytes.Equal(kept.Blocks.GetHashes(), v.Blocks.GetHashes()) {
-			w.fail("early", "%v has other content", k)
+			w.Fail("early", "%v has other content", k)
 		}
 		for h := range slices.Chunk(v.Blocks.GetHashes(), protocol.HashSize) {
 			if h := protocol.Hash(h); w.isLocked(p) && before.readable[h] && !after.readable[h] && !w.resort && c.GetLost() == nil {
-				w.fail("blocks", "%v has lost a block", k)
+				w.Fail("blocks", "%v has lost a block", k)
 			}
 		}
 		return
@@ -127,15 +127,15 @@ func (w *world) checkVersion(c *record.Command, v *state.Stored, before, after v
 	delete(w.promises, k)
 	switch bypassed := p.mode == pb.LockMode_LOCK_MODE_GOVERNANCE && c.GetDeleteVersions().GetBypassGovernance(); {
 	case p.hold:
-		w.fail("early", "%v is gone during its legal hold", k)
+		w.Fail("early", "%v is gone during its legal hold", k)
 	case w.lacking && before.rows[v.Bucket].ObjectLock:
-		w.fail("restore", "%v is gone, and its lock may have been extended after the backup", k)
+		w.Fail("restore", "%v is gone, and its lock may have been extended after the backup", k)
 	case bypassed && w.isRunning(p):
 		w.Counts["version bypassed"]++
 	case w.now < p.end:
-		w.fail("early", "%v is gone %d hours early", k, (p.end-w.now)/hour)
+		w.Fail("early", "%v is gone %d hours early", k, (p.end-w.now)/hour)
 	case w.leaderClock() < p.date:
-		w.fail("date", "%v is gone %d hours before its date", k, (p.date-w.leaderClock())/hour)
+		w.Fail("date", "%v is gone %d hours before its date", k, (p.date-w.leaderClock())/hour)
 	case p.end > 0:
 		w.Counts["version released by "+state.CommandName(c)]++
 	}
@@ -159,7 +159,7 @@ func (w *world) promiseChange(k key, c *pb.LockChange, bypass bool) {
 		}
 		if w.isRunning(p) && (!bypass || p.mode != pb.LockMode_LOCK_MODE_GOVERNANCE) {
 			if end = max(end, p.end); r.Mode != p.mode || r.RetainUntilUnixMs < p.date {
-				w.fail("weakened", "%v had %+v, and now has %v", k, p, r)
+				w.Fail("weakened", "%v had %+v, and now has %v", k, p, r)
 			}
 		}
 		p.mode, p.date, p.end = r.Mode, r.RetainUntilUnixMs, end
@@ -185,11 +185,11 @@ func (w *world) checkCluster(c *record.Command, before, after view) {
 		return n.Kind == pb.NodeChange_DRAIN || n.Kind == pb.NodeChange_ZONE
 	})
 	if before.hasObjectLock() && !w.resort && !adds && (next.Redundancy < old.Redundancy || next.Quorum < old.Quorum) {
-		w.fail("redundancy", "the settings were %v, and are %v", old, next)
+		w.Fail("redundancy", "the settings were %v, and are %v", old, next)
 	}
 	if w.lacking && next.PausedClasses&state.HeldByRestore != state.HeldByRestore {
 		if !w.resort {
-			w.fail("restore", "deletes go on without the last resort")
+			w.Fail("restore", "deletes go on without the last resort")
 		}
 		w.lacking = false
 		w.Counts["resumed"]++

@@ -3,6 +3,7 @@ package locks
 import (
 	"fmt"
 
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -26,10 +27,10 @@ func (w *world) codeObject() any {
 		}
 	}
 	info, err := state.BucketSettings(w.table, &pb.BucketGetRequest{Bucket: buckets[0]})
-	w.require(err)
+	w.Require(err)
 	w.apply(&record.PutBucket{Bucket: buckets[0], TrashKeepMs: info.GetBucket().GetTrashKeepMs(), Code: uint32(code), IfVersion: info.GetBucket().GetVersion()})
 	placing, err := state.ReadPlacing(w.table)
-	if w.require(err); w.Failure != "" {
+	if w.Require(err); w.Failure != "" {
 		return &record.Tick{}
 	}
 	if wanted := placing.WantedForStripe(code, 0); len(wanted) == code.Pieces() {
@@ -37,15 +38,15 @@ func (w *world) codeObject() any {
 		w.formStripe(wanted)
 	}
 	list := &record.StripeList{}
-	w.require(state.ScanStripes(w.table, 0, state.MaxStripeBatch, func(id uint64, _ *record.Stripe) bool {
+	w.Require(state.ScanStripes(w.table, 0, state.MaxStripeBatch, func(id uint64, _ *record.Stripe) bool {
 		list.Stripes = append(list.Stripes, id)
 		return w.chance(0.5)
 	}))
-	return pick(w, &record.Command{Body: &record.Command_EndStripes{EndStripes: list}}, &record.Command{Body: &record.Command_DissolveStripes{DissolveStripes: list}})
+	return seeded.Pick(w.rng, &record.Command{Body: &record.Command_EndStripes{EndStripes: list}}, &record.Command{Body: &record.Command_DissolveStripes{DissolveStripes: list}})
 }
 
 func (w *world) commitCodedBlocks(on []uint32) {
-	q := &pb.CommitRequest{Bucket: buckets[0], Name: pick(w, names...), Blocks: &pb.Blocks{}, Lock: &pb.LockChange{LegalHold: new(true)}}
+	q := &pb.CommitRequest{Bucket: buckets[0], Name: seeded.Pick(w.rng, names...), Blocks: &pb.Blocks{}, Lock: &pb.LockChange{LegalHold: new(true)}}
 	at, nodes := w.m.Version(), w.nodes()
 	for i, h := range codedHashes() {
 		b := q.Blocks

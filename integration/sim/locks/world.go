@@ -19,12 +19,11 @@
 package locks
 
 import (
-	"bytes"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -43,33 +42,11 @@ const (
 // steps is how many events a run has before its end.
 const steps = 500
 
-// Result is what a run has found.
-type Result struct {
-	// Failure names the checker that has failed; "" if none has. Trace has the commands until then. A
-	// start-generation follows each restore.
-	Failure string
-	Trace   []Step
-	// Counts has how often each command was "sent" in a valid form, "done" and "locked", and some events.
-	Counts map[string]int
-}
-
-// Step is a command and its result, at a true time.
-type Step struct {
-	At      int64
-	Command *record.Command
-	Result  *record.Result
-}
-
-// String returns one line for a log.
-func (s Step) String() string {
-	return fmt.Sprintf("%dh %v -> %s %s", s.At/hour, s.Command, protocol.Kind(s.Result.Kind), state.VersionFromPB(s.Result.Version))
-}
-
 // world is one cluster. It runs in one goroutine.
 type world struct {
-	Result
+	seeded.Result
 	rng   *rand.Rand
-	open  func(state.Table) (*state.Machine, error)
+	open  seeded.Open
 	table *table.Memory
 	m     *state.Machine
 
@@ -101,9 +78,9 @@ type backup struct {
 	known
 }
 
-// Run runs one seed. open opens the state machine, perhaps without a rule.
-func Run(seed uint64, open func(state.Table) (*state.Machine, error)) Result {
-	w := &world{rng: rand.New(rand.NewPCG(seed, 0x6c6f636b)), open: open, Result: Result{Counts: map[string]int{}}, term: 1, generation: 1}
+// Run runs one seed. It counts how often each command was "sent" in a valid form, "done" and "locked", and some events.
+func Run(seed uint64, open seeded.Open) seeded.Result {
+	w := &world{rng: rand.New(rand.NewPCG(seed, 0x6c6f636b)), open: open, Result: seeded.Result{Counts: map[string]int{}}, term: 1, generation: 1}
 	w.promises = map[key]promise{}
 	w.load(nil)
 	w.found()
@@ -118,7 +95,7 @@ func Run(seed uint64, open func(state.Table) (*state.Machine, error)) Result {
 			w.apply(w.drawCommand())
 		}
 		if step%50 == 0 {
-			w.require(state.Check(w.table))
+			w.Require(state.Check(w.table))
 		}
 	}
 	if w.Failure == "" {
@@ -128,7 +105,7 @@ func Run(seed uint64, open func(state.Table) (*state.Machine, error)) Result {
 }
 
 func (w *world) found() {
-	w.apply(&record.Bootstrap{Cluster: idOf("cluster"), Settings: &record.Settings{Redundancy: 2, Quorum: 1 + w.rng.Uint32N(2), FeatureLevel: state.FeatureLevel}})
+	w.apply(&record.Bootstrap{Cluster: seeded.IDOf("cluster"), Settings: &record.Settings{Redundancy: 2, Quorum: 1 + w.rng.Uint32N(2), FeatureLevel: state.FeatureLevel}})
 	if w.chance(0.5) {
 		w.apply(&record.SetRedundancy{IfVersion: state.BootstrapVersion(), Asked: &pb.ClusterSetRequest{AutoRedundancy: true, AutoQuorum: true}})
 	}
@@ -139,7 +116,7 @@ func (w *world) found() {
 	if w.chance(0.5) {
 		w.backUp()
 	}
-	w.apply(&record.OpenSession{Session: idOf("session")})
+	w.apply(&record.OpenSession{Session: seeded.IDOf("session")})
 	w.apply(&pb.BucketCreateRequest{Bucket: buckets[0], Change: &pb.BucketChange{Versioning: pb.Versioning_VERSIONING_ENABLED, ObjectLock: true}})
 }
 
@@ -165,7 +142,7 @@ func (w *world) drawSkew(p float64) int64 {
 	if w.chance(p) {
 		return 0
 	}
-	most := pick[int64](w, hour, 5*day, 10*year)
+	most := seeded.Pick[int64](w.rng, hour, 5*day, 10*year)
 	return w.rng.Int64N(2*most) - most
 }
 
@@ -178,17 +155,11 @@ func (w *world) apply(body any) *record.Result {
 	}
 	c := commandOf(body)
 	c.NowUnixMs, c.LedTerm, c.LedMs = w.leaderClock(), w.term, uint64(w.now-w.ledFrom)
-	entry, err := (&record.Entry{Commands: []*record.Command{c}}).MarshalVT()
-	w.require(err)
 	before := w.seen
-	index, _ := w.m.Applied()
-	results, err := w.m.Apply(index+1, w.term, entry)
-	if err != nil {
-		w.fail("state", "%v: %v", c, err)
+	r := w.Apply(w.m, w.term, w.now, c)
+	if r == nil {
 		return nil
 	}
-	r := results[0]
-	w.Trace = append(w.Trace, Step{w.now, c, r})
 	w.count(c, r)
 	switch {
 	case r.Kind == 0 && c.GetOpenSession() != nil:
@@ -220,12 +191,7 @@ func (w *world) count(c *record.Command, r *record.Result) {
 }
 
 func (w *world) backUp() {
-	b := &backup{known: known{maps.Clone(w.promises), w.hadLocks}}
-	w.require(w.table.Scan(nil, nil, func(key, value []byte) bool {
-		b.rows = append(b.rows, state.Mutation{Key: bytes.Clone(key), Value: bytes.Clone(value)})
-		return true
-	}))
-	w.backup = b
+	w.backup = &backup{w.CopyRows(w.table), known{maps.Clone(w.promises), w.hadLocks}}
 }
 
 // restore goes back to the backup. Some nodes register at once, and the others later.
@@ -242,11 +208,7 @@ func (w *world) restore() {
 }
 
 func (w *world) load(rows []state.Mutation) {
-	w.table = table.NewMemory()
-	w.require(w.table.Write(slices.Clone(rows)))
-	var err error
-	w.m, err = w.open(w.table)
-	w.require(err)
+	w.table, w.m = w.Load(w.open, rows)
 	w.seen = w.look()
 }
 
@@ -264,33 +226,33 @@ func (w *world) releaseAll() {
 		w.apply(byID{&pb.DeleteRequest{Bucket: v.Bucket, Items: []*pb.DeleteItem{{Name: v.Name, VersionId: state.VersionID(v.Object)}}}})
 	}
 	if left := w.versions(); len(left) > 0 {
-		w.fail("release", "%d versions cannot be deleted, such as %v", len(left), left[0])
+		w.Fail("release", "%d versions cannot be deleted, such as %v", len(left), left[0])
 	}
-	w.require(state.Check(w.table))
+	w.Require(state.Check(w.table))
 }
 
 func (w *world) cluster() *record.Cluster {
 	c, err := state.ClusterRow(w.table)
-	w.require(err)
+	w.Require(err)
 	return c
 }
 
 func (w *world) nodes() []*record.Node {
 	nodes, err := state.Nodes(w.table)
-	w.require(err)
+	w.Require(err)
 	return nodes
 }
 
 func (w *world) bucketRow(bucket string) *record.Bucket {
 	row, err := state.BucketRow(w.table, bucket)
-	w.require(err)
+	w.Require(err)
 	return row
 }
 
 // versions returns all object versions and delete markers.
 func (w *world) versions() (all []*state.Stored) {
 	for _, bucket := range buckets {
-		w.require(state.WalkVersions(w.table, bucket, "", "", protocol.Version{}, func(v *state.Stored) bool {
+		w.Require(state.WalkVersions(w.table, bucket, "", "", protocol.Version{}, func(v *state.Stored) bool {
 			all = append(all, v)
 			return true
 		}))
@@ -299,28 +261,3 @@ func (w *world) versions() (all []*state.Stored) {
 }
 
 func (w *world) chance(p float64) bool { return w.rng.Float64() < p }
-
-// pick returns one of the choices, or the zero value if there is none.
-func pick[T any](w *world, choices ...T) (choice T) {
-	if len(choices) == 0 {
-		return choice
-	}
-	return choices[w.rng.IntN(len(choices))]
-}
-
-func (w *world) require(err error) {
-	if err != nil {
-		w.fail("state", "%v", err)
-	}
-}
-
-func (w *world) fail(checker, format string, args ...any) {
-	if w.Failure == "" {
-		w.Failure = checker + ": " + fmt.Sprintf(format, args...)
-	}
-}
-
-func idOf(name string) []byte {
-	h := protocol.HashOf([]byte(name))
-	return h[:len(protocol.ID{})]
-}

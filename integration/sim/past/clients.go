@@ -3,6 +3,7 @@ package past
 import (
 	"slices"
 
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -20,18 +21,18 @@ const maxSnapshots = 6
 
 // act does what a client or an operator does.
 func (w *world) act() {
-	bucket, name := pick(w, buckets...), pick(w, names...)
+	bucket, name := seeded.Pick(w.rng, buckets...), seeded.Pick(w.rng, names...)
 	switch n := w.rng.IntN(112); {
 	case n < 30:
 		w.put(bucket, name)
 	case n < 42:
-		w.deleteItems(bucket, &pb.DeleteItem{Name: name}, &pb.DeleteItem{Name: pick(w, names...)})
+		w.deleteItems(bucket, &pb.DeleteItem{Name: name}, &pb.DeleteItem{Name: seeded.Pick(w.rng, names...)})
 	case n < 52:
-		if v := pick(w, w.versions(bucket)...); v != nil {
+		if v := seeded.Pick(w.rng, w.versions(bucket)...); v != nil {
 			w.deleteItems(bucket, &pb.DeleteItem{Name: v.Name, VersionId: state.VersionID(v.Object)})
 		}
 	case n < 64:
-		if t := pick(w, w.trashed(bucket)...); t != nil {
+		if t := seeded.Pick(w.rng, w.trashed(bucket)...); t != nil {
 			w.apply(&record.Command{Body: &record.Command_Undelete{Undelete: &pb.UndeleteRequest{
 				Bucket: bucket, Name: t.Object.Name, Version: t.Object.Version, Precondition: &pb.Precondition{}, KeepId: w.chance(0.4),
 			}}})
@@ -44,7 +45,7 @@ func (w *world) act() {
 		w.apply(&record.Command{Body: &record.Command_DeletePrefix{DeletePrefix: &pb.DeletePrefixRequest{Bucket: bucket, Prefix: "a"}}})
 	case n < 73:
 		if bucket == buckets[0] || w.chance(0.1) {
-			versioning := pick(w, pb.Versioning_VERSIONING_ENABLED, pb.Versioning_VERSIONING_ENABLED, pb.Versioning_VERSIONING_SUSPENDED)
+			versioning := seeded.Pick(w.rng, pb.Versioning_VERSIONING_ENABLED, pb.Versioning_VERSIONING_ENABLED, pb.Versioning_VERSIONING_SUSPENDED)
 			w.apply(&record.Command{Body: &record.Command_UpdateBucket{UpdateBucket: &pb.BucketUpdateRequest{Bucket: bucket, Change: &pb.BucketChange{Versioning: versioning}}}})
 		}
 	case n < 76:
@@ -89,12 +90,12 @@ func (w *world) put(bucket, name string) {
 
 // upload commits q with one page, in a session of its own, and reports whether the page was accepted.
 func (w *world) upload(q *pb.CommitRequest, page func(*pb.Call) *record.Command) (accepted bool) {
-	session := idOf(w.newName("session"))
+	session := seeded.IDOf(w.newName("session"))
 	opened := w.apply(&record.Command{Body: &record.Command_OpenSession{OpenSession: &record.OpenSession{Session: session}}}).Version
 	call := func(sequence uint64) *pb.Call {
 		return &pb.Call{Session: session, Opened: opened, Sequence: sequence, LowestUnacked: sequence}
 	}
-	q.Call, q.Upload = call(3), idOf(w.newName("upload"))
+	q.Call, q.Upload = call(3), seeded.IDOf(w.newName("upload"))
 	w.apply(&record.Command{Body: &record.Command_CreateUpload{CreateUpload: &record.CreateUpload{Call: call(1), Upload: q.Upload, Bucket: q.Bucket}}})
 	if accepted = w.apply(page(call(2))).Kind == 0; accepted {
 		w.apply(&record.Command{Body: &record.Command_Commit{Commit: q}})
@@ -118,7 +119,7 @@ func (w *world) copyFromPast(bucket, name string) {
 		return &record.Command{Body: &record.Command_CopyPage{CopyPage: &pb.UploadCopyRequest{Call: call, Upload: q.Upload, Sources: []*pb.CopySource{source}}}}
 	})
 	if accepted != isReadable {
-		w.fail("exact", "%s can be read at %s: %v, and %s was copied: %v", bucket, then.version, isReadable, name, accepted)
+		w.Fail("exact", "%s can be read at %s: %v, and %s was copied: %v", bucket, then.version, isReadable, name, accepted)
 	}
 }
 
@@ -132,7 +133,7 @@ func (w *world) deleteItems(bucket string, items ...*pb.DeleteItem) {
 }
 
 func (w *world) versions(bucket string) (all []*state.Stored) {
-	w.require(state.WalkVersions(w.table, bucket, "", "", protocol.Version{}, func(v *state.Stored) bool {
+	w.Require(state.WalkVersions(w.table, bucket, "", "", protocol.Version{}, func(v *state.Stored) bool {
 		all = append(all, v)
 		return true
 	}))
@@ -141,13 +142,13 @@ func (w *world) versions(bucket string) (all []*state.Stored) {
 
 func (w *world) trashed(bucket string) []*pb.TrashedObject {
 	page, err := state.ListTrash(w.table, &pb.TrashListRequest{Bucket: bucket})
-	w.require(err)
+	w.Require(err)
 	return page.GetObjects()
 }
 
 func (w *world) setTrash(bucket string, on bool) {
 	settings, err := state.BucketSettings(w.table, &pb.BucketGetRequest{Bucket: bucket})
-	w.require(err)
+	w.Require(err)
 	q := &record.PutBucket{Bucket: bucket, IfVersion: settings.GetBucket().GetVersion()}
 	if on {
 		q.TrashKeepMs = trashKeep
@@ -162,7 +163,7 @@ func (w *world) setTrash(bucket string, on bool) {
 
 // emptyTrash is an operator's, who takes one object before its time.
 func (w *world) emptyTrash(bucket string) {
-	if t := pick(w, w.trashed(bucket)...); t != nil {
+	if t := seeded.Pick(w.rng, w.trashed(bucket)...); t != nil {
 		w.apply(&record.Command{Body: &record.Command_EmptyTrash{EmptyTrash: &record.EmptyTrash{
 			Items: []*record.TrashItem{{Bucket: bucket, Name: t.Object.Name, Version: t.Object.Version, IfDueUnixMs: t.DueUnixMs}},
 		}}})
@@ -173,7 +174,7 @@ func (w *world) emptyTrash(bucket string) {
 func (w *world) createSnapshot(bucket string) {
 	q := &pb.SnapshotCreateRequest{Bucket: bucket, Name: w.newName("snapshot")}
 	if w.chance(0.4) {
-		q.At = state.VersionToPB(pick(w, w.pickMoment().version, w.pickMoment().version, pick(w, w.snapshots...).at))
+		q.At = state.VersionToPB(seeded.Pick(w.rng, w.pickMoment().version, w.pickMoment().version, seeded.Pick(w.rng, w.snapshots...).at))
 	}
 	if made := w.apply(&record.Command{Body: &record.Command_CreateSnapshot{CreateSnapshot: q}}).GetSnapshot(); made != nil {
 		w.snapshots = append(w.snapshots, snapshot{bucket: bucket, name: q.Name, at: state.VersionFromPB(made.Snapshot.At)})
@@ -187,9 +188,9 @@ func (w *world) deleteSnapshot(i int) {
 	case isUsed && protocol.Kind(r.Kind) == protocol.PreconditionFailed:
 		w.Counts["snapshot in use"]++
 	case isUsed:
-		w.fail("published", "%s of %s is in use, and its deletion gives %v", s.name, s.bucket, r)
+		w.Fail("published", "%s of %s is in use, and its deletion gives %v", s.name, s.bucket, r)
 	case r.Kind != 0:
-		w.fail("promise", "%s of %s cannot be deleted: %s", s.name, s.bucket, r.Detail)
+		w.Fail("promise", "%s of %s cannot be deleted: %s", s.name, s.bucket, r.Detail)
 	default:
 		w.snapshots = slices.Delete(w.snapshots, i, i+1)
 	}

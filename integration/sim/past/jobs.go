@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -34,10 +35,10 @@ func (o object) content() object {
 // beginJob restores a prefix, or copies its past to either bucket.
 func (w *world) beginJob(bucket string) {
 	at := w.pickMoment().version
-	if s := pick(w, w.snapshots...); s.name != "" && w.chance(0.5) {
+	if s := seeded.Pick(w.rng, w.snapshots...); s.name != "" && w.chance(0.5) {
 		bucket, at = s.bucket, s.at
 	}
-	j := job{kind: "copy of the past", at: at, from: bucket, to: pick(w, buckets...), prefix: pick(w, "", "a", "a/")}
+	j := job{kind: "copy of the past", at: at, from: bucket, to: seeded.Pick(w.rng, buckets...), prefix: seeded.Pick(w.rng, "", "a", "a/")}
 	j.isPinned = slices.ContainsFunc(w.snapshots, func(s snapshot) bool { return s.bucket == bucket && s.at == at })
 	q := &pb.CopyPastRequest{Bucket: bucket, Prefix: j.prefix, At: state.VersionToPB(at), ToBucket: j.to, ToPrefix: j.prefix}
 	if w.chance(0.7) {
@@ -52,11 +53,11 @@ func (w *world) beginJob(bucket string) {
 		return
 	}
 	if !isReadable {
-		w.fail("job", "a job reads %s at %s, which cannot be read", bucket, at)
+		w.Fail("job", "a job reads %s at %s, which cannot be read", bucket, at)
 	}
 	if undo := q.Restore.GetUndo(); undo != "" {
 		s, err := state.FindSnapshot(w.table, bucket, undo)
-		w.require(err)
+		w.Require(err)
 		w.addSnapshot(snapshot{bucket: bucket, name: undo, at: state.VersionFromPB(s.GetAt())})
 	}
 }
@@ -92,9 +93,9 @@ func (w *world) checkStep(j job, changed []string, before, now map[string]object
 		_, exists := now[name]
 		switch {
 		case !strings.HasPrefix(name, j.prefix) || j.id.Less(before[name].version):
-			w.fail("job", "%+v has changed %s, which was %+v", j, name, before[name])
+			w.Fail("job", "%+v has changed %s, which was %+v", j, name, before[name])
 		case now[name].content() != past[name].content() || !exists && !j.deletes:
-			w.fail("job", "%+v has made %s %+v; it was %+v then", j, name, now[name], past[name])
+			w.Fail("job", "%+v has made %s %+v; it was %+v then", j, name, now[name], past[name])
 		case !exists:
 			w.Counts["deleted by a restore"]++
 		}
@@ -104,10 +105,10 @@ func (w *world) checkStep(j job, changed []string, before, now map[string]object
 // checkEnd reports whether a job has ended.
 func (w *world) checkEnd(j job, now map[string]object) (hasEnded bool) {
 	rows, err := state.PrefixJobs(w.table, true)
-	w.require(err)
+	w.Require(err)
 	at := slices.IndexFunc(rows, func(row *record.PrefixJob) bool { return state.VersionFromPB(row.Upto) == j.id })
 	if at < 0 {
-		w.fail("job", "%+v has no row", j)
+		w.Fail("job", "%+v has no row", j)
 		return true
 	}
 	switch row := rows[at]; {
@@ -117,7 +118,7 @@ func (w *world) checkEnd(j job, now map[string]object) (hasEnded bool) {
 		w.Counts["job lapsed"]++
 		return true
 	case row.State != record.PrefixJob_DONE || row.Copy.Failed > 0:
-		w.fail("job", "%+v has ended as %v", j, row)
+		w.Fail("job", "%+v has ended as %v", j, row)
 	default:
 		w.Counts[j.kind+" done"]++
 		w.Counts["later write spared"] += int(row.Kept)
@@ -129,7 +130,7 @@ func (w *world) checkEnd(j job, now map[string]object) (hasEnded bool) {
 	}
 	for _, name := range due {
 		if strings.HasPrefix(name, j.prefix) && !slices.Contains(j.contested, name) && now[name].content() != past[name].content() {
-			w.fail("job", "%+v is done, and %s is %+v; it was %+v then", j, name, now[name], past[name])
+			w.Fail("job", "%+v is done, and %s is %+v; it was %+v then", j, name, now[name], past[name])
 		}
 	}
 	return true

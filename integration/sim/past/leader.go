@@ -1,6 +1,7 @@
 package past
 
 import (
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -24,7 +25,7 @@ func (w *world) lead() {
 			w.apply(c)
 		}
 	}
-	if c := pick(w, w.delayed...); c != nil && w.chance(0.5) {
+	if c := seeded.Pick(w.rng, w.delayed...); c != nil && w.chance(0.5) {
 		w.apply(c)
 	}
 	w.takeReferencesBack()
@@ -36,26 +37,26 @@ func (w *world) plan(elapsed int64) (commands []*record.Command) {
 		commands = append(commands, &record.Command{Body: &record.Command_CountUsage{CountUsage: &record.CountUsage{Count: 2}}})
 	}
 	items, _, err := state.DueTrash(w.table, elapsed, nil, protocol.MaxTrashBatch)
-	if w.require(err); len(items) > 0 {
+	if w.Require(err); len(items) > 0 {
 		commands = append(commands, &record.Command{Body: &record.Command_EmptyTrash{EmptyTrash: &record.EmptyTrash{Items: items, IfGeneration: w.generation}}})
 	}
 	trim, err := state.DueSpans(w.table, elapsed)
-	if w.require(err); trim != nil {
+	if w.Require(err); trim != nil {
 		commands = append(commands, &record.Command{Body: &record.Command_TrimPast{TrimPast: trim}})
 	}
 	scheduled, err := state.ScheduledBuckets(w.table, w.cluster())
-	w.require(err)
+	w.Require(err)
 	for _, bucket := range scheduled {
 		plan, err := state.PlanSchedule(w.table, w.cluster(), bucket, elapsed)
-		if w.require(err); plan.Takes || len(plan.Expired) > 0 {
+		if w.Require(err); plan.Takes || len(plan.Expired) > 0 {
 			commands = append(commands, &record.Command{Body: &record.Command_RunSchedule{RunSchedule: &record.RunSchedule{Bucket: bucket}}})
 		}
 	}
 	jobs, err := state.PrefixJobs(w.table, false)
-	w.require(err)
+	w.Require(err)
 	for _, j := range jobs {
 		if j.Copy != nil {
-			commands = append(commands, &record.Command{Body: &record.Command_CopyPrefixStep{CopyPrefixStep: &record.CopyPrefixStep{Job: j.Upto, Count: pick[uint32](w, 1, 2, 4, 8)}}})
+			commands = append(commands, &record.Command{Body: &record.Command_CopyPrefixStep{CopyPrefixStep: &record.CopyPrefixStep{Job: j.Upto, Count: seeded.Pick[uint32](w.rng, 1, 2, 4, 8)}}})
 		} else {
 			commands = append(commands, &record.Command{Body: &record.Command_DeletePrefixStep{DeletePrefixStep: &record.DeletePrefixStep{Job: j.Upto, Cursor: j.Cursor, Count: 2}}})
 		}
@@ -70,7 +71,7 @@ func (w *world) takeReferencesBack() {
 	for _, j := range jobs {
 		q.Steps = append(q.Steps, &record.UnreferenceStep{Job: state.VersionToPB(j.Job), Cursor: j.Cursor, Count: 1})
 	}
-	if w.require(err); len(q.Steps) > 0 {
+	if w.Require(err); len(q.Steps) > 0 {
 		w.apply(&record.Command{Body: &record.Command_Unreference{Unreference: q}})
 	}
 }
@@ -89,7 +90,7 @@ func (w *world) finishWork() {
 		}
 		w.takeReferencesBack()
 	}
-	w.fail("freed", "the leader still has work after %d rounds", maxRounds)
+	w.Fail("freed", "the leader still has work after %d rounds", maxRounds)
 }
 
 // freeAll deletes the objects, and then the snapshots one by one.
@@ -110,11 +111,11 @@ func (w *world) freeAll() {
 	}
 	w.checkAll()
 	if n := w.cluster().Counters; n.References+n.SnapshotObjects+n.TrashObjects+n.Objects > 0 {
-		w.fail("freed", "left are %v", n)
+		w.Fail("freed", "left are %v", n)
 	}
 	for _, bucket := range buckets {
-		w.require(state.WalkAt(w.table, bucket, "", "", w.m.Version(), func(name string, _, _ *record.Object) bool {
-			w.fail("freed", "%s/%s still has a span", bucket, name)
+		w.Require(state.WalkAt(w.table, bucket, "", "", w.m.Version(), func(name string, _, _ *record.Object) bool {
+			w.Fail("freed", "%s/%s still has a span", bucket, name)
 			return false
 		}))
 	}

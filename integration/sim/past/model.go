@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -82,7 +83,7 @@ func (w *world) save() {
 func (w *world) momentAt(v protocol.Version) moment {
 	at, found := slices.BinarySearchFunc(w.moments, v, func(m moment, v protocol.Version) int { return m.version.Compare(v) })
 	if !found {
-		w.fail("exact", "version %s is accepted, and no client has seen it", v)
+		w.Fail("exact", "version %s is accepted, and no client has seen it", v)
 		return moment{}
 	}
 	return w.moments[at]
@@ -91,7 +92,7 @@ func (w *world) momentAt(v protocol.Version) moment {
 // addSnapshot notes a snapshot that the last command has taken on its way, before it has changed any object.
 func (w *world) addSnapshot(s snapshot) {
 	if last := len(w.moments) - 1; !w.moments[last-1].version.Less(s.at) {
-		w.fail("exact", "%s of %s has the earlier version %s", s.name, s.bucket, s.at)
+		w.Fail("exact", "%s of %s has the earlier version %s", s.name, s.bucket, s.at)
 	} else if s.at != w.moments[last].version {
 		w.moments = slices.Insert(w.moments, last, moment{s.at, w.now, w.moments[last-1].buckets})
 	}
@@ -109,7 +110,7 @@ func (w *world) lookUp(bucket, name string, at *pb.Version) (object, error) {
 
 // pickMoment prefers the moments around the horizon.
 func (w *world) pickMoment() moment {
-	return pick(w, w.moments[max(len(w.moments)-pick(w, 10, 100, len(w.moments)), 0):]...)
+	return seeded.Pick(w.rng, w.moments[max(len(w.moments)-seeded.Pick(w.rng, 10, 100, len(w.moments)), 0):]...)
 }
 
 // checkSome checks all snapshots, a moment and a date.
@@ -119,17 +120,17 @@ func (w *world) checkSome() {
 	}
 	for _, s := range w.snapshots {
 		if !w.checkMoment(s.bucket, w.momentAt(s.at)) {
-			w.fail("promise", "%s of %s cannot be read", s.name, s.bucket)
+			w.Fail("promise", "%s of %s cannot be read", s.name, s.bucket)
 		}
 	}
 	w.checkShown()
-	bucket := pick(w, buckets...)
+	bucket := seeded.Pick(w.rng, buckets...)
 	w.checkMoment(bucket, w.pickMoment())
 	w.checkDate(bucket, w.pickMoment().unixMs+w.rng.Int64N(2000))
 }
 
 func (w *world) checkAll() {
-	w.require(state.Check(w.table))
+	w.Require(state.Check(w.table))
 	if w.m.Level() < 3 {
 		return
 	}
@@ -141,7 +142,7 @@ func (w *world) checkAll() {
 		}
 		for _, v := range w.lost {
 			if w.Counts["lost version"]++; state.CheckReadable(w.table, cluster, bucket, v) == nil {
-				w.fail("exact", "%s can be read at %s, which a restore has lost", bucket, v)
+				w.Fail("exact", "%s can be read at %s, which a restore has lost", bucket, v)
 			}
 		}
 	}
@@ -152,7 +153,7 @@ func (w *world) checkMoment(bucket string, then moment) (isReadable bool) {
 	if err := state.CheckReadable(w.table, w.cluster(), bucket, then.version); err != nil {
 		from, hasTrash := w.covered[bucket]
 		if protocol.KindOf(err) != protocol.BeyondHorizon || hasTrash && !then.version.Less(from) && w.now < then.unixMs+trashKeep {
-			w.fail("promise", "%s at %s, %d ms ago: %v", bucket, then.version, w.now-then.unixMs, err)
+			w.Fail("promise", "%s at %s, %d ms ago: %v", bucket, then.version, w.now-then.unixMs, err)
 		}
 		w.Counts["moment refused"]++
 		return false
@@ -168,16 +169,16 @@ func (w *world) checkObjects(bucket string, at *pb.Version, objects map[string]o
 	for _, name := range names {
 		want, exists := objects[name]
 		if got, err := w.lookUp(bucket, name, at); got != want || !exists && protocol.KindOf(err) != protocol.NotFound {
-			w.fail("exact", "%s/%s at %s is %+v, %v; it was %+v", bucket, name, version, got, err, want)
+			w.Fail("exact", "%s/%s at %s is %+v, %v; it was %+v", bucket, name, version, got, err, want)
 		}
 		if want.hashes != "" {
 			block, _, err := state.BlockRow(w.table, protocol.Hash([]byte(want.hashes)))
-			if w.require(err); block.GetPhase() != record.Block_LIVE {
-				w.fail("blocks", "%s/%s can be read at %s, and its block is %s", bucket, name, version, block.GetPhase())
+			if w.Require(err); block.GetPhase() != record.Block_LIVE {
+				w.Fail("blocks", "%s/%s can be read at %s, and its block is %s", bucket, name, version, block.GetPhase())
 			}
 		}
 	}
-	w.checkListing(objects, &pb.ListRequest{Bucket: bucket, At: at, Prefix: pick(w, "", "", "a", "a/"), Delimiter: pick(w, "", "/"), Limit: w.rng.Uint32N(4)})
+	w.checkListing(objects, &pb.ListRequest{Bucket: bucket, At: at, Prefix: seeded.Pick(w.rng, "", "", "a", "a/"), Delimiter: seeded.Pick(w.rng, "", "/"), Limit: w.rng.Uint32N(4)})
 }
 
 func (w *world) checkListing(objects map[string]object, q *pb.ListRequest) {
@@ -192,7 +193,7 @@ func (w *world) checkListing(objects map[string]object, q *pb.ListRequest) {
 	}
 	for range len(names) + 1 {
 		page, err := state.ListObjects(w.table, q)
-		w.require(err)
+		w.Require(err)
 		lines := slices.Clone(page.GetPrefixes())
 		for _, o := range page.GetObjects() {
 			lines = append(lines, o.Name+" "+state.VersionFromPB(o.Version).String())
@@ -204,7 +205,7 @@ func (w *world) checkListing(objects map[string]object, q *pb.ListRequest) {
 		}
 	}
 	if slices.Sort(want); !slices.Equal(got, slices.Compact(want)) {
-		w.fail("exact", "%v lists %q; it was %q", q, got, want)
+		w.Fail("exact", "%v lists %q; it was %q", q, got, want)
 	}
 }
 
@@ -222,9 +223,9 @@ func (w *world) checkDate(bucket string, unixMs int64) {
 	case err == nil:
 		found := w.momentAt(state.VersionFromPB(ans.At))
 		if w.Counts["date found"]++; !maps.Equal(found.buckets[bucket], then.buckets[bucket]) || ans.UnixMs != second || !w.checkMoment(bucket, found) {
-			w.fail("date", "%s at %d is %v; it was %s", bucket, unixMs, ans, then.version)
+			w.Fail("date", "%s at %d is %v; it was %s", bucket, unixMs, ans, then.version)
 		}
 	case protocol.KindOf(err) != protocol.BeyondHorizon || hasTrash && !then.version.Less(from) && w.now < then.unixMs+trashKeep:
-		w.fail("date", "%s at %d was %s: %v", bucket, unixMs, then.version, err)
+		w.Fail("date", "%s at %d was %s: %v", bucket, unixMs, then.version, err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/sim/past"
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
 
@@ -20,18 +21,7 @@ func TestMutants(t *testing.T) {
 	}
 	for _, rule := range rules {
 		t.Run(rule.String(), func(t *testing.T) {
-			for seed := uint64(1); seed <= mutantSeeds; seed++ {
-				r := past.Run(seed, func(table state.Table) (*state.Machine, error) { return state.OpenWithout(table, rule) })
-				if r.Failure == "" {
-					continue
-				}
-				if whole := past.Run(seed, state.Open); whole.Failure != "" {
-					t.Fatalf("seed %d fails with the rule as well: %s", seed, whole.Failure)
-				}
-				t.Logf("seed %d, command %d: %.120s", seed, len(r.Trace), r.Failure)
-				return
-			}
-			t.Errorf("no checker has noticed in %d seeds", mutantSeeds)
+			seeded.CatchMutant(t, past.Run, func(table state.Table) (*state.Machine, error) { return state.OpenWithout(table, rule) }, mutantSeeds)
 		})
 	}
 }

@@ -1,6 +1,7 @@
 package past
 
 import (
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -20,7 +21,7 @@ func (w *world) useShown(bucket, name string) {
 	case n == 1:
 		w.changeShown(bucket, name)
 	default:
-		j := job{kind: copyOfShown, at: w.shown.at, from: w.shown.bucket, to: bucket, prefix: pick(w, "", "a/"), isPinned: true}
+		j := job{kind: copyOfShown, at: w.shown.at, from: w.shown.bucket, to: bucket, prefix: seeded.Pick(w.rng, "", "a/"), isPinned: true}
 		w.startJob(j, &record.Command{Body: &record.Command_CopyPrefix{CopyPrefix: &pb.CopyPrefixRequest{Bucket: shownBucket, Prefix: j.prefix, ToBucket: j.to, ToPrefix: j.prefix}}})
 	}
 }
@@ -28,13 +29,13 @@ func (w *world) useShown(bucket, name string) {
 const copyOfShown = "copy of a published snapshot"
 
 func (w *world) publish() {
-	s := pick(w, w.snapshots...)
+	s := seeded.Pick(w.rng, w.snapshots...)
 	if s.name == "" {
 		return
 	}
 	q := &pb.BucketCreateRequest{Bucket: shownBucket, Change: &pb.BucketChange{Shows: &pb.SnapshotRef{Bucket: s.bucket, Name: s.name}}}
 	if r := w.apply(&record.Command{Body: &record.Command_CreateBucket{CreateBucket: q}}); r.Kind != 0 {
-		w.fail("published", "%s of %s cannot be published: %s", s.name, s.bucket, r.Detail)
+		w.Fail("published", "%s of %s cannot be published: %s", s.name, s.bucket, r.Detail)
 	}
 	w.shown = s
 }
@@ -44,7 +45,7 @@ func (w *world) unpublish() {
 		return
 	}
 	if r := w.apply(&record.Command{Body: &record.Command_DeleteBucket{DeleteBucket: &pb.BucketDeleteRequest{Bucket: shownBucket}}}); r.Kind != 0 {
-		w.fail("published", "its bucket cannot be deleted: %s", r.Detail)
+		w.Fail("published", "its bucket cannot be deleted: %s", r.Detail)
 	}
 	w.shown = snapshot{}
 	for i := range w.jobs {
@@ -53,7 +54,7 @@ func (w *world) unpublish() {
 }
 
 func (w *world) changeShown(bucket, name string) {
-	c := pick(w,
+	c := seeded.Pick(w.rng,
 		&record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{Bucket: shownBucket, Name: name}}},
 		&record.Command{Body: &record.Command_Delete{Delete: &pb.DeleteRequest{Bucket: shownBucket, Items: []*pb.DeleteItem{{Name: name}}}}},
 		&record.Command{Body: &record.Command_DeletePrefix{DeletePrefix: &pb.DeletePrefixRequest{Bucket: shownBucket, Prefix: "a"}}},
@@ -62,7 +63,7 @@ func (w *world) changeShown(bucket, name string) {
 		&record.Command{Body: &record.Command_CopyPast{CopyPast: &pb.CopyPastRequest{Bucket: w.shown.bucket, At: state.VersionToPB(w.shown.at), ToBucket: shownBucket}}},
 	)
 	if w.Counts["change of a published snapshot"]++; protocol.Kind(w.apply(c).Kind) != protocol.ReadOnly {
-		w.fail("published", "%v is not refused as read-only", c)
+		w.Fail("published", "%v is not refused as read-only", c)
 	}
 }
 

@@ -47,7 +47,7 @@ func (w *world) changeSchedule(bucket string, q *pb.SnapshotSchedule) {
 // checkSchedule runs after each command RunSchedule, also one that is late, repeated or too early.
 func (w *world) checkSchedule(bucket string) {
 	rows, err := state.Snapshots(w.table, bucket)
-	w.require(err)
+	w.Require(err)
 	if rules, isOn := w.schedules[bucket]; isOn {
 		w.takeScheduled(bucket, rules, rows)
 		w.pruneScheduled(bucket, rules)
@@ -62,7 +62,7 @@ func (w *world) checkSchedule(bucket string) {
 		got = append(got, row.Name)
 	}
 	if slices.Sort(want); !slices.Equal(slices.Sorted(slices.Values(got)), want) {
-		w.fail("schedule", "%s with %+v has the snapshots %q, want %q", bucket, w.schedules[bucket], got, want)
+		w.Fail("schedule", "%s with %+v has the snapshots %q, want %q", bucket, w.schedules[bucket], got, want)
 	}
 }
 
@@ -80,7 +80,7 @@ func (w *world) takeScheduled(bucket string, rules schedule, rows []*pb.Snapshot
 		return
 	}
 	if len(rows) == 0 || rows[len(rows)-1].GetScheduledMs() != now {
-		w.fail("schedule", "%s with %+v has taken no snapshot at %d", bucket, rules, now)
+		w.Fail("schedule", "%s with %+v has taken no snapshot at %d", bucket, rules, now)
 		return
 	}
 	w.Counts["scheduled snapshot taken"]++

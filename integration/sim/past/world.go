@@ -20,11 +20,10 @@
 package past
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -41,31 +40,11 @@ const (
 	hour      = 3_600_000
 )
 
-// Result is what a run has found.
-type Result struct {
-	// Failure names the checker that has failed; "" if none has. Trace has the commands until then.
-	Failure string
-	Trace   []Step
-	// Counts has how often each command has changed something, and some events.
-	Counts map[string]int
-}
-
-// Step is a command and its result.
-type Step struct {
-	Command *record.Command
-	Result  *record.Result
-}
-
-// String returns one line for a log.
-func (s Step) String() string {
-	return fmt.Sprintf("%v -> %s %s", s.Command, protocol.Kind(s.Result.Kind), state.VersionFromPB(s.Result.Version))
-}
-
 // world is one cluster. It runs in one goroutine.
 type world struct {
-	Result
+	seeded.Result
 	rng   *rand.Rand
-	open  func(state.Table) (*state.Machine, error)
+	open  seeded.Open
 	table *table.Memory
 	m     *state.Machine
 
@@ -89,17 +68,17 @@ type backup struct {
 	model
 }
 
-// Run runs one seed. open opens the state machine, perhaps without a rule.
-func Run(seed uint64, open func(state.Table) (*state.Machine, error)) Result {
-	w := &world{rng: rand.New(rand.NewPCG(seed, 0x70617374)), open: open, Result: Result{Counts: map[string]int{}}, now: epoch, ledFrom: epoch, term: 1, generation: 1}
+// Run runs one seed. It counts how often each command has changed something, and some events.
+func Run(seed uint64, open seeded.Open) seeded.Result {
+	w := &world{rng: rand.New(rand.NewPCG(seed, 0x70617374)), open: open, Result: seeded.Result{Counts: map[string]int{}}, now: epoch, ledFrom: epoch, term: 1, generation: 1}
 	w.model = newModel()
 	w.load(nil)
-	upgradeAt, restores := pick(w, 0, 0, 0, 60), w.chance(0.3)
+	upgradeAt, restores := seeded.Pick(w.rng, 0, 0, 0, 60), w.chance(0.3)
 	w.apply(&record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{
-		Cluster: idOf("cluster"), Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: 2},
+		Cluster: seeded.IDOf("cluster"), Settings: &record.Settings{Redundancy: 1, Quorum: 1, FeatureLevel: 2},
 	}}})
 	w.apply(&record.Command{Body: &record.Command_Register{Register: &pb.RegisterRequest{
-		Identity: idOf("node"), Address: "node:1", Start: idOf("start"), Disks: []*pb.DiskInfo{{Disk: idOf("disk"), CapacityBytes: 1 << 30}},
+		Identity: seeded.IDOf("node"), Address: "node:1", Start: seeded.IDOf("start"), Disks: []*pb.DiskInfo{{Disk: seeded.IDOf("disk"), CapacityBytes: 1 << 30}},
 	}}})
 	w.setTrash(buckets[0], true)
 	for step := 0; step < steps && w.Failure == ""; step++ {
@@ -138,16 +117,11 @@ func (w *world) apply(c *record.Command) *record.Result {
 		return &record.Result{Kind: uint32(protocol.Internal)}
 	}
 	c = &record.Command{Body: c.Body, NowUnixMs: w.now, LedTerm: w.term, LedMs: uint64(w.now - w.ledFrom)}
-	entry, err := (&record.Entry{Commands: []*record.Command{c}}).MarshalVT()
-	w.require(err)
-	index, _ := w.m.Applied()
 	before := w.m.Version()
-	results, err := w.m.Apply(index+1, w.term, entry)
-	if err != nil {
-		w.fail("state", "%v: %v", c, err)
+	r := w.Apply(w.m, w.term, w.now-epoch, c)
+	if r == nil {
 		return &record.Result{Kind: uint32(protocol.Internal)}
 	}
-	w.Trace = append(w.Trace, Step{c, results[0]})
 	if w.m.Version() != before {
 		w.Counts[state.CommandName(c)]++
 		w.save()
@@ -156,7 +130,7 @@ func (w *world) apply(c *record.Command) *record.Result {
 	if q := c.GetRunSchedule(); q != nil {
 		w.checkSchedule(q.Bucket)
 	}
-	return results[0]
+	return r
 }
 
 func (w *world) upgrade() {
@@ -168,11 +142,7 @@ func (w *world) upgrade() {
 
 func (w *world) backUpOrRestore() {
 	if w.backup == nil {
-		w.backup = &backup{model: w.clone()}
-		w.require(w.table.Scan(nil, nil, func(key, value []byte) bool {
-			w.backup.rows = append(w.backup.rows, state.Mutation{Key: bytes.Clone(key), Value: bytes.Clone(value)})
-			return true
-		}))
+		w.backup = &backup{w.CopyRows(w.table), w.clone()}
 		return
 	}
 	for _, m := range w.moments[len(w.backup.moments):] {
@@ -188,47 +158,18 @@ func (w *world) backUpOrRestore() {
 }
 
 func (w *world) load(rows []state.Mutation) {
-	w.table = table.NewMemory()
-	w.require(w.table.Write(slices.Clone(rows)))
-	var err error
-	w.m, err = w.open(w.table)
-	w.require(err)
+	w.table, w.m = w.Load(w.open, rows)
 }
 
 func (w *world) cluster() *record.Cluster {
 	c, err := state.ClusterRow(w.table)
-	w.require(err)
+	w.Require(err)
 	return c
 }
 
 func (w *world) chance(p float64) bool { return w.rng.Float64() < p }
 
-// pick returns one of the choices, or the zero value if there is none.
-func pick[T any](w *world, choices ...T) (choice T) {
-	if len(choices) == 0 {
-		return choice
-	}
-	return choices[w.rng.IntN(len(choices))]
-}
-
 func (w *world) newName(kind string) string {
 	w.numbers++
 	return fmt.Sprint(kind, w.numbers)
-}
-
-func (w *world) require(err error) {
-	if err != nil {
-		w.fail("state", "%v", err)
-	}
-}
-
-func (w *world) fail(checker, format string, args ...any) {
-	if w.Failure == "" {
-		w.Failure = checker + ": " + fmt.Sprintf(format, args...)
-	}
-}
-
-func idOf(name string) []byte {
-	h := protocol.HashOf([]byte(name))
-	return h[:len(protocol.ID{})]
 }
