@@ -136,15 +136,16 @@ func (a *applier) followLinks(uses []linkUse) {
 }
 
 // coding says in which of the counters for codes a block is.
-type coding struct{ coded, waiting, spent, parity bool }
+type coding struct{ coded, waiting, spent, parity, forming bool }
 
 func codingOf(b *record.Block) coding {
 	if len(b.Stripes) == 0 && len(b.Levels) == 0 {
 		return coding{}
 	}
 	parity := IsParity(b)
-	waits := awaitedCode(b) != 0 && !b.LeftOver || BlockCode(b) != 0 && slices.ContainsFunc(b.Stripes, isForming)
-	return coding{coded: IsCoded(b), waiting: waits && !parity, spent: b.Refs == 0 && !parity, parity: parity && b.Refs == 0}
+	forming := slices.ContainsFunc(b.Stripes, isForming)
+	waits := awaitedCode(b) != 0 && !b.LeftOver || BlockCode(b) != 0 && forming
+	return coding{coded: IsCoded(b), waiting: waits && !parity, spent: b.Refs == 0 && !parity, parity: parity && b.Refs == 0, forming: forming}
 }
 
 // countCoding adds a record to the counters for codes, or subtracts it if sign is ^0 (minus one).
@@ -162,7 +163,7 @@ func countCoding(c *pb.Counters, t *tally, sign uint64) {
 	add(t.waiting, &c.WaitingBlocks, &c.WaitingStoredBytes)
 	add(t.spent, &c.SpentBlocks, &c.SpentStoredBytes)
 	add(t.parity, &c.ParityBlocks, &c.ParityStoredBytes)
-	if t.coded || t.spent || t.parity {
+	if t.coded || t.spent || t.parity && !t.forming { // that parity serves no coded block yet
 		c.StripedCopiesBytes += sign * t.copies * t.fileBytes
 	}
 }
