@@ -42,6 +42,7 @@ func Section() web.Section {
 	}
 	return web.Section{Files: files, Routes: routes, Funcs: template.FuncMap{
 		"keepText": setup.TrashText, "quotaText": setup.QuotaText, "objectQuotaText": setup.ObjectQuotaText,
-		"scheduleText": setup.ScheduleText, "sizeText": sizeText, "actionText": actionText, "codeText": setup.CodeText,
+		"scheduleText": setup.ScheduleText, "sizeText": sizeText, "actionText": actionText,
+		"codeText": setup.CodeText, "blockSizeText": setup.BlockSizeText,
 	}}
 }

@@ -22,6 +22,7 @@ var plainSettings = []plainSetting{
 	{"retention", "the default retention"},
 	{"copies", "the replication factor"},
 	{"code", "the erasure code"},
+	{"block-size", "the block size"},
 	{"quota", "the size quota"},
 	{"quota-objects", "the object quota"},
 	{"feed", "the time in the change feed"},

@@ -151,6 +151,8 @@ func testCode(s site) {
 	}
 	s.Post(s.url("/code"), "value", "off").Expect(200).ExpectNo("times the size")
 	s.Post(s.url("/copies"), "value", "2").Expect(200, "2 copies")
+	s.Post(s.url("/block-size"), "value", "9MiB").Expect(400, "1MiB to 8MiB")
+	s.Post(s.url("/block-size"), "value", "4MiB").Expect(200, "whole block. 4MiB")
 }
 
 func testLock(s site) {
@@ -276,6 +278,7 @@ func testRights(s site) {
 	owner.Post(s.url("/versioning"), "value", "enabled").Expect(200, "Enabled", "s3:GetObject")
 	owner.Post(s.url("/quota"), "value", "1GB").Expect(403)
 	owner.Post(s.url("/code"), "value", "2+1").Expect(403)
+	owner.Post(s.url("/block-size"), "value", "4MiB").Expect(403)
 
 	const hidden = `{"Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:GetBucketPolicy", "Resource": "arn:aws:s3:::rights"}]}`
 	s.must(s.client.SetBucketPolicy(s.Context(), s.bucket, hidden))
