@@ -18,7 +18,7 @@ type Bucket struct {
 	// Redundancy is the number of copies of each block, for objects that are put from now
 	// on; 0 means the cluster's default.
 	Redundancy int
-	// Code is the erasure code of objects that are put from now on. If there is one, Redundancy is 0.
+	// Code is the erasure code of its objects. If there is one, Redundancy is 0.
 	Code Code
 	// Version is the version of the log entry that made these settings. For a bucket with
 	// default settings it is the entry that last reset any bucket to the defaults, or
@@ -67,9 +67,9 @@ type BucketChange struct {
 	// gets the highest number that any of them asks for, but never more copies than there
 	// are nodes. A commit never waits for more than the cluster's quorum.
 	Redundancy *int
-	// Code is the erasure code of objects that are put from now on; 0 ends it. A code ends the bucket's Redundancy,
-	// and any Redundancy its code. Existing objects keep what they have (see Renew). Blocks are written as copies, and
-	// coded later. It needs feature level 3, and fails with ErrPreconditionFailed if the nodes do not fit the code.
+	// Code is the erasure code; 0 ends it. A code ends the bucket's Redundancy, and any Redundancy its code. Either
+	// way, the cluster converts the existing objects in the background. Blocks are written as copies, and coded
+	// later. It needs feature level 3, and fails with ErrPreconditionFailed if the nodes do not fit the code.
 	Code *Code
 	// AutoCode, in place of Code, chooses the cheapest code that survives as much as the bucket's copies.
 	AutoCode bool

@@ -18,28 +18,23 @@ func TestCodeOfBucket(t *testing.T) {
 	code, _ := protocol.NewCode(2, 1)
 	large, _ := protocol.NewCode(6, 3)
 	content := randomBytes(w.rng, 2*protocol.MinCodedSize)
-	// renew expects what the object and its block ask for afterwards.
-	renew := func(copies int, code client.Code) {
+	w.setBucket(w.c, client.BucketChange{Redundancy: new(2)})
+	put := w.put(w.bucket, "photo", content)
+	awaitCode := func(code client.Code) {
 		t.Helper()
-		renewed, err := w.c.Renew(ctx, w.bucket, "photo")
-		if err != nil || renewed.Redundancy != copies || renewed.Code != code {
-			t.Fatalf("renewed: %+v, %v", renewed, err)
-		}
-		if again, err := w.c.Renew(ctx, w.bucket, "photo"); err != nil || again.Version != renewed.Version || again.Code != code {
-			t.Errorf("renewed again: %+v, %v", again, err)
-		}
-		wait.Until(t, "the block follows", func() bool {
+		wait.Until(t, "the block follows its bucket", func() bool {
 			s, err := w.c.StatBlock(ctx, protocol.HashOf(content))
 			return err == nil && s.References == 1 && s.Code == code
 		})
+		if same, err := w.c.Renew(ctx, w.bucket, "photo"); err != nil || same.Version != put.Version || same.Code != code || same.Redundancy != 0 {
+			t.Errorf("converted, and then renewed: %+v, %v", same, err)
+		}
 	}
 
-	w.setBucket(w.c, client.BucketChange{Redundancy: new(2)})
-	w.put(w.bucket, "photo", content)
 	if b := w.setBucket(w.c, client.BucketChange{Code: &code}); b.Code != code || b.Redundancy != 0 {
 		t.Errorf("with a code: %+v", b)
 	}
-	renew(0, code)
+	awaitCode(code)
 	o, err := w.c.Stat(ctx, w.bucket, "photo")
 	text, _ := json.Marshal(o)
 	var back client.Object
@@ -49,7 +44,7 @@ func TestCodeOfBucket(t *testing.T) {
 	if b := w.setBucket(w.c, client.BucketChange{Redundancy: new(0)}); b.Code != 0 {
 		t.Errorf("with copies again: %+v", b)
 	}
-	renew(0, 0)
+	awaitCode(0)
 
 	for name, bad := range map[string]client.BucketChange{
 		"no code":         {Code: new(client.Code(3))},

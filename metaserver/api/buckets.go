@@ -12,14 +12,14 @@ import (
 
 // bucketSet changes the settings that the request names and keeps the others. It returns
 // Changed if the bucket's settings are newer than the request expects, or are changed by
-// somebody else at the same time.
+// somebody else at the same time. A code, or its end, also applies to the existing objects.
 func (a *API) bucketSet(ctx context.Context, q *pb.BucketSetRequest) (*pb.BucketSetAnswer, error) {
 	present, err := a.bucketGet(ctx, &pb.BucketGetRequest{Bucket: q.GetBucket()})
 	if err != nil {
 		return nil, err
 	}
 	info := present.GetBucket()
-	hadDefaults := hasDefaultSettings(info)
+	hadDefaults, hadCode := hasDefaultSettings(info), info.GetCode() != 0
 	code := q.GetCode()
 	if code != 0 || q.GetAutoCode() {
 		if code, err = a.chooseCode(ctx, q, info); err != nil {
@@ -39,6 +39,7 @@ func (a *API) bucketSet(ctx context.Context, q *pb.BucketSetRequest) (*pb.Bucket
 	}
 	cmd := &record.PutBucket{
 		Bucket: info.Bucket, TrashKeepMs: info.TrashKeepMs, Redundancy: info.Redundancy, Code: info.Code, AcceptZoneLoss: q.GetAcceptZoneLoss(),
+		Convert:   q.Code != nil || q.GetAutoCode() || hadCode && info.Code == 0,
 		IfVersion: cmp.Or(q.GetIfVersion(), present.GetBucket().GetVersion()),
 	}
 	res, err := a.propose(ctx, &record.Command{Body: &record.Command_PutBucket{PutBucket: cmd}})

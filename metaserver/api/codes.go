@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -38,4 +39,12 @@ func (a *API) chooseCode(ctx context.Context, q *pb.BucketSetRequest, present *p
 		}
 	}
 	return uint32(code), nil
+}
+
+func listConverting(r state.Reader, limit int) (list []findings.Converting, err error) {
+	running, err := state.Conversions(r, limit)
+	for _, c := range running {
+		list = append(list, findings.Converting(c))
+	}
+	return list, err
 }

@@ -96,6 +96,9 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest) (*pb.Find
 	if facts.Codes, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, func(r state.Reader, _ struct{}) ([]*pb.CodeUse, error) { return state.PresentCodes(r) }); err != nil {
 		return nil, err
 	}
+	if facts.Converting, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, findings.MaxConverting, listConverting); err != nil {
+		return nil, err
+	}
 	facts.Unguarded = a.unguardedNodes(nodes.GetNodes())
 	return &pb.FindingsAnswer{Findings: findings.List(facts), AnsweredBy: a.cfg.Self, Version: status.GetVersion()}, nil
 }

@@ -251,7 +251,7 @@ func (d *Dispatcher) Run(ctx context.Context, term uint64) {
 	d.leading.Store(l)
 	defer d.forgetLeadership()
 	var loops sync.WaitGroup
-	work := []func(context.Context){l.unreference, l.emptyTrash, l.trimPast, l.expireObjects, l.countUsage, l.trimFeeds, l.runSchedules, d.notifier.Run, l.recordTime, l.deletePrefixes, l.copyPrefixes, l.pingNodes, l.expireIdleSessions, l.expireIdleHolds, l.makeRoom, l.compareDigests, l.raiseLevelWhenReady, l.watchRisk, l.health.Run}
+	work := []func(context.Context){l.unreference, l.emptyTrash, l.trimPast, l.expireObjects, l.countUsage, l.convertObjects, l.trimFeeds, l.runSchedules, d.notifier.Run, l.recordTime, l.deletePrefixes, l.copyPrefixes, l.pingNodes, l.expireIdleSessions, l.expireIdleHolds, l.makeRoom, l.compareDigests, l.raiseLevelWhenReady, l.watchRisk, l.health.Run}
 	if d.cfg.Nodes != nil {
 		work = append(work, l.runRounds, l.readInventories)
 	}

@@ -21,7 +21,7 @@ func validatePutBucket(q *record.PutBucket) error {
 // putBucket sets a bucket's trash, redundancy and code, if its settings are still those that the change
 // was based on. So a late copy of a change is refused as Changed. New settings apply to objects that
 // are written or deleted from now on. Objects in the trash keep their due time, and existing objects
-// keep their redundancy.
+// keep their redundancy unless a conversion begins.
 func (a *applier) putBucket(q *record.PutBucket) *record.Result {
 	row := a.bucketRow(q.Bucket)
 	if err := cmp.Or(a.checkBucketVersion(row, q.IfVersion), a.guardCode(row, q)); err != nil {
@@ -34,6 +34,10 @@ func (a *applier) putBucket(q *record.PutBucket) *record.Result {
 		{Name: "accept_zone_loss", After: numberOf(q.AcceptZoneLoss && q.Code != 0)},
 	}
 	switchesTrash := (row.TrashKeepMs > 0) != (q.TrashKeepMs > 0)
+	a.addCode(q)
+	if q.Convert || askedByBucket(row) != cmp.Or(q.Code, q.Redundancy) && a.isConverting(q.Bucket) {
+		a.beginConversion(q.Bucket)
+	}
 	row.TrashKeepMs, row.Redundancy, row.Code = q.TrashKeepMs, q.Redundancy, q.Code
 	if row.Version == nil && !needsRow(row) {
 		return a.success()
@@ -41,7 +45,6 @@ func (a *applier) putBucket(q *record.PutBucket) *record.Result {
 	if q.TrashKeepMs > 0 || q.Redundancy > 0 {
 		a.addOwnTable(q.Redundancy)
 	}
-	a.addCode(q)
 	a.storeBucket(q.Bucket, row)
 	if switchesTrash && a.level() >= 3 {
 		a.switchHorizon(q.Bucket, q.TrashKeepMs > 0)

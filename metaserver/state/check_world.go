@@ -33,6 +33,7 @@ type world struct {
 	identities     []keyed[[]byte]
 	sessionUploads []keyed[[]byte]
 	buckets        []keyed[*record.Bucket]
+	conversions    []keyed[*record.Conversion]
 	settings       []keyed[*record.Setting]
 	usage          []keyed[*record.Usage]
 	feeds          []keyed[*record.Feed]
@@ -87,6 +88,8 @@ func (w *world) decodeRow(key, value []byte) error {
 		return addRow(&w.stripes, key, value, 8)
 	case tableBuckets:
 		return addRow(&w.buckets, key, value, len(id))
+	case tableConversions:
+		return addRow(&w.conversions, key, value, len(id))
 	case tableSettings:
 		return addRow(&w.settings, key, value, max(len(id), protocol.MinBucketLength+2))
 	case tableUsage:

@@ -200,6 +200,10 @@ var commands = []command{
 	&kind[record.StripeList]{
 		name: "dissolve-stripes", level: 3, body: (*record.Command).GetDissolveStripes, validate: validateStripeList, apply: (*applier).dissolveStripes, rows: rowsOfStripeList,
 	},
+	&kind[record.ConvertStep]{
+		name: "convert-step", level: 3, body: (*record.Command).GetConvertStep, validate: validateConvertStep, apply: (*applier).convertObjects,
+		rows: func(*record.ConvertStep) int { return 2*fewRows + rowsOfItem*MaxBatch },
+	},
 	&kind[record.LeaveOver]{
 		name: "leave-over", level: 3, body: (*record.Command).GetLeaveOver, validate: validateLeaveOver, apply: (*applier).leaveOver,
 		rows: func(q *record.LeaveOver) int { return 2*fewRows + rowsOfItem*len(q.Hashes)/protocol.HashSize },

@@ -53,7 +53,8 @@
 // A bucket may ask for a code (codes.go). Its blocks then join stripes, which
 // docs/internals/stripes.md describes. A block's record repeats its part of each stripe
 // (stripelinks.go), so marks and sweeps move pieces as they move copies. Only stripedraft.go
-// changes the rows of stripes. strength.go says how many copies a stripe is worth.
+// changes the rows of stripes. strength.go says how many copies a stripe is worth. When a bucket's
+// code changes, a conversion changes what the references of its objects ask for (apply_convert.go).
 //
 // # Audit
 //

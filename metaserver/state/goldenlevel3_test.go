@@ -85,6 +85,8 @@ func sampleLevel3() []*record.Command {
 		endStripesCommand(7),
 		dissolveStripesCommand(7),
 		leaveOverCommand(madeUpBlocks("a", 1).Hashes),
+		{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{Bucket: "converted", Convert: true}}},
+		convertStepCommand("converted", 2),
 	}
 }
 
@@ -186,6 +188,7 @@ func sampleRowsLevel3() []sample {
 			{Stripe: 1, Code: uint32(sixThree), State: pb.StripeState_STRIPE_STATE_SEALED, Partition: 4, Position: 5, Node: 6},
 		}}},
 		{"row bucket with a code", &record.Bucket{Code: uint32(sixThree)}},
+		{"row conversion", &record.Conversion{Cursor: []byte("key"), Upload: idOf("upload"), Offset: 3, Changed: true, Converted: 5, Locked: 6}},
 		{"row node with pieces", &record.Node{StripesByStrength: []uint64{0, 1}}},
 		{"row cluster with codes", &record.Cluster{
 			Codes: []*pb.CodeUse{{Code: uint32(sixThree), AcceptsZoneLoss: true}}, PiecePlaced: sampleVersion(), Settings: &record.Settings{CodeAfterMs: 100, RecodeWithinMs: 101},

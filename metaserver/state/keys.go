@@ -23,6 +23,7 @@ import (
 //	'L' version uint64               record.Layout, the replaced layouts
 //	'M' bucket 0x00 name             pb.ImportCursor, without its bucket and name
 //	'N' name                         record.Webhook
+//	'O' bucket                       record.Conversion
 //	'P' id bucket                    uint64: the index of multipart uploads (multipart.go)
 //	'R'                              record.RecoveryKey
 //	'S' number uint64                record.Sweep
@@ -77,6 +78,7 @@ const (
 	tableLayouts        = 'L'
 	tableCursors        = 'M'
 	tableWebhooks       = 'N'
+	tableConversions    = 'O'
 	tableMultiparts     = 'P'
 	tableRecoveryKey    = 'R'
 	tableSweeps         = 'S'

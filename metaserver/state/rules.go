@@ -245,7 +245,7 @@ const (
 	// LockKeepsVersioning: the versioning of a bucket with object lock cannot be suspended.
 	LockKeepsVersioning
 	// LockKeepsRedundancy: with object lock, only the last resort lowers the cluster's redundancy or
-	// quorum.
+	// quorum, or converts a locked version to something weaker.
 	LockKeepsRedundancy
 	// LockKeepsNodes: with object lock, only the last resort accepts the loss of a node that is needed.
 	LockKeepsNodes

@@ -28,7 +28,8 @@ func (w *world) codeObject() any {
 	}
 	info, err := state.BucketSettings(w.table, &pb.BucketGetRequest{Bucket: buckets[0]})
 	w.Require(err)
-	w.apply(&record.PutBucket{Bucket: buckets[0], TrashKeepMs: info.GetBucket().GetTrashKeepMs(), Code: uint32(code), IfVersion: info.GetBucket().GetVersion()})
+	w.apply(&record.PutBucket{Bucket: buckets[0], TrashKeepMs: info.GetBucket().GetTrashKeepMs(), Code: uint32(code), Convert: true, IfVersion: info.GetBucket().GetVersion()})
+	w.apply(&record.ConvertStep{Bucket: buckets[0], Count: 1 + w.rng.Uint32N(8)})
 	placing, err := state.ReadPlacing(w.table)
 	if w.Require(err); w.Failure != "" {
 		return &record.Tick{}

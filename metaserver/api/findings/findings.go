@@ -79,6 +79,8 @@ type Facts struct {
 	Quotas map[string]float64
 	// Codes are the erasure codes that buckets have now.
 	Codes []*pb.CodeUse
+	// Converting are the buckets whose existing objects are being converted, up to MaxConverting.
+	Converting []Converting
 	// FullSchedules are the buckets with a snapshot schedule and no room for another snapshot.
 	FullSchedules []string
 	// HeldFeeds are the change feeds with registered readers. FeedBytes is the size of all feeds.
@@ -149,6 +151,7 @@ func List(f Facts) []*pb.Finding {
 	j.noteNodes()
 	j.noteRefusedJoins()
 	j.notePauses()
+	j.noteConversions()
 	j.noteAdoptions()
 	j.noteImports()
 	j.noteFullBuckets()

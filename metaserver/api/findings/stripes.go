@@ -79,3 +79,24 @@ func (j *judge) judgeCodes() {
 		}
 	}
 }
+
+// MaxConverting bounds the notes about conversions.
+const MaxConverting = 5
+
+// Converting is a bucket of whose objects some have got its code so far, or its copies if Code is 0.
+type Converting struct {
+	Bucket             string
+	Code               protocol.Code
+	Converted, Objects uint64
+}
+
+func (j *judge) noteConversions() {
+	for _, c := range j.Converting {
+		target := "copies"
+		if c.Code != 0 {
+			target = "the code " + c.Code.String()
+		}
+		j.add(note, "converting", "nothing: the leader goes on, and the bucket can be used meanwhile",
+			"the objects of bucket %s are being converted to %s: %d of %d so far", c.Bucket, target, c.Converted, max(c.Converted, c.Objects))
+	}
+}

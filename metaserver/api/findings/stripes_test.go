@@ -29,6 +29,9 @@ func TestStripes(t *testing.T) {
 		{name: "a small third zone", zones: "aaabbbc", code: "code-needs-zones"},
 		{name: "an accepted risk", zones: "aaabbb", spoil: func(f *Facts) { f.Codes[0].AcceptsZoneLoss = true }},
 		{name: "no bucket has the code", zones: "abc", spoil: func(f *Facts) { f.Codes = nil }},
+		{name: "a conversion", zones: "aabbcc", spoil: func(f *Facts) {
+			f.Converting = []Converting{{"photos", code, 2, 7}}
+		}, code: "converting", what: "bucket photos are being converted to the code 4+2: 2 of 7"},
 		{"a removed node", "aabbcc", func(f *Facts) {
 			f.Status.Nodes[0].State = pb.NodeState_NODE_STATE_REMOVED
 		}, "code-needs-nodes", "needs 6 blockservers, and the layout has 5", "add blockservers"},

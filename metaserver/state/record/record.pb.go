@@ -74,7 +74,7 @@ func (x Block_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Block_Phase.Descriptor instead.
 func (Block_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{95, 0}
+	return file_record_proto_rawDescGZIP(), []int{97, 0}
 }
 
 type Sweep_State int32
@@ -126,7 +126,7 @@ func (x Sweep_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Sweep_State.Descriptor instead.
 func (Sweep_State) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{110, 0}
+	return file_record_proto_rawDescGZIP(), []int{112, 0}
 }
 
 type PrefixJob_State int32
@@ -175,7 +175,7 @@ func (x PrefixJob_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PrefixJob_State.Descriptor instead.
 func (PrefixJob_State) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{127, 0}
+	return file_record_proto_rawDescGZIP(), []int{129, 0}
 }
 
 // Entry is one log entry: commands applied in order in one atomic batch.
@@ -333,6 +333,7 @@ type Command struct {
 	//	*Command_EndStripes
 	//	*Command_DissolveStripes
 	//	*Command_LeaveOver
+	//	*Command_ConvertStep
 	Body isCommand_Body `protobuf_oneof:"body"`
 	// The id of the authority that has issued the sender's certificate, if the command makes
 	// something with which the sender could get another certificate or key.
@@ -1244,6 +1245,15 @@ func (x *Command) GetLeaveOver() *LeaveOver {
 	return nil
 }
 
+func (x *Command) GetConvertStep() *ConvertStep {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ConvertStep); ok {
+			return x.ConvertStep
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetByAuthority() []byte {
 	if x != nil {
 		return x.ByAuthority
@@ -1627,6 +1637,10 @@ type Command_LeaveOver struct {
 	LeaveOver *LeaveOver `protobuf:"bytes,305,opt,name=leave_over,json=leaveOver,proto3,oneof"`
 }
 
+type Command_ConvertStep struct {
+	ConvertStep *ConvertStep `protobuf:"bytes,310,opt,name=convert_step,json=convertStep,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Body() {}
 
 func (*Command_OpenSession) isCommand_Body() {}
@@ -1804,6 +1818,8 @@ func (*Command_EndStripes) isCommand_Body() {}
 func (*Command_DissolveStripes) isCommand_Body() {}
 
 func (*Command_LeaveOver) isCommand_Body() {}
+
+func (*Command_ConvertStep) isCommand_Body() {}
 
 // Bootstrap is the first entry of a cluster's log.
 type Bootstrap struct {
@@ -3637,8 +3653,10 @@ type PutBucket struct {
 	// From feature level 3 on, as in BucketSetRequest. With a code, redundancy is 0.
 	Code           uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
 	AcceptZoneLoss bool   `protobuf:"varint,101,opt,name=accept_zone_loss,json=acceptZoneLoss,proto3" json:"accept_zone_loss,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Begin a Conversion of the existing objects.
+	Convert       bool `protobuf:"varint,102,opt,name=convert,proto3" json:"convert,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutBucket) Reset() {
@@ -3713,6 +3731,155 @@ func (x *PutBucket) GetAcceptZoneLoss() bool {
 	return false
 }
 
+func (x *PutBucket) GetConvert() bool {
+	if x != nil {
+		return x.Convert
+	}
+	return false
+}
+
+// Conversion gives the existing objects of a bucket its code, or its copies in place of a code (state/apply_convert.go).
+type Conversion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key of the row at which the pass goes on.
+	Cursor []byte `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// If that row still has this upload, its pages are done up to this byte.
+	Upload []byte `protobuf:"bytes,2,opt,name=upload,proto3" json:"upload,omitempty"`
+	Offset uint64 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
+	// The pass has changed something, so another one follows.
+	Changed bool `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
+	// The objects that all passes have converted, and the locked ones that this pass has left.
+	Converted     uint64 `protobuf:"varint,5,opt,name=converted,proto3" json:"converted,omitempty"`
+	Locked        uint64 `protobuf:"varint,6,opt,name=locked,proto3" json:"locked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Conversion) Reset() {
+	*x = Conversion{}
+	mi := &file_record_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Conversion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Conversion) ProtoMessage() {}
+
+func (x *Conversion) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Conversion.ProtoReflect.Descriptor instead.
+func (*Conversion) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *Conversion) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+func (x *Conversion) GetUpload() []byte {
+	if x != nil {
+		return x.Upload
+	}
+	return nil
+}
+
+func (x *Conversion) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Conversion) GetChanged() bool {
+	if x != nil {
+		return x.Changed
+	}
+	return false
+}
+
+func (x *Conversion) GetConverted() uint64 {
+	if x != nil {
+		return x.Converted
+	}
+	return 0
+}
+
+func (x *Conversion) GetLocked() uint64 {
+	if x != nil {
+		return x.Locked
+	}
+	return 0
+}
+
+type ConvertStep struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	// The step ends once it has read this many rows and blocks.
+	Count         uint32 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConvertStep) Reset() {
+	*x = ConvertStep{}
+	mi := &file_record_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConvertStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConvertStep) ProtoMessage() {}
+
+func (x *ConvertStep) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConvertStep.ProtoReflect.Descriptor instead.
+func (*ConvertStep) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *ConvertStep) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *ConvertStep) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 // EmptyTrash takes trashed objects out of the trash for good.
 type EmptyTrash struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3731,7 +3898,7 @@ type EmptyTrash struct {
 
 func (x *EmptyTrash) Reset() {
 	*x = EmptyTrash{}
-	mi := &file_record_proto_msgTypes[34]
+	mi := &file_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3743,7 +3910,7 @@ func (x *EmptyTrash) String() string {
 func (*EmptyTrash) ProtoMessage() {}
 
 func (x *EmptyTrash) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[34]
+	mi := &file_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3756,7 +3923,7 @@ func (x *EmptyTrash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EmptyTrash.ProtoReflect.Descriptor instead.
 func (*EmptyTrash) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{34}
+	return file_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *EmptyTrash) GetItems() []*TrashItem {
@@ -3807,7 +3974,7 @@ type TrashItem struct {
 
 func (x *TrashItem) Reset() {
 	*x = TrashItem{}
-	mi := &file_record_proto_msgTypes[35]
+	mi := &file_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3819,7 +3986,7 @@ func (x *TrashItem) String() string {
 func (*TrashItem) ProtoMessage() {}
 
 func (x *TrashItem) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[35]
+	mi := &file_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3832,7 +3999,7 @@ func (x *TrashItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashItem.ProtoReflect.Descriptor instead.
 func (*TrashItem) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{35}
+	return file_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TrashItem) GetBucket() string {
@@ -3887,7 +4054,7 @@ type Feed struct {
 
 func (x *Feed) Reset() {
 	*x = Feed{}
-	mi := &file_record_proto_msgTypes[36]
+	mi := &file_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3899,7 +4066,7 @@ func (x *Feed) String() string {
 func (*Feed) ProtoMessage() {}
 
 func (x *Feed) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[36]
+	mi := &file_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3912,7 +4079,7 @@ func (x *Feed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Feed.ProtoReflect.Descriptor instead.
 func (*Feed) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{36}
+	return file_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Feed) GetKeepMs() uint64 {
@@ -3993,7 +4160,7 @@ type FeedRow struct {
 
 func (x *FeedRow) Reset() {
 	*x = FeedRow{}
-	mi := &file_record_proto_msgTypes[37]
+	mi := &file_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4005,7 +4172,7 @@ func (x *FeedRow) String() string {
 func (*FeedRow) ProtoMessage() {}
 
 func (x *FeedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[37]
+	mi := &file_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4018,7 +4185,7 @@ func (x *FeedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRow.ProtoReflect.Descriptor instead.
 func (*FeedRow) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{37}
+	return file_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *FeedRow) GetEvent() *pb.FeedEvent {
@@ -4061,7 +4228,7 @@ type TrimFeed struct {
 
 func (x *TrimFeed) Reset() {
 	*x = TrimFeed{}
-	mi := &file_record_proto_msgTypes[38]
+	mi := &file_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4073,7 +4240,7 @@ func (x *TrimFeed) String() string {
 func (*TrimFeed) ProtoMessage() {}
 
 func (x *TrimFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[38]
+	mi := &file_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4086,7 +4253,7 @@ func (x *TrimFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimFeed.ProtoReflect.Descriptor instead.
 func (*TrimFeed) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{38}
+	return file_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TrimFeed) GetBucket() string {
@@ -4113,7 +4280,7 @@ type RunSchedule struct {
 
 func (x *RunSchedule) Reset() {
 	*x = RunSchedule{}
-	mi := &file_record_proto_msgTypes[39]
+	mi := &file_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4125,7 +4292,7 @@ func (x *RunSchedule) String() string {
 func (*RunSchedule) ProtoMessage() {}
 
 func (x *RunSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[39]
+	mi := &file_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4138,7 +4305,7 @@ func (x *RunSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunSchedule.ProtoReflect.Descriptor instead.
 func (*RunSchedule) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{39}
+	return file_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RunSchedule) GetBucket() string {
@@ -4158,7 +4325,7 @@ type ScheduleResult struct {
 
 func (x *ScheduleResult) Reset() {
 	*x = ScheduleResult{}
-	mi := &file_record_proto_msgTypes[40]
+	mi := &file_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4170,7 +4337,7 @@ func (x *ScheduleResult) String() string {
 func (*ScheduleResult) ProtoMessage() {}
 
 func (x *ScheduleResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[40]
+	mi := &file_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4183,7 +4350,7 @@ func (x *ScheduleResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleResult.ProtoReflect.Descriptor instead.
 func (*ScheduleResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{40}
+	return file_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ScheduleResult) GetTaken() bool {
@@ -4212,7 +4379,7 @@ type TrimPast struct {
 
 func (x *TrimPast) Reset() {
 	*x = TrimPast{}
-	mi := &file_record_proto_msgTypes[41]
+	mi := &file_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4224,7 +4391,7 @@ func (x *TrimPast) String() string {
 func (*TrimPast) ProtoMessage() {}
 
 func (x *TrimPast) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[41]
+	mi := &file_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4237,7 +4404,7 @@ func (x *TrimPast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimPast.ProtoReflect.Descriptor instead.
 func (*TrimPast) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{41}
+	return file_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TrimPast) GetSpans() []*SpanItem {
@@ -4266,7 +4433,7 @@ type SpanItem struct {
 
 func (x *SpanItem) Reset() {
 	*x = SpanItem{}
-	mi := &file_record_proto_msgTypes[42]
+	mi := &file_record_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4278,7 +4445,7 @@ func (x *SpanItem) String() string {
 func (*SpanItem) ProtoMessage() {}
 
 func (x *SpanItem) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[42]
+	mi := &file_record_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4291,7 +4458,7 @@ func (x *SpanItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanItem.ProtoReflect.Descriptor instead.
 func (*SpanItem) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{42}
+	return file_record_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SpanItem) GetBucket() string {
@@ -4325,7 +4492,7 @@ type ReleasedPin struct {
 
 func (x *ReleasedPin) Reset() {
 	*x = ReleasedPin{}
-	mi := &file_record_proto_msgTypes[43]
+	mi := &file_record_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4337,7 +4504,7 @@ func (x *ReleasedPin) String() string {
 func (*ReleasedPin) ProtoMessage() {}
 
 func (x *ReleasedPin) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[43]
+	mi := &file_record_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4350,7 +4517,7 @@ func (x *ReleasedPin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedPin.ProtoReflect.Descriptor instead.
 func (*ReleasedPin) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{43}
+	return file_record_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReleasedPin) GetBucket() string {
@@ -4381,7 +4548,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_record_proto_msgTypes[44]
+	mi := &file_record_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4393,7 +4560,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[44]
+	mi := &file_record_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4406,7 +4573,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{44}
+	return file_record_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Webhook) GetTarget() *pb.Webhook {
@@ -4448,7 +4615,7 @@ type Delivery struct {
 
 func (x *Delivery) Reset() {
 	*x = Delivery{}
-	mi := &file_record_proto_msgTypes[45]
+	mi := &file_record_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4460,7 +4627,7 @@ func (x *Delivery) String() string {
 func (*Delivery) ProtoMessage() {}
 
 func (x *Delivery) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[45]
+	mi := &file_record_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4473,7 +4640,7 @@ func (x *Delivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delivery.ProtoReflect.Descriptor instead.
 func (*Delivery) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{45}
+	return file_record_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Delivery) GetCursor() *pb.Version {
@@ -4522,7 +4689,7 @@ type RulePeriod struct {
 
 func (x *RulePeriod) Reset() {
 	*x = RulePeriod{}
-	mi := &file_record_proto_msgTypes[46]
+	mi := &file_record_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4534,7 +4701,7 @@ func (x *RulePeriod) String() string {
 func (*RulePeriod) ProtoMessage() {}
 
 func (x *RulePeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[46]
+	mi := &file_record_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4547,7 +4714,7 @@ func (x *RulePeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RulePeriod.ProtoReflect.Descriptor instead.
 func (*RulePeriod) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{46}
+	return file_record_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RulePeriod) GetAfter() *pb.Version {
@@ -4578,7 +4745,7 @@ type AdvanceDelivery struct {
 
 func (x *AdvanceDelivery) Reset() {
 	*x = AdvanceDelivery{}
-	mi := &file_record_proto_msgTypes[47]
+	mi := &file_record_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4590,7 +4757,7 @@ func (x *AdvanceDelivery) String() string {
 func (*AdvanceDelivery) ProtoMessage() {}
 
 func (x *AdvanceDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[47]
+	mi := &file_record_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4603,7 +4770,7 @@ func (x *AdvanceDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceDelivery.ProtoReflect.Descriptor instead.
 func (*AdvanceDelivery) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{47}
+	return file_record_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AdvanceDelivery) GetBucket() string {
@@ -4645,7 +4812,7 @@ type CountUsage struct {
 
 func (x *CountUsage) Reset() {
 	*x = CountUsage{}
-	mi := &file_record_proto_msgTypes[48]
+	mi := &file_record_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4657,7 +4824,7 @@ func (x *CountUsage) String() string {
 func (*CountUsage) ProtoMessage() {}
 
 func (x *CountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[48]
+	mi := &file_record_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4670,7 +4837,7 @@ func (x *CountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountUsage.ProtoReflect.Descriptor instead.
 func (*CountUsage) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{48}
+	return file_record_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CountUsage) GetCount() uint32 {
@@ -4695,7 +4862,7 @@ type DeletePrefixStep struct {
 
 func (x *DeletePrefixStep) Reset() {
 	*x = DeletePrefixStep{}
-	mi := &file_record_proto_msgTypes[49]
+	mi := &file_record_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4707,7 +4874,7 @@ func (x *DeletePrefixStep) String() string {
 func (*DeletePrefixStep) ProtoMessage() {}
 
 func (x *DeletePrefixStep) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[49]
+	mi := &file_record_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4720,7 +4887,7 @@ func (x *DeletePrefixStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePrefixStep.ProtoReflect.Descriptor instead.
 func (*DeletePrefixStep) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{49}
+	return file_record_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DeletePrefixStep) GetJob() *pb.Version {
@@ -4758,7 +4925,7 @@ type CopyPrefixStep struct {
 
 func (x *CopyPrefixStep) Reset() {
 	*x = CopyPrefixStep{}
-	mi := &file_record_proto_msgTypes[50]
+	mi := &file_record_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4770,7 +4937,7 @@ func (x *CopyPrefixStep) String() string {
 func (*CopyPrefixStep) ProtoMessage() {}
 
 func (x *CopyPrefixStep) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[50]
+	mi := &file_record_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4783,7 +4950,7 @@ func (x *CopyPrefixStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPrefixStep.ProtoReflect.Descriptor instead.
 func (*CopyPrefixStep) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{50}
+	return file_record_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CopyPrefixStep) GetJob() *pb.Version {
@@ -4810,7 +4977,7 @@ type CancelPrefixJob struct {
 
 func (x *CancelPrefixJob) Reset() {
 	*x = CancelPrefixJob{}
-	mi := &file_record_proto_msgTypes[51]
+	mi := &file_record_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4822,7 +4989,7 @@ func (x *CancelPrefixJob) String() string {
 func (*CancelPrefixJob) ProtoMessage() {}
 
 func (x *CancelPrefixJob) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[51]
+	mi := &file_record_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4835,7 +5002,7 @@ func (x *CancelPrefixJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelPrefixJob.ProtoReflect.Descriptor instead.
 func (*CancelPrefixJob) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{51}
+	return file_record_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CancelPrefixJob) GetJob() *pb.Version {
@@ -4865,7 +5032,7 @@ type ChangeLayout struct {
 
 func (x *ChangeLayout) Reset() {
 	*x = ChangeLayout{}
-	mi := &file_record_proto_msgTypes[52]
+	mi := &file_record_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4877,7 +5044,7 @@ func (x *ChangeLayout) String() string {
 func (*ChangeLayout) ProtoMessage() {}
 
 func (x *ChangeLayout) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[52]
+	mi := &file_record_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4890,7 +5057,7 @@ func (x *ChangeLayout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeLayout.ProtoReflect.Descriptor instead.
 func (*ChangeLayout) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{52}
+	return file_record_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ChangeLayout) GetIfLayoutVersion() uint64 {
@@ -4947,7 +5114,7 @@ type SetNodeState struct {
 
 func (x *SetNodeState) Reset() {
 	*x = SetNodeState{}
-	mi := &file_record_proto_msgTypes[53]
+	mi := &file_record_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4959,7 +5126,7 @@ func (x *SetNodeState) String() string {
 func (*SetNodeState) ProtoMessage() {}
 
 func (x *SetNodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[53]
+	mi := &file_record_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4972,7 +5139,7 @@ func (x *SetNodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeState.ProtoReflect.Descriptor instead.
 func (*SetNodeState) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{53}
+	return file_record_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SetNodeState) GetNode() uint32 {
@@ -5032,7 +5199,7 @@ type SweepStep struct {
 
 func (x *SweepStep) Reset() {
 	*x = SweepStep{}
-	mi := &file_record_proto_msgTypes[54]
+	mi := &file_record_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5044,7 +5211,7 @@ func (x *SweepStep) String() string {
 func (*SweepStep) ProtoMessage() {}
 
 func (x *SweepStep) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[54]
+	mi := &file_record_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5057,7 +5224,7 @@ func (x *SweepStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepStep.ProtoReflect.Descriptor instead.
 func (*SweepStep) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{54}
+	return file_record_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SweepStep) GetSweep() uint64 {
@@ -5091,7 +5258,7 @@ type MoveSettled struct {
 
 func (x *MoveSettled) Reset() {
 	*x = MoveSettled{}
-	mi := &file_record_proto_msgTypes[55]
+	mi := &file_record_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5103,7 +5270,7 @@ func (x *MoveSettled) String() string {
 func (*MoveSettled) ProtoMessage() {}
 
 func (x *MoveSettled) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[55]
+	mi := &file_record_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5116,7 +5283,7 @@ func (x *MoveSettled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveSettled.ProtoReflect.Descriptor instead.
 func (*MoveSettled) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{55}
+	return file_record_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *MoveSettled) GetHashes() []byte {
@@ -5135,7 +5302,7 @@ type CancelSweep struct {
 
 func (x *CancelSweep) Reset() {
 	*x = CancelSweep{}
-	mi := &file_record_proto_msgTypes[56]
+	mi := &file_record_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5147,7 +5314,7 @@ func (x *CancelSweep) String() string {
 func (*CancelSweep) ProtoMessage() {}
 
 func (x *CancelSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[56]
+	mi := &file_record_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5160,7 +5327,7 @@ func (x *CancelSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelSweep.ProtoReflect.Descriptor instead.
 func (*CancelSweep) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{56}
+	return file_record_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CancelSweep) GetSweep() uint64 {
@@ -5179,7 +5346,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_record_proto_msgTypes[57]
+	mi := &file_record_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5191,7 +5358,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[57]
+	mi := &file_record_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5204,7 +5371,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{57}
+	return file_record_proto_rawDescGZIP(), []int{59}
 }
 
 // Expire names what the leader takes for expired. Apply judges each item again, by the bucket's present rules.
@@ -5220,7 +5387,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_record_proto_msgTypes[58]
+	mi := &file_record_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5232,7 +5399,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[58]
+	mi := &file_record_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5245,7 +5412,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{58}
+	return file_record_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Expire) GetBucket() string {
@@ -5282,7 +5449,7 @@ type ExpireItem struct {
 
 func (x *ExpireItem) Reset() {
 	*x = ExpireItem{}
-	mi := &file_record_proto_msgTypes[59]
+	mi := &file_record_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5294,7 +5461,7 @@ func (x *ExpireItem) String() string {
 func (*ExpireItem) ProtoMessage() {}
 
 func (x *ExpireItem) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[59]
+	mi := &file_record_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5307,7 +5474,7 @@ func (x *ExpireItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireItem.ProtoReflect.Descriptor instead.
 func (*ExpireItem) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{59}
+	return file_record_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ExpireItem) GetName() string {
@@ -5341,7 +5508,7 @@ type ExpireResult struct {
 
 func (x *ExpireResult) Reset() {
 	*x = ExpireResult{}
-	mi := &file_record_proto_msgTypes[60]
+	mi := &file_record_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5353,7 +5520,7 @@ func (x *ExpireResult) String() string {
 func (*ExpireResult) ProtoMessage() {}
 
 func (x *ExpireResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[60]
+	mi := &file_record_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5366,7 +5533,7 @@ func (x *ExpireResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireResult.ProtoReflect.Descriptor instead.
 func (*ExpireResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{60}
+	return file_record_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ExpireResult) GetActions() []pb.ExpiryAction {
@@ -5385,7 +5552,7 @@ type AddStripes struct {
 
 func (x *AddStripes) Reset() {
 	*x = AddStripes{}
-	mi := &file_record_proto_msgTypes[61]
+	mi := &file_record_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5397,7 +5564,7 @@ func (x *AddStripes) String() string {
 func (*AddStripes) ProtoMessage() {}
 
 func (x *AddStripes) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[61]
+	mi := &file_record_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5410,7 +5577,7 @@ func (x *AddStripes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddStripes.ProtoReflect.Descriptor instead.
 func (*AddStripes) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{61}
+	return file_record_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AddStripes) GetStripes() []*NewStripe {
@@ -5433,7 +5600,7 @@ type NewStripe struct {
 
 func (x *NewStripe) Reset() {
 	*x = NewStripe{}
-	mi := &file_record_proto_msgTypes[62]
+	mi := &file_record_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5445,7 +5612,7 @@ func (x *NewStripe) String() string {
 func (*NewStripe) ProtoMessage() {}
 
 func (x *NewStripe) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[62]
+	mi := &file_record_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5458,7 +5625,7 @@ func (x *NewStripe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewStripe.ProtoReflect.Descriptor instead.
 func (*NewStripe) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{62}
+	return file_record_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *NewStripe) GetRecipe() *pb.Recipe {
@@ -5493,7 +5660,7 @@ type PlacePieces struct {
 
 func (x *PlacePieces) Reset() {
 	*x = PlacePieces{}
-	mi := &file_record_proto_msgTypes[63]
+	mi := &file_record_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5505,7 +5672,7 @@ func (x *PlacePieces) String() string {
 func (*PlacePieces) ProtoMessage() {}
 
 func (x *PlacePieces) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[63]
+	mi := &file_record_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5518,7 +5685,7 @@ func (x *PlacePieces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacePieces.ProtoReflect.Descriptor instead.
 func (*PlacePieces) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{63}
+	return file_record_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *PlacePieces) GetItems() []*PieceClaim {
@@ -5538,7 +5705,7 @@ type PieceClaim struct {
 
 func (x *PieceClaim) Reset() {
 	*x = PieceClaim{}
-	mi := &file_record_proto_msgTypes[64]
+	mi := &file_record_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5550,7 +5717,7 @@ func (x *PieceClaim) String() string {
 func (*PieceClaim) ProtoMessage() {}
 
 func (x *PieceClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[64]
+	mi := &file_record_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5563,7 +5730,7 @@ func (x *PieceClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PieceClaim.ProtoReflect.Descriptor instead.
 func (*PieceClaim) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{64}
+	return file_record_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *PieceClaim) GetStripe() uint64 {
@@ -5590,7 +5757,7 @@ type LeaveOver struct {
 
 func (x *LeaveOver) Reset() {
 	*x = LeaveOver{}
-	mi := &file_record_proto_msgTypes[65]
+	mi := &file_record_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5602,7 +5769,7 @@ func (x *LeaveOver) String() string {
 func (*LeaveOver) ProtoMessage() {}
 
 func (x *LeaveOver) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[65]
+	mi := &file_record_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5615,7 +5782,7 @@ func (x *LeaveOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveOver.ProtoReflect.Descriptor instead.
 func (*LeaveOver) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{65}
+	return file_record_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *LeaveOver) GetHashes() []byte {
@@ -5634,7 +5801,7 @@ type StripeList struct {
 
 func (x *StripeList) Reset() {
 	*x = StripeList{}
-	mi := &file_record_proto_msgTypes[66]
+	mi := &file_record_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5646,7 +5813,7 @@ func (x *StripeList) String() string {
 func (*StripeList) ProtoMessage() {}
 
 func (x *StripeList) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[66]
+	mi := &file_record_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5659,7 +5826,7 @@ func (x *StripeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripeList.ProtoReflect.Descriptor instead.
 func (*StripeList) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{66}
+	return file_record_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *StripeList) GetStripes() []uint64 {
@@ -5686,7 +5853,7 @@ type PutJoinToken struct {
 
 func (x *PutJoinToken) Reset() {
 	*x = PutJoinToken{}
-	mi := &file_record_proto_msgTypes[67]
+	mi := &file_record_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5698,7 +5865,7 @@ func (x *PutJoinToken) String() string {
 func (*PutJoinToken) ProtoMessage() {}
 
 func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[67]
+	mi := &file_record_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5711,7 +5878,7 @@ func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutJoinToken.ProtoReflect.Descriptor instead.
 func (*PutJoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{67}
+	return file_record_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *PutJoinToken) GetId() []byte {
@@ -5764,7 +5931,7 @@ type UseJoinToken struct {
 
 func (x *UseJoinToken) Reset() {
 	*x = UseJoinToken{}
-	mi := &file_record_proto_msgTypes[68]
+	mi := &file_record_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5776,7 +5943,7 @@ func (x *UseJoinToken) String() string {
 func (*UseJoinToken) ProtoMessage() {}
 
 func (x *UseJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[68]
+	mi := &file_record_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5789,7 +5956,7 @@ func (x *UseJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseJoinToken.ProtoReflect.Descriptor instead.
 func (*UseJoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{68}
+	return file_record_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *UseJoinToken) GetId() []byte {
@@ -5829,7 +5996,7 @@ type RemoveJoinToken struct {
 
 func (x *RemoveJoinToken) Reset() {
 	*x = RemoveJoinToken{}
-	mi := &file_record_proto_msgTypes[69]
+	mi := &file_record_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5841,7 +6008,7 @@ func (x *RemoveJoinToken) String() string {
 func (*RemoveJoinToken) ProtoMessage() {}
 
 func (x *RemoveJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[69]
+	mi := &file_record_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5854,7 +6021,7 @@ func (x *RemoveJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveJoinToken.ProtoReflect.Descriptor instead.
 func (*RemoveJoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{69}
+	return file_record_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RemoveJoinToken) GetId() []byte {
@@ -5883,7 +6050,7 @@ type PutKey struct {
 
 func (x *PutKey) Reset() {
 	*x = PutKey{}
-	mi := &file_record_proto_msgTypes[70]
+	mi := &file_record_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5895,7 +6062,7 @@ func (x *PutKey) String() string {
 func (*PutKey) ProtoMessage() {}
 
 func (x *PutKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[70]
+	mi := &file_record_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5908,7 +6075,7 @@ func (x *PutKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutKey.ProtoReflect.Descriptor instead.
 func (*PutKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{70}
+	return file_record_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PutKey) GetId() string {
@@ -5984,7 +6151,7 @@ type ImportKey struct {
 
 func (x *ImportKey) Reset() {
 	*x = ImportKey{}
-	mi := &file_record_proto_msgTypes[71]
+	mi := &file_record_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5996,7 +6163,7 @@ func (x *ImportKey) String() string {
 func (*ImportKey) ProtoMessage() {}
 
 func (x *ImportKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[71]
+	mi := &file_record_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6009,7 +6176,7 @@ func (x *ImportKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportKey.ProtoReflect.Descriptor instead.
 func (*ImportKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{71}
+	return file_record_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ImportKey) GetId() string {
@@ -6101,7 +6268,7 @@ type AccessCheck struct {
 
 func (x *AccessCheck) Reset() {
 	*x = AccessCheck{}
-	mi := &file_record_proto_msgTypes[72]
+	mi := &file_record_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6113,7 +6280,7 @@ func (x *AccessCheck) String() string {
 func (*AccessCheck) ProtoMessage() {}
 
 func (x *AccessCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[72]
+	mi := &file_record_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6126,7 +6293,7 @@ func (x *AccessCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessCheck.ProtoReflect.Descriptor instead.
 func (*AccessCheck) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{72}
+	return file_record_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *AccessCheck) GetAt() *pb.Version {
@@ -6184,7 +6351,7 @@ type CheckedObject struct {
 
 func (x *CheckedObject) Reset() {
 	*x = CheckedObject{}
-	mi := &file_record_proto_msgTypes[73]
+	mi := &file_record_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6196,7 +6363,7 @@ func (x *CheckedObject) String() string {
 func (*CheckedObject) ProtoMessage() {}
 
 func (x *CheckedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[73]
+	mi := &file_record_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6209,7 +6376,7 @@ func (x *CheckedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedObject.ProtoReflect.Descriptor instead.
 func (*CheckedObject) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{73}
+	return file_record_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CheckedObject) GetBucket() string {
@@ -6254,7 +6421,7 @@ type RotateKey struct {
 
 func (x *RotateKey) Reset() {
 	*x = RotateKey{}
-	mi := &file_record_proto_msgTypes[74]
+	mi := &file_record_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6266,7 +6433,7 @@ func (x *RotateKey) String() string {
 func (*RotateKey) ProtoMessage() {}
 
 func (x *RotateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[74]
+	mi := &file_record_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6279,7 +6446,7 @@ func (x *RotateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKey.ProtoReflect.Descriptor instead.
 func (*RotateKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{74}
+	return file_record_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RotateKey) GetId() string {
@@ -6319,7 +6486,7 @@ type RemoveKey struct {
 
 func (x *RemoveKey) Reset() {
 	*x = RemoveKey{}
-	mi := &file_record_proto_msgTypes[75]
+	mi := &file_record_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6331,7 +6498,7 @@ func (x *RemoveKey) String() string {
 func (*RemoveKey) ProtoMessage() {}
 
 func (x *RemoveKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[75]
+	mi := &file_record_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6344,7 +6511,7 @@ func (x *RemoveKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveKey.ProtoReflect.Descriptor instead.
 func (*RemoveKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{75}
+	return file_record_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RemoveKey) GetId() string {
@@ -6364,7 +6531,7 @@ type NoteKeyUses struct {
 
 func (x *NoteKeyUses) Reset() {
 	*x = NoteKeyUses{}
-	mi := &file_record_proto_msgTypes[76]
+	mi := &file_record_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6376,7 +6543,7 @@ func (x *NoteKeyUses) String() string {
 func (*NoteKeyUses) ProtoMessage() {}
 
 func (x *NoteKeyUses) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[76]
+	mi := &file_record_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6389,7 +6556,7 @@ func (x *NoteKeyUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteKeyUses.ProtoReflect.Descriptor instead.
 func (*NoteKeyUses) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{76}
+	return file_record_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *NoteKeyUses) GetUses() []*KeyUse {
@@ -6409,7 +6576,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_record_proto_msgTypes[77]
+	mi := &file_record_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6421,7 +6588,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[77]
+	mi := &file_record_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6434,7 +6601,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{77}
+	return file_record_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *KeyUse) GetId() string {
@@ -6484,7 +6651,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_record_proto_msgTypes[78]
+	mi := &file_record_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6496,7 +6663,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[78]
+	mi := &file_record_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6509,7 +6676,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{78}
+	return file_record_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Result) GetKind() uint32 {
@@ -6789,7 +6956,7 @@ type EffectResult struct {
 
 func (x *EffectResult) Reset() {
 	*x = EffectResult{}
-	mi := &file_record_proto_msgTypes[79]
+	mi := &file_record_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6801,7 +6968,7 @@ func (x *EffectResult) String() string {
 func (*EffectResult) ProtoMessage() {}
 
 func (x *EffectResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[79]
+	mi := &file_record_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6814,7 +6981,7 @@ func (x *EffectResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EffectResult.ProtoReflect.Descriptor instead.
 func (*EffectResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{79}
+	return file_record_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *EffectResult) GetApplied() uint32 {
@@ -6847,7 +7014,7 @@ type EmptyTrashResult struct {
 
 func (x *EmptyTrashResult) Reset() {
 	*x = EmptyTrashResult{}
-	mi := &file_record_proto_msgTypes[80]
+	mi := &file_record_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6859,7 +7026,7 @@ func (x *EmptyTrashResult) String() string {
 func (*EmptyTrashResult) ProtoMessage() {}
 
 func (x *EmptyTrashResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[80]
+	mi := &file_record_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6872,7 +7039,7 @@ func (x *EmptyTrashResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EmptyTrashResult.ProtoReflect.Descriptor instead.
 func (*EmptyTrashResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{80}
+	return file_record_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *EmptyTrashResult) GetApplied() uint32 {
@@ -6926,7 +7093,7 @@ type PrefixStepResult struct {
 
 func (x *PrefixStepResult) Reset() {
 	*x = PrefixStepResult{}
-	mi := &file_record_proto_msgTypes[81]
+	mi := &file_record_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6938,7 +7105,7 @@ func (x *PrefixStepResult) String() string {
 func (*PrefixStepResult) ProtoMessage() {}
 
 func (x *PrefixStepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[81]
+	mi := &file_record_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6951,7 +7118,7 @@ func (x *PrefixStepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixStepResult.ProtoReflect.Descriptor instead.
 func (*PrefixStepResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{81}
+	return file_record_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PrefixStepResult) GetStale() bool {
@@ -6992,7 +7159,7 @@ type UnreferenceResult struct {
 
 func (x *UnreferenceResult) Reset() {
 	*x = UnreferenceResult{}
-	mi := &file_record_proto_msgTypes[82]
+	mi := &file_record_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7004,7 +7171,7 @@ func (x *UnreferenceResult) String() string {
 func (*UnreferenceResult) ProtoMessage() {}
 
 func (x *UnreferenceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[82]
+	mi := &file_record_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7017,7 +7184,7 @@ func (x *UnreferenceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreferenceResult.ProtoReflect.Descriptor instead.
 func (*UnreferenceResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{82}
+	return file_record_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *UnreferenceResult) GetApplied() uint32 {
@@ -7048,7 +7215,7 @@ type DigestResult struct {
 
 func (x *DigestResult) Reset() {
 	*x = DigestResult{}
-	mi := &file_record_proto_msgTypes[83]
+	mi := &file_record_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7060,7 +7227,7 @@ func (x *DigestResult) String() string {
 func (*DigestResult) ProtoMessage() {}
 
 func (x *DigestResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[83]
+	mi := &file_record_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7073,7 +7240,7 @@ func (x *DigestResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResult.ProtoReflect.Descriptor instead.
 func (*DigestResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{83}
+	return file_record_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DigestResult) GetMark() *pb.Version {
@@ -7218,7 +7385,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_record_proto_msgTypes[84]
+	mi := &file_record_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7230,7 +7397,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[84]
+	mi := &file_record_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7243,7 +7410,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{84}
+	return file_record_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Cluster) GetCluster() []byte {
@@ -7675,7 +7842,7 @@ type BackupPin struct {
 
 func (x *BackupPin) Reset() {
 	*x = BackupPin{}
-	mi := &file_record_proto_msgTypes[85]
+	mi := &file_record_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7687,7 +7854,7 @@ func (x *BackupPin) String() string {
 func (*BackupPin) ProtoMessage() {}
 
 func (x *BackupPin) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[85]
+	mi := &file_record_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7700,7 +7867,7 @@ func (x *BackupPin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPin.ProtoReflect.Descriptor instead.
 func (*BackupPin) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{85}
+	return file_record_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *BackupPin) GetAfter() *pb.Version {
@@ -7742,7 +7909,7 @@ type Locks struct {
 
 func (x *Locks) Reset() {
 	*x = Locks{}
-	mi := &file_record_proto_msgTypes[86]
+	mi := &file_record_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7754,7 +7921,7 @@ func (x *Locks) String() string {
 func (*Locks) ProtoMessage() {}
 
 func (x *Locks) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[86]
+	mi := &file_record_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7767,7 +7934,7 @@ func (x *Locks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Locks.ProtoReflect.Descriptor instead.
 func (*Locks) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{86}
+	return file_record_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Locks) GetBuckets() uint32 {
@@ -7822,7 +7989,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_record_proto_msgTypes[87]
+	mi := &file_record_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7834,7 +8001,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[87]
+	mi := &file_record_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7847,7 +8014,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{87}
+	return file_record_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Suspect) GetNode() uint32 {
@@ -7877,7 +8044,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_record_proto_msgTypes[88]
+	mi := &file_record_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7889,7 +8056,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[88]
+	mi := &file_record_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7902,7 +8069,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{88}
+	return file_record_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Work) GetAttempts() uint32 {
@@ -7968,7 +8135,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_record_proto_msgTypes[89]
+	mi := &file_record_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7980,7 +8147,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[89]
+	mi := &file_record_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7993,7 +8160,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{89}
+	return file_record_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Object) GetVersion() *pb.Version {
@@ -8160,7 +8327,7 @@ type Imported struct {
 
 func (x *Imported) Reset() {
 	*x = Imported{}
-	mi := &file_record_proto_msgTypes[90]
+	mi := &file_record_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8172,7 +8339,7 @@ func (x *Imported) String() string {
 func (*Imported) ProtoMessage() {}
 
 func (x *Imported) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[90]
+	mi := &file_record_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8185,7 +8352,7 @@ func (x *Imported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Imported.ProtoReflect.Descriptor instead.
 func (*Imported) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{90}
+	return file_record_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Imported) GetId() string {
@@ -8209,7 +8376,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_record_proto_msgTypes[91]
+	mi := &file_record_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8221,7 +8388,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[91]
+	mi := &file_record_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8234,7 +8401,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{91}
+	return file_record_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Lock) GetMode() pb.LockMode {
@@ -8278,7 +8445,7 @@ type Replacement struct {
 
 func (x *Replacement) Reset() {
 	*x = Replacement{}
-	mi := &file_record_proto_msgTypes[92]
+	mi := &file_record_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8290,7 +8457,7 @@ func (x *Replacement) String() string {
 func (*Replacement) ProtoMessage() {}
 
 func (x *Replacement) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[92]
+	mi := &file_record_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8303,7 +8470,7 @@ func (x *Replacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replacement.ProtoReflect.Descriptor instead.
 func (*Replacement) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{92}
+	return file_record_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Replacement) GetVersion() *pb.Version {
@@ -8335,7 +8502,7 @@ type Upload struct {
 	BlockCount uint64                 `protobuf:"varint,4,opt,name=block_count,json=blockCount,proto3" json:"block_count,omitempty"`
 	// An object, or the job of an aborted upload, has taken the pages over.
 	Closed bool `protobuf:"varint,5,opt,name=closed,proto3" json:"closed,omitempty"`
-	// What the references of its pages ask for; 0: the cluster's redundancy.
+	// What the references of its next pages ask for; 0: the cluster's redundancy.
 	Redundancy uint32 `protobuf:"varint,6,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
 	// The one that its object goes to.
 	Bucket        string `protobuf:"bytes,7,opt,name=bucket,proto3" json:"bucket,omitempty"`
@@ -8345,7 +8512,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_record_proto_msgTypes[93]
+	mi := &file_record_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8357,7 +8524,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[93]
+	mi := &file_record_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8370,7 +8537,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{93}
+	return file_record_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Upload) GetSession() []byte {
@@ -8437,7 +8604,7 @@ type UploadPage struct {
 
 func (x *UploadPage) Reset() {
 	*x = UploadPage{}
-	mi := &file_record_proto_msgTypes[94]
+	mi := &file_record_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8449,7 +8616,7 @@ func (x *UploadPage) String() string {
 func (*UploadPage) ProtoMessage() {}
 
 func (x *UploadPage) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[94]
+	mi := &file_record_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8462,7 +8629,7 @@ func (x *UploadPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPage.ProtoReflect.Descriptor instead.
 func (*UploadPage) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{94}
+	return file_record_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *UploadPage) GetBlocks() *pb.Blocks {
@@ -8525,7 +8692,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_record_proto_msgTypes[95]
+	mi := &file_record_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8537,7 +8704,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[95]
+	mi := &file_record_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8550,7 +8717,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{95}
+	return file_record_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Block) GetRefs() uint64 {
@@ -8656,7 +8823,7 @@ type Level struct {
 
 func (x *Level) Reset() {
 	*x = Level{}
-	mi := &file_record_proto_msgTypes[96]
+	mi := &file_record_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8668,7 +8835,7 @@ func (x *Level) String() string {
 func (*Level) ProtoMessage() {}
 
 func (x *Level) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[96]
+	mi := &file_record_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8681,7 +8848,7 @@ func (x *Level) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Level.ProtoReflect.Descriptor instead.
 func (*Level) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{96}
+	return file_record_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Level) GetRedundancy() uint32 {
@@ -8715,7 +8882,7 @@ type StripeLink struct {
 
 func (x *StripeLink) Reset() {
 	*x = StripeLink{}
-	mi := &file_record_proto_msgTypes[97]
+	mi := &file_record_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8727,7 +8894,7 @@ func (x *StripeLink) String() string {
 func (*StripeLink) ProtoMessage() {}
 
 func (x *StripeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[97]
+	mi := &file_record_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8740,7 +8907,7 @@ func (x *StripeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripeLink.ProtoReflect.Descriptor instead.
 func (*StripeLink) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{97}
+	return file_record_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *StripeLink) GetStripe() uint64 {
@@ -8802,7 +8969,7 @@ type Stripe struct {
 
 func (x *Stripe) Reset() {
 	*x = Stripe{}
-	mi := &file_record_proto_msgTypes[98]
+	mi := &file_record_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8814,7 +8981,7 @@ func (x *Stripe) String() string {
 func (*Stripe) ProtoMessage() {}
 
 func (x *Stripe) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[98]
+	mi := &file_record_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8827,7 +8994,7 @@ func (x *Stripe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stripe.ProtoReflect.Descriptor instead.
 func (*Stripe) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{98}
+	return file_record_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Stripe) GetCode() uint32 {
@@ -8891,7 +9058,7 @@ type Piece struct {
 
 func (x *Piece) Reset() {
 	*x = Piece{}
-	mi := &file_record_proto_msgTypes[99]
+	mi := &file_record_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8903,7 +9070,7 @@ func (x *Piece) String() string {
 func (*Piece) ProtoMessage() {}
 
 func (x *Piece) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[99]
+	mi := &file_record_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8916,7 +9083,7 @@ func (x *Piece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Piece.ProtoReflect.Descriptor instead.
 func (*Piece) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{99}
+	return file_record_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Piece) GetHash() []byte {
@@ -8979,7 +9146,7 @@ type Held struct {
 
 func (x *Held) Reset() {
 	*x = Held{}
-	mi := &file_record_proto_msgTypes[100]
+	mi := &file_record_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8991,7 +9158,7 @@ func (x *Held) String() string {
 func (*Held) ProtoMessage() {}
 
 func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[100]
+	mi := &file_record_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9004,7 +9171,7 @@ func (x *Held) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Held.ProtoReflect.Descriptor instead.
 func (*Held) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{100}
+	return file_record_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Held) GetNode() uint32 {
@@ -9053,7 +9220,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_record_proto_msgTypes[101]
+	mi := &file_record_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9065,7 +9232,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[101]
+	mi := &file_record_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9078,7 +9245,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{101}
+	return file_record_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Session) GetHighest() uint64 {
@@ -9197,7 +9364,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_record_proto_msgTypes[102]
+	mi := &file_record_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9209,7 +9376,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[102]
+	mi := &file_record_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9222,7 +9389,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{102}
+	return file_record_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Node) GetIdentity() []byte {
@@ -9385,7 +9552,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_record_proto_msgTypes[103]
+	mi := &file_record_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9397,7 +9564,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[103]
+	mi := &file_record_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9410,7 +9577,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{103}
+	return file_record_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Disk) GetDisk() []byte {
@@ -9456,7 +9623,7 @@ type MetaMember struct {
 
 func (x *MetaMember) Reset() {
 	*x = MetaMember{}
-	mi := &file_record_proto_msgTypes[104]
+	mi := &file_record_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9468,7 +9635,7 @@ func (x *MetaMember) String() string {
 func (*MetaMember) ProtoMessage() {}
 
 func (x *MetaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[104]
+	mi := &file_record_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9481,7 +9648,7 @@ func (x *MetaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetaMember.ProtoReflect.Descriptor instead.
 func (*MetaMember) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{104}
+	return file_record_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *MetaMember) GetId() string {
@@ -9546,7 +9713,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_record_proto_msgTypes[105]
+	mi := &file_record_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9558,7 +9725,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[105]
+	mi := &file_record_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9571,7 +9738,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{105}
+	return file_record_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Job) GetBlocks() *pb.Blocks {
@@ -9638,7 +9805,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_record_proto_msgTypes[106]
+	mi := &file_record_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9650,7 +9817,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[106]
+	mi := &file_record_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9663,7 +9830,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{106}
+	return file_record_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Hold) GetBucket() string {
@@ -9741,7 +9908,7 @@ type ReleaseHold struct {
 
 func (x *ReleaseHold) Reset() {
 	*x = ReleaseHold{}
-	mi := &file_record_proto_msgTypes[107]
+	mi := &file_record_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9753,7 +9920,7 @@ func (x *ReleaseHold) String() string {
 func (*ReleaseHold) ProtoMessage() {}
 
 func (x *ReleaseHold) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[107]
+	mi := &file_record_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9766,7 +9933,7 @@ func (x *ReleaseHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHold.ProtoReflect.Descriptor instead.
 func (*ReleaseHold) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{107}
+	return file_record_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ReleaseHold) GetHold() []byte {
@@ -9815,7 +9982,7 @@ type Layout struct {
 
 func (x *Layout) Reset() {
 	*x = Layout{}
-	mi := &file_record_proto_msgTypes[108]
+	mi := &file_record_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9827,7 +9994,7 @@ func (x *Layout) String() string {
 func (*Layout) ProtoMessage() {}
 
 func (x *Layout) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[108]
+	mi := &file_record_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9840,7 +10007,7 @@ func (x *Layout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layout.ProtoReflect.Descriptor instead.
 func (*Layout) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{108}
+	return file_record_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Layout) GetLayoutVersion() uint64 {
@@ -9932,7 +10099,7 @@ type OwnTable struct {
 
 func (x *OwnTable) Reset() {
 	*x = OwnTable{}
-	mi := &file_record_proto_msgTypes[109]
+	mi := &file_record_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9944,7 +10111,7 @@ func (x *OwnTable) String() string {
 func (*OwnTable) ProtoMessage() {}
 
 func (x *OwnTable) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[109]
+	mi := &file_record_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9957,7 +10124,7 @@ func (x *OwnTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnTable.ProtoReflect.Descriptor instead.
 func (*OwnTable) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{109}
+	return file_record_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *OwnTable) GetRedundancy() uint32 {
@@ -10012,7 +10179,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_record_proto_msgTypes[110]
+	mi := &file_record_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10024,7 +10191,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[110]
+	mi := &file_record_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10037,7 +10204,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{110}
+	return file_record_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Sweep) GetCause() uint32 {
@@ -10200,7 +10367,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_record_proto_msgTypes[111]
+	mi := &file_record_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10212,7 +10379,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[111]
+	mi := &file_record_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10225,7 +10392,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{111}
+	return file_record_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Bucket) GetTrashKeepMs() uint64 {
@@ -10411,7 +10578,7 @@ type LifecycleStart struct {
 
 func (x *LifecycleStart) Reset() {
 	*x = LifecycleStart{}
-	mi := &file_record_proto_msgTypes[112]
+	mi := &file_record_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10423,7 +10590,7 @@ func (x *LifecycleStart) String() string {
 func (*LifecycleStart) ProtoMessage() {}
 
 func (x *LifecycleStart) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[112]
+	mi := &file_record_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10436,7 +10603,7 @@ func (x *LifecycleStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LifecycleStart.ProtoReflect.Descriptor instead.
 func (*LifecycleStart) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{112}
+	return file_record_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *LifecycleStart) GetVersion() *pb.Version {
@@ -10478,7 +10645,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_record_proto_msgTypes[113]
+	mi := &file_record_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10490,7 +10657,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[113]
+	mi := &file_record_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10503,7 +10670,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{113}
+	return file_record_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Setting) GetValue() []byte {
@@ -10531,7 +10698,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_record_proto_msgTypes[114]
+	mi := &file_record_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10543,7 +10710,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[114]
+	mi := &file_record_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10556,7 +10723,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{114}
+	return file_record_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Usage) GetNumbers() []uint64 {
@@ -10587,7 +10754,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_record_proto_msgTypes[115]
+	mi := &file_record_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10599,7 +10766,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[115]
+	mi := &file_record_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10612,7 +10779,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{115}
+	return file_record_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *JoinToken) GetRole() string {
@@ -10687,7 +10854,7 @@ type ReplaceAuthority struct {
 
 func (x *ReplaceAuthority) Reset() {
 	*x = ReplaceAuthority{}
-	mi := &file_record_proto_msgTypes[116]
+	mi := &file_record_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10699,7 +10866,7 @@ func (x *ReplaceAuthority) String() string {
 func (*ReplaceAuthority) ProtoMessage() {}
 
 func (x *ReplaceAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[116]
+	mi := &file_record_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10712,7 +10879,7 @@ func (x *ReplaceAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthority.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthority) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{116}
+	return file_record_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ReplaceAuthority) GetCertificates() [][]byte {
@@ -10763,7 +10930,7 @@ type DropOldAuthority struct {
 
 func (x *DropOldAuthority) Reset() {
 	*x = DropOldAuthority{}
-	mi := &file_record_proto_msgTypes[117]
+	mi := &file_record_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10775,7 +10942,7 @@ func (x *DropOldAuthority) String() string {
 func (*DropOldAuthority) ProtoMessage() {}
 
 func (x *DropOldAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[117]
+	mi := &file_record_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10788,7 +10955,7 @@ func (x *DropOldAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropOldAuthority.ProtoReflect.Descriptor instead.
 func (*DropOldAuthority) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{117}
+	return file_record_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *DropOldAuthority) GetIfVersion() *pb.Version {
@@ -10832,7 +10999,7 @@ type Authorities struct {
 
 func (x *Authorities) Reset() {
 	*x = Authorities{}
-	mi := &file_record_proto_msgTypes[118]
+	mi := &file_record_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10844,7 +11011,7 @@ func (x *Authorities) String() string {
 func (*Authorities) ProtoMessage() {}
 
 func (x *Authorities) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[118]
+	mi := &file_record_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10857,7 +11024,7 @@ func (x *Authorities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorities.ProtoReflect.Descriptor instead.
 func (*Authorities) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{118}
+	return file_record_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Authorities) GetCertificates() [][]byte {
@@ -10908,7 +11075,7 @@ type RecoveryKey struct {
 
 func (x *RecoveryKey) Reset() {
 	*x = RecoveryKey{}
-	mi := &file_record_proto_msgTypes[119]
+	mi := &file_record_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10920,7 +11087,7 @@ func (x *RecoveryKey) String() string {
 func (*RecoveryKey) ProtoMessage() {}
 
 func (x *RecoveryKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[119]
+	mi := &file_record_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10933,7 +11100,7 @@ func (x *RecoveryKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryKey.ProtoReflect.Descriptor instead.
 func (*RecoveryKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{119}
+	return file_record_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *RecoveryKey) GetPublicKey() []byte {
@@ -10963,7 +11130,7 @@ type Secrets struct {
 
 func (x *Secrets) Reset() {
 	*x = Secrets{}
-	mi := &file_record_proto_msgTypes[120]
+	mi := &file_record_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10975,7 +11142,7 @@ func (x *Secrets) String() string {
 func (*Secrets) ProtoMessage() {}
 
 func (x *Secrets) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[120]
+	mi := &file_record_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10988,7 +11155,7 @@ func (x *Secrets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secrets.ProtoReflect.Descriptor instead.
 func (*Secrets) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{120}
+	return file_record_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Secrets) GetAuthority() []byte {
@@ -11031,7 +11198,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_record_proto_msgTypes[121]
+	mi := &file_record_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11043,7 +11210,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[121]
+	mi := &file_record_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11056,7 +11223,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{121}
+	return file_record_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Key) GetName() string {
@@ -11175,7 +11342,7 @@ type Trashed struct {
 
 func (x *Trashed) Reset() {
 	*x = Trashed{}
-	mi := &file_record_proto_msgTypes[122]
+	mi := &file_record_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11187,7 +11354,7 @@ func (x *Trashed) String() string {
 func (*Trashed) ProtoMessage() {}
 
 func (x *Trashed) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[122]
+	mi := &file_record_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11200,7 +11367,7 @@ func (x *Trashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trashed.ProtoReflect.Descriptor instead.
 func (*Trashed) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{122}
+	return file_record_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Trashed) GetObject() *Object {
@@ -11263,7 +11430,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_record_proto_msgTypes[123]
+	mi := &file_record_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11275,7 +11442,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[123]
+	mi := &file_record_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11288,7 +11455,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{123}
+	return file_record_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Span) GetObject() *Object {
@@ -11345,7 +11512,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_record_proto_msgTypes[124]
+	mi := &file_record_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11357,7 +11524,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[124]
+	mi := &file_record_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11370,7 +11537,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{124}
+	return file_record_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Timeline) GetHorizon() *Moment {
@@ -11398,7 +11565,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_record_proto_msgTypes[125]
+	mi := &file_record_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11410,7 +11577,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[125]
+	mi := &file_record_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11423,7 +11590,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{125}
+	return file_record_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Moment) GetVersion() *pb.Version {
@@ -11457,7 +11624,7 @@ type Past struct {
 
 func (x *Past) Reset() {
 	*x = Past{}
-	mi := &file_record_proto_msgTypes[126]
+	mi := &file_record_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11469,7 +11636,7 @@ func (x *Past) String() string {
 func (*Past) ProtoMessage() {}
 
 func (x *Past) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[126]
+	mi := &file_record_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11482,7 +11649,7 @@ func (x *Past) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Past.ProtoReflect.Descriptor instead.
 func (*Past) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{126}
+	return file_record_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Past) GetSince() *Moment {
@@ -11556,7 +11723,7 @@ type PrefixJob struct {
 
 func (x *PrefixJob) Reset() {
 	*x = PrefixJob{}
-	mi := &file_record_proto_msgTypes[127]
+	mi := &file_record_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11568,7 +11735,7 @@ func (x *PrefixJob) String() string {
 func (*PrefixJob) ProtoMessage() {}
 
 func (x *PrefixJob) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[127]
+	mi := &file_record_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11581,7 +11748,7 @@ func (x *PrefixJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJob.ProtoReflect.Descriptor instead.
 func (*PrefixJob) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{127}
+	return file_record_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *PrefixJob) GetBucket() string {
@@ -11714,7 +11881,7 @@ type PendingCopy struct {
 
 func (x *PendingCopy) Reset() {
 	*x = PendingCopy{}
-	mi := &file_record_proto_msgTypes[128]
+	mi := &file_record_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11726,7 +11893,7 @@ func (x *PendingCopy) String() string {
 func (*PendingCopy) ProtoMessage() {}
 
 func (x *PendingCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[128]
+	mi := &file_record_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11739,7 +11906,7 @@ func (x *PendingCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingCopy.ProtoReflect.Descriptor instead.
 func (*PendingCopy) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{128}
+	return file_record_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *PendingCopy) GetVersion() *pb.Version {
@@ -11777,7 +11944,7 @@ const file_record_proto_rawDesc = "" +
 	"\frecord.proto\x12\x10ashlar.record.v1\x1a\n" +
 	"wire.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xa91\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xee1\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -11894,7 +12061,8 @@ const file_record_proto_rawDesc = "" +
 	"endStripes\x12J\n" +
 	"\x10dissolve_stripes\x18\xb0\x02 \x01(\v2\x1c.ashlar.record.v1.StripeListH\x00R\x0fdissolveStripes\x12=\n" +
 	"\n" +
-	"leave_over\x18\xb1\x02 \x01(\v2\x1b.ashlar.record.v1.LeaveOverH\x00R\tleaveOver\x12!\n" +
+	"leave_over\x18\xb1\x02 \x01(\v2\x1b.ashlar.record.v1.LeaveOverH\x00R\tleaveOver\x12C\n" +
+	"\fconvert_step\x18\xb6\x02 \x01(\v2\x1d.ashlar.record.v1.ConvertStepH\x00R\vconvertStep\x12!\n" +
 	"\fby_authority\x18L \x01(\fR\vbyAuthority\x126\n" +
 	"\x06access\x18\xaa\x01 \x01(\v2\x1d.ashlar.record.v1.AccessCheckR\x06accessB\x06\n" +
 	"\x04body\"]\n" +
@@ -12022,7 +12190,7 @@ const file_record_proto_rawDesc = "" +
 	"\rCompareDigest\x12&\n" +
 	"\x04mark\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x04mark\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\x04R\x05index\"\xd8\x01\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\"\xf2\x01\n" +
 	"\tPutBucket\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x02 \x01(\x04R\vtrashKeepMs\x121\n" +
@@ -12032,7 +12200,19 @@ const file_record_proto_rawDesc = "" +
 	"redundancy\x18\x04 \x01(\rR\n" +
 	"redundancy\x12\x12\n" +
 	"\x04code\x18d \x01(\rR\x04code\x12(\n" +
-	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\"\xe3\x01\n" +
+	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\x12\x18\n" +
+	"\aconvert\x18f \x01(\bR\aconvert\"\xa4\x01\n" +
+	"\n" +
+	"Conversion\x12\x16\n" +
+	"\x06cursor\x18\x01 \x01(\fR\x06cursor\x12\x16\n" +
+	"\x06upload\x18\x02 \x01(\fR\x06upload\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x18\n" +
+	"\achanged\x18\x04 \x01(\bR\achanged\x12\x1c\n" +
+	"\tconverted\x18\x05 \x01(\x04R\tconverted\x12\x16\n" +
+	"\x06locked\x18\x06 \x01(\x04R\x06locked\";\n" +
+	"\vConvertStep\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\"\xe3\x01\n" +
 	"\n" +
 	"EmptyTrash\x121\n" +
 	"\x05items\x18\x01 \x03(\v2\x1b.ashlar.record.v1.TrashItemR\x05items\x12#\n" +
@@ -12769,7 +12949,7 @@ func file_record_proto_rawDescGZIP() []byte {
 }
 
 var file_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 129)
+var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 131)
 var file_record_proto_goTypes = []any{
 	(Block_Phase)(0),                    // 0: ashlar.record.v1.Block.Phase
 	(Sweep_State)(0),                    // 1: ashlar.record.v1.Sweep.State
@@ -12808,180 +12988,182 @@ var file_record_proto_goTypes = []any{
 	(*MarkDigest)(nil),                  // 34: ashlar.record.v1.MarkDigest
 	(*CompareDigest)(nil),               // 35: ashlar.record.v1.CompareDigest
 	(*PutBucket)(nil),                   // 36: ashlar.record.v1.PutBucket
-	(*EmptyTrash)(nil),                  // 37: ashlar.record.v1.EmptyTrash
-	(*TrashItem)(nil),                   // 38: ashlar.record.v1.TrashItem
-	(*Feed)(nil),                        // 39: ashlar.record.v1.Feed
-	(*FeedRow)(nil),                     // 40: ashlar.record.v1.FeedRow
-	(*TrimFeed)(nil),                    // 41: ashlar.record.v1.TrimFeed
-	(*RunSchedule)(nil),                 // 42: ashlar.record.v1.RunSchedule
-	(*ScheduleResult)(nil),              // 43: ashlar.record.v1.ScheduleResult
-	(*TrimPast)(nil),                    // 44: ashlar.record.v1.TrimPast
-	(*SpanItem)(nil),                    // 45: ashlar.record.v1.SpanItem
-	(*ReleasedPin)(nil),                 // 46: ashlar.record.v1.ReleasedPin
-	(*Webhook)(nil),                     // 47: ashlar.record.v1.Webhook
-	(*Delivery)(nil),                    // 48: ashlar.record.v1.Delivery
-	(*RulePeriod)(nil),                  // 49: ashlar.record.v1.RulePeriod
-	(*AdvanceDelivery)(nil),             // 50: ashlar.record.v1.AdvanceDelivery
-	(*CountUsage)(nil),                  // 51: ashlar.record.v1.CountUsage
-	(*DeletePrefixStep)(nil),            // 52: ashlar.record.v1.DeletePrefixStep
-	(*CopyPrefixStep)(nil),              // 53: ashlar.record.v1.CopyPrefixStep
-	(*CancelPrefixJob)(nil),             // 54: ashlar.record.v1.CancelPrefixJob
-	(*ChangeLayout)(nil),                // 55: ashlar.record.v1.ChangeLayout
-	(*SetNodeState)(nil),                // 56: ashlar.record.v1.SetNodeState
-	(*SweepStep)(nil),                   // 57: ashlar.record.v1.SweepStep
-	(*MoveSettled)(nil),                 // 58: ashlar.record.v1.MoveSettled
-	(*CancelSweep)(nil),                 // 59: ashlar.record.v1.CancelSweep
-	(*Tick)(nil),                        // 60: ashlar.record.v1.Tick
-	(*Expire)(nil),                      // 61: ashlar.record.v1.Expire
-	(*ExpireItem)(nil),                  // 62: ashlar.record.v1.ExpireItem
-	(*ExpireResult)(nil),                // 63: ashlar.record.v1.ExpireResult
-	(*AddStripes)(nil),                  // 64: ashlar.record.v1.AddStripes
-	(*NewStripe)(nil),                   // 65: ashlar.record.v1.NewStripe
-	(*PlacePieces)(nil),                 // 66: ashlar.record.v1.PlacePieces
-	(*PieceClaim)(nil),                  // 67: ashlar.record.v1.PieceClaim
-	(*LeaveOver)(nil),                   // 68: ashlar.record.v1.LeaveOver
-	(*StripeList)(nil),                  // 69: ashlar.record.v1.StripeList
-	(*PutJoinToken)(nil),                // 70: ashlar.record.v1.PutJoinToken
-	(*UseJoinToken)(nil),                // 71: ashlar.record.v1.UseJoinToken
-	(*RemoveJoinToken)(nil),             // 72: ashlar.record.v1.RemoveJoinToken
-	(*PutKey)(nil),                      // 73: ashlar.record.v1.PutKey
-	(*ImportKey)(nil),                   // 74: ashlar.record.v1.ImportKey
-	(*AccessCheck)(nil),                 // 75: ashlar.record.v1.AccessCheck
-	(*CheckedObject)(nil),               // 76: ashlar.record.v1.CheckedObject
-	(*RotateKey)(nil),                   // 77: ashlar.record.v1.RotateKey
-	(*RemoveKey)(nil),                   // 78: ashlar.record.v1.RemoveKey
-	(*NoteKeyUses)(nil),                 // 79: ashlar.record.v1.NoteKeyUses
-	(*KeyUse)(nil),                      // 80: ashlar.record.v1.KeyUse
-	(*Result)(nil),                      // 81: ashlar.record.v1.Result
-	(*EffectResult)(nil),                // 82: ashlar.record.v1.EffectResult
-	(*EmptyTrashResult)(nil),            // 83: ashlar.record.v1.EmptyTrashResult
-	(*PrefixStepResult)(nil),            // 84: ashlar.record.v1.PrefixStepResult
-	(*UnreferenceResult)(nil),           // 85: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 86: ashlar.record.v1.DigestResult
-	(*Cluster)(nil),                     // 87: ashlar.record.v1.Cluster
-	(*BackupPin)(nil),                   // 88: ashlar.record.v1.BackupPin
-	(*Locks)(nil),                       // 89: ashlar.record.v1.Locks
-	(*Suspect)(nil),                     // 90: ashlar.record.v1.Suspect
-	(*Work)(nil),                        // 91: ashlar.record.v1.Work
-	(*Object)(nil),                      // 92: ashlar.record.v1.Object
-	(*Imported)(nil),                    // 93: ashlar.record.v1.Imported
-	(*Lock)(nil),                        // 94: ashlar.record.v1.Lock
-	(*Replacement)(nil),                 // 95: ashlar.record.v1.Replacement
-	(*Upload)(nil),                      // 96: ashlar.record.v1.Upload
-	(*UploadPage)(nil),                  // 97: ashlar.record.v1.UploadPage
-	(*Block)(nil),                       // 98: ashlar.record.v1.Block
-	(*Level)(nil),                       // 99: ashlar.record.v1.Level
-	(*StripeLink)(nil),                  // 100: ashlar.record.v1.StripeLink
-	(*Stripe)(nil),                      // 101: ashlar.record.v1.Stripe
-	(*Piece)(nil),                       // 102: ashlar.record.v1.Piece
-	(*Held)(nil),                        // 103: ashlar.record.v1.Held
-	(*Session)(nil),                     // 104: ashlar.record.v1.Session
-	(*Node)(nil),                        // 105: ashlar.record.v1.Node
-	(*Disk)(nil),                        // 106: ashlar.record.v1.Disk
-	(*MetaMember)(nil),                  // 107: ashlar.record.v1.MetaMember
-	(*Job)(nil),                         // 108: ashlar.record.v1.Job
-	(*Hold)(nil),                        // 109: ashlar.record.v1.Hold
-	(*ReleaseHold)(nil),                 // 110: ashlar.record.v1.ReleaseHold
-	(*Layout)(nil),                      // 111: ashlar.record.v1.Layout
-	(*OwnTable)(nil),                    // 112: ashlar.record.v1.OwnTable
-	(*Sweep)(nil),                       // 113: ashlar.record.v1.Sweep
-	(*Bucket)(nil),                      // 114: ashlar.record.v1.Bucket
-	(*LifecycleStart)(nil),              // 115: ashlar.record.v1.LifecycleStart
-	(*Setting)(nil),                     // 116: ashlar.record.v1.Setting
-	(*Usage)(nil),                       // 117: ashlar.record.v1.Usage
-	(*JoinToken)(nil),                   // 118: ashlar.record.v1.JoinToken
-	(*ReplaceAuthority)(nil),            // 119: ashlar.record.v1.ReplaceAuthority
-	(*DropOldAuthority)(nil),            // 120: ashlar.record.v1.DropOldAuthority
-	(*Authorities)(nil),                 // 121: ashlar.record.v1.Authorities
-	(*RecoveryKey)(nil),                 // 122: ashlar.record.v1.RecoveryKey
-	(*Secrets)(nil),                     // 123: ashlar.record.v1.Secrets
-	(*Key)(nil),                         // 124: ashlar.record.v1.Key
-	(*Trashed)(nil),                     // 125: ashlar.record.v1.Trashed
-	(*Span)(nil),                        // 126: ashlar.record.v1.Span
-	(*Timeline)(nil),                    // 127: ashlar.record.v1.Timeline
-	(*Moment)(nil),                      // 128: ashlar.record.v1.Moment
-	(*Past)(nil),                        // 129: ashlar.record.v1.Past
-	(*PrefixJob)(nil),                   // 130: ashlar.record.v1.PrefixJob
-	(*PendingCopy)(nil),                 // 131: ashlar.record.v1.PendingCopy
-	(*pb.Version)(nil),                  // 132: ashlar.v1.Version
-	(*pb.CommitRequest)(nil),            // 133: ashlar.v1.CommitRequest
-	(*pb.DeleteRequest)(nil),            // 134: ashlar.v1.DeleteRequest
-	(*pb.UploadAppendRequest)(nil),      // 135: ashlar.v1.UploadAppendRequest
-	(*pb.UploadAbortRequest)(nil),       // 136: ashlar.v1.UploadAbortRequest
-	(*pb.ClaimsRequest)(nil),            // 137: ashlar.v1.ClaimsRequest
-	(*pb.RegisterRequest)(nil),          // 138: ashlar.v1.RegisterRequest
-	(*pb.FeedReaderRequest)(nil),        // 139: ashlar.v1.FeedReaderRequest
-	(*pb.WebhookRemoveRequest)(nil),     // 140: ashlar.v1.WebhookRemoveRequest
-	(*pb.WebhookSkipRequest)(nil),       // 141: ashlar.v1.WebhookSkipRequest
-	(*pb.BucketCreateRequest)(nil),      // 142: ashlar.v1.BucketCreateRequest
-	(*pb.BucketUpdateRequest)(nil),      // 143: ashlar.v1.BucketUpdateRequest
-	(*pb.BucketDeleteRequest)(nil),      // 144: ashlar.v1.BucketDeleteRequest
-	(*pb.BucketAdoptRequest)(nil),       // 145: ashlar.v1.BucketAdoptRequest
-	(*pb.AttributesRequest)(nil),        // 146: ashlar.v1.AttributesRequest
-	(*pb.UndeleteRequest)(nil),          // 147: ashlar.v1.UndeleteRequest
-	(*pb.LockRequest)(nil),              // 148: ashlar.v1.LockRequest
-	(*pb.LastResortRequest)(nil),        // 149: ashlar.v1.LastResortRequest
-	(*pb.ImportRequest)(nil),            // 150: ashlar.v1.ImportRequest
-	(*pb.SnapshotCreateRequest)(nil),    // 151: ashlar.v1.SnapshotCreateRequest
-	(*pb.SnapshotDeleteRequest)(nil),    // 152: ashlar.v1.SnapshotDeleteRequest
-	(*pb.CopyPastRequest)(nil),          // 153: ashlar.v1.CopyPastRequest
-	(*pb.DeletePrefixRequest)(nil),      // 154: ashlar.v1.DeletePrefixRequest
-	(*pb.UploadCopyRequest)(nil),        // 155: ashlar.v1.UploadCopyRequest
-	(*pb.CertificateRevokeRequest)(nil), // 156: ashlar.v1.CertificateRevokeRequest
-	(*pb.CopyPrefixRequest)(nil),        // 157: ashlar.v1.CopyPrefixRequest
-	(*pb.HoldRequest)(nil),              // 158: ashlar.v1.HoldRequest
-	(*pb.ClusterSetRequest)(nil),        // 159: ashlar.v1.ClusterSetRequest
-	(*pb.Call)(nil),                     // 160: ashlar.v1.Call
-	(*pb.Ack)(nil),                      // 161: ashlar.v1.Ack
-	(*pb.TrashEmptyRequest)(nil),        // 162: ashlar.v1.TrashEmptyRequest
-	(*pb.FeedReader)(nil),               // 163: ashlar.v1.FeedReader
-	(*pb.FeedEvent)(nil),                // 164: ashlar.v1.FeedEvent
-	(*pb.Webhook)(nil),                  // 165: ashlar.v1.Webhook
-	(*pb.NotificationRule)(nil),         // 166: ashlar.v1.NotificationRule
-	(*pb.NodeChange)(nil),               // 167: ashlar.v1.NodeChange
-	(pb.NodeState)(0),                   // 168: ashlar.v1.NodeState
-	(*pb.LifecycleCursor)(nil),          // 169: ashlar.v1.LifecycleCursor
-	(pb.ExpiryAction)(0),                // 170: ashlar.v1.ExpiryAction
-	(*pb.Recipe)(nil),                   // 171: ashlar.v1.Recipe
-	(*pb.Grant)(nil),                    // 172: ashlar.v1.Grant
-	(*pb.CommitAnswer)(nil),             // 173: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 174: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 175: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 176: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 177: ashlar.v1.ClaimsAnswer
-	(*pb.UndeleteAnswer)(nil),           // 178: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 179: ashlar.v1.BucketChangeAnswer
-	(*pb.SnapshotAnswer)(nil),           // 180: ashlar.v1.SnapshotAnswer
-	(*pb.Counters)(nil),                 // 181: ashlar.v1.Counters
-	(*pb.CodeUse)(nil),                  // 182: ashlar.v1.CodeUse
-	(*pb.Meta)(nil),                     // 183: ashlar.v1.Meta
-	(*pb.Blocks)(nil),                   // 184: ashlar.v1.Blocks
-	(*pb.Labels)(nil),                   // 185: ashlar.v1.Labels
-	(*pb.Attributes)(nil),               // 186: ashlar.v1.Attributes
-	(pb.LockMode)(0),                    // 187: ashlar.v1.LockMode
-	(pb.StripeState)(0),                 // 188: ashlar.v1.StripeState
-	(pb.PieceUse)(0),                    // 189: ashlar.v1.PieceUse
-	(pb.Versioning)(0),                  // 190: ashlar.v1.Versioning
-	(*pb.DefaultRetention)(nil),         // 191: ashlar.v1.DefaultRetention
-	(*pb.SnapshotRef)(nil),              // 192: ashlar.v1.SnapshotRef
-	(*pb.SnapshotSchedule)(nil),         // 193: ashlar.v1.SnapshotSchedule
-	(pb.TrashCause)(0),                  // 194: ashlar.v1.TrashCause
-	(*pb.PrefixCopy)(nil),               // 195: ashlar.v1.PrefixCopy
+	(*Conversion)(nil),                  // 37: ashlar.record.v1.Conversion
+	(*ConvertStep)(nil),                 // 38: ashlar.record.v1.ConvertStep
+	(*EmptyTrash)(nil),                  // 39: ashlar.record.v1.EmptyTrash
+	(*TrashItem)(nil),                   // 40: ashlar.record.v1.TrashItem
+	(*Feed)(nil),                        // 41: ashlar.record.v1.Feed
+	(*FeedRow)(nil),                     // 42: ashlar.record.v1.FeedRow
+	(*TrimFeed)(nil),                    // 43: ashlar.record.v1.TrimFeed
+	(*RunSchedule)(nil),                 // 44: ashlar.record.v1.RunSchedule
+	(*ScheduleResult)(nil),              // 45: ashlar.record.v1.ScheduleResult
+	(*TrimPast)(nil),                    // 46: ashlar.record.v1.TrimPast
+	(*SpanItem)(nil),                    // 47: ashlar.record.v1.SpanItem
+	(*ReleasedPin)(nil),                 // 48: ashlar.record.v1.ReleasedPin
+	(*Webhook)(nil),                     // 49: ashlar.record.v1.Webhook
+	(*Delivery)(nil),                    // 50: ashlar.record.v1.Delivery
+	(*RulePeriod)(nil),                  // 51: ashlar.record.v1.RulePeriod
+	(*AdvanceDelivery)(nil),             // 52: ashlar.record.v1.AdvanceDelivery
+	(*CountUsage)(nil),                  // 53: ashlar.record.v1.CountUsage
+	(*DeletePrefixStep)(nil),            // 54: ashlar.record.v1.DeletePrefixStep
+	(*CopyPrefixStep)(nil),              // 55: ashlar.record.v1.CopyPrefixStep
+	(*CancelPrefixJob)(nil),             // 56: ashlar.record.v1.CancelPrefixJob
+	(*ChangeLayout)(nil),                // 57: ashlar.record.v1.ChangeLayout
+	(*SetNodeState)(nil),                // 58: ashlar.record.v1.SetNodeState
+	(*SweepStep)(nil),                   // 59: ashlar.record.v1.SweepStep
+	(*MoveSettled)(nil),                 // 60: ashlar.record.v1.MoveSettled
+	(*CancelSweep)(nil),                 // 61: ashlar.record.v1.CancelSweep
+	(*Tick)(nil),                        // 62: ashlar.record.v1.Tick
+	(*Expire)(nil),                      // 63: ashlar.record.v1.Expire
+	(*ExpireItem)(nil),                  // 64: ashlar.record.v1.ExpireItem
+	(*ExpireResult)(nil),                // 65: ashlar.record.v1.ExpireResult
+	(*AddStripes)(nil),                  // 66: ashlar.record.v1.AddStripes
+	(*NewStripe)(nil),                   // 67: ashlar.record.v1.NewStripe
+	(*PlacePieces)(nil),                 // 68: ashlar.record.v1.PlacePieces
+	(*PieceClaim)(nil),                  // 69: ashlar.record.v1.PieceClaim
+	(*LeaveOver)(nil),                   // 70: ashlar.record.v1.LeaveOver
+	(*StripeList)(nil),                  // 71: ashlar.record.v1.StripeList
+	(*PutJoinToken)(nil),                // 72: ashlar.record.v1.PutJoinToken
+	(*UseJoinToken)(nil),                // 73: ashlar.record.v1.UseJoinToken
+	(*RemoveJoinToken)(nil),             // 74: ashlar.record.v1.RemoveJoinToken
+	(*PutKey)(nil),                      // 75: ashlar.record.v1.PutKey
+	(*ImportKey)(nil),                   // 76: ashlar.record.v1.ImportKey
+	(*AccessCheck)(nil),                 // 77: ashlar.record.v1.AccessCheck
+	(*CheckedObject)(nil),               // 78: ashlar.record.v1.CheckedObject
+	(*RotateKey)(nil),                   // 79: ashlar.record.v1.RotateKey
+	(*RemoveKey)(nil),                   // 80: ashlar.record.v1.RemoveKey
+	(*NoteKeyUses)(nil),                 // 81: ashlar.record.v1.NoteKeyUses
+	(*KeyUse)(nil),                      // 82: ashlar.record.v1.KeyUse
+	(*Result)(nil),                      // 83: ashlar.record.v1.Result
+	(*EffectResult)(nil),                // 84: ashlar.record.v1.EffectResult
+	(*EmptyTrashResult)(nil),            // 85: ashlar.record.v1.EmptyTrashResult
+	(*PrefixStepResult)(nil),            // 86: ashlar.record.v1.PrefixStepResult
+	(*UnreferenceResult)(nil),           // 87: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 88: ashlar.record.v1.DigestResult
+	(*Cluster)(nil),                     // 89: ashlar.record.v1.Cluster
+	(*BackupPin)(nil),                   // 90: ashlar.record.v1.BackupPin
+	(*Locks)(nil),                       // 91: ashlar.record.v1.Locks
+	(*Suspect)(nil),                     // 92: ashlar.record.v1.Suspect
+	(*Work)(nil),                        // 93: ashlar.record.v1.Work
+	(*Object)(nil),                      // 94: ashlar.record.v1.Object
+	(*Imported)(nil),                    // 95: ashlar.record.v1.Imported
+	(*Lock)(nil),                        // 96: ashlar.record.v1.Lock
+	(*Replacement)(nil),                 // 97: ashlar.record.v1.Replacement
+	(*Upload)(nil),                      // 98: ashlar.record.v1.Upload
+	(*UploadPage)(nil),                  // 99: ashlar.record.v1.UploadPage
+	(*Block)(nil),                       // 100: ashlar.record.v1.Block
+	(*Level)(nil),                       // 101: ashlar.record.v1.Level
+	(*StripeLink)(nil),                  // 102: ashlar.record.v1.StripeLink
+	(*Stripe)(nil),                      // 103: ashlar.record.v1.Stripe
+	(*Piece)(nil),                       // 104: ashlar.record.v1.Piece
+	(*Held)(nil),                        // 105: ashlar.record.v1.Held
+	(*Session)(nil),                     // 106: ashlar.record.v1.Session
+	(*Node)(nil),                        // 107: ashlar.record.v1.Node
+	(*Disk)(nil),                        // 108: ashlar.record.v1.Disk
+	(*MetaMember)(nil),                  // 109: ashlar.record.v1.MetaMember
+	(*Job)(nil),                         // 110: ashlar.record.v1.Job
+	(*Hold)(nil),                        // 111: ashlar.record.v1.Hold
+	(*ReleaseHold)(nil),                 // 112: ashlar.record.v1.ReleaseHold
+	(*Layout)(nil),                      // 113: ashlar.record.v1.Layout
+	(*OwnTable)(nil),                    // 114: ashlar.record.v1.OwnTable
+	(*Sweep)(nil),                       // 115: ashlar.record.v1.Sweep
+	(*Bucket)(nil),                      // 116: ashlar.record.v1.Bucket
+	(*LifecycleStart)(nil),              // 117: ashlar.record.v1.LifecycleStart
+	(*Setting)(nil),                     // 118: ashlar.record.v1.Setting
+	(*Usage)(nil),                       // 119: ashlar.record.v1.Usage
+	(*JoinToken)(nil),                   // 120: ashlar.record.v1.JoinToken
+	(*ReplaceAuthority)(nil),            // 121: ashlar.record.v1.ReplaceAuthority
+	(*DropOldAuthority)(nil),            // 122: ashlar.record.v1.DropOldAuthority
+	(*Authorities)(nil),                 // 123: ashlar.record.v1.Authorities
+	(*RecoveryKey)(nil),                 // 124: ashlar.record.v1.RecoveryKey
+	(*Secrets)(nil),                     // 125: ashlar.record.v1.Secrets
+	(*Key)(nil),                         // 126: ashlar.record.v1.Key
+	(*Trashed)(nil),                     // 127: ashlar.record.v1.Trashed
+	(*Span)(nil),                        // 128: ashlar.record.v1.Span
+	(*Timeline)(nil),                    // 129: ashlar.record.v1.Timeline
+	(*Moment)(nil),                      // 130: ashlar.record.v1.Moment
+	(*Past)(nil),                        // 131: ashlar.record.v1.Past
+	(*PrefixJob)(nil),                   // 132: ashlar.record.v1.PrefixJob
+	(*PendingCopy)(nil),                 // 133: ashlar.record.v1.PendingCopy
+	(*pb.Version)(nil),                  // 134: ashlar.v1.Version
+	(*pb.CommitRequest)(nil),            // 135: ashlar.v1.CommitRequest
+	(*pb.DeleteRequest)(nil),            // 136: ashlar.v1.DeleteRequest
+	(*pb.UploadAppendRequest)(nil),      // 137: ashlar.v1.UploadAppendRequest
+	(*pb.UploadAbortRequest)(nil),       // 138: ashlar.v1.UploadAbortRequest
+	(*pb.ClaimsRequest)(nil),            // 139: ashlar.v1.ClaimsRequest
+	(*pb.RegisterRequest)(nil),          // 140: ashlar.v1.RegisterRequest
+	(*pb.FeedReaderRequest)(nil),        // 141: ashlar.v1.FeedReaderRequest
+	(*pb.WebhookRemoveRequest)(nil),     // 142: ashlar.v1.WebhookRemoveRequest
+	(*pb.WebhookSkipRequest)(nil),       // 143: ashlar.v1.WebhookSkipRequest
+	(*pb.BucketCreateRequest)(nil),      // 144: ashlar.v1.BucketCreateRequest
+	(*pb.BucketUpdateRequest)(nil),      // 145: ashlar.v1.BucketUpdateRequest
+	(*pb.BucketDeleteRequest)(nil),      // 146: ashlar.v1.BucketDeleteRequest
+	(*pb.BucketAdoptRequest)(nil),       // 147: ashlar.v1.BucketAdoptRequest
+	(*pb.AttributesRequest)(nil),        // 148: ashlar.v1.AttributesRequest
+	(*pb.UndeleteRequest)(nil),          // 149: ashlar.v1.UndeleteRequest
+	(*pb.LockRequest)(nil),              // 150: ashlar.v1.LockRequest
+	(*pb.LastResortRequest)(nil),        // 151: ashlar.v1.LastResortRequest
+	(*pb.ImportRequest)(nil),            // 152: ashlar.v1.ImportRequest
+	(*pb.SnapshotCreateRequest)(nil),    // 153: ashlar.v1.SnapshotCreateRequest
+	(*pb.SnapshotDeleteRequest)(nil),    // 154: ashlar.v1.SnapshotDeleteRequest
+	(*pb.CopyPastRequest)(nil),          // 155: ashlar.v1.CopyPastRequest
+	(*pb.DeletePrefixRequest)(nil),      // 156: ashlar.v1.DeletePrefixRequest
+	(*pb.UploadCopyRequest)(nil),        // 157: ashlar.v1.UploadCopyRequest
+	(*pb.CertificateRevokeRequest)(nil), // 158: ashlar.v1.CertificateRevokeRequest
+	(*pb.CopyPrefixRequest)(nil),        // 159: ashlar.v1.CopyPrefixRequest
+	(*pb.HoldRequest)(nil),              // 160: ashlar.v1.HoldRequest
+	(*pb.ClusterSetRequest)(nil),        // 161: ashlar.v1.ClusterSetRequest
+	(*pb.Call)(nil),                     // 162: ashlar.v1.Call
+	(*pb.Ack)(nil),                      // 163: ashlar.v1.Ack
+	(*pb.TrashEmptyRequest)(nil),        // 164: ashlar.v1.TrashEmptyRequest
+	(*pb.FeedReader)(nil),               // 165: ashlar.v1.FeedReader
+	(*pb.FeedEvent)(nil),                // 166: ashlar.v1.FeedEvent
+	(*pb.Webhook)(nil),                  // 167: ashlar.v1.Webhook
+	(*pb.NotificationRule)(nil),         // 168: ashlar.v1.NotificationRule
+	(*pb.NodeChange)(nil),               // 169: ashlar.v1.NodeChange
+	(pb.NodeState)(0),                   // 170: ashlar.v1.NodeState
+	(*pb.LifecycleCursor)(nil),          // 171: ashlar.v1.LifecycleCursor
+	(pb.ExpiryAction)(0),                // 172: ashlar.v1.ExpiryAction
+	(*pb.Recipe)(nil),                   // 173: ashlar.v1.Recipe
+	(*pb.Grant)(nil),                    // 174: ashlar.v1.Grant
+	(*pb.CommitAnswer)(nil),             // 175: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 176: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 177: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 178: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 179: ashlar.v1.ClaimsAnswer
+	(*pb.UndeleteAnswer)(nil),           // 180: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 181: ashlar.v1.BucketChangeAnswer
+	(*pb.SnapshotAnswer)(nil),           // 182: ashlar.v1.SnapshotAnswer
+	(*pb.Counters)(nil),                 // 183: ashlar.v1.Counters
+	(*pb.CodeUse)(nil),                  // 184: ashlar.v1.CodeUse
+	(*pb.Meta)(nil),                     // 185: ashlar.v1.Meta
+	(*pb.Blocks)(nil),                   // 186: ashlar.v1.Blocks
+	(*pb.Labels)(nil),                   // 187: ashlar.v1.Labels
+	(*pb.Attributes)(nil),               // 188: ashlar.v1.Attributes
+	(pb.LockMode)(0),                    // 189: ashlar.v1.LockMode
+	(pb.StripeState)(0),                 // 190: ashlar.v1.StripeState
+	(pb.PieceUse)(0),                    // 191: ashlar.v1.PieceUse
+	(pb.Versioning)(0),                  // 192: ashlar.v1.Versioning
+	(*pb.DefaultRetention)(nil),         // 193: ashlar.v1.DefaultRetention
+	(*pb.SnapshotRef)(nil),              // 194: ashlar.v1.SnapshotRef
+	(*pb.SnapshotSchedule)(nil),         // 195: ashlar.v1.SnapshotSchedule
+	(pb.TrashCause)(0),                  // 196: ashlar.v1.TrashCause
+	(*pb.PrefixCopy)(nil),               // 197: ashlar.v1.PrefixCopy
 }
 var file_record_proto_depIdxs = []int32{
 	4,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
-	132, // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
+	134, // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
 	5,   // 2: ashlar.record.v1.Command.bootstrap:type_name -> ashlar.record.v1.Bootstrap
 	9,   // 3: ashlar.record.v1.Command.open_session:type_name -> ashlar.record.v1.OpenSession
 	10,  // 4: ashlar.record.v1.Command.close_session:type_name -> ashlar.record.v1.CloseSession
-	133, // 5: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
-	134, // 6: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
+	135, // 5: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
+	136, // 6: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
 	11,  // 7: ashlar.record.v1.Command.create_upload:type_name -> ashlar.record.v1.CreateUpload
-	135, // 8: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
-	136, // 9: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
+	137, // 8: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
+	138, // 9: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
 	12,  // 10: ashlar.record.v1.Command.unreference:type_name -> ashlar.record.v1.Unreference
-	137, // 11: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
-	138, // 12: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
+	139, // 11: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
+	140, // 12: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
 	14,  // 13: ashlar.record.v1.Command.put_meta_member:type_name -> ashlar.record.v1.PutMetaMember
 	15,  // 14: ashlar.record.v1.Command.remove_meta_member:type_name -> ashlar.record.v1.RemoveMetaMember
 	8,   // 15: ashlar.record.v1.Command.put_settings:type_name -> ashlar.record.v1.PutSettings
@@ -13000,255 +13182,256 @@ var file_record_proto_depIdxs = []int32{
 	32,  // 28: ashlar.record.v1.Command.retry_now:type_name -> ashlar.record.v1.RetryNow
 	33,  // 29: ashlar.record.v1.Command.reindex:type_name -> ashlar.record.v1.Reindex
 	36,  // 30: ashlar.record.v1.Command.put_bucket:type_name -> ashlar.record.v1.PutBucket
-	61,  // 31: ashlar.record.v1.Command.expire:type_name -> ashlar.record.v1.Expire
-	139, // 32: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
-	41,  // 33: ashlar.record.v1.Command.trim_feed:type_name -> ashlar.record.v1.TrimFeed
-	47,  // 34: ashlar.record.v1.Command.put_webhook:type_name -> ashlar.record.v1.Webhook
-	140, // 35: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
-	50,  // 36: ashlar.record.v1.Command.advance_delivery:type_name -> ashlar.record.v1.AdvanceDelivery
-	141, // 37: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
-	142, // 38: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
-	143, // 39: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
-	144, // 40: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
-	145, // 41: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
-	146, // 42: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
-	134, // 43: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
-	147, // 44: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
-	148, // 45: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
-	149, // 46: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
-	150, // 47: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
-	37,  // 48: ashlar.record.v1.Command.empty_trash:type_name -> ashlar.record.v1.EmptyTrash
-	151, // 49: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
-	152, // 50: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
-	44,  // 51: ashlar.record.v1.Command.trim_past:type_name -> ashlar.record.v1.TrimPast
-	153, // 52: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
-	42,  // 53: ashlar.record.v1.Command.run_schedule:type_name -> ashlar.record.v1.RunSchedule
-	51,  // 54: ashlar.record.v1.Command.count_usage:type_name -> ashlar.record.v1.CountUsage
-	154, // 55: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
-	52,  // 56: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
-	54,  // 57: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
-	55,  // 58: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
-	56,  // 59: ashlar.record.v1.Command.set_node_state:type_name -> ashlar.record.v1.SetNodeState
-	57,  // 60: ashlar.record.v1.Command.sweep_step:type_name -> ashlar.record.v1.SweepStep
-	58,  // 61: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
-	59,  // 62: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
-	60,  // 63: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
-	70,  // 64: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
-	71,  // 65: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
-	72,  // 66: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
-	73,  // 67: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
-	77,  // 68: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
-	78,  // 69: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
-	79,  // 70: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
-	155, // 71: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
-	156, // 72: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
-	119, // 73: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
-	120, // 74: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
-	122, // 75: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
-	157, // 76: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
-	53,  // 77: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
-	158, // 78: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
-	110, // 79: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
+	63,  // 31: ashlar.record.v1.Command.expire:type_name -> ashlar.record.v1.Expire
+	141, // 32: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
+	43,  // 33: ashlar.record.v1.Command.trim_feed:type_name -> ashlar.record.v1.TrimFeed
+	49,  // 34: ashlar.record.v1.Command.put_webhook:type_name -> ashlar.record.v1.Webhook
+	142, // 35: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
+	52,  // 36: ashlar.record.v1.Command.advance_delivery:type_name -> ashlar.record.v1.AdvanceDelivery
+	143, // 37: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
+	144, // 38: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
+	145, // 39: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
+	146, // 40: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
+	147, // 41: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
+	148, // 42: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
+	136, // 43: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
+	149, // 44: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
+	150, // 45: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
+	151, // 46: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
+	152, // 47: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
+	39,  // 48: ashlar.record.v1.Command.empty_trash:type_name -> ashlar.record.v1.EmptyTrash
+	153, // 49: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
+	154, // 50: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
+	46,  // 51: ashlar.record.v1.Command.trim_past:type_name -> ashlar.record.v1.TrimPast
+	155, // 52: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
+	44,  // 53: ashlar.record.v1.Command.run_schedule:type_name -> ashlar.record.v1.RunSchedule
+	53,  // 54: ashlar.record.v1.Command.count_usage:type_name -> ashlar.record.v1.CountUsage
+	156, // 55: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
+	54,  // 56: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
+	56,  // 57: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
+	57,  // 58: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
+	58,  // 59: ashlar.record.v1.Command.set_node_state:type_name -> ashlar.record.v1.SetNodeState
+	59,  // 60: ashlar.record.v1.Command.sweep_step:type_name -> ashlar.record.v1.SweepStep
+	60,  // 61: ashlar.record.v1.Command.move_settled:type_name -> ashlar.record.v1.MoveSettled
+	61,  // 62: ashlar.record.v1.Command.cancel_sweep:type_name -> ashlar.record.v1.CancelSweep
+	62,  // 63: ashlar.record.v1.Command.tick:type_name -> ashlar.record.v1.Tick
+	72,  // 64: ashlar.record.v1.Command.put_join_token:type_name -> ashlar.record.v1.PutJoinToken
+	73,  // 65: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
+	74,  // 66: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
+	75,  // 67: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
+	79,  // 68: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
+	80,  // 69: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
+	81,  // 70: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
+	157, // 71: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
+	158, // 72: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
+	121, // 73: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
+	122, // 74: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
+	124, // 75: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
+	159, // 76: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
+	55,  // 77: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
+	160, // 78: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
+	112, // 79: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
 	17,  // 80: ashlar.record.v1.Command.begin_backup:type_name -> ashlar.record.v1.BeginBackup
 	18,  // 81: ashlar.record.v1.Command.complete_backup:type_name -> ashlar.record.v1.CompleteBackup
 	19,  // 82: ashlar.record.v1.Command.release_backup:type_name -> ashlar.record.v1.ReleaseBackup
-	74,  // 83: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
+	76,  // 83: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
 	7,   // 84: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
-	64,  // 85: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
-	66,  // 86: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
-	69,  // 87: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
-	69,  // 88: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
-	69,  // 89: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
-	68,  // 90: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
-	75,  // 91: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	6,   // 92: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
-	132, // 93: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
-	159, // 94: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
-	6,   // 95: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
-	132, // 96: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
-	160, // 97: ashlar.record.v1.CreateUpload.call:type_name -> ashlar.v1.Call
-	13,  // 98: ashlar.record.v1.Unreference.steps:type_name -> ashlar.record.v1.UnreferenceStep
-	132, // 99: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
-	107, // 100: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
-	132, // 101: ashlar.record.v1.CompleteBackup.begun:type_name -> ashlar.v1.Version
-	132, // 102: ashlar.record.v1.ReleaseBackup.if_version:type_name -> ashlar.v1.Version
-	132, // 103: ashlar.record.v1.NodeBlock.version:type_name -> ashlar.v1.Version
-	20,  // 104: ashlar.record.v1.Drop.items:type_name -> ashlar.record.v1.NodeBlock
-	23,  // 105: ashlar.record.v1.Deleted.items:type_name -> ashlar.record.v1.DeletedItem
-	20,  // 106: ashlar.record.v1.DeletedItem.order:type_name -> ashlar.record.v1.NodeBlock
-	161, // 107: ashlar.record.v1.DeletedItem.kept:type_name -> ashlar.v1.Ack
-	132, // 108: ashlar.record.v1.Reap.upto:type_name -> ashlar.v1.Version
-	20,  // 109: ashlar.record.v1.Lost.items:type_name -> ashlar.record.v1.NodeBlock
-	132, // 110: ashlar.record.v1.InventoryTaken.due:type_name -> ashlar.v1.Version
-	31,  // 111: ashlar.record.v1.Postpone.items:type_name -> ashlar.record.v1.PostponeItem
-	132, // 112: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
-	132, // 113: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
-	38,  // 114: ashlar.record.v1.EmptyTrash.items:type_name -> ashlar.record.v1.TrashItem
-	162, // 115: ashlar.record.v1.EmptyTrash.asked:type_name -> ashlar.v1.TrashEmptyRequest
-	132, // 116: ashlar.record.v1.EmptyTrash.next_version:type_name -> ashlar.v1.Version
-	132, // 117: ashlar.record.v1.TrashItem.version:type_name -> ashlar.v1.Version
-	132, // 118: ashlar.record.v1.Feed.floor:type_name -> ashlar.v1.Version
-	132, // 119: ashlar.record.v1.Feed.last:type_name -> ashlar.v1.Version
-	132, // 120: ashlar.record.v1.Feed.trimmed:type_name -> ashlar.v1.Version
-	163, // 121: ashlar.record.v1.Feed.readers:type_name -> ashlar.v1.FeedReader
-	164, // 122: ashlar.record.v1.FeedRow.event:type_name -> ashlar.v1.FeedEvent
-	45,  // 123: ashlar.record.v1.TrimPast.spans:type_name -> ashlar.record.v1.SpanItem
-	46,  // 124: ashlar.record.v1.TrimPast.released:type_name -> ashlar.record.v1.ReleasedPin
-	132, // 125: ashlar.record.v1.SpanItem.version:type_name -> ashlar.v1.Version
-	132, // 126: ashlar.record.v1.ReleasedPin.at:type_name -> ashlar.v1.Version
-	165, // 127: ashlar.record.v1.Webhook.target:type_name -> ashlar.v1.Webhook
-	132, // 128: ashlar.record.v1.Webhook.version:type_name -> ashlar.v1.Version
-	132, // 129: ashlar.record.v1.Delivery.cursor:type_name -> ashlar.v1.Version
-	49,  // 130: ashlar.record.v1.Delivery.periods:type_name -> ashlar.record.v1.RulePeriod
-	132, // 131: ashlar.record.v1.Delivery.changed:type_name -> ashlar.v1.Version
-	132, // 132: ashlar.record.v1.RulePeriod.after:type_name -> ashlar.v1.Version
-	166, // 133: ashlar.record.v1.RulePeriod.rules:type_name -> ashlar.v1.NotificationRule
-	132, // 134: ashlar.record.v1.AdvanceDelivery.cursor:type_name -> ashlar.v1.Version
-	132, // 135: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
-	132, // 136: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
-	132, // 137: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
-	167, // 138: ashlar.record.v1.ChangeLayout.changes:type_name -> ashlar.v1.NodeChange
-	168, // 139: ashlar.record.v1.SetNodeState.state:type_name -> ashlar.v1.NodeState
-	168, // 140: ashlar.record.v1.SetNodeState.if_state:type_name -> ashlar.v1.NodeState
-	62,  // 141: ashlar.record.v1.Expire.items:type_name -> ashlar.record.v1.ExpireItem
-	169, // 142: ashlar.record.v1.Expire.cursor:type_name -> ashlar.v1.LifecycleCursor
-	132, // 143: ashlar.record.v1.ExpireItem.first:type_name -> ashlar.v1.Version
-	170, // 144: ashlar.record.v1.ExpireResult.actions:type_name -> ashlar.v1.ExpiryAction
-	65,  // 145: ashlar.record.v1.AddStripes.stripes:type_name -> ashlar.record.v1.NewStripe
-	171, // 146: ashlar.record.v1.NewStripe.recipe:type_name -> ashlar.v1.Recipe
-	67,  // 147: ashlar.record.v1.PlacePieces.items:type_name -> ashlar.record.v1.PieceClaim
-	161, // 148: ashlar.record.v1.PieceClaim.ack:type_name -> ashlar.v1.Ack
-	172, // 149: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
-	172, // 150: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
-	132, // 151: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
-	132, // 152: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
-	76,  // 153: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
-	132, // 154: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
-	80,  // 155: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
-	132, // 156: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	173, // 157: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	174, // 158: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	175, // 159: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	176, // 160: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	177, // 161: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	85,  // 162: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	86,  // 163: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	82,  // 164: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	178, // 165: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	179, // 166: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	83,  // 167: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	180, // 168: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	43,  // 169: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	63,  // 170: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	84,  // 171: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	132, // 172: ashlar.record.v1.EmptyTrashResult.next_version:type_name -> ashlar.v1.Version
-	132, // 173: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
-	132, // 174: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	132, // 175: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	6,   // 176: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	132, // 177: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	181, // 178: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	132, // 179: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	90,  // 180: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	6,   // 181: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	132, // 182: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	132, // 183: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	132, // 184: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	132, // 185: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	129, // 186: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	132, // 187: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	88,  // 188: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	132, // 189: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	6,   // 190: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	132, // 191: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	132, // 192: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	89,  // 193: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	182, // 194: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	132, // 195: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
-	132, // 196: ashlar.record.v1.BackupPin.after:type_name -> ashlar.v1.Version
-	132, // 197: ashlar.record.v1.BackupPin.version:type_name -> ashlar.v1.Version
-	132, // 198: ashlar.record.v1.Locks.first:type_name -> ashlar.v1.Version
-	132, // 199: ashlar.record.v1.Suspect.below:type_name -> ashlar.v1.Version
-	132, // 200: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
-	183, // 201: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
-	184, // 202: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
-	185, // 203: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
-	186, // 204: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
-	132, // 205: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
-	132, // 206: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
-	95,  // 207: ashlar.record.v1.Object.replaced:type_name -> ashlar.record.v1.Replacement
-	132, // 208: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
-	94,  // 209: ashlar.record.v1.Object.lock:type_name -> ashlar.record.v1.Lock
-	93,  // 210: ashlar.record.v1.Object.imported:type_name -> ashlar.record.v1.Imported
-	187, // 211: ashlar.record.v1.Lock.mode:type_name -> ashlar.v1.LockMode
-	132, // 212: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
-	184, // 213: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
-	0,   // 214: ashlar.record.v1.Block.phase:type_name -> ashlar.record.v1.Block.Phase
-	132, // 215: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
-	103, // 216: ashlar.record.v1.Block.copies:type_name -> ashlar.record.v1.Held
-	103, // 217: ashlar.record.v1.Block.drops:type_name -> ashlar.record.v1.Held
-	99,  // 218: ashlar.record.v1.Block.levels:type_name -> ashlar.record.v1.Level
-	132, // 219: ashlar.record.v1.Block.unreferenced_at:type_name -> ashlar.v1.Version
-	100, // 220: ashlar.record.v1.Block.stripes:type_name -> ashlar.record.v1.StripeLink
-	188, // 221: ashlar.record.v1.StripeLink.state:type_name -> ashlar.v1.StripeState
-	188, // 222: ashlar.record.v1.Stripe.state:type_name -> ashlar.v1.StripeState
-	102, // 223: ashlar.record.v1.Stripe.pieces:type_name -> ashlar.record.v1.Piece
-	132, // 224: ashlar.record.v1.Stripe.placed:type_name -> ashlar.v1.Version
-	189, // 225: ashlar.record.v1.Piece.use:type_name -> ashlar.v1.PieceUse
-	132, // 226: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
-	132, // 227: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
-	168, // 228: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
-	106, // 229: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
-	132, // 230: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
-	184, // 231: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
-	132, // 232: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
-	108, // 233: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
-	132, // 234: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
-	132, // 235: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
-	132, // 236: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
-	167, // 237: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
-	112, // 238: ashlar.record.v1.Layout.own:type_name -> ashlar.record.v1.OwnTable
-	1,   // 239: ashlar.record.v1.Sweep.state:type_name -> ashlar.record.v1.Sweep.State
-	132, // 240: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
-	132, // 241: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
-	132, // 242: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
-	132, // 243: ashlar.record.v1.Bucket.adopted:type_name -> ashlar.v1.Version
-	132, // 244: ashlar.record.v1.Bucket.created:type_name -> ashlar.v1.Version
-	115, // 245: ashlar.record.v1.Bucket.lifecycle:type_name -> ashlar.record.v1.LifecycleStart
-	190, // 246: ashlar.record.v1.Bucket.versioning:type_name -> ashlar.v1.Versioning
-	132, // 247: ashlar.record.v1.Bucket.access_changed:type_name -> ashlar.v1.Version
-	191, // 248: ashlar.record.v1.Bucket.default_retention:type_name -> ashlar.v1.DefaultRetention
-	192, // 249: ashlar.record.v1.Bucket.shows:type_name -> ashlar.v1.SnapshotRef
-	193, // 250: ashlar.record.v1.Bucket.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	132, // 251: ashlar.record.v1.LifecycleStart.version:type_name -> ashlar.v1.Version
-	169, // 252: ashlar.record.v1.LifecycleStart.cursor:type_name -> ashlar.v1.LifecycleCursor
-	132, // 253: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
-	132, // 254: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
-	132, // 255: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
-	132, // 256: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
-	172, // 257: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
-	132, // 258: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
-	132, // 259: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
-	92,  // 260: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
-	194, // 261: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
-	132, // 262: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
-	92,  // 263: ashlar.record.v1.Span.object:type_name -> ashlar.record.v1.Object
-	132, // 264: ashlar.record.v1.Span.ended:type_name -> ashlar.v1.Version
-	132, // 265: ashlar.record.v1.Span.pin:type_name -> ashlar.v1.Version
-	128, // 266: ashlar.record.v1.Timeline.horizon:type_name -> ashlar.record.v1.Moment
-	132, // 267: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
-	128, // 268: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
-	132, // 269: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
-	132, // 270: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
-	2,   // 271: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
-	132, // 272: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
-	195, // 273: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
-	132, // 274: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
-	275, // [275:275] is the sub-list for method output_type
-	275, // [275:275] is the sub-list for method input_type
-	275, // [275:275] is the sub-list for extension type_name
-	275, // [275:275] is the sub-list for extension extendee
-	0,   // [0:275] is the sub-list for field type_name
+	66,  // 85: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
+	68,  // 86: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
+	71,  // 87: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
+	71,  // 88: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
+	71,  // 89: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
+	70,  // 90: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
+	38,  // 91: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
+	77,  // 92: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	6,   // 93: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
+	134, // 94: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
+	161, // 95: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
+	6,   // 96: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
+	134, // 97: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
+	162, // 98: ashlar.record.v1.CreateUpload.call:type_name -> ashlar.v1.Call
+	13,  // 99: ashlar.record.v1.Unreference.steps:type_name -> ashlar.record.v1.UnreferenceStep
+	134, // 100: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
+	109, // 101: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
+	134, // 102: ashlar.record.v1.CompleteBackup.begun:type_name -> ashlar.v1.Version
+	134, // 103: ashlar.record.v1.ReleaseBackup.if_version:type_name -> ashlar.v1.Version
+	134, // 104: ashlar.record.v1.NodeBlock.version:type_name -> ashlar.v1.Version
+	20,  // 105: ashlar.record.v1.Drop.items:type_name -> ashlar.record.v1.NodeBlock
+	23,  // 106: ashlar.record.v1.Deleted.items:type_name -> ashlar.record.v1.DeletedItem
+	20,  // 107: ashlar.record.v1.DeletedItem.order:type_name -> ashlar.record.v1.NodeBlock
+	163, // 108: ashlar.record.v1.DeletedItem.kept:type_name -> ashlar.v1.Ack
+	134, // 109: ashlar.record.v1.Reap.upto:type_name -> ashlar.v1.Version
+	20,  // 110: ashlar.record.v1.Lost.items:type_name -> ashlar.record.v1.NodeBlock
+	134, // 111: ashlar.record.v1.InventoryTaken.due:type_name -> ashlar.v1.Version
+	31,  // 112: ashlar.record.v1.Postpone.items:type_name -> ashlar.record.v1.PostponeItem
+	134, // 113: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
+	134, // 114: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
+	40,  // 115: ashlar.record.v1.EmptyTrash.items:type_name -> ashlar.record.v1.TrashItem
+	164, // 116: ashlar.record.v1.EmptyTrash.asked:type_name -> ashlar.v1.TrashEmptyRequest
+	134, // 117: ashlar.record.v1.EmptyTrash.next_version:type_name -> ashlar.v1.Version
+	134, // 118: ashlar.record.v1.TrashItem.version:type_name -> ashlar.v1.Version
+	134, // 119: ashlar.record.v1.Feed.floor:type_name -> ashlar.v1.Version
+	134, // 120: ashlar.record.v1.Feed.last:type_name -> ashlar.v1.Version
+	134, // 121: ashlar.record.v1.Feed.trimmed:type_name -> ashlar.v1.Version
+	165, // 122: ashlar.record.v1.Feed.readers:type_name -> ashlar.v1.FeedReader
+	166, // 123: ashlar.record.v1.FeedRow.event:type_name -> ashlar.v1.FeedEvent
+	47,  // 124: ashlar.record.v1.TrimPast.spans:type_name -> ashlar.record.v1.SpanItem
+	48,  // 125: ashlar.record.v1.TrimPast.released:type_name -> ashlar.record.v1.ReleasedPin
+	134, // 126: ashlar.record.v1.SpanItem.version:type_name -> ashlar.v1.Version
+	134, // 127: ashlar.record.v1.ReleasedPin.at:type_name -> ashlar.v1.Version
+	167, // 128: ashlar.record.v1.Webhook.target:type_name -> ashlar.v1.Webhook
+	134, // 129: ashlar.record.v1.Webhook.version:type_name -> ashlar.v1.Version
+	134, // 130: ashlar.record.v1.Delivery.cursor:type_name -> ashlar.v1.Version
+	51,  // 131: ashlar.record.v1.Delivery.periods:type_name -> ashlar.record.v1.RulePeriod
+	134, // 132: ashlar.record.v1.Delivery.changed:type_name -> ashlar.v1.Version
+	134, // 133: ashlar.record.v1.RulePeriod.after:type_name -> ashlar.v1.Version
+	168, // 134: ashlar.record.v1.RulePeriod.rules:type_name -> ashlar.v1.NotificationRule
+	134, // 135: ashlar.record.v1.AdvanceDelivery.cursor:type_name -> ashlar.v1.Version
+	134, // 136: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
+	134, // 137: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
+	134, // 138: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
+	169, // 139: ashlar.record.v1.ChangeLayout.changes:type_name -> ashlar.v1.NodeChange
+	170, // 140: ashlar.record.v1.SetNodeState.state:type_name -> ashlar.v1.NodeState
+	170, // 141: ashlar.record.v1.SetNodeState.if_state:type_name -> ashlar.v1.NodeState
+	64,  // 142: ashlar.record.v1.Expire.items:type_name -> ashlar.record.v1.ExpireItem
+	171, // 143: ashlar.record.v1.Expire.cursor:type_name -> ashlar.v1.LifecycleCursor
+	134, // 144: ashlar.record.v1.ExpireItem.first:type_name -> ashlar.v1.Version
+	172, // 145: ashlar.record.v1.ExpireResult.actions:type_name -> ashlar.v1.ExpiryAction
+	67,  // 146: ashlar.record.v1.AddStripes.stripes:type_name -> ashlar.record.v1.NewStripe
+	173, // 147: ashlar.record.v1.NewStripe.recipe:type_name -> ashlar.v1.Recipe
+	69,  // 148: ashlar.record.v1.PlacePieces.items:type_name -> ashlar.record.v1.PieceClaim
+	163, // 149: ashlar.record.v1.PieceClaim.ack:type_name -> ashlar.v1.Ack
+	174, // 150: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
+	174, // 151: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
+	134, // 152: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
+	134, // 153: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
+	78,  // 154: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
+	134, // 155: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
+	82,  // 156: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
+	134, // 157: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	175, // 158: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	176, // 159: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	177, // 160: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	178, // 161: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	179, // 162: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	87,  // 163: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	88,  // 164: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	84,  // 165: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	180, // 166: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	181, // 167: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	85,  // 168: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	182, // 169: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	45,  // 170: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	65,  // 171: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	86,  // 172: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	134, // 173: ashlar.record.v1.EmptyTrashResult.next_version:type_name -> ashlar.v1.Version
+	134, // 174: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
+	134, // 175: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	134, // 176: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	6,   // 177: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	134, // 178: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	183, // 179: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	134, // 180: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	92,  // 181: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	6,   // 182: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	134, // 183: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	134, // 184: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	134, // 185: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	134, // 186: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	131, // 187: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	134, // 188: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	90,  // 189: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	134, // 190: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	6,   // 191: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	134, // 192: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	134, // 193: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	91,  // 194: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	184, // 195: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	134, // 196: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	134, // 197: ashlar.record.v1.BackupPin.after:type_name -> ashlar.v1.Version
+	134, // 198: ashlar.record.v1.BackupPin.version:type_name -> ashlar.v1.Version
+	134, // 199: ashlar.record.v1.Locks.first:type_name -> ashlar.v1.Version
+	134, // 200: ashlar.record.v1.Suspect.below:type_name -> ashlar.v1.Version
+	134, // 201: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
+	185, // 202: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
+	186, // 203: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
+	187, // 204: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
+	188, // 205: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
+	134, // 206: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
+	134, // 207: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
+	97,  // 208: ashlar.record.v1.Object.replaced:type_name -> ashlar.record.v1.Replacement
+	134, // 209: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
+	96,  // 210: ashlar.record.v1.Object.lock:type_name -> ashlar.record.v1.Lock
+	95,  // 211: ashlar.record.v1.Object.imported:type_name -> ashlar.record.v1.Imported
+	189, // 212: ashlar.record.v1.Lock.mode:type_name -> ashlar.v1.LockMode
+	134, // 213: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
+	186, // 214: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
+	0,   // 215: ashlar.record.v1.Block.phase:type_name -> ashlar.record.v1.Block.Phase
+	134, // 216: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
+	105, // 217: ashlar.record.v1.Block.copies:type_name -> ashlar.record.v1.Held
+	105, // 218: ashlar.record.v1.Block.drops:type_name -> ashlar.record.v1.Held
+	101, // 219: ashlar.record.v1.Block.levels:type_name -> ashlar.record.v1.Level
+	134, // 220: ashlar.record.v1.Block.unreferenced_at:type_name -> ashlar.v1.Version
+	102, // 221: ashlar.record.v1.Block.stripes:type_name -> ashlar.record.v1.StripeLink
+	190, // 222: ashlar.record.v1.StripeLink.state:type_name -> ashlar.v1.StripeState
+	190, // 223: ashlar.record.v1.Stripe.state:type_name -> ashlar.v1.StripeState
+	104, // 224: ashlar.record.v1.Stripe.pieces:type_name -> ashlar.record.v1.Piece
+	134, // 225: ashlar.record.v1.Stripe.placed:type_name -> ashlar.v1.Version
+	191, // 226: ashlar.record.v1.Piece.use:type_name -> ashlar.v1.PieceUse
+	134, // 227: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
+	134, // 228: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
+	170, // 229: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
+	108, // 230: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
+	134, // 231: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
+	186, // 232: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
+	134, // 233: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
+	110, // 234: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
+	134, // 235: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
+	134, // 236: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
+	134, // 237: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
+	169, // 238: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
+	114, // 239: ashlar.record.v1.Layout.own:type_name -> ashlar.record.v1.OwnTable
+	1,   // 240: ashlar.record.v1.Sweep.state:type_name -> ashlar.record.v1.Sweep.State
+	134, // 241: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
+	134, // 242: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
+	134, // 243: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
+	134, // 244: ashlar.record.v1.Bucket.adopted:type_name -> ashlar.v1.Version
+	134, // 245: ashlar.record.v1.Bucket.created:type_name -> ashlar.v1.Version
+	117, // 246: ashlar.record.v1.Bucket.lifecycle:type_name -> ashlar.record.v1.LifecycleStart
+	192, // 247: ashlar.record.v1.Bucket.versioning:type_name -> ashlar.v1.Versioning
+	134, // 248: ashlar.record.v1.Bucket.access_changed:type_name -> ashlar.v1.Version
+	193, // 249: ashlar.record.v1.Bucket.default_retention:type_name -> ashlar.v1.DefaultRetention
+	194, // 250: ashlar.record.v1.Bucket.shows:type_name -> ashlar.v1.SnapshotRef
+	195, // 251: ashlar.record.v1.Bucket.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	134, // 252: ashlar.record.v1.LifecycleStart.version:type_name -> ashlar.v1.Version
+	171, // 253: ashlar.record.v1.LifecycleStart.cursor:type_name -> ashlar.v1.LifecycleCursor
+	134, // 254: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
+	134, // 255: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
+	134, // 256: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
+	134, // 257: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
+	174, // 258: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
+	134, // 259: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
+	134, // 260: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
+	94,  // 261: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
+	196, // 262: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
+	134, // 263: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
+	94,  // 264: ashlar.record.v1.Span.object:type_name -> ashlar.record.v1.Object
+	134, // 265: ashlar.record.v1.Span.ended:type_name -> ashlar.v1.Version
+	134, // 266: ashlar.record.v1.Span.pin:type_name -> ashlar.v1.Version
+	130, // 267: ashlar.record.v1.Timeline.horizon:type_name -> ashlar.record.v1.Moment
+	134, // 268: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
+	130, // 269: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
+	134, // 270: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
+	134, // 271: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
+	2,   // 272: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
+	134, // 273: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
+	197, // 274: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
+	134, // 275: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
+	276, // [276:276] is the sub-list for method output_type
+	276, // [276:276] is the sub-list for method input_type
+	276, // [276:276] is the sub-list for extension type_name
+	276, // [276:276] is the sub-list for extension extendee
+	0,   // [0:276] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -13346,9 +13529,10 @@ func file_record_proto_init() {
 		(*Command_EndStripes)(nil),
 		(*Command_DissolveStripes)(nil),
 		(*Command_LeaveOver)(nil),
+		(*Command_ConvertStep)(nil),
 	}
-	file_record_proto_msgTypes[72].OneofWrappers = []any{}
-	file_record_proto_msgTypes[78].OneofWrappers = []any{
+	file_record_proto_msgTypes[74].OneofWrappers = []any{}
+	file_record_proto_msgTypes[80].OneofWrappers = []any{
 		(*Result_Commit)(nil),
 		(*Result_Delete)(nil),
 		(*Result_CreateUpload)(nil),
@@ -13371,7 +13555,7 @@ func file_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_proto_rawDesc), len(file_record_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   129,
+			NumMessages:   131,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -72,6 +72,12 @@ type AuditSetting struct {
 
 // Text says how the setting has changed.
 func (s AuditSetting) Text() string {
+	switch s.Name { // the end of a conversion
+	case "objects_converted":
+		return CountText(s.After, "object") + " converted"
+	case "locked_objects_left":
+		return CountText(s.After, "locked version") + " not converted"
+	}
 	show := func(n uint64) string {
 		switch {
 		case s.Name != "code":

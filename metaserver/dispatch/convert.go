@@ -1,0 +1,35 @@
+package dispatch
+
+import (
+	"context"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+)
+
+// maxConversions bounds the buckets that take turns. Others wait until one of these is done.
+const maxConversions = 16
+
+// convertObjects gives the existing objects of buckets the code that these have got.
+func (l *leading) convertObjects(ctx context.Context) {
+	turn := 0
+	l.runSteps(ctx, "conversions", nil, l.cfg.Timing.TrashTick, func() (more bool, pace int, err error) {
+		var list []state.Converting
+		err = l.readUnlessRolledBack(ctx, func(r state.Reader) error {
+			cluster, err := state.ClusterRow(r)
+			if err != nil || len(cluster.GetCodes()) == 0 {
+				return err
+			}
+			pace = int(cluster.GetSettings().GetTranquilityPercent())
+			list, err = state.Conversions(r, maxConversions)
+			return err
+		})
+		if err != nil || len(list) == 0 {
+			return false, 0, err
+		}
+		turn = (turn + 1) % len(list)
+		res, err := l.propose(ctx, &record.Command{Body: &record.Command_ConvertStep{ConvertStep: &record.ConvertStep{Bucket: list[turn].Bucket, Count: state.MaxBatch}}})
+		l.WakeLoops()
+		return res.GetEffect().GetApplied() > 0, pace, err
+	})
+}

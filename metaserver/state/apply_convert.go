@@ -1,0 +1,224 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// A conversion makes the references of a bucket's existing objects ask for its code, or for its copies in place of a
+// code. Nothing else about an object changes, so it gets no new version and no event. The schedule does the rest.
+//
+// An object and each of its pages say what their own references ask for. So an object may be deleted or moved when it
+// is half converted. An undelete can move it behind the cursor, so passes repeat until one has changed nothing.
+
+// convertedTables have the objects that hold references, in the order in which an object goes through them.
+const convertedTables = string(tableObjects) + string(tableHistory) + string(tableTrash) + string(tableSpans)
+
+// costOfBlock keeps steps short that change blocks. The blocks of one step begin to wait at the same time, so they are
+// mixed in stripes. Deleting one object would leave many stripes partly spent.
+const costOfBlock = 32
+
+func keyConversion(bucket string) []byte { return keyInTable(tableConversions, []byte(bucket)) }
+
+func validateConvertStep(q *record.ConvertStep) error {
+	return cmp.Or(protocol.CheckBucket(q.Bucket), validateBatch(int(q.Count)))
+}
+
+func (a *applier) isConverting(bucket string) bool {
+	return a.load(keyConversion(bucket), &record.Conversion{})
+}
+
+// beginConversion replaces one that runs. A bucket without objects needs none, and neither does a cluster without codes.
+func (a *applier) beginConversion(bucket string) {
+	if first := a.findConvertedRow(bucket, nil); first != nil && len(a.cluster.Codes) > 0 {
+		a.takeVersion()
+		a.store(keyConversion(bucket), &record.Conversion{Cursor: first})
+	}
+}
+
+// findConvertedRow returns the key of the bucket's first row of convertedTables at or after cursor, or nil.
+func (a *applier) findConvertedRow(bucket string, cursor []byte) (found []byte) {
+	for _, table := range []byte(convertedTables) {
+		prefix := keyOfName(table, bucket, "")
+		lower := prefix
+		if len(cursor) > 0 {
+			if cursor[0] != table {
+				continue
+			}
+			lower, cursor = cursor, nil
+		}
+		a.noteError(a.Scan(lower, prefixEnd(prefix), func(key, _ []byte) bool {
+			found = bytes.Clone(key)
+			return false
+		}))
+		if found != nil {
+			break
+		}
+	}
+	return found
+}
+
+// convertStep is one step of a conversion.
+type convertStep struct {
+	*applier
+	*record.Conversion
+	bucket string
+	// asked is what the bucket asks for, and budget how many more rows the step may read.
+	asked  uint32
+	budget int
+	effect
+}
+
+// convertObjects takes the next step. It names no cursor, so a step that is repeated goes on.
+func (a *applier) convertObjects(q *record.ConvertStep) *record.Result {
+	s := &convertStep{applier: a, Conversion: &record.Conversion{}, bucket: q.Bucket, asked: a.bucketRedundancy(q.Bucket), budget: int(q.Count)}
+	if !a.load(keyConversion(q.Bucket), s.Conversion) || !a.hasRoom(fewRows) {
+		return a.finishBatch(effect{ignored: 1}, false)
+	}
+	for s.budget > 0 && a.err == nil {
+		key := a.findConvertedRow(q.Bucket, s.Cursor)
+		switch {
+		case key == nil && s.Changed:
+			s.Cursor, s.Changed, s.Locked = nil, false, 0
+			s.applied++
+		case key == nil:
+			return s.finish()
+		case s.convertRow(key):
+			s.Cursor, s.Upload, s.Offset = append(bytes.Clone(key), 0), nil, 0
+		default:
+			s.Cursor, s.budget = key, 0
+		}
+	}
+	a.store(keyConversion(q.Bucket), s.Conversion)
+	return a.finishBatch(s.effect, true)
+}
+
+func (s *convertStep) finish() *record.Result {
+	s.delete(keyConversion(s.bucket))
+	result := s.finishBatch(effect{applied: s.applied + 1}, true)
+	s.auditChanges(pb.AuditKind_AUDIT_KIND_BUCKET_SETTINGS, s.bucket, []*pb.AuditSetting{
+		{Name: "objects_converted", After: s.Converted}, {Name: "locked_objects_left", After: s.Locked},
+	})
+	return result
+}
+
+// convertRow returns false if the row needs another step.
+func (s *convertStep) convertRow(key []byte) (done bool) {
+	stored, o := s.loadOwner(key)
+	isLocked := s.guardsLocks() && IsLocked(s.cluster, s.bucketRow(s.bucket), o, s.elapsed(), s.nowUnixMs)
+	if !s.convertPages(o.Upload, isLocked) {
+		return false
+	}
+	switch {
+	case o.BlockCount == 0 || !s.differs(o.Redundancy):
+	case isLocked && s.weakens(o.Redundancy):
+		s.Locked++
+	case !s.convertReferences(o.Blocks, o.Redundancy):
+		return false
+	default:
+		o.Redundancy = s.asked
+		s.store(key, stored)
+		s.Converted++
+	}
+	s.spend(1)
+	return true
+}
+
+// loadOwner returns a row of convertedTables, and the object in it. That is empty for a shadow, which has no references.
+func (s *convertStep) loadOwner(key []byte) (row, *record.Object) {
+	switch key[0] {
+	case tableTrash:
+		trashed := &record.Trashed{}
+		s.load(key, trashed)
+		return trashed, trashedObject(trashed)
+	case tableSpans:
+		span := &record.Span{}
+		if s.load(key, span) && span.Owns {
+			return span, spanObject(span)
+		}
+		return span, &record.Object{}
+	}
+	o := &record.Object{}
+	s.load(key, o)
+	return o, o
+}
+
+// convertPages reads the pages even if their object is converted, because an earlier conversion may have ended among them.
+func (s *convertStep) convertPages(upload []byte, isLocked bool) (done bool) {
+	if !bytes.Equal(upload, s.Upload) {
+		s.Upload, s.Offset = upload, 0
+	}
+	for len(upload) > 0 {
+		page, key, err := pageAtOffset(s.applier, upload, s.Offset)
+		if s.noteError(err); page == nil {
+			break
+		}
+		if s.budget <= 0 {
+			return false
+		}
+		if s.differs(page.Redundancy) && !(isLocked && s.weakens(page.Redundancy)) {
+			if !s.convertReferences(page.Blocks, page.Redundancy) {
+				return false
+			}
+			page.Redundancy = s.asked
+			s.store(key, page)
+		}
+		s.Offset = endOfPage(key)
+		s.spend(1)
+	}
+	return true
+}
+
+func (s *convertStep) spend(count int) {
+	s.budget -= count
+	s.applied++
+}
+
+// differs leaves out one number of copies for another, which applies only to new objects.
+func (s *convertStep) differs(from uint32) bool {
+	return from != s.asked && max(from, s.asked) > protocol.MaxRedundancy
+}
+
+// weakens reports whether a block would survive less at some time than the redundancy from promises.
+func (s *convertStep) weakens(from uint32) bool {
+	if !s.m.enforces(LockKeepsRedundancy) {
+		return false
+	}
+	clusters := s.cluster.Settings.Redundancy
+	oldCopies, oldCode := SplitRedundancy(cmp.Or(from, clusters))
+	copies, code := SplitRedundancy(cmp.Or(s.asked, clusters))
+	switch {
+	case code == 0:
+		return copies < copiesLike(oldCode)
+	case s.placing().CheckCode(code, false) != nil:
+		return true
+	case oldCode == 0: // Until it is coded, a block has the cluster's copies.
+		return min(clusters, copiesLike(code)) < oldCopies
+	}
+	return code.Parity() < oldCode.Parity()
+}
+
+// convertReferences changes one reference for each of the blocks. If the entry has no room, it changes none.
+func (s *convertStep) convertReferences(blocks *pb.Blocks, from uint32) (fits bool) {
+	groups, err := s.groupMentions(cmp.Or(blocks, &pb.Blocks{}), nil)
+	s.noteError(err)
+	s.readMentions(groups)
+	for _, m := range groups {
+		for range m.count {
+			if !loseReference(m.row, from) {
+				s.noteError(protocol.Errorf(protocol.Corrupt, "block %x is held by an object and has no such reference, of redundancy %d", m.hash, from))
+			}
+		}
+		gainReferences(m.row, s.asked, m.count)
+	}
+	if s.storeMentions(groups) != nil || s.err != nil {
+		return false
+	}
+	s.Changed = true
+	s.budget -= costOfBlock * len(groups)
+	return true
+}
