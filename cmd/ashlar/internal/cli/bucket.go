@@ -183,10 +183,11 @@ func printChangedBucket(ctx context.Context, a *app.App, c *client.Client, b cli
 	if change.QuotaBytes != nil || change.QuotaObjects != nil {
 		warnIfOverQuota(ctx, a, c, b.Name)
 	}
-	if change.Code != nil || change.AutoCode {
+	err := printBucket(ctx, a, c, b, nil)
+	if change.Code != nil || change.AutoCode || change.Redundancy != nil {
 		noteChangedCode(ctx, a, c, b)
 	}
-	return printBucket(ctx, a, c, b, nil)
+	return err
 }
 
 // printBucket prints the settings of a bucket, and its usage unless that is nil.

@@ -15,14 +15,15 @@ import (
 func bucketRenewCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "renew BUCKET/[PREFIX]",
-		Short: "Bring the objects of a bucket to its present number of copies or code",
-		Long: "renew applies the bucket's replication factor or erasure code to existing objects: to all of them, or\n" +
-			"to those whose names begin with PREFIX. Each object that asks for something else is stored\n" +
+		Short: "Bring the objects of a bucket to its present number of copies",
+		Long: "renew applies the bucket's replication factor to existing objects: to all of them, or to those\n" +
+			"whose names begin with PREFIX. Each object that asks for another number of copies is stored\n" +
 			"again, with the same content and a new version. Blocks that have enough copies are neither read\n" +
 			"nor sent.\n\n" +
 			"The old version counts as overwritten. If the bucket has a trash, the old version goes there, and\n" +
 			"its blocks keep their copies until it leaves the trash. With versioning, it stays as a noncurrent\n" +
 			"version. renew leaves out objects that somebody replaces while it runs.\n\n" +
+			"An erasure code needs no renew: the cluster converts the existing objects by itself.\n\n" +
 			"You can stop renew at any time and run it again: it continues with the objects that are left.",
 		Example: "  ashlar bucket set ledger --copies 5\n  ashlar bucket renew ledger/",
 		Args:    cobra.ExactArgs(1),
@@ -53,9 +54,6 @@ func renewObjects(ctx context.Context, a *app.App, c *client.Client, o place.Obj
 			a.Screen.Notef("ashlar: %d of %d objects were renewed before this error", done.Renewed, done.Seen)
 			return err
 		}
-	}
-	if done.Renewed > 0 {
-		noteKeptVersions(ctx, a, c, o.Bucket)
 	}
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(done)

@@ -21,7 +21,7 @@ import (
 var bucketFlags = []struct{ name, usage string }{
 	{"trash", "keep deleted and overwritten objects for this `time`, as in 7d or 36h, or off"},
 	{"copies", fmt.Sprintf("replication factor of new objects: a `number` of copies from 1 to %d, or default for that of the cluster", protocol.MaxRedundancy)},
-	{"code", "erasure code of new objects: data and parity blocks as `K+M`, such as 6+3, or auto, or off"},
+	{"code", "erasure code of new and existing objects: data and parity blocks as `K+M`, such as 6+3, or auto, or off"},
 	{"versioning", "keep old versions of objects: the `state` enabled, or suspended"},
 	{"quota", "refuse writes that would make the bucket larger than this `limit`, a size as in 500GiB, or off"},
 	{"quota-objects", "refuse writes that would give the bucket more than this `number` of objects, or off"},
@@ -82,8 +82,9 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"asks for.\n\n" +
 			"--code 6+3 stores each 6 blocks with 3 blocks of parity: 1.5 times their size, and any 3 nodes may\n" +
 			"be lost. Blocks are written as copies, and coded after the time of `ashlar gc set --code-after`. auto\n" +
-			"chooses the cheapest code that survives as much as the copies. --copies ends the code. Existing\n" +
-			"objects need `ashlar bucket renew` here too.\n\n" +
+			"chooses the cheapest code that survives as much as the copies. The cluster converts the existing\n" +
+			"objects too, in the background; `ashlar status` shows how far it is. off or --copies ends the code,\n" +
+			"and gives them copies again.\n\n" +
 			"--versioning enabled keeps every version of an object that is overwritten or deleted from now on;\n" +
 			"`ashlar ls --versions` lists them. With suspended, existing versions stay and no more are kept.\n\n" +
 			"--quota and --quota-objects limit the total that `ashlar du` shows, with noncurrent versions, the\n" +

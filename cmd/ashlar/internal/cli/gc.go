@@ -218,10 +218,13 @@ func printWaiting(a *app.App, list []report.Waiting) error {
 	rows := [][]string{{"WAITING", "LANE", "BLOCKS", "FOR"}}
 	for _, w := range list {
 		count := fmt.Sprint(w.Count)
+		if isAboutStripes(w.Class) {
+			count = report.CountText(uint64(w.Count), "stripe")
+		}
 		if w.AtLeast {
 			count += " or more"
 		}
-		rows = append(rows, []string{w.Class, fmt.Sprint(w.Lane), count, w.Why})
+		rows = append(rows, []string{w.Class, laneText(w.Class, w.Lane), count, w.Why})
 	}
 	return a.Screen.PrintTable(rows)
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -67,7 +66,7 @@ func listWork(ctx context.Context, a *app.App, q *pb.WorkListRequest) error {
 	}
 	rows := [][]string{{"CLASS", "LANE", "HASH", "STATE", "DETAIL"}}
 	for _, w := range work {
-		rows = append(rows, []string{w.Class, fmt.Sprint(w.Lane), w.Hash, w.StateText(time.Now()), w.Detail})
+		rows = append(rows, []string{w.Class, laneText(w.Class, w.Lane), workSubjectText(w), w.StateText(time.Now()), w.Detail})
 	}
 	if err := a.Screen.PrintTable(rows); err != nil {
 		return err
@@ -81,7 +80,7 @@ func listWork(ctx context.Context, a *app.App, q *pb.WorkListRequest) error {
 func resyncRetryCommand(a *app.App) *cobra.Command {
 	var class string
 	cmd := &cobra.Command{
-		Use: "retry [HASH]", Example: "  ashlar resync retry --class delete", Short: "Try failed work again now", Args: cobra.MaximumNArgs(1),
+		Use: "retry [HASH | STRIPE]", Example: "  ashlar resync retry --class delete", Short: "Try failed work again now", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n, err := report.ParseClass(class)
 			if err != nil {
@@ -89,7 +88,7 @@ func resyncRetryCommand(a *app.App) *cobra.Command {
 			}
 			q := &pb.WorkRetryRequest{Class: n}
 			if len(args) > 0 {
-				hash, err := protocol.ParseHash(args[0])
+				hash, err := parseWorkSubject(n, args[0])
 				if err != nil {
 					return err
 				}

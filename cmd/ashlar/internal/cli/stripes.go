@@ -3,31 +3,46 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/metaserver/api/findings"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// noteChangedCode says what a new code, or its end, does not do by itself. It ignores errors, because the settings
-// are stored already.
+// noteChangedCode says what follows from a new code, or from its end. It ignores errors, because the settings are
+// stored already.
 func noteChangedCode(ctx context.Context, a *app.App, c *client.Client, b client.Bucket) {
-	if b.Code != 0 && report.FitCode(ctx, c, b.Code).Nodes == b.Code.Pieces() {
-		a.Screen.Notef("ashlar: warning: the code %s needs all %d blockservers; with one more, the pieces of a lost one could be rebuilt at once", b.Code, b.Code.Pieces())
+	status, _ := c.Status(ctx)
+	if len(status.GetCodes()) == 0 {
+		return
 	}
-	for _, err := range c.List(ctx, b.Name, client.WithPageSize(1)) {
-		if err == nil {
-			a.Screen.Notef("this applies to new objects; `ashlar bucket renew %s/` applies it to the existing ones", b.Name)
+	if b.Code != 0 {
+		if findings.FitOf(b.Code, status.GetNodes()).Nodes == b.Code.Pieces() {
+			a.Screen.Notef("ashlar: warning: the code %s needs all %d blockservers; with one more, the pieces of a lost one could be rebuilt at once", b.Code, b.Code.Pieces())
 		}
-		break
+		var work pb.WorkListAnswer
+		if c.Ask(ctx, protocol.PathWorkList, &pb.WorkListRequest{Limit: 1}, &work) == nil {
+			wait := time.Duration(work.GetSettings().GetCodeAfterMs()) * time.Millisecond
+			a.Screen.Notef("blocks are coded after %s (`ashlar gc set --code-after`); until then, the cluster's replication factor %d applies", terminal.FormatDuration(wait), status.GetRedundancy())
+		}
 	}
-}
-
-// noteKeptVersions says why renewed objects are not coded yet.
-func noteKeptVersions(ctx context.Context, a *app.App, c *client.Client, bucket string) {
-	b, err := c.Bucket(ctx, bucket)
-	if err == nil && b.Code != 0 && (b.TrashKeep > 0 || b.Versioning != client.VersioningOff || b.SnapshotSchedule.Every > 0) {
-		a.Screen.Notef("blocks keep their copies while the trash, a noncurrent version or a snapshot has an old version that asks for them")
+	if used, err := c.Usage(ctx, b.Name); err != nil || used.Total.Objects == 0 {
+		return
+	}
+	if b.Code != 0 {
+		a.Screen.Notef("the existing objects are converted in the background; `ashlar status` shows the progress")
+	} else {
+		a.Screen.Notef("any objects that have a code get copies in the background, which takes more space; `ashlar status` shows the progress")
+	}
+	if b.ObjectLock {
+		a.Screen.Notef("a locked version stays as it is if it would survive less; run this again when its lock has ended")
 	}
 }
 
@@ -76,4 +91,35 @@ func pieceText(p client.Piece) string {
 		where += ", not trusted"
 	}
 	return p.Hash.String() + " " + report.PieceUseText(p) + ", " + where
+}
+
+// laneText shows a lane of waiting blocks as their code and their class of sizes.
+func laneText(class string, lane uint32) string {
+	if class != report.ClassName(state.ClassCode) || lane == 0 {
+		return fmt.Sprint(lane)
+	}
+	code, sizeClass := state.SplitCodeLane(lane)
+	return fmt.Sprintf("%s/%d", code, sizeClass)
+}
+
+// stripeDigits is the length of a stripe's id. Work on a stripe has it in place of a hash, padded with zeros.
+const stripeDigits = 16
+
+func isAboutStripes(class string) bool {
+	number, err := report.ParseClass(class)
+	return err == nil && state.IsStripeClass(number)
+}
+
+func workSubjectText(w report.Work) string {
+	if isAboutStripes(w.Class) && len(w.Hash) > stripeDigits {
+		return "stripe " + w.Hash[:stripeDigits]
+	}
+	return w.Hash
+}
+
+func parseWorkSubject(class uint32, text string) (protocol.Hash, error) {
+	if state.IsStripeClass(class) && len(text) == stripeDigits {
+		text += strings.Repeat("0", 2*protocol.HashSize-stripeDigits)
+	}
+	return protocol.ParseHash(text)
 }

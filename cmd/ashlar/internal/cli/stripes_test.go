@@ -49,18 +49,18 @@ func TestCodeAndBack(t *testing.T) {
 	expect(app.ExitUsage, "bucket set photos --code 6", "--code is 2 to 16 data blocks")
 	expect(app.ExitUsage, "bucket set photos --code 2+1 --copies 2", "not both")
 	expect(app.ExitUsage, "gc set --code-after soon", "--code-after is a time")
-	expect(app.ExitOK, "bucket set photos --code 2+1", `code +2\+1: 1.5 times the size, survives the loss of 1 node or 1 of 3 zones`, "needs all 3 blockservers", "bucket renew photos/")
+	expect(app.ExitOK, "bucket set photos --code 2+1", `code +2\+1: 1.5 times the size, survives the loss of 1 node or 1 of 3 zones`, "needs all 3 blockservers", "coded after 1d", "converted in the background")
 	expect(app.ExitOK, "audit --kind bucket-settings", `code from off to 2\+1`)
-	expect(app.ExitOK, "bucket renew photos/", "1 of 1 objects renewed")
+	await("audit --kind bucket-settings", "1 object converted")
 	expect(app.ExitOK, "stat photos/one", `code +2\+1`)
 	await("status", "coded +nothing, 2.0 MiB waiting")
 	await(explain, "work +code, due in 2[34]h")
+	expect(app.ExitOK, "resync list --class code", `code +2\+1/40 +\w{64}`)
 
 	expect(app.ExitOK, "gc set --code-after 0 --grace 0s", "code after +1ms")
 	await("status", `coded +2.0 MiB in 3.0 MiB \(1.50 times\), 0 B waiting, 0 B spent\nstripes +1 complete; each survives the loss of 1 node now`)
 	await(explain, `(?s)strength +2.*stripe +\w{16}, 2\+1, sealed, whole.* data, on node \d \(this block\).* parity, on node \d`)
 
-	expect(app.ExitOK, "bucket set photos --copies default", "copies +default")
-	expect(app.ExitOK, "bucket renew photos/", "1 of 1 objects renewed")
+	expect(app.ExitOK, "bucket set photos --copies default", "copies +default", "get copies in the background")
 	await("status", "coded +nothing, 0 B waiting, 0 B spent\nstripes +none")
 }

@@ -106,7 +106,8 @@ func (s *Status) StripesSurviveText() string {
 	}
 	spare := weakest - 1
 	for _, b := range s.Blockservers {
-		if b.CommittedBytes > 0 && (!b.Reachable || b.Suspect || b.BadDisks > 0) {
+		// If no block is at risk, the pieces of a silent node have been rebuilt, and it has only surplus copies.
+		if b.CommittedBytes > 0 && (!b.Reachable && s.CountAtRisk() > 0 || b.Suspect || b.BadDisks > 0) {
 			spare--
 		}
 	}

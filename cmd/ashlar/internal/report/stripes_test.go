@@ -21,8 +21,8 @@ func TestCodingTexts(t *testing.T) {
 			StripesByLack: []uint64{70, 12}, StripesByStrength: []uint64{0, 0, 0, 12, 70},
 		},
 	})
-	survivesWith := func(nodes ...Blockserver) string {
-		s.Blockservers = nodes
+	survivesWith := func(atRisk uint64, nodes ...Blockserver) string {
+		s.AtRiskBlocks, s.Blockservers = atRisk, nodes
 		return s.StripesSurviveText()
 	}
 	up, silent, suspect := Blockserver{CommittedBytes: 1, Reachable: true}, Blockserver{CommittedBytes: 1}, Blockserver{CommittedBytes: 1, Reachable: true, Suspect: true}
@@ -30,9 +30,10 @@ func TestCodingTexts(t *testing.T) {
 		{s.Coding.SpaceText(), "40 MiB in 62 MiB (1.55 times), 10 MiB waiting, 0 B spent"},
 		{s.Coding.StripesText(), "70 complete, 12 without 1 piece, 2 forming"},
 		{new(Coding).SpaceText() + "; " + new(Coding).StripesText(), "nothing, 0 B waiting, 0 B spent; none"},
-		{survivesWith(up, Blockserver{}), "each survives the loss of 2 nodes now"},
-		{survivesWith(up, silent), "each survives the loss of 1 node now"},
-		{survivesWith(suspect, silent), "some may not survive the loss of another node"},
+		{survivesWith(1, up, Blockserver{}), "each survives the loss of 2 nodes now"},
+		{survivesWith(0, up, silent), "each survives the loss of 2 nodes now"},
+		{survivesWith(1, up, silent), "each survives the loss of 1 node now"},
+		{survivesWith(1, suspect, silent), "some may not survive the loss of another node"},
 		{CodeText(code, findings.Fit{Zones: 3, SurvivesZone: true}), "6+3: 1.5 times the size, survives the loss of 3 nodes or 1 of 3 zones"},
 		{CodeText(code, findings.Fit{Zones: 1}), "6+3: 1.5 times the size, survives the loss of 3 nodes"},
 		{CodeText(wide, findings.Fit{Zones: 3}), "12+4: 1.33 times the size, survives the loss of 4 nodes, but not of a zone"},
