@@ -32,7 +32,8 @@ func verifyCommand(a *app.App) *cobra.Command {
 			"last line says when, and how many bad copies were found. --read reads and checks every block\n" +
 			"now, which takes as long as reading all disks.\n\n" +
 			"With erasure codes, verify also tells stripes that lack a piece, and pieces that do not fit their\n" +
-			"parity. Without --read it notices those only if their size differs.",
+			"parity. Without --read it notices those only if their size differs. It reports such a piece to\n" +
+			"the leader, which checks it and rebuilds it.",
 		Example: "  ashlar verify\n  ashlar verify -o json | jq .counts",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -79,7 +80,22 @@ func verifyCluster(ctx context.Context, a *app.App, c *client.Client, read bool)
 	if err := recountRows(ctx, a, &out); err != nil {
 		return err
 	}
+	reportUnfitPieces(ctx, a, c, out.Findings)
 	return printVerified(a, out)
+}
+
+// reportUnfitPieces tells the leader of pieces in another form. Neither the scrub nor an inventory finds them.
+func reportUnfitPieces(ctx context.Context, a *app.App, c *client.Client, findings []inventory.Finding) {
+	for _, f := range findings {
+		if f.What != inventory.OtherForm {
+			continue
+		}
+		q := &pb.ReportRequest{Hash: f.Hash[:], Node: uint32(f.Node), Cause: uint32(protocol.HashMismatch)}
+		if err := c.Ask(ctx, protocol.PathReport, q, &pb.ReportAnswer{}); err != nil {
+			a.Screen.Notef("the leader was not told of the pieces that do not fit: %v", err)
+			return
+		}
+	}
 }
 
 // openNodes opens the blockservers of a cluster, and calls leftOut for each that does not answer.
