@@ -31,7 +31,12 @@ type Gap struct {
 	Fate Fate
 	// Plain has the bytes of a Salvageable block. They match its hash.
 	Plain []byte
+	// HasStripe says that a stripe names the block, so that more sources may have the pieces that it lacks.
+	HasStripe bool
 }
+
+// maxLone bounds the lone blocks that Gaps remembers. They come in the order of hashes, so the first are a random sample.
+const maxLone = 1 << 20
 
 // Gaps collects such blocks, and finds out what stripes can do for them. Its memory grows with their number, and with
 // that of the files which the log does not need.
@@ -45,6 +50,8 @@ type Gaps struct {
 	strangers []stranger
 	// files has the good files of the pieces of all stripes.
 	files map[protocol.Hash][]Copy
+	// lone has the used blocks with one good file that should survive its loss, but do not by the count of the log.
+	lone map[protocol.Hash]bool
 }
 
 type stripe struct {
@@ -62,11 +69,20 @@ type stranger struct {
 
 // NewGaps returns an empty collection for the blocks that Compare yields for these sources.
 func NewGaps(sources []Source) *Gaps {
-	return &Gaps{sources: sources, stripesOf: map[protocol.Hash][]*stripe{}, stripes: map[string]*stripe{}, files: map[protocol.Hash][]Copy{}}
+	return &Gaps{
+		sources: sources, stripesOf: map[protocol.Hash][]*stripe{}, stripes: map[string]*stripe{}, files: map[protocol.Hash][]Copy{},
+		lone: map[protocol.Hash]bool{},
+	}
 }
 
 // Note takes the next block of Compare.
 func (g *Gaps) Note(b Block) {
+	var good []int
+	for _, c := range b.Copies {
+		if c.IsGood() {
+			good = append(good, c.Source)
+		}
+	}
 	switch best, isUsed := BestCopy(b.Copies), b.Record.GetReferences() > 0; {
 	case isUsed && best == nil:
 		g.gaps = append(g.gaps, Gap{Hash: b.Hash, Size: b.Record.GetPlainSize()})
@@ -74,14 +90,12 @@ func (g *Gaps) Note(b Block) {
 		for _, info := range b.Record.GetStripes() {
 			g.addKnownStripe(b.Hash, info)
 		}
-	case !isUsed && len(b.Record.GetStripes()) == 0 && best != nil && best.GetPlainSize() > protocol.MinCodedSize:
-		s := stranger{hash: b.Hash}
-		for _, c := range b.Copies {
-			if c.IsGood() {
-				s.sources = append(s.sources, c.Source)
-			}
+	case isUsed && len(good) == 1 && len(g.lone) < maxLone:
+		if b.Record.GetStrength() <= 1 && (b.Record.GetRedundancy() > 1 || b.Record.GetCode() != 0) {
+			g.lone[b.Hash] = true
 		}
-		g.strangers = append(g.strangers, s)
+	case !isUsed && len(b.Record.GetStripes()) == 0 && best != nil && best.GetPlainSize() > protocol.MinCodedSize:
+		g.strangers = append(g.strangers, stranger{b.Hash, good})
 	}
 }
 
@@ -130,7 +144,7 @@ func (g *Gaps) Judge(ctx context.Context) iter.Seq2[Gap, error] {
 			return
 		}
 		for _, gap := range g.gaps {
-			if g.isDecodable(gap) {
+			if gap.HasStripe = len(g.stripesOf[gap.Hash]) > 0; g.isDecodable(gap) {
 				gap.Fate = Decodable
 			} else if gap.Plain, err = g.computeBlock(ctx, gap); gap.Plain != nil {
 				gap.Fate = Salvageable
@@ -140,6 +154,21 @@ func (g *Gaps) Judge(ctx context.Context) iter.Seq2[Gap, error] {
 			}
 		}
 	}
+}
+
+// FindLoneBlock returns a block that has one file, and nothing else but parity that the log does not know. That is so
+// after the restore of an older backup, until repair has copied the block.
+func (g *Gaps) FindLoneBlock(ctx context.Context) (h protocol.Hash, found bool, err error) {
+	if len(g.lone) == 0 {
+		return h, false, nil
+	}
+	err = g.visitUnknownParity(ctx, func(_ protocol.Hash, described parity.Stripe, _ int) bool {
+		if at := slices.IndexFunc(described.Data, func(b parity.Block) bool { return g.lone[b.Hash] }); at >= 0 {
+			h, found = described.Data[at].Hash, true
+		}
+		return !found
+	})
+	return h, found, err
 }
 
 // locatePieces passes over the inventories, and notes the files of all stripes.
@@ -181,31 +210,38 @@ func (g *Gaps) isDecodable(gap Gap) bool {
 // findUnknownStripes adds the stripes whose parity names a gap.
 func (g *Gaps) findUnknownStripes(ctx context.Context) error {
 	before := len(g.stripes)
-	for _, file := range g.strangers {
-		start, err := g.readStart(ctx, file)
-		if err != nil {
-			return err
-		}
-		described, position, err := parity.ParseHeader(start)
-		if err != nil {
-			continue
-		}
+	err := g.visitUnknownParity(ctx, func(h protocol.Hash, described parity.Stripe, position int) bool {
 		for _, b := range described.Data {
 			if known, isGap := g.stripesOf[b.Hash]; isGap {
 				s := g.stripeOf(described)
 				if s.hashes[position].IsZero() {
-					s.hashes[position] = file.hash
+					s.hashes[position] = h
 				}
 				if !slices.Contains(known, s) {
 					g.stripesOf[b.Hash] = append(known, s)
 				}
 			}
 		}
-	}
-	if len(g.stripes) == before {
-		return nil
+		return true
+	})
+	if err != nil || len(g.stripes) == before {
+		return err
 	}
 	return g.locatePieces(ctx)
+}
+
+// visitUnknownParity calls visit for each stranger that begins like parity, until it returns false.
+func (g *Gaps) visitUnknownParity(ctx context.Context, visit func(h protocol.Hash, described parity.Stripe, position int) bool) error {
+	for _, file := range g.strangers {
+		start, err := g.readStart(ctx, file)
+		if err != nil {
+			return err
+		}
+		if described, position, err := parity.ParseHeader(start); err == nil && !visit(file.hash, described, position) {
+			break
+		}
+	}
+	return nil
 }
 
 // readStart returns nothing if all files of the block are bad.

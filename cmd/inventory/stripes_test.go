@@ -114,6 +114,18 @@ func (c *coded) endPiece(position int) {
 	c.nodes[position].plain, c.records[position].Copies, c.records[0].Stripes[0].Pieces[position].Copy = nil, nil, nil
 }
 
+func (c *coded) findGaps(t *testing.T, sources []inventory.Source) *inventory.Gaps {
+	t.Helper()
+	gaps := inventory.NewGaps(sources)
+	for b, err := range inventory.Compare(t.Context(), c.listRecords, sources) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		gaps.Note(b)
+	}
+	return gaps
+}
+
 func flipLast(b []byte) { b[len(b)-1] ^= 1 }
 
 func TestGaps(t *testing.T) {
@@ -145,14 +157,7 @@ func TestGaps(t *testing.T) {
 					sources = append(sources, n)
 				}
 			}
-			gaps := inventory.NewGaps(sources)
-			for b, err := range inventory.Compare(t.Context(), c.listRecords, sources) {
-				if err != nil {
-					t.Fatal(err)
-				}
-				gaps.Note(b)
-			}
-			for gap, err := range gaps.Judge(t.Context()) {
+			for gap, err := range c.findGaps(t, sources).Judge(t.Context()) {
 				if protocol.KindOf(err) != test.kind {
 					t.Fatalf("error %v, want kind %v", err, test.kind)
 				}
@@ -168,6 +173,31 @@ func TestGaps(t *testing.T) {
 			}
 			t.Error("the block without a file is no gap")
 		})
+	}
+}
+
+func TestFindLoneBlock(t *testing.T) {
+	copyBlock := func(c *coded, position int) { c.nodes = append(c.nodes, c.nodes[position]) }
+	for name, test := range map[string]struct {
+		change func(*coded)
+		found  bool
+	}{
+		"the log knows the parity": {func(*coded) {}, false},
+		"unknown parity":           {(*coded).forget, true},
+		"one block is copied":      {func(c *coded) { c.forget(); copyBlock(c, 0) }, true},
+		"both are copied":          {func(c *coded) { c.forget(); copyBlock(c, 0); copyBlock(c, 1) }, false},
+		"the parity is gone":       {func(c *coded) { c.forget(); c.nodes = c.nodes[:2] }, false},
+		"one copy is asked for":    {func(c *coded) { c.forget(); c.records[0].Code, c.records[1].Code = 0, 0 }, false},
+	} {
+		c := newCoded(t)
+		test.change(c)
+		var sources []inventory.Source
+		for _, n := range c.nodes {
+			sources = append(sources, n)
+		}
+		if _, found, err := c.findGaps(t, sources).FindLoneBlock(t.Context()); found != test.found || err != nil {
+			t.Errorf("%s: found %t, error %v", name, found, err)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -22,45 +23,67 @@ func gcResumeCommand(a *app.App) *cobra.Command {
 			"emptying of the trash.\n\n" +
 			"After a restore, first look at this work with `ashlar job list` and `ashlar ls --deleted`, and\n" +
 			"cancel what should not continue. The leader then backs the metadata up before it deletes anything.\n\n" +
-			"resume is refused while `ashlar salvage` could bring a lost block back. If blocks may be lost, it\n" +
-			"lists the files of all blockservers to find that out.",
+			"It also deletes parity that the backup does not know. So resume is refused while a block needs\n" +
+			"such parity: it has no copy, and `ashlar salvage` can compute it, or repair has not yet made its\n" +
+			"second copy. If blocks may lack copies, resume lists the files of all blockservers to find that out.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !withoutSalvage {
-				if err := withClient(cmd, a, func(c *client.Client) error { return checkNothingToSalvage(cmd.Context(), a, c) }); err != nil {
+				if err := checkParityMayGo(cmd, a); err != nil {
 					return err
 				}
 			}
 			return changeWorkSettings(cmd.Context(), a, &pb.WorkSetRequest{Resume: reclamation | 1<<pausedNames})
 		},
 	}
-	cmd.Flags().BoolVar(&withoutSalvage, "without-salvage", false, "resume even if that deletes the only parity of lost blocks")
+	cmd.Flags().BoolVar(&withoutSalvage, "without-salvage", false, "resume even if that deletes parity that blocks still need")
 	return cmd
 }
 
-// checkNothingToSalvage refuses if garbage collection may delete parity that a lost block needs.
-func checkNothingToSalvage(ctx context.Context, a *app.App, c *client.Client) error {
-	status, err := c.Status(ctx)
-	if err != nil || status.GetPausedClasses()&(1<<pausedNames) == 0 || !mayLackBlocks(status) {
-		return err
-	}
-	var silent []uint32
-	leftOut := func(node uint32, _ error) { silent = append(silent, node) }
-	return visitGaps(ctx, a, c, status, leftOut, func(gap inventory.Gap) error {
-		switch {
-		case gap.Fate == inventory.Salvageable:
-			return protocol.Errorf(protocol.PreconditionFailed, "block %s has no copy, and the parity that has it may be deleted; run `ashlar salvage` first", gap.Hash.Short())
-		case gap.Fate == inventory.Lost && len(silent) > 0 && len(status.GetCodes()) > 0:
-			return protocol.Errorf(protocol.PreconditionFailed, "block %s has no copy, and the nodes %v, which may have its stripe, do not answer; start them, or add --without-salvage if they are gone", gap.Hash.Short(), silent)
+// checkParityMayGo refuses if garbage collection after a restore may delete unknown parity that a block needs.
+func checkParityMayGo(cmd *cobra.Command, a *app.App) error {
+	ctx := cmd.Context()
+	return withClient(cmd, a, func(c *client.Client) error {
+		status, err := c.Status(ctx)
+		if err != nil || status.GetPausedClasses()&(1<<pausedNames) == 0 || !mayLackCopies(status) {
+			return err
+		}
+		var silent []uint32
+		leftOut := func(node uint32, _ error) { silent = append(silent, node) }
+		err = withGaps(ctx, a, c, status, leftOut, func(gaps *inventory.Gaps) error {
+			return checkGaps(ctx, gaps, silent, len(status.GetCodes()) > 0)
+		})
+		if err != nil {
+			return fmt.Errorf("%w; `ashlar gc resume --without-salvage` skips this check", err)
 		}
 		return nil
 	})
 }
 
-// mayLackBlocks reports whether a used block may have no file. The counters do not show that while a node is suspect
-// or silent, because its copies are still counted.
-func mayLackBlocks(status *pb.ClusterStatus) bool {
-	someAtZero := func(counts []uint64) bool { return len(counts) > 0 && counts[0] > 0 }
+func checkGaps(ctx context.Context, gaps *inventory.Gaps, silent []uint32, hasCodes bool) error {
+	for gap, err := range gaps.Judge(ctx) {
+		switch {
+		case err != nil:
+			return err
+		case gap.Fate == inventory.Salvageable:
+			return protocol.Errorf(protocol.PreconditionFailed, "block %s has no copy, and the parity that has it would be deleted; run `ashlar salvage` first", gap.Hash.Short())
+		case gap.Fate == inventory.Lost && len(silent) > 0 && (hasCodes || gap.HasStripe):
+			return protocol.Errorf(protocol.PreconditionFailed, "block %s has no copy, and the nodes %v, which may have its stripe, do not answer; start them, or remove them if they are gone", gap.Hash.Short(), silent)
+		}
+	}
+	h, found, err := gaps.FindLoneBlock(ctx)
+	if found {
+		return protocol.Errorf(protocol.PreconditionFailed, "block %s has one copy, and the parity that protects it would be deleted; wait until `ashlar status` shows that repair has ended", h.Short())
+	}
+	return err
+}
+
+// mayLackCopies reports whether a used block may have fewer than two files. The counters do not show that while a node
+// is suspect or silent, because its copies are still counted.
+func mayLackCopies(status *pb.ClusterStatus) bool {
+	someBelowTwo := func(counts []uint64) bool {
+		return slices.ContainsFunc(counts[:min(len(counts), 2)], func(n uint64) bool { return n > 0 })
+	}
 	n := status.GetCounters()
-	return someAtZero(n.GetReferencedByCopies()) || someAtZero(n.GetStripesByStrength()) ||
+	return someBelowTwo(n.GetReferencedByCopies()) || someBelowTwo(n.GetStripesByStrength()) ||
 		slices.ContainsFunc(status.GetNodes(), func(node *pb.BlockNode) bool { return node.GetSuspect() || !node.GetReachable() })
 }

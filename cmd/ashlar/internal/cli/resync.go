@@ -123,6 +123,11 @@ func resyncPauseCommand(a *app.App, verb, short string) *cobra.Command {
 			if verb == "resume" {
 				q = &pb.WorkSetRequest{Resume: mask}
 			}
+			if q.GetResume()&(1<<classDelete) != 0 {
+				if err := checkParityMayGo(cmd, a); err != nil {
+					return err
+				}
+			}
 			return changeWorkSettings(cmd.Context(), a, q)
 		},
 	}

@@ -46,18 +46,17 @@ func runSalvage(ctx context.Context, a *app.App, c *client.Client, dryRun bool) 
 		out.Unasked = append(out.Unasked, node)
 		a.Screen.Notef("node %d is left out: %v", node, err)
 	}
-	err = visitGaps(ctx, a, c, status, leftOut, func(gap inventory.Gap) (err error) {
-		switch gap.Fate {
-		case inventory.Decodable:
-			out.Decodable++
-		case inventory.Lost:
-			out.Lost++
-		case inventory.Salvageable:
-			if out.Salvaged++; !dryRun {
+	err = withGaps(ctx, a, c, status, leftOut, func(gaps *inventory.Gaps) error {
+		for gap, err := range gaps.Judge(ctx) {
+			if err == nil && gap.Fate == inventory.Salvageable && !dryRun {
 				_, err = c.RepairBlock(ctx, gap.Plain)
 			}
+			if err != nil {
+				return err
+			}
+			out.Count(gap.Fate)
 		}
-		return err
+		return nil
 	})
 	if err != nil {
 		return err
@@ -65,8 +64,8 @@ func runSalvage(ctx context.Context, a *app.App, c *client.Client, dryRun bool) 
 	return printSalvaged(a, out)
 }
 
-// visitGaps calls visit for each block that objects use, and of which no node that answers has a good file.
-func visitGaps(ctx context.Context, a *app.App, c *client.Client, status *pb.ClusterStatus, leftOut func(uint32, error), visit func(inventory.Gap) error) error {
+// withGaps compares the log with the files of the nodes that answer, and passes the result to use.
+func withGaps(ctx context.Context, a *app.App, c *client.Client, status *pb.ClusterStatus, leftOut func(uint32, error), use func(*inventory.Gaps) error) error {
 	nodes, err := openNodes(ctx, a, status, leftOut)
 	if err != nil {
 		return err
@@ -80,32 +79,24 @@ func visitGaps(ctx context.Context, a *app.App, c *client.Client, status *pb.Clu
 		}
 		gaps.Note(b)
 	}
-	for gap, err := range gaps.Judge(ctx) {
-		if err == nil {
-			err = visit(gap)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return use(gaps)
 }
 
 func printSalvaged(a *app.App, s report.Salvaged) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(s)
 	}
-	salvaged := " blocks were computed from parity, and stored"
+	salvaged := report.CountText(s.Salvaged, "block") + " computed from parity and stored"
 	if s.DryRun {
-		salvaged = " blocks can be computed from parity; nothing was stored"
+		salvaged = report.CountText(s.Salvaged, "block") + " computed from parity; nothing was stored"
 	}
-	lost := " blocks"
+	lost := report.CountText(s.Lost, "block")
 	if s.Lost > 0 {
 		lost += "; when the missing nodes are removed, `ashlar scrub damaged` lists their objects"
 	}
 	return a.Screen.PrintTable([][]string{
-		{"salvaged", numberText(s.Salvaged) + salvaged},
-		{"in stripes", numberText(s.Decodable) + " blocks have no file, and the cluster makes them again by itself"},
-		{"lost", numberText(s.Lost) + lost},
+		{"salvaged", salvaged},
+		{"in stripes", report.CountText(s.Decodable, "block") + " without a file, which the cluster rebuilds by itself"},
+		{"lost", lost},
 	})
 }

@@ -1,5 +1,7 @@
 package report
 
+import "github.com/ashlar/ashlar/cmd/inventory"
+
 // Salvaged is the result of `ashlar salvage`. It counts blocks that objects use, and of which no node that
 // answered has a good file.
 type Salvaged struct {
@@ -11,4 +13,16 @@ type Salvaged struct {
 	Lost      uint64 `json:"lost_blocks"`
 	// Unasked are the nodes that did not answer.
 	Unasked []uint32 `json:"unasked_nodes"`
+}
+
+// Count adds a block.
+func (s *Salvaged) Count(fate inventory.Fate) {
+	switch fate {
+	case inventory.Salvageable:
+		s.Salvaged++
+	case inventory.Decodable:
+		s.Decodable++
+	case inventory.Lost:
+		s.Lost++
+	}
 }
