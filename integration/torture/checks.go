@@ -37,7 +37,7 @@ func (t *run) checkAll(ctx context.Context) error {
 		{"what is there reads back", t.checkReads},
 		{"gateways read the same", t.checkGateways},
 		{"abandoned uploads end", t.endUploads},
-		{"objects change their code, if the run has codes", t.checkCodes},
+		{"with codes: objects take each, and survive a restore", t.checkCodes},
 		{"redundancy is full and the garbage is gone", t.waitForRepair},
 		{"the metaservers hold the same state", t.checkSameState},
 		{"their counters are right", t.checkRecounts},

@@ -1,16 +1,18 @@
 package torture
 
 import (
+	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"os"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -18,24 +20,44 @@ import (
 // CodedNodes is how many blockservers a run with codes needs: one more than its widest code.
 const CodedNodes = 6
 
-// codeChanges is how often the bucket's code changes during the load.
-const codeChanges = 6
+const (
+	// codeChanges is how often the bucket's code changes during the load.
+	codeChanges = 6
+	// The archive has archiveObjects objects of archiveBlocks blocks.
+	archiveObjects, archiveBlocks = 12, 5
+)
 
 // codes are what the bucket asks for in turn: 2+2, 3+2 and copies. All survive two losses, so the same faults are fair.
 var codes = []protocol.Code{2<<8 | 2, 3<<8 | 2, 0}
 
-// startCoding gives the bucket its first code, and lets blocks be coded and recoded without delay.
+// digests has the hashes of objects' contents.
+type digests map[string]protocol.Hash
+
+// startCoding gives the bucket its first code, and lets blocks be coded and recoded without delay. Most keys of the
+// history change too soon to be read from stripes. So it also stores an archive, whose contents never change.
 func (t *run) startCoding(ctx context.Context) error {
 	if !t.cfg.Codes {
 		return nil
 	}
 	return t.withClient(ctx, func(sdk *client.Client) error {
-		return waitUntil(ctx, func(ctx context.Context) error {
+		err := waitUntil(ctx, func(ctx context.Context) error {
 			if err := setCode(ctx, sdk, codes[0]); err != nil {
 				return err
 			}
 			return sdk.Ask(ctx, protocol.PathWorkSet, &pb.WorkSetRequest{CodeAfterMs: new(uint64(1)), RecodeWithinMs: new(uint64(1))}, &pb.WorkSetAnswer{})
 		})
+		if err != nil {
+			return err
+		}
+		t.archive = digests{}
+		for i := range archiveObjects {
+			name, content := fmt.Sprint("archive/", i), noise(t.r, archiveBlocks*codedBlockSize)
+			if _, err := sdk.Put(ctx, bucket, name, bytes.NewReader(content), client.WithBlockSize(codedBlockSize)); err != nil {
+				return err
+			}
+			t.archive[name] = protocol.HashOf(content)
+		}
+		return waitUntil(ctx, func(ctx context.Context) error { return checkStripesSettled(ctx, sdk, codes[0]) })
 	})
 }
 
@@ -44,70 +66,129 @@ func setCode(ctx context.Context, sdk *client.Client, code protocol.Code) error 
 	return err
 }
 
-// changeCodes changes the bucket's code until stop is closed. It renews no object, because the history would not know
-// the new version. Blocks that objects share change their code all the same.
-func (t *run) changeCodes(ctx context.Context, sdk *client.Client, stop <-chan struct{}) {
-	pause := t.cfg.Load / codeChanges
-	for i := 1; sleep.For(ctx, pause); i++ {
-		select {
-		case <-stop:
-			return
-		default:
+// changeCodes reads the archive and changes the bucket's code, until stop is closed. It renews only the archive,
+// because the history would not know the new versions of other objects.
+func (t *run) changeCodes(sdk *client.Client, stop <-chan struct{}) {
+	p, names := t.newPacer(t.allClients()), slices.Sorted(maps.Keys(t.archive))
+	changes, changed := 0, time.Now()
+	var toRenew []string
+	p.repeat(stop, func() {
+		ctx, cancel := context.WithTimeout(context.Background(), patient)
+		defer cancel()
+		if time.Since(changed) > t.cfg.Load/codeChanges && setCode(ctx, sdk, codes[(changes+1)%len(codes)]) == nil {
+			changes, changed, toRenew = changes+1, time.Now(), names
 		}
-		bounded, cancel := context.WithTimeout(ctx, max(pause, time.Second))
-		_ = setCode(bounded, sdk, codes[i%len(codes)]) // a fault may be in force
-		cancel()
-	}
+		if len(toRenew) > 0 {
+			if _, err := sdk.Renew(ctx, bucket, toRenew[0]); err == nil { // a fault may be in force
+				toRenew = toRenew[1:]
+			}
+		}
+		name := names[p.r.IntN(len(names))]
+		switch got, err := readDigest(ctx, sdk, name); {
+		case err == nil && got != t.archive[name]:
+			t.addSurprise(fmt.Errorf("%s has other contents", name))
+		case err != nil && protocol.KindOf(err) != protocol.Changed && !allowedErrors[protocol.KindOf(err)]:
+			t.addSurprise(err)
+		}
+	})
 }
 
-// checkCodes gives all objects each code in turn, and compares their contents and the files after each. It ends with
-// copies, which the later checks count.
+// checkCodes gives all objects each code in turn, and compares their contents and the files after each. Meanwhile it
+// backs the metadata up, and restores that backup when its stripes and copies are out of date. It ends with copies,
+// which the later checks count.
 func (t *run) checkCodes(ctx context.Context) error {
 	if !t.cfg.Codes {
 		return nil
 	}
 	return t.withClient(ctx, func(sdk *client.Client) error {
-		before, err := readDigests(ctx, sdk)
+		want, err := readDigests(ctx, sdk)
 		if err != nil {
 			return err
 		}
-		for _, code := range codes {
-			if err := t.checkCode(ctx, sdk, code, before); err != nil {
+		maps.Copy(want, t.archive)
+		backup, backupAt := filepath.Join(t.cfg.Dir, "backup"), t.r.IntN(len(codes)-1)
+		for i, code := range codes[:len(codes)-1] {
+			err := renewAll(ctx, sdk, code, want)
+			if err == nil && i == backupAt {
+				err = t.runCommand(ctx, "cluster", "backup", backup)
+			}
+			if err == nil {
+				err = t.checkCode(ctx, sdk, code, want)
+			}
+			if err != nil {
 				return fmt.Errorf("with the code %s: %w", code, err)
 			}
 		}
-		return nil
+		if err := t.restore(ctx, sdk, backup); err != nil {
+			return fmt.Errorf("restore: %w", err)
+		}
+		return t.checkReturnToCopies(ctx, want)
 	})
 }
 
-type digests map[string][sha256.Size]byte
-
-func (t *run) checkCode(ctx context.Context, sdk *client.Client, code protocol.Code, want digests) error {
-	if err := waitUntil(ctx, func(ctx context.Context) error { return setCode(ctx, sdk, code) }); err != nil {
-		return err
-	}
-	for name := range want {
-		if _, err := sdk.Renew(ctx, bucket, name); err != nil {
-			return err
-		}
-	}
-	if err := waitUntil(ctx, func(ctx context.Context) error { return checkStripesSettled(ctx, sdk, code) }); err != nil {
-		return err
-	}
-	got, err := readDigests(ctx, sdk)
-	if err == nil && !maps.Equal(got, want) {
-		err = errors.New("the contents of objects have changed")
-	}
+// restore loses all metadata, and starts the cluster from a backup.
+func (t *run) restore(ctx context.Context, sdk *client.Client, backup string) error {
+	status, err := sdk.Status(ctx)
 	if err != nil {
 		return err
 	}
-	// Files that a fault has damaged are found by the first verify, and then repaired.
-	return waitUntil(ctx, func(ctx context.Context) error {
-		if text, err := t.cluster.Command(ctx, "verify", "--read").CombinedOutput(); err != nil {
-			return fmt.Errorf("verify: %w: %s", err, text)
+	for _, m := range t.cluster.Members() {
+		m.Kill()
+	}
+	for _, m := range t.cluster.Meta {
+		if err := os.RemoveAll(m.Data); err != nil {
+			return err
 		}
-		return nil
+	}
+	if err := t.cluster.Restore(ctx, backup, int(status.GetVersion().GetGeneration())+1); err != nil {
+		return err
+	}
+	// It is refused while blocks need parity that the backup does not know.
+	return waitUntil(ctx, func(ctx context.Context) error { return t.runCommand(ctx, "gc", "resume") })
+}
+
+// checkReturnToCopies reads all objects after the restore, and then takes their code away.
+func (t *run) checkReturnToCopies(ctx context.Context, want digests) error {
+	return t.withClient(ctx, func(sdk *client.Client) error {
+		// A block may be unreadable until the inventory has found its file.
+		if err := waitUntil(ctx, func(ctx context.Context) error { return compareDigests(ctx, sdk, want) }); err != nil {
+			return fmt.Errorf("after the restore: %w", err)
+		}
+		if err := renewAll(ctx, sdk, 0, want); err != nil {
+			return err
+		}
+		return t.checkCode(ctx, sdk, 0, want)
 	})
+}
+
+func (t *run) runCommand(ctx context.Context, args ...string) error {
+	if text, err := t.cluster.Command(ctx, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("ashlar %v: %w: %s", args, err, text)
+	}
+	return nil
+}
+
+func renewAll(ctx context.Context, sdk *client.Client, code protocol.Code, objects digests) error {
+	if err := waitUntil(ctx, func(ctx context.Context) error { return setCode(ctx, sdk, code) }); err != nil {
+		return err
+	}
+	for name := range objects {
+		if _, err := sdk.Renew(ctx, bucket, name); err != nil {
+			return fmt.Errorf("renew %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+func (t *run) checkCode(ctx context.Context, sdk *client.Client, code protocol.Code, want digests) error {
+	if err := waitUntil(ctx, func(ctx context.Context) error { return checkStripesSettled(ctx, sdk, code) }); err != nil {
+		return err
+	}
+	if err := compareDigests(ctx, sdk, want); err != nil {
+		return err
+	}
+	// Copies and drops may still be under way.
+	return waitUntil(ctx, func(ctx context.Context) error { return t.runCommand(ctx, "verify", "--read") })
 }
 
 // checkStripesSettled returns nil if no work on stripes is left, and if there are stripes exactly with a code.
@@ -117,7 +198,8 @@ func checkStripesSettled(ctx context.Context, sdk *client.Client, code protocol.
 		return err
 	}
 	n := status.GetCounters()
-	pending := n.GetWaitingBlocks() + n.GetSpentBlocks() + n.GetFormingStripes() + n.GetEndingStripes() + n.GetUnreferenceLeft()
+	pending := n.GetWaitingBlocks() + n.GetSpentBlocks() + n.GetFormingStripes() + n.GetEndingStripes() + n.GetUnreferenceLeft() +
+		n.GetUnderReplicatedBlocks() + n.GetMovingBlocks()
 	isOfCode := n.GetSealedStripes()*uint64(code.Data()) == n.GetCodedBlocks() && (n.GetSealedStripes() > 0) == (code != 0)
 	if pending > 0 || len(n.GetStripesByLack()) > 1 || !isOfCode {
 		return fmt.Errorf("the counters are %v; %s", n, describeWork(ctx, sdk))
@@ -125,21 +207,36 @@ func checkStripesSettled(ctx context.Context, sdk *client.Client, code protocol.
 	return nil
 }
 
+func compareDigests(ctx context.Context, sdk *client.Client, want digests) error {
+	got, err := readDigests(ctx, sdk)
+	if err == nil && !maps.Equal(got, want) {
+		return fatalError{errors.New("the objects or their contents have changed")}
+	}
+	return err
+}
+
 func readDigests(ctx context.Context, sdk *client.Client) (digests, error) {
 	all := digests{}
 	for e, err := range sdk.List(ctx, bucket) {
+		if err == nil {
+			all[e.Name], err = readDigest(ctx, sdk, e.Name)
+		}
 		if err != nil {
 			return nil, err
 		}
-		r, err := sdk.Get(ctx, bucket, e.Name)
-		if err != nil {
-			return nil, err
-		}
-		content, err := io.ReadAll(r)
-		if err = errors.Join(err, r.Close()); err != nil {
-			return nil, fmt.Errorf("%s: %w", e.Name, err)
-		}
-		all[e.Name] = sha256.Sum256(content)
 	}
 	return all, nil
+}
+
+func readDigest(ctx context.Context, sdk *client.Client, name string) (protocol.Hash, error) {
+	var content []byte
+	r, err := sdk.Get(ctx, bucket, name)
+	if err == nil {
+		content, err = io.ReadAll(r)
+		_ = r.Close()
+	}
+	if err != nil {
+		return protocol.Hash{}, fmt.Errorf("get %s: %w", name, err)
+	}
+	return protocol.HashOf(content), nil
 }

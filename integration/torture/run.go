@@ -51,6 +51,8 @@ type run struct {
 	record  *history.Recorder
 	workers []*worker
 	faults  []Fault
+	// archive has the objects of a run with codes that are not in the history.
+	archive digests
 
 	gateways []s3Endpoint
 	etags    *etags
@@ -147,7 +149,7 @@ func (t *run) runLoad(ctx context.Context, fault Fault) (err error) {
 		working.Go(func() { w.run(stop) })
 	}
 	if t.cfg.Codes {
-		working.Go(func() { t.changeCodes(ctx, t.workers[0].sdk, stop) })
+		working.Go(func() { t.changeCodes(t.workers[0].sdk, stop) })
 	}
 	direct = t.startDirectReaders(&working, stop)
 	began, tenth := time.Now(), t.cfg.Load/10
