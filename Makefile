@@ -80,9 +80,10 @@ full: ## what must pass before an issue is resolved: the full tier, mutants, fau
 
 release-check: ## what must pass before figures in the docs are renewed; takes hours (root, TLA2TOOLS)
 	$(MAKE) spec
-	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(MAKE) long sim scale
+	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(MAKE) long sim scale codes
 	$(MAKE) powercut CUTS=20
 	$(MAKE) campaign
+	$(MAKE) campaign RUNS=40 CODES=true KEEP=$(KEEP)-codes
 
 long: ## the random tests of the state at their full length
 	$(RELEASE) -timeout 0 ./metaserver/state

@@ -3,12 +3,14 @@ package integration_test
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/integration/cluster"
@@ -20,6 +22,8 @@ import (
 
 const (
 	codedBucket = "coded"
+	// smallestPut is just too large for an object to be stored in the metadata.
+	smallestPut = 4200
 	// codedSize is the size of the objects of putStripes. Each is one block.
 	codedSize = 40 << 10
 )
@@ -33,6 +37,8 @@ type codedBed struct {
 	sdk      *client.Client
 	random   *rand.Rand
 	contents map[string][]byte
+	// codable counts the blocks that awaitCoded expects in stripes.
+	codable uint64
 }
 
 // newCodedBed starts a cluster in which blocks wait for their stripes until awaitCoded.
@@ -96,22 +102,36 @@ func (b *codedBed) putStripes(n int) {
 	b.t.Helper()
 	for i := range n * sixThree.Data() {
 		b.put(codedBucket, fmt.Sprint(i), randomBytes(b.random, codedSize))
+		b.codable++
 	}
+}
+
+// putOddObjects stores a text whose blocks compress to different sizes, with a last block that is too short for a
+// stripe, and an object that is too small for one.
+func (b *codedBed) putOddObjects() {
+	b.t.Helper()
+	const blockSize = 100 << 10
+	text := hex.AppendEncode(nil, randomBytes(rand.New(rand.NewPCG(1, 2)), (sixThree.Data()*blockSize+smallestPut)/2))
+	b.put(codedBucket, "text", text, client.WithBlockSize(blockSize))
+	b.put(codedBucket, "small", randomBytes(b.random, smallestPut))
+	b.codable += uint64(sixThree.Data())
 }
 
 // awaitCounters waits for a state of the counters, and returns them.
 func (b *codedBed) awaitCounters(what string, reached func(*pb.Counters) bool) (n *pb.Counters) {
 	b.t.Helper()
-	done := false
+	done, begun := false, time.Now()
 	defer func() {
-		if !done {
+		if b.t.Logf("waited %.1f s for %s", time.Since(begun).Seconds(), what); !done {
 			b.t.Logf("the last counters: %v", n)
 		}
 	}()
 	wait.Within(b.t, b.ctx, what, func() bool {
 		status, err := b.sdk.Status(b.ctx)
-		n = status.GetCounters()
-		done = err == nil && reached(n)
+		if err == nil {
+			n = status.GetCounters()
+			done = reached(n)
+		}
 		return done
 	})
 	return n
@@ -133,12 +153,12 @@ func (b *codedBed) countFiles() (files uint64) {
 	return files
 }
 
-// awaitCoded waits until all blocks of putStripes are coded.
+// awaitCoded waits until all codable blocks are coded.
 func (b *codedBed) awaitCoded() *pb.Counters {
 	b.t.Helper()
 	b.setWork(&pb.WorkSetRequest{Resume: 1 << state.ClassCode})
 	return b.awaitCounters("all blocks to be coded", func(n *pb.Counters) bool {
-		return n.GetCodedBlocks() == uint64(len(b.contents)) && b.isSettled(n)
+		return n.GetCodedBlocks() == b.codable && b.isSettled(n)
 	})
 }
 
@@ -149,13 +169,17 @@ func (b *codedBed) checkReads() {
 
 // holdersOf returns the nodes with a file of this block.
 func (b *codedBed) holdersOf(content []byte) (holders []*cluster.Member) {
-	h := protocol.HashOf(content).String()
 	for _, m := range b.c.Block {
-		if _, err := os.Stat(filepath.Join(m.Data, "data", h[:2], h[2:4], h)); err == nil {
+		if _, err := os.Stat(fileOfBlock(m, content)); err == nil {
 			holders = append(holders, m)
 		}
 	}
 	return holders
+}
+
+func fileOfBlock(m *cluster.Member, content []byte) string {
+	h := protocol.HashOf(content).String()
+	return filepath.Join(m.Data, "data", h[:2], h[2:4], h)
 }
 
 // destroy kills a node and deletes its folder. It returns the number by which the metadata still knows it.
@@ -180,18 +204,35 @@ func (b *codedBed) giveUp(nodes ...uint32) {
 	}
 }
 
-// checkNothingRemains deletes all objects. Then no stripe may be left, and no file but those of backups.
-func (b *codedBed) checkNothingRemains() {
+// checkNothingRemains deletes all objects. Then no row and no file may be left.
+func (b *codedBed) checkNothingRemains(bucket string) {
 	b.t.Helper()
-	b.runCommand("rm", "-r", codedBucket+"/")
+	b.runCommand("rm", "-r", bucket+"/")
 	b.awaitCounters("all rows and files to go", func(n *pb.Counters) bool {
-		left := n.GetSealedStripes() + n.GetParityBlocks() + n.GetSpentBlocks() + n.GetUnreferencedBlocks() + n.GetCondemnedBlocks()
-		return left == 0 && b.isSettled(n)
+		return n.GetSealedStripes()+n.GetParityBlocks()+n.GetSpentBlocks() == 0 && b.isSettled(n) && isEmpty(b.t, b.ctx, b.c, b.sdk)
 	})
-	for name, content := range b.contents {
-		if holders := b.holdersOf(content); len(holders) > 0 {
-			b.t.Errorf("%s still has the block of %s", holders[0].Name, name)
-		}
-	}
 	checkNoDrift(b.t, b.ctx, b.c)
+}
+
+// checkRefused runs a command that must fail with this text.
+func (b *codedBed) checkRefused(want string, args ...string) {
+	b.t.Helper()
+	text, err := b.c.Command(b.ctx, args...).CombinedOutput()
+	if b.t.Logf("ashlar %v:\n%s", args, text); err == nil || !bytes.Contains(text, []byte(want)) {
+		b.t.Fatalf("want a failure with %q, got %v", want, err)
+	}
+}
+
+// awaitAccepted runs a command until it succeeds.
+func (b *codedBed) awaitAccepted(args ...string) {
+	b.t.Helper()
+	var text []byte
+	defer func() { b.t.Logf("ashlar %v:\n%s", args, text) }()
+	wait.Within(b.t, b.ctx, fmt.Sprint("ashlar ", args), func() (ok bool) {
+		out, err := b.c.Command(b.ctx, args...).CombinedOutput()
+		if b.ctx.Err() == nil {
+			text = out
+		}
+		return err == nil
+	})
 }

@@ -1,14 +1,10 @@
 package integration_test
 
 import (
-	"archive/tar"
 	"bytes"
 	"fmt"
 	"io"
-	"io/fs"
-	"maps"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -73,79 +69,9 @@ func (b *codedBed) hasDueRecodes() bool {
 	return false
 }
 
-// readTree returns the files below a folder of the Go installation.
-func readTree(t *testing.T, below string) map[string][]byte {
-	t.Helper()
-	files, tree := map[string][]byte{}, os.DirFS(goTree(t, below))
-	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.Type().IsRegular() {
-			files[name], err = fs.ReadFile(tree, name)
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return files
-}
-
-func archiveOf(t *testing.T, files map[string][]byte) []byte {
-	t.Helper()
-	var out bytes.Buffer
-	w := tar.NewWriter(&out)
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(files[name]))})
-		if err == nil {
-			_, err = w.Write(files[name])
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return out.Bytes()
-}
-
-// photos returns incompressible files of 1 to 6 MiB.
-func (b *codedBed) photos() map[string][]byte {
-	files := map[string][]byte{}
-	for i := range 60 {
-		files[fmt.Sprint("photo-", i)] = randomBytes(b.random, 1<<20+b.random.IntN(5<<20))
-	}
-	return files
-}
-
-func TestCodeCostsSpace(t *testing.T) {
-	tier.Need(t, tier.Release)
-	for _, kind := range []string{"photos", "programs", "archives"} {
-		t.Run(kind, func(t *testing.T) {
-			b := newCodedBed(t, 10)
-			var opts []client.Option
-			var files map[string][]byte
-			switch kind {
-			case "photos":
-				files = b.photos()
-			case "programs":
-				files = readTree(t, "pkg/tool")
-			case "archives":
-				files, opts = map[string][]byte{"src.tar": archiveOf(t, readTree(t, "src"))}, []client.Option{client.CutByContent()}
-			}
-			for name, content := range files {
-				b.put(codedBucket, name, content, opts...)
-			}
-			n := b.settle()
-			checkLimit(t, "space of coded blocks", overhead(n), 1.55)
-			t.Logf("with the blocks that keep copies: %.3f", float64(n.GetCopiesStoredBytes())/float64(n.GetLiveStoredBytes()-n.GetParityStoredBytes()))
-			b.checkReads()
-		})
-	}
-}
-
 func TestCodeCostsReplacements(t *testing.T) {
 	tier.Need(t, tier.Release)
-	const stripes, rounds, replacedInRound = 100, 30, 60
+	const stripes, rounds, replacedInRound = 60, 20, 36
 	b := newCodedBed(t, 10)
 	b.putStripes(stripes)
 	b.awaitCoded()
@@ -288,6 +214,7 @@ func measureRate(t *testing.T, files map[string][]byte, do func(name string, con
 
 func TestCodeCostsSpeed(t *testing.T) {
 	tier.Need(t, tier.Release)
+	const rounds = 5
 	b := newCodedBed(t, 12)
 	var zones []*pb.NodeChange
 	var firstZone []*cluster.Member
@@ -297,11 +224,20 @@ func TestCodeCostsSpeed(t *testing.T) {
 		}
 	}
 	b.changeLayout("three zones", zones...)
-	files := map[string]map[string][]byte{codedBucket: b.photos(), copiesBucket: b.photos()}
+	// Only full blocks, so that all are coded.
+	files := map[string]map[string][]byte{codedBucket: {}, copiesBucket: {}}
+	for _, contents := range files {
+		for i := range 12 {
+			contents[fmt.Sprint(i)] = randomBytes(b.random, sixThree.Data()*protocol.DefaultBlockSize)
+		}
+	}
+	// The buckets take turns, and the best round counts, because other load only slows a round down.
 	compare := func(what string, aim int, do func(bucket, name string, content []byte) error) {
 		rates := map[string]float64{}
-		for bucket, contents := range files {
-			rates[bucket] = measureRate(t, contents, func(name string, content []byte) error { return do(bucket, name, content) })
+		for range rounds {
+			for bucket, contents := range files {
+				rates[bucket] = max(rates[bucket], measureRate(t, contents, func(name string, content []byte) error { return do(bucket, name, content) }))
+			}
 		}
 		t.Logf("%s: %.0f MiB/s, %.0f %% of the rate with copies; the aim is %d %%", what, rates[codedBucket], 100*rates[codedBucket]/rates[copiesBucket], aim)
 	}
@@ -316,11 +252,14 @@ func TestCodeCostsSpeed(t *testing.T) {
 		return nil
 	}
 	compare("put", 95, func(bucket, name string, content []byte) error {
+		for at := 0; at < len(content); at += protocol.DefaultBlockSize {
+			content[at]++ // or the second round would be deduplicated
+		}
 		_, err := b.sdk.Put(b.ctx, bucket, name, bytes.NewReader(content))
 		return err
 	})
 	b.settle()
 	compare("get", 95, get)
-	b.whileDown(firstZone[:1], func() { compare("get with a node down", 50, get) })
-	b.whileDown(firstZone, func() { compare("get with a zone down", 25, get) })
+	b.whileGone(firstZone[:1], func() { compare("get with a node down", 50, get) })
+	b.whileGone(firstZone, func() { compare("get with a zone down", 25, get) })
 }

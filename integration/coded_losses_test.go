@@ -3,21 +3,25 @@ package integration_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/client/s3/s3test"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -26,16 +30,19 @@ const allChoicesTimeout = time.Hour
 
 var codedKey = s3.OneKey{ID: "coded", Secret: "only for this test"}
 
-// TestAnyThreeNodes reads coded objects while three of twelve nodes are down, with today's SDK and with the SDK and the
-// gateway of the last release. The release tier tries all 220 choices. Then three nodes are deleted with their
-// folders, the stripes become whole on the other nine, and three of those are down.
+// TestAnyThreeNodes reads coded objects while three of twelve nodes are gone with their folders: with today's SDK, and
+// with the SDK and the gateway of the last release. The release tier tries all 220 choices. Then three nodes are lost
+// for good, the stripes become whole on the other nine, and three of those are lost too.
 func TestAnyThreeNodes(t *testing.T) {
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
 	released := cluster.BuildReleased(t, t.Context(), cluster.LastRelease)
 	b := newCodedBed(t, 12)
+	// No piece may be rebuilt while its node is gone.
+	b.runCommand("node", "settings", "--away-after", allChoicesTimeout.String())
 	b.putStripes(3)
-	b.awaitCoded()
+	b.putOddObjects()
+	stripes := b.awaitCoded().GetSealedStripes()
 	b.runCommand("verify", "--read")
 	b.runCommand("node", "may-stop", fmt.Sprint(b.nodeID(b.holdersOf(b.contents["0"])[0])))
 	gateway := b.startReleasedGateway(released)
@@ -44,61 +51,105 @@ func TestAnyThreeNodes(t *testing.T) {
 		b.checkReleasedReads(released, gateway)
 	}
 
-	choices := b.chooseThree()
+	choices := listChoices(b.shuffleNodes(), 3)
 	if tier.Includes(tier.Release) {
 		ctx, cancel := context.WithTimeout(t.Context(), allChoicesTimeout)
 		defer cancel()
 		b.ctx = ctx
 	} else {
-		choices = choices[:3]
+		choices = choices[:4]
 	}
 	for _, three := range choices {
-		b.whileDown(three, checkAllReads)
+		b.setGone(three)
+		checkAllReads()
 	}
+	b.setGone(nil)
+	b.awaitCoded()
 
-	var gone []uint32
-	for _, m := range b.chooseThree()[0] {
-		gone = append(gone, b.destroy(m))
-	}
+	gone := b.destroyAny(3)
 	checkAllReads()
 	b.giveUp(gone...)
 	b.awaitCoded()
 	b.runCommand("verify", "--read")
-	b.whileDown(b.chooseThree()[0], checkAllReads)
-	b.checkNothingRemains()
+
+	b.giveUp(b.destroyAny(2)...)
+	b.awaitRefusedStop(stripes)
+	gone = b.destroyAny(1)
+	checkAllReads()
+	b.giveUp(gone...)
+	b.checkNothingRemains(codedBucket)
 }
 
-// chooseThree returns all choices of three nodes, in a random order.
-func (b *codedBed) chooseThree() (choices [][]*cluster.Member) {
-	for i, first := range b.c.Block {
-		for j, second := range b.c.Block[:i] {
-			for _, third := range b.c.Block[:j] {
-				choices = append(choices, []*cluster.Member{first, second, third})
-			}
+// awaitRefusedStop waits until a node may not stop, because it has a piece of each of these weak stripes.
+func (b *codedBed) awaitRefusedStop(stripes uint64) {
+	b.t.Helper()
+	id := b.nodeID(b.c.Block[0])
+	wait.Within(b.t, b.ctx, "may-stop to name the stripes", func() bool {
+		answer, err := b.MayStop(b.ctx, id, 0)
+		if answer.GetMayStop() {
+			b.t.Fatalf("node %d may stop", id)
 		}
+		return err == nil && strings.Contains(answer.GetWhy(), fmt.Sprint(stripes, " stripes")) &&
+			answer.GetCriticalBlocks() == stripes && uint64(len(answer.GetCritical())) == stripes*protocol.HashSize
+	})
+}
+
+func (b *codedBed) shuffleNodes() []*cluster.Member {
+	nodes := slices.Clone(b.c.Block)
+	b.random.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	return nodes
+}
+
+func (b *codedBed) destroyAny(count int) (ids []uint32) {
+	b.t.Helper()
+	for _, m := range b.shuffleNodes()[:count] {
+		ids = append(ids, b.destroy(m))
 	}
-	b.random.Shuffle(len(choices), func(i, j int) { choices[i], choices[j] = choices[j], choices[i] })
+	return ids
+}
+
+// listChoices returns all choices of k nodes. Each differs from the one before in one node, which saves restarts.
+func listChoices(nodes []*cluster.Member, k int) [][]*cluster.Member {
+	if k == 0 || k == len(nodes) {
+		return [][]*cluster.Member{slices.Clone(nodes[:k])}
+	}
+	choices := listChoices(nodes[1:], k)
+	for _, others := range slices.Backward(listChoices(nodes[1:], k-1)) {
+		choices = append(choices, append(others, nodes[0]))
+	}
 	return choices
 }
 
-func (b *codedBed) whileDown(nodes []*cluster.Member, do func()) {
+// setGone kills these nodes and moves their folders away. First it brings all others back.
+func (b *codedBed) setGone(nodes []*cluster.Member) {
 	b.t.Helper()
-	var names []string
-	for _, m := range nodes {
-		names = append(names, m.Name)
-	}
-	b.t.Logf("down: %v", names)
-	killAll(nodes)
-	do()
-	for _, m := range nodes {
-		if err := m.Start(); err != nil {
-			b.t.Fatal(err)
+	var back []*cluster.Member
+	for _, m := range b.c.Block {
+		if !m.Running() && !slices.Contains(nodes, m) {
+			if err := errors.Join(os.Rename(m.Data+"-gone", m.Data), m.Start()); err != nil {
+				b.t.Fatal(err)
+			}
+			back = append(back, m)
 		}
 	}
-	if err := b.c.WaitReady(b.ctx); err != nil {
-		b.t.Fatal(err)
+	b.awaitReady(back)
+	var names []string
+	for _, m := range nodes {
+		if names = append(names, m.Name); m.Running() {
+			m.Kill()
+			if err := os.Rename(m.Data, m.Data+"-gone"); err != nil {
+				b.t.Fatal(err)
+			}
+		}
 	}
-	b.awaitReady(nodes)
+	b.t.Logf("gone: %v", names)
+}
+
+func (b *codedBed) whileGone(nodes []*cluster.Member, do func()) {
+	b.t.Helper()
+	b.setGone(nodes)
+	do()
+	b.setGone(nil)
 }
 
 // awaitReady asks the nodes themselves, because the leader may not have missed them yet.
@@ -138,10 +189,13 @@ func (b *codedBed) startReleasedGateway(released string) *s3test.Client {
 
 func (b *codedBed) checkReleasedReads(released string, gateway *s3test.Client) {
 	b.t.Helper()
+	dir := filepath.Join(b.t.TempDir(), "back")
+	copyAll := exec.CommandContext(b.ctx, released, "cp", "-r", "ashlar://"+codedBucket, dir, "--endpoints", strings.Join(b.c.Endpoints(), ","))
+	if text, err := copyAll.CombinedOutput(); err != nil {
+		b.t.Fatalf("the released SDK: %v: %s", err, text)
+	}
 	for name, want := range b.contents {
-		get := exec.CommandContext(b.ctx, released, "get", codedBucket+"/"+name, "-", "--endpoints", strings.Join(b.c.Endpoints(), ","))
-		get.Stderr = b.t.Output()
-		if got, err := get.Output(); err != nil || !bytes.Equal(got, want) {
+		if got, err := os.ReadFile(filepath.Join(dir, name)); err != nil || !bytes.Equal(got, want) {
 			b.t.Fatalf("the released SDK reads %s as %d bytes: %v", name, len(got), err)
 		}
 		answer, err := gateway.Do(b.ctx, s3test.Request{Method: http.MethodGet, Path: "/" + codedBucket + "/" + name})
@@ -167,7 +221,7 @@ func TestChangeOfCode(t *testing.T) {
 	b.awaitCounters("three stripes of 4+2", func(n *pb.Counters) bool {
 		return n.GetSealedStripes() == 3 && n.GetCountedCopies() == 3*6 && b.isSettled(n)
 	})
-	b.whileDown(b.chooseThree()[0][:2], b.checkReads)
+	b.whileGone(b.shuffleNodes()[:2], b.checkReads)
 
 	if _, err := b.sdk.SetBucket(b.ctx, codedBucket, client.BucketChange{Redundancy: new(3)}); err != nil {
 		t.Fatal(err)
@@ -176,6 +230,30 @@ func TestChangeOfCode(t *testing.T) {
 	b.awaitCounters("three copies, and no stripe", func(n *pb.Counters) bool {
 		return n.GetSealedStripes() == 0 && n.GetCountedCopies() == uint64(3*len(b.contents)) && b.isSettled(n)
 	})
-	b.whileDown(b.chooseThree()[0][:2], b.checkReads)
-	b.checkNothingRemains()
+	b.whileGone(b.shuffleNodes()[:2], b.checkReads)
+	b.checkNothingRemains(codedBucket)
+}
+
+// TestPieceInAnotherForm changes the frames of a piece, but not its size, version or plain bytes. Only verify --read
+// can find that, and then the stripe must become whole again.
+func TestPieceInAnotherForm(t *testing.T) {
+	tier.Need(t, tier.Full)
+	b := newCodedBed(t, 10)
+	b.putStripes(1)
+	b.awaitCoded()
+	path := fileOfBlock(b.holdersOf(b.contents["0"])[0], b.contents["0"])
+	file, err := os.ReadFile(path)
+	if err == nil {
+		const descriptor, unusedBit = blockfile.HeaderSize + 4, 1 << 4 // RFC 8878, 3.1.1.1.1
+		file[descriptor] ^= unusedBit
+		err = os.WriteFile(path, file, 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.checkReads()
+	b.checkRefused("1 do not fit their parity", "verify", "--read")
+	b.awaitAccepted("verify", "--read")
+	b.awaitCoded()
+	b.whileGone(slices.Concat(b.holdersOf(b.contents["1"]), b.holdersOf(b.contents["2"]), b.holdersOf(b.contents["3"])), b.checkReads)
 }

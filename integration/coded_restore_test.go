@@ -2,12 +2,14 @@ package integration_test
 
 import (
 	"encoding/json"
+	"maps"
 	"path/filepath"
-	"strings"
+	"slices"
 	"testing"
 
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/internal/tier"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -36,11 +38,20 @@ func TestRebuildWithStripes(t *testing.T) {
 	}
 	b.restore(file, rebuilt.Generation)
 	b.checkReads()
-	b.runCommand("gc", "resume")
+	b.awaitAccepted("gc", "resume")
 	b.giveUp(gone)
 	b.awaitCoded()
-	b.whileDown(b.chooseThree()[0], b.checkReads)
-	b.checkNothingRemains()
+	b.whileGone(b.shuffleNodes()[:3], b.checkReads)
+
+	b.runCommand("rm", "-r", codedBucket+"/")
+	b.awaitCounters("all rows and files but those of backups to go", func(n *pb.Counters) bool {
+		return n.GetSealedStripes()+n.GetParityBlocks() == 0 && b.isSettled(n) && !b.hasFilesOfObjects()
+	})
+	checkNoDrift(t, b.ctx, b.c)
+}
+
+func (b *codedBed) hasFilesOfObjects() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(b.contents)), func(content []byte) bool { return len(b.holdersOf(content)) > 0 })
 }
 
 // TestSalvage restores a backup from before the stripes, and loses the only copy of a block too.
@@ -49,7 +60,9 @@ func TestSalvage(t *testing.T) {
 	b := newCodedBed(t, 10)
 	b.putStripes(3)
 	file := filepath.Join(t.TempDir(), "older")
+	b.setWork(&pb.WorkSetRequest{Pause: 1 << state.ClassRedundancy})
 	b.runCommand("cluster", "backup", file)
+	b.setWork(&pb.WorkSetRequest{Resume: 1 << state.ClassRedundancy})
 	b.awaitCoded()
 	lost, without := b.holdersOf(b.contents["0"])[0], uint64(0)
 	for _, content := range b.contents {
@@ -61,24 +74,27 @@ func TestSalvage(t *testing.T) {
 	killAll(b.c.Members())
 	b.restore(file, 2)
 
-	if text, err := b.c.Command(b.ctx, "gc", "resume").CombinedOutput(); err == nil || !strings.Contains(string(text), "ashlar salvage") {
-		t.Fatalf("gc resume would delete the parity: %v: %s", err, text)
-	}
+	b.checkRefused("run `ashlar salvage` first", "gc", "resume")
+	b.checkRefused("run `ashlar salvage` first", "resync", "resume", "delete")
+	t.Log(b.runCommand("salvage", "--dry-run"))
 	b.checkSalvaged(without, "--dry-run")
 	if len(b.holdersOf(b.contents["0"])) > 0 {
 		t.Fatal("the dry run has stored a block")
 	}
 	b.checkSalvaged(without)
 	b.checkSalvaged(0)
-	b.runCommand("gc", "resume")
+	// Repair is paused in the backup, so the other blocks still have one copy.
+	b.checkRefused("has one copy", "gc", "resume")
+	b.setWork(&pb.WorkSetRequest{Resume: 1 << state.ClassRedundancy})
 	b.giveUp(gone)
+	b.awaitAccepted("gc", "resume")
 	b.awaitCounters("three copies, and no unknown parity", func(n *pb.Counters) bool {
 		return n.GetCountedCopies() == uint64(3*len(b.contents)) && n.GetUnderReplicatedBlocks() == 0 && b.countFiles() == n.GetCountedCopies()
 	})
 	b.checkReads()
 	b.awaitCoded()
 	b.checkReads()
-	b.checkNothingRemains()
+	b.checkNothingRemains(codedBucket)
 }
 
 func (b *codedBed) checkSalvaged(want uint64, flags ...string) {

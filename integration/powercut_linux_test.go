@@ -19,6 +19,7 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 var powerCuts = flag.Int("powercut.cuts", 2, "how often TestPowerCut cuts the power")
@@ -38,49 +39,62 @@ type step struct {
 // What was acknowledged before the cut is there, and what was deleted is not.
 func TestPowerCut(t *testing.T) {
 	tier.Need(t, tier.Full)
-	cutPower(t, cluster.Config{}, smallestPut, func(context.Context, *cluster.Cluster) {}, nil)
+	cutPower(t, powerCut{least: smallestPut, steps: 500})
 }
 
 // TestPowerCutWhileCoding does the same while blocks are coded with 6+3, and stripes are replaced. After each cut, the
-// objects are read once more without one of the nodes.
+// objects are read again without one node, which is what a new block survives. After the last one, coding ends, they
+// are read without three nodes, and nothing remains when they are deleted.
 func TestPowerCutWhileCoding(t *testing.T) {
 	tier.Need(t, tier.Release)
-	var sealed uint64
-	cutPower(t, cluster.Config{Blockservers: 10}, codedSize, func(ctx context.Context, c *cluster.Cluster) {
-		sdk := openClient(t, ctx, c)
-		defer func() { _ = sdk.Close() }()
-		setCode(t, ctx, sdk, "cut", sixThree)
-	}, func(ctx context.Context, c *cluster.Cluster) {
-		sdk := openClient(t, ctx, c)
-		defer func() { _ = sdk.Close() }()
-		status, err := sdk.Status(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		sealed += status.GetCounters().GetSealedStripes()
-		checkNoDrift(t, ctx, c)
-		lost := c.Block[rand.IntN(len(c.Block))]
-		t.Logf("%d sealed and %d forming stripes; %s is killed", status.GetCounters().GetSealedStripes(), status.GetCounters().GetFormingStripes(), lost.Name)
-		lost.Kill()
+	b := &codedBed{random: rand.New(rand.NewPCG(rand.Uint64(), 0))}
+	cutPower(t, powerCut{
+		cfg: cluster.Config{Blockservers: 10, MetaFlags: []string{"--session-idle=5s"}}, least: codedSize, steps: 100,
+		prepare: func(ctx context.Context, c *cluster.Cluster) {
+			b.connect(t, ctx, c)
+			setCode(t, ctx, b.sdk, cutBucket, sixThree)
+		},
+		awaitMoment: func() {
+			n := b.awaitCounters("sealed and forming stripes", func(n *pb.Counters) bool { return n.GetSealedStripes() > 0 && n.GetFormingStripes() > 0 })
+			t.Logf("a cut at %d sealed, %d forming and %d ending stripes", n.GetSealedStripes(), n.GetFormingStripes(), n.GetEndingStripes())
+		},
+		check: func(ctx context.Context, c *cluster.Cluster, compareNames func(), isLast bool) {
+			checkNoDrift(t, ctx, c)
+			if !isLast {
+				b.shuffleNodes()[0].Kill()
+				compareNames()
+				return
+			}
+			b.connect(t, ctx, c)
+			b.awaitCounters("coding to end", b.isSettled)
+			b.awaitAccepted("verify", "--read")
+			b.whileGone(b.shuffleNodes()[:3], compareNames)
+			b.checkNothingRemains(cutBucket)
+		},
 	})
-	if sealed == 0 {
-		t.Error("no stripe was sealed before any cut")
-	}
 }
 
-// smallestPut is just too large for an object to be stored in the metadata.
-const smallestPut = 4200
+const cutBucket = "cut"
 
-// cutPower calls prepare before the clients begin, whose objects have at least this size. After each cut it compares the
-// names. If there is weaken, it calls that and compares them again.
-func cutPower(t *testing.T, cfg cluster.Config, least int, prepare, weaken func(context.Context, *cluster.Cluster)) {
+// powerCut describes a test of power cuts.
+type powerCut struct {
+	cfg cluster.Config
+	// least is the size of the smallest object. steps is how many changes are acknowledged between two cuts.
+	least, steps int
+	// prepare is called before the clients begin, awaitMoment before each cut, and check after it. All may be nil.
+	prepare     func(context.Context, *cluster.Cluster)
+	awaitMoment func()
+	check       func(ctx context.Context, c *cluster.Cluster, compareNames func(), isLast bool)
+}
+
+func cutPower(t *testing.T, test powerCut) {
 	cluster.SkipRaced(t)
 	if os.Getuid() != 0 {
 		t.Skip("mounting a file system takes root")
 	}
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
-	ctx, cancel := context.WithTimeout(t.Context(), cluster.ScenarioTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), cluster.ScenarioTimeout+time.Duration(*powerCuts)*time.Minute)
 	defer cancel()
 	clones, disk := t.TempDir(), t.TempDir()
 	outer, live := filepath.Join(t.TempDir(), "clones"), filepath.Join(clones, "live")
@@ -98,22 +112,27 @@ func cutPower(t *testing.T, cfg cluster.Config, least int, prepare, weaken func(
 		}
 	})
 
-	cfg.Binary, cfg.Dir = binary, disk
-	c, err := cluster.Start(ctx, cfg)
+	test.cfg.Binary, test.cfg.Dir = binary, disk
+	c, err := cluster.Start(ctx, test.cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Stop)
-	prepare(ctx, c)
+	if test.prepare != nil {
+		test.prepare(ctx, c)
+	}
 	type cut struct {
 		image         string
 		before, after time.Time
 	}
 	var cuts []cut
-	names := churn(t, ctx, c, seed, least, func(work func(int)) {
+	names := churn(t, ctx, c, seed, test.least, func(work func(int)) {
 		for i := range *powerCuts {
 			next := cut{image: filepath.Join(clones, fmt.Sprintf("cut%d", i))}
-			work(500)
+			work(test.steps)
+			if test.awaitMoment != nil {
+				test.awaitMoment()
+			}
 			next.before = time.Now()
 			storetest.RunOrSkip(t, "cp", "--reflink=always", live, next.image)
 			next.after = time.Now()
@@ -134,10 +153,10 @@ func cutPower(t *testing.T, cfg cluster.Config, least int, prepare, weaken func(
 		if err := c.WaitReady(ctx); err != nil {
 			t.Fatal(err)
 		}
-		checkNames(t, ctx, c, names, next.before, next.after)
-		if weaken != nil {
-			weaken(ctx, c)
-			checkNames(t, ctx, c, names, next.before, next.after)
+		compareNames := func() { checkNames(t, ctx, c, names, next.before, next.after) }
+		compareNames()
+		if test.check != nil {
+			test.check(ctx, c, compareNames, i == len(cuts)-1)
 		}
 		t.Logf("cut %d: %d names compared", i, len(names))
 		killAll(c.Members())
@@ -182,11 +201,14 @@ func churn(t *testing.T, ctx context.Context, c *cluster.Cluster, seed uint64, l
 	}
 	defer func() { _ = sdk.Close() }()
 	working, stop := context.WithCancel(ctx)
-	defer stop()
 	var all sync.Mutex
 	names := map[string][]step{}
 	acknowledged := make(chan struct{})
 	var wg sync.WaitGroup
+	defer func() {
+		stop()
+		wg.Wait()
+	}()
 	for w := range writers {
 		wg.Go(func() {
 			random := rand.New(rand.NewPCG(seed, uint64(w)))
@@ -225,8 +247,6 @@ func churn(t *testing.T, ctx context.Context, c *cluster.Cluster, seed uint64, l
 			}
 		}
 	})
-	stop()
-	wg.Wait()
 	return names
 }
 
@@ -252,7 +272,7 @@ func change(ctx context.Context, sdk *client.Client, random *rand.Rand, name str
 	s := step{begin: time.Now()}
 	var err error
 	if random.IntN(4) == 0 {
-		err = sdk.Delete(ctx, "cut", name)
+		err = sdk.Delete(ctx, cutBucket, name)
 		if protocol.KindOf(err) == protocol.NotFound {
 			err = nil
 		}
@@ -263,7 +283,7 @@ func change(ctx context.Context, sdk *client.Client, random *rand.Rand, name str
 		}
 		content := randomBytes(random, size)
 		s.digest = sha256.Sum256(content)
-		_, err = sdk.Put(ctx, "cut", name, bytes.NewReader(content))
+		_, err = sdk.Put(ctx, cutBucket, name, bytes.NewReader(content))
 	}
 	if err == nil {
 		s.end = time.Now()
@@ -272,7 +292,7 @@ func change(ctx context.Context, sdk *client.Client, random *rand.Rand, name str
 }
 
 func digestOf(ctx context.Context, sdk *client.Client, name string) ([sha256.Size]byte, error) {
-	r, err := sdk.Get(ctx, "cut", name)
+	r, err := sdk.Get(ctx, cutBucket, name)
 	if protocol.KindOf(err) == protocol.NotFound {
 		return absent, nil
 	}

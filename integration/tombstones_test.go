@@ -15,7 +15,6 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
-	"github.com/ashlar/ashlar/protocol"
 )
 
 // TestTombstonesWaitForTheAbsent deletes most objects while one blockserver is down. The
@@ -176,8 +175,7 @@ func checkReadsBack(t *testing.T, ctx context.Context, sdk *client.Client, bucke
 func countKeptOn(t *testing.T, m *cluster.Member, kept map[string][]byte) (n int) {
 	t.Helper()
 	for _, content := range kept {
-		h := protocol.HashOf(content).String()
-		if _, err := os.Stat(filepath.Join(m.Data, "data", h[:2], h[2:4], h)); err == nil {
+		if _, err := os.Stat(fileOfBlock(m, content)); err == nil {
 			n++
 		}
 	}

@@ -1,9 +1,12 @@
 package integration_test
 
 import (
+	"archive/tar"
+	"bytes"
 	"fmt"
 	"io/fs"
 	"maps"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
@@ -19,15 +22,25 @@ import (
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
-// TestCodeCostsBesideMinIO stores the same files in Ashlar and in MinIO, both with 6+3, and reports the bytes in all
-// files of their data folders. Ashlar's metadata is reported apart, because its log has a size of its own.
-func TestCodeCostsBesideMinIO(t *testing.T) {
+// TestCodeCostsSpace stores the same files in Ashlar and in MinIO, both with 6+3, and reports the bytes in all files of
+// their data folders. Ashlar's metadata is reported apart, because its log has a size of its own.
+func TestCodeCostsSpace(t *testing.T) {
 	tier.Need(t, tier.Release)
-	for _, kind := range []string{"backups", "incompressible"} {
+	for _, kind := range []string{"photos", "programs", "backups", "backups-cut-by-content"} {
 		t.Run(kind, func(t *testing.T) {
 			b := newCodedBed(t, 10)
-			files, opts := b.photos(), []client.Option(nil)
-			if kind == "backups" {
+			b.random = rand.New(rand.NewPCG(1, 1)) // the same files in each run
+			var files map[string][]byte
+			var opts []client.Option
+			var compressions []string
+			switch kind {
+			case "photos":
+				files, compressions = b.photos(200), []string{"off"}
+			case "programs":
+				files = readTree(t, "pkg/tool")
+			case "backups":
+				files, compressions = b.nightlyBackups(), []string{"off", "on"}
+			case "backups-cut-by-content":
 				files, opts = b.nightlyBackups(), []client.Option{client.CutByContent()}
 			}
 			plain := 0
@@ -35,18 +48,69 @@ func TestCodeCostsBesideMinIO(t *testing.T) {
 				b.put(codedBucket, name, files[name], opts...)
 				plain += len(files[name])
 			}
-			b.settle()
+			b.awaitAllPlaced()
+			t.Logf("%d bytes in %d files; three copies: %d", plain, len(files), b.sumBlockFiles())
+			n := b.settle()
+			t.Logf("6+3: %d, and %d on each metaserver; %d of %d stored bytes are coded",
+				b.sumBlockFiles(), sumFileSizes(t, b.c.Meta[0].Data), n.GetCodedStoredBytes(), n.GetLiveStoredBytes()-n.GetParityStoredBytes())
+			checkLimit(t, "space of coded blocks", overhead(n), 1.55)
 			b.checkReads()
-			var blocks int64
-			for _, m := range b.c.Block {
-				blocks += sumFileSizes(t, filepath.Join(m.Data, "data"))
-			}
-			t.Logf("%d bytes in %d files; Ashlar: %d, and %d on each metaserver", plain, len(files), blocks, sumFileSizes(t, b.c.Meta[0].Data))
-			for _, compression := range []string{"off", "on"} {
+			for _, compression := range compressions {
 				t.Logf("MinIO with compression %s: %d", compression, b.measureMinIO(files, compression))
 			}
 		})
 	}
+}
+
+func (b *codedBed) sumBlockFiles() (sum int64) {
+	for _, m := range b.c.Block {
+		sum += sumFileSizes(b.t, filepath.Join(m.Data, "data"))
+	}
+	return sum
+}
+
+// readTree returns the files below a folder of the Go installation.
+func readTree(t *testing.T, below string) map[string][]byte {
+	t.Helper()
+	files, tree := map[string][]byte{}, os.DirFS(goTree(t, below))
+	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() {
+			files[name], err = fs.ReadFile(tree, name)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func archiveOf(t *testing.T, files map[string][]byte) []byte {
+	t.Helper()
+	var out bytes.Buffer
+	w := tar.NewWriter(&out)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(files[name]))})
+		if err == nil {
+			_, err = w.Write(files[name])
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return out.Bytes()
+}
+
+// photos returns incompressible files of 1 to 6 MiB.
+func (b *codedBed) photos(count int) map[string][]byte {
+	files := map[string][]byte{}
+	for i := range count {
+		files[fmt.Sprint("photo-", i)] = randomBytes(b.random, 1<<20+b.random.IntN(5<<20))
+	}
+	return files
 }
 
 // nightlyBackups returns ten archives of the Go source tree without cmd. Each night, one file in a thousand grows.
@@ -116,7 +180,7 @@ func (b *codedBed) measureMinIO(files map[string][]byte, compression string) int
 		t.Fatal(err)
 	}
 	defer func() { _, _ = server.Process.Kill(), server.Wait() }()
-	minio := s3test.Client{Endpoint: "http://" + addresses[0], Key: codedKey}
+	minio := s3test.Client{Endpoint: "http://" + addresses[0], Key: codedKey, Unsigned: true}
 	wait.Within(t, b.ctx, "MinIO to be ready", func() bool { return answersOK(minio.Endpoint + "/minio/health/cluster") })
 	put := func(path string, body []byte) {
 		answer, err := minio.Do(b.ctx, s3test.Request{Method: http.MethodPut, Path: path, Body: body})
