@@ -36,7 +36,11 @@ type heldClaim struct {
 
 func newClient(w *world, id int) *client {
 	c := &client{w: w, id: id}
-	w.after(int64(60+w.intN(100)), c.act)
+	begin := int64(60 + w.intN(100))
+	if w.opt.Stripes {
+		begin += 300 * w.shape.pace // a block that an early object shares would keep its copies
+	}
+	w.after(begin, c.act)
 	return c
 }
 
@@ -211,7 +215,7 @@ func (w *world) drawBucket() string { return w.shape.buckets[w.intN(len(w.shape.
 
 func (c *client) deleteObjects() {
 	w := c.w
-	if w.shape.prefixes && w.chance(0.5) {
+	if w.shape.prefixes && w.disturbs(0.5) {
 		c.deletePrefix()
 		return
 	}

@@ -68,7 +68,8 @@ func (s *server) resetMemory() {
 	w := s.w
 	pace := time.Duration(w.shape.pace) * time.Millisecond
 	s.memory = nodememory.New(nodememory.Timing{
-		Rest: 5 * pace, MaxRest: 40 * pace, EffectWait: 10 * pace, WriterWait: time.Duration(w.intN(2)*w.intN(200)) * pace, WalkRest: 60 * pace,
+		Rest: 5 * pace, MaxRest: 40 * pace, EffectWait: 10 * pace, WriterWait: time.Duration(w.intN(2)*w.intN(200)) * pace,
+		WalkRest: time.Duration(60*w.opt.stretch()) * pace,
 	}, s.pingSight)
 	s.trips = map[protocol.NodeID]*trip{}
 }
@@ -77,7 +78,7 @@ func (s *server) resetMemory() {
 // may be false.
 func (s *server) pingSight(id protocol.NodeID) nodememory.Sight {
 	if !s.w.calm && !s.w.shape.twoDisks {
-		return nodememory.Sight{Reachable: s.w.chance(0.9)}
+		return nodememory.Sight{Reachable: s.w.chance(0.9) || s.w.opt.Stripes && !s.w.disturbs(1)}
 	}
 	row := s.memberRow(id)
 	host := s.w.nodeAt(row.GetAddress())
@@ -189,6 +190,7 @@ func (s *server) runRound() {
 	for _, b := range s.memory.BeginBatches(s.now(), obs, plan, cluster) {
 		s.sendBatch(b)
 	}
+	w.waiting = plan.Waiting
 	s.sendDeletesEarly(plan.Commands)
 	for _, c := range plan.Commands {
 		s.propose(c, nil)

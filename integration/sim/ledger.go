@@ -138,7 +138,9 @@ func (l *ledger) commitEntry(batch []proposal) {
 	}
 	l.entries = append(l.entries, logged{l.term, data, l.digest()})
 	for i, p := range batch {
-		w.logf("log %d: %s", len(l.entries), describeResult(p.cmd, results[i]))
+		if w.opt.Trace {
+			w.logf("log %d: %s", len(l.entries), describeResult(p.cmd, results[i]))
+		}
 	}
 	w.facts.checkEntry(batch, results, objects)
 	for i, p := range batch {

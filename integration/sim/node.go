@@ -275,7 +275,7 @@ func (n *node) rollBack() {
 func (n *node) rotFile() {
 	w := n.w
 	i := w.drawBlock()
-	for next := 1; w.frail && n.files[i].version.IsZero() && next < len(w.blocks); next++ {
+	for next := 1; (w.frail || w.opt.Stripes) && n.files[i].version.IsZero() && next < len(w.blocks); next++ {
 		i = (i + 1) % len(w.blocks)
 	}
 	if n.files[i].version.IsZero() {

@@ -35,11 +35,14 @@ func (w *world) runOperator() {
 		s.propose(&record.Command{Body: &record.Command_RetryNow{RetryNow: &record.RetryNow{Class: class, Limit: 10}}}, nil)
 	case w.chance(0.2):
 		w.resumeWork(s)
+		if w.opt.Stripes {
+			w.restartRemovedNodes()
+		}
 		w.addMissingNodes(0)
 	default:
 		w.placeJoining(s)
 	}
-	if w.shape.moves && w.chance(0.4) {
+	if w.shape.moves && w.disturbs(0.4) {
 		w.pickServer().changePlacement()
 	}
 	if w.shape.changes && w.chance(0.15) {
@@ -248,7 +251,7 @@ func (s *server) setNodeStates() {
 	if err != nil {
 		w.fail("state", "nodes: %v", err)
 	}
-	if !w.calm && w.chance(0.05) {
+	if !w.calm && w.disturbs(0.05) {
 		s.cancelSweep()
 	}
 	if !w.calm && w.chance(0.2) {
@@ -260,7 +263,7 @@ func (s *server) setNodeStates() {
 			continue
 		}
 		settled := n.State == pb.NodeState_NODE_STATE_UP
-		if !w.chance(0.03) && (settled || !w.chance(0.15)) {
+		if !w.disturbs(0.03) && (settled || !w.chance(0.15)) {
 			continue
 		}
 		switch n.State {

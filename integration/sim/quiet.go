@@ -22,8 +22,8 @@ func (w *world) runQuiet() {
 		c.life++
 	}
 	w.after(1, w.finishWork)
-	why, steps := "", QuietSteps*w.opt.stretch()
-	for begun := w.step; w.failure == nil && w.step < begun+steps; {
+	why := ""
+	for begun := w.step; w.failure == nil && w.step < begun+QuietSteps; {
 		w.runNext()
 		if w.step%40 == 0 {
 			if why = w.facts.whyNotQuiet(w.isEmptying()); why == "" {
@@ -32,7 +32,7 @@ func (w *world) runQuiet() {
 			}
 		}
 	}
-	w.fail("quiet", "after %d events without faults: %s", steps, why)
+	w.fail("quiet", "after %d events without faults: %s; the plan waits for %v", QuietSteps, why, w.waiting)
 }
 
 // isEmptying reports whether this seed deletes all objects at the end.

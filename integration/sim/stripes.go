@@ -15,11 +15,27 @@ import (
 // has surveyed it, so all checkers of blocks also cover parity.
 
 const (
-	// stripeTime is how many times longer such a world runs, and its clients pause. A stripe needs many steps.
+	// stripeTime is how many times longer such a world runs, and its clients and inventories pause.
 	stripeTime = 4
-	// stripeFaults scales the rates of faults, so that stripes get as far as their seal.
-	stripeFaults = 0.3
+	// stripeUnrest scales how often it deletes a prefix, changes the layout or takes a node for silent.
+	stripeUnrest = 0.15
 )
+
+// stripeRates take the place of faultRates. A stripe needs some ten rounds with all its nodes to get its seal, so
+// few faults stop a node or undo work.
+var stripeRates = [faultEnd]float64{
+	FaultDrop: 0.01, FaultDuplicate: 0.1, FaultDelay: 0.03, FaultCrash: 0.02, FaultCrashMidway: 0.005, FaultKill: 0.02, FaultVanish: 0.003,
+	FaultRollback: 0.02, FaultRot: 0.1, FaultSync: 0.001, FaultElection: 0.05, FaultOldLeaderHeard: 0.3, FaultMeddling: 0.1, FaultRestore: 0.003, FaultRemove: 0.01,
+	FaultAcceptLoss: 0.1, FaultClock: 0.3, FaultStall: 0.03, FaultClientCrash: 0.01, FaultLateOrders: 0.4, FaultRestoreSoon: 0.01, FaultEcho: 0.05,
+}
+
+// disturbs is chance for an event that holds stripes up.
+func (w *world) disturbs(p float64) bool {
+	if w.opt.Stripes {
+		p *= stripeUnrest
+	}
+	return w.chance(p)
+}
 
 // codes are those that buckets ask for: 2+1, 2+2, 3+1 and 3+2. mostPieces is the size of the largest.
 var codes = []protocol.Code{2<<8 | 1, 2<<8 | 2, 3<<8 | 1, 3<<8 | 2}
@@ -46,10 +62,18 @@ func (m Mutant) NeedsStripes() bool {
 func (w *world) shapeForStripes() {
 	s := &w.shape
 	s.stripes = &stripeShape{code: codes[w.intN(len(codes))], zoned: w.chance(0.3), mixed: w.chance(0.5), miscomputes: w.chance(0.25)}
-	s.nodes, s.blocks, s.names, s.clients = mostPieces+w.intN(3), 4+w.intN(4), 4+w.intN(4), 2+w.intN(2)
+	s.nodes, s.blocks, s.names, s.clients = mostPieces+w.intN(3), 4+w.intN(5), 4+w.intN(5), 2+w.intN(2)
 	s.redundancy, s.quorum = uint32(2+w.intN(2)), uint32(1+min(w.intN(4), 1))
 	s.level, s.buckets, s.copies, s.twoDisks = state.FeatureLevel, s.buckets[:min(len(s.buckets), 2)], nil, false
-	w.restless, w.frail = false, false
+	s.backups, w.restless, w.frail = w.chance(0.5), false, false
+}
+
+// shortenCodingWaits takes a command of its own, because Bootstrap is applied below feature level 3.
+func (w *world) shortenCodingWaits() {
+	c := w.facts.cluster
+	settings := proto.CloneOf(c.Settings)
+	settings.CodeAfterMs, settings.RecodeWithinMs = uint64(1+w.intN(200)), uint64(1+w.intN(2000))
+	w.log.commitEntry([]proposal{{cmd: &record.Command{Body: &record.Command_PutSettings{PutSettings: &record.PutSettings{Settings: settings, IfVersion: c.SettingsVersion}}}}})
 }
 
 // drawBlockSize returns the plain size of a block. Those for stripes are all of one class of sizes.
@@ -90,9 +114,9 @@ func (s *server) changeBucketCode() {
 		switch early := w.step < w.opt.Steps/4; {
 		case b.Code == 0 && (early || w.chance(0.05)):
 			b.Code = uint32(w.shape.stripes.code)
-		case !early && w.chance(0.01):
-			b.Code = uint32(codes[w.intN(len(codes))])
 		case !early && w.chance(0.005):
+			b.Code = uint32(codes[w.intN(len(codes))])
+		case !early && w.chance(0.002):
 			b.Code = 0
 		}
 	})
@@ -128,21 +152,45 @@ func (s *server) meddleWithStripe(generation uint32) {
 	at := stripes[w.intN(len(stripes))]
 	list, position := &record.StripeList{Stripes: []uint64{at.id}}, w.intN(len(at.Pieces))
 	node := uint32(1 + w.intN(len(w.facts.members)))
-	switch n := w.intN(40); {
+	switch n := w.intN(400); {
+	case w.shape.stripes.zoned && !at.protects() && !at.hasPieceOn(0) && n < 80:
+		s.mergeZones()
+		s.propose(&record.Command{Body: &record.Command_SealStripes{SealStripes: list}}, nil)
 	case n < 1:
 		s.propose(&record.Command{Body: &record.Command_EndStripes{EndStripes: list}}, nil)
-	case n < 3:
+	case n < 10:
 		s.propose(&record.Command{Body: &record.Command_DissolveStripes{DissolveStripes: list}}, nil)
-	case n < 12:
+	case n < 100:
 		s.propose(&record.Command{Body: &record.Command_SealStripes{SealStripes: list}}, nil)
-	case n < 28:
+	case n < 280:
 		item := &record.NodeBlock{Hash: at.Pieces[position].Hash, Node: node}
 		s.propose(&record.Command{Body: &record.Command_Drop{Drop: &record.Drop{Items: []*record.NodeBlock{item}}}}, nil)
-	case n < 36 && at.Surveyor != 0:
+	case n < 360 && at.Surveyor != 0:
 		s.makeAnywhere(generation, at, position, at.Surveyor)
-	case n >= 36:
+	case n >= 360:
 		s.makeAnywhere(generation, at, position, node)
 	}
+}
+
+// mergeZones moves the nodes of one zone into another for a while, so that stripes may be whole and yet not spread.
+func (s *server) mergeZones() {
+	w := s.w
+	var merge, undo []*pb.NodeChange
+	for i, m := range w.facts.members {
+		if state.IsMember(m) && m.Zone == zones[0] {
+			merge = append(merge, &pb.NodeChange{Node: uint32(i + 1), Kind: pb.NodeChange_ZONE, Zone: zones[1]})
+			undo = append(undo, &pb.NodeChange{Node: uint32(i + 1), Kind: pb.NodeChange_ZONE, Zone: zones[0]})
+		}
+	}
+	if len(merge) == 0 {
+		return
+	}
+	s.changeLayout(merge...)
+	w.after(w.shape.pace*int64(50+w.intN(400)), func() {
+		if leader := w.leader(); leader != nil {
+			leader.changeLayout(undo...)
+		}
+	})
 }
 
 // makeAnywhere orders a node to make a piece, and proposes its claim. If the node has the block, the order asks for the

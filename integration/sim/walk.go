@@ -63,7 +63,7 @@ func (s *server) requestPage(t *trip, address string) {
 	w := s.w
 	t.asked++
 	t.waiting = true
-	limit, from, asked := 1+w.intN(4), t.walk.From(), t.asked
+	limit, from, asked := 1+w.intN(4*w.opt.stretch()), t.walk.From(), t.asked
 	current := func() bool { return s.trips[t.walk.Node] == t && t.asked == asked }
 	w.after(w.shape.pace*100, func() {
 		if current() {

@@ -117,6 +117,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
+	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -131,7 +132,7 @@ type Options struct {
 	Mutant Mutant
 	// Off lists faults that do not happen.
 	Off []Fault
-	// Stripes makes a world whose buckets ask for erasure codes. It runs longer than DefaultSteps and QuietSteps say.
+	// Stripes makes a world whose buckets ask for erasure codes. It runs longer than DefaultSteps says.
 	Stripes bool
 	// Trace records the events as text.
 	Trace bool
@@ -275,6 +276,9 @@ type world struct {
 	late, ghosts        []lateBatch
 	holding, regretting bool
 
+	// waiting is what the last plan could not do, for the text of a failure.
+	waiting []schedule.Waiting
+
 	facts   facts
 	cover   Cover
 	trace   []string
@@ -301,11 +305,10 @@ func (w *world) build() {
 	for i := range 3 {
 		w.servers = append(w.servers, newServer(w, i))
 	}
-	settings := &record.Settings{Redundancy: w.shape.redundancy, Quorum: w.shape.quorum, FeatureLevel: w.shape.level, GraceMs: w.shape.graceMs}
+	w.log.bootstrap(&record.Settings{Redundancy: w.shape.redundancy, Quorum: w.shape.quorum, FeatureLevel: w.shape.level, GraceMs: w.shape.graceMs})
 	if w.opt.Stripes {
-		settings.CodeAfterMs, settings.RecodeWithinMs = uint64(1+w.intN(200)), uint64(1+w.intN(2000))
+		w.shortenCodingWaits()
 	}
-	w.log.bootstrap(settings)
 	if w.shape.copiesPrefixes {
 		w.setFirstBuckets()
 	}
@@ -380,10 +383,11 @@ func (w *world) drawShape() {
 		if f == FaultDisk && !w.shape.twoDisks {
 			continue
 		}
-		w.rates[f] = faultRates[f] * float64(w.intN(3))
+		times := float64(w.intN(3))
+		w.rates[f] = faultRates[f] * times
 		switch {
 		case w.opt.Stripes:
-			w.rates[f] *= stripeFaults
+			w.rates[f] = stripeRates[f] * times
 		case w.restless:
 			w.rates[f] = restlessRates[f]
 		case w.frail:
