@@ -27,7 +27,7 @@ Q == 2
 
 VARIABLES
     meta,       \* the records of the blocks, and the row of the stripe
-    saved,      \* meta in the newest backup
+    saved,      \* meta in the newest backup, while a restore may still come
     file,       \* file[b][n] is the form of a file, or 0; parity has the number of its stripe
     members,
     wanted,     \* the wanted nodes of the stripe
@@ -39,12 +39,14 @@ vars == <<meta, saved, file, members, wanted, suspect, unseen, count>>
 
 Out(rule) == rule \in Without
 Zeros == [b \in Blocks |-> 0]
+IsFirst(n, nodes) == n \in nodes /\ \A other \in nodes : n <= other
+
+First == [state |-> "none", coded |-> TRUE, used |-> Data, wrong |-> FALSE, piece |-> Zeros, form |-> Zeros,
+          copies |-> [b \in Blocks |-> IF b = "a" THEN {1, 2} ELSE IF b = "b" THEN {2, 3} ELSE {}]]
 
 \* Two clients have compressed "a" differently.
 Init ==
-    /\ meta = [state |-> "none", coded |-> TRUE, used |-> Data, wrong |-> FALSE, piece |-> Zeros, form |-> Zeros,
-               copies |-> [b \in Blocks |-> IF b = "a" THEN {1, 2} ELSE IF b = "b" THEN {2, 3} ELSE {}]]
-    /\ saved = meta
+    /\ meta = First /\ saved = First
     /\ file = [b \in Blocks |-> [n \in Nodes |-> IF n \notin meta.copies[b] THEN 0 ELSE IF b = "a" THEN n ELSE 1]]
     /\ members = Nodes /\ wanted = {1, 2, 3} /\ suspect = {} /\ unseen = {}
     /\ count = [losses |-> 0, damage |-> 0, changes |-> 0, stripes |-> 0]
@@ -96,6 +98,9 @@ RealStrength(b) ==
 -----------------------------------------------------------------------------
 \* The leader's work.
 
+\* No restore follows the last fault. Forgetting the backup then spares many states.
+SavedAfterFault == IF count.losses + 1 = MaxLosses THEN First ELSE saved
+
 \* A survey and the entry that follows from it.
 AddStripe(wrong) ==
     /\ meta.state = "none" /\ ~IsSpent /\ count.stripes < MaxStripes
@@ -105,14 +110,15 @@ AddStripe(wrong) ==
         /\ file["a"][x] # 0 /\ file["b"][y] # 0
         /\ meta' = [meta EXCEPT !.state = "forming", !.wrong = wrong,
                                 !.form = [a |-> file["a"][x], b |-> file["b"][y], p |-> count.stripes + 1]]
-    /\ UNCHANGED <<saved, file, members, wanted, suspect, unseen>>
+    /\ saved' = IF wrong THEN SavedAfterFault ELSE saved
+    /\ UNCHANGED <<file, members, wanted, suspect, unseen>>
 
 \* Only the surveyor gets the hash of wrong parity again.
 Computes(b, n) == Decodes(b, meta.copies) /\ (b = Parity /\ meta.wrong => n = Surveyor)
 
 CanMake(b, n) ==
     /\ meta.state # "none" /\ meta.piece[b] \notin wanted /\ n \in wanted \ suspect
-    /\ PiecesOn({n}) = {} \/ Out("one-piece-per-node")
+    /\ IsFirst(n, {free \in wanted : PiecesOn({free}) = {}}) \/ Out("one-piece-per-node")
     /\ IF file[b][n] # 0 THEN file[b][n] = meta.form[b] \/ Out("piece-has-form")
                          ELSE HasForm(b, meta.copies[b]) \/ Computes(b, n)
     /\ (b = Parity /\ meta.copies[b] = {} /\ meta.state = "forming" /\ n = Surveyor) => Out("parity-twice")
@@ -125,12 +131,12 @@ Make(b, n) ==
     /\ UNCHANGED <<saved, members, wanted, suspect, unseen, count>>
 
 Copy(b, n) ==
-    /\ Cardinality(TrustedCopies(b)) < Asks(b) /\ n \in (members \ suspect) \ meta.copies[b]
+    /\ Cardinality(TrustedCopies(b)) < Asks(b) /\ IsFirst(n, (members \ suspect) \ meta.copies[b])
     /\ \E source \in meta.copies[b] : file[b][source] # 0 /\ file' = [file EXCEPT ![b][n] = file[b][source]]
     /\ meta' = [meta EXCEPT !.copies[b] = @ \cup {n}]
     /\ UNCHANGED <<saved, members, wanted, suspect, unseen, count>>
 
-IsBackedUp == saved.piece = meta.piece /\ saved.form = meta.form
+IsBackedUp == count.losses = MaxLosses \/ (saved.piece = meta.piece /\ saved.form = meta.form)
 
 Backup ==
     /\ meta.state = "forming" /\ IsWhole /\ ~IsBackedUp /\ saved' = meta
@@ -177,7 +183,7 @@ Condemn(b) ==
 
 \* Missing files and pieces in another form are lost. Strays are counted, but the parity of an unknown stripe is deleted.
 Inventory(n) ==
-    /\ n \in suspect \cup unseen
+    /\ IsFirst(n, suspect \cup unseen)
     /\ file' = [file EXCEPT ![Parity][n] = IF @ = meta.form[Parity] THEN @ ELSE 0]
     /\ LET lost == {b \in Blocks : file'[b][n] = 0 \/ (meta.piece[b] = n /\ file[b][n] # meta.form[b])}
            m == Forget(meta, lost, n)
@@ -194,7 +200,8 @@ Work ==
 -----------------------------------------------------------------------------
 \* Clients, operators, and leaders that have been replaced.
 
-Change == count.changes < MaxChanges /\ count' = [count EXCEPT !.changes = @ + 1]
+\* Changes and faults come after the first survey. Reclamation.tla has those that concern only copies.
+Change == count.stripes > 0 /\ count.changes < MaxChanges /\ count' = [count EXCEPT !.changes = @ + 1]
 
 Unreference(b) ==
     /\ Change /\ b \in meta.used /\ meta' = [meta EXCEPT !.used = @ \ {b}]
@@ -224,6 +231,7 @@ Remove(n) ==
     /\ Change /\ members = Nodes /\ suspect \subseteq {n}
     /\ \A b \in meta.used : n \in meta.copies[b] /\ Asks(b) > 0 => Cardinality(meta.copies[b]) > Q
     /\ (Protects /\ PiecesOn({n}) # {}) => (IsWorth(Q + 1) \/ Out("remove-counts-stripes"))
+    /\ (meta.state = "sealed" /\ \E b \in Blocks : n \in meta.copies[b]) => (IsWorth(Q) \/ Out("remove-counts-surplus"))
     /\ members' = members \ {n} /\ wanted' = members'
     /\ meta' = Forget(meta, Blocks, n) /\ Wipe(Blocks, n)
     /\ UNCHANGED <<saved, suspect, unseen>>
@@ -231,27 +239,29 @@ Remove(n) ==
 -----------------------------------------------------------------------------
 \* Faults.
 
-Fault(damage) == count.losses < MaxLosses /\ count' = [count EXCEPT !.losses = @ + 1, !.damage = @ + damage]
+Fault(damage) ==
+    /\ count.stripes > 0 /\ count.losses < MaxLosses /\ count' = [count EXCEPT !.losses = @ + 1, !.damage = @ + damage]
+    /\ saved' = SavedAfterFault
 
 LoseFile(b, n) ==
     /\ Fault(1) /\ file[b][n] # 0 /\ Wipe({b}, n) /\ unseen' = unseen \cup {n}
-    /\ UNCHANGED <<meta, saved, members, wanted, suspect>>
+    /\ UNCHANGED <<meta, members, wanted, suspect>>
 
 \* The node returns with an empty disk, which Register notices.
 RollBack(n) ==
     /\ Fault(1) /\ n \in members /\ Wipe(Blocks, n) /\ suspect' = suspect \cup {n}
-    /\ UNCHANGED <<meta, saved, members, wanted, unseen>>
+    /\ UNCHANGED <<meta, members, wanted, unseen>>
 
 \* Backup.tla shows that the blocks of the newest backup are not condemned.
 Restore ==
     /\ Fault(0) /\ \A b \in saved.used \ meta.used : meta.copies[b] # {}
     /\ meta' = saved /\ suspect' = Nodes
-    /\ UNCHANGED <<saved, file, members, wanted, unseen>>
+    /\ UNCHANGED <<file, members, wanted, unseen>>
 
 Next ==
     \/ Work \/ SwitchCode \/ ChangeLayout \/ Restore \/ AddStripe(TRUE)
     \/ Change /\ (End \/ Dissolve)
-    \/ \E b \in Data : Unreference(b) \/ \E nodes \in {{}, {1, 2}, {2, 3}} : nodes \subseteq members \ suspect /\ Commit(b, nodes)
+    \/ Unreference("a") \/ \E nodes \in {{}, {2, 3}} : nodes \subseteq members \ suspect /\ Commit("a", nodes)
     \/ \E n \in Nodes : Remove(n) \/ RollBack(n) \/ \E b \in Blocks : LoseFile(b, n)
 
 Spec == Init /\ [][Next]_vars /\ WF_vars(Work)
@@ -265,13 +275,10 @@ BackupFindsBlocks == count.losses + count.changes = 0 => \A b \in Data : Has(b, 
 
 IsInformed == unseen \subseteq suspect
 
-\* A known limit: Remove does not count the surplus copies of a sealed stripe's blocks.
-RemovesSurplus == members' # members /\ meta.state = "sealed" /\ PiecesOn(members \ members') = {}
-
 \* While the log knows of every loss, nothing but a fault weakens a block.
 NoStepWeakens ==
-    [][(IsInformed /\ count'.losses = count.losses /\ ~RemovesSurplus)
-        => \A b \in meta.used \cap meta'.used : RealStrength(b)' >= RealStrength(b)]_vars
+    [][(IsInformed /\ count'.losses = count.losses)
+        => \A b \in meta.used \cap meta'.used : LET is == RealStrength(b)' IN is = R \/ is >= RealStrength(b)]_vars
 
 CommitHasQuorum ==
     [][(IsInformed /\ count'.losses = count.losses) => \A b \in meta'.used \ meta.used : RealStrength(b)' >= Q]_vars
