@@ -3,6 +3,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"flag"
 	"strings"
 	"testing"
@@ -54,7 +55,7 @@ func (tr trial) search(from uint64, count int) (seed uint64, failure *sim.Failur
 
 // kill tries the seed that has noticed the mutant last, and then searches for another.
 func (tr trial) kill(t *testing.T) {
-	seed, failure := tr.search(lastSeeds[tr.String()], 1)
+	seed, failure := tr.search(cmp.Or(lastSeeds[tr.String()], 1), 1)
 	if failure == nil {
 		if seed, failure = tr.search(*first, *mutantSeeds); failure == nil {
 			t.Errorf("%-48s ALIVE after %d seeds", tr, *mutantSeeds)

@@ -81,4 +81,10 @@ var lastSeeds = map[string]uint64{
 	"without CopyAwaitsQuorum, by prefixes": 2,
 	"without PrefixUpto, by prefixes":       2,
 	"without CopyNamesVersion, by prefixes": 14,
+	"without ParityTwice":                   12,
+	"without PieceHasForm":                  5,
+	"without CommitByStrength":              5,
+	"without RemoveCountsStripes":           3,
+	"a form is claimed unread":              5,
+	"without LostEndsPiece":                 3,
 }

@@ -62,10 +62,13 @@ func (m Mutant) NeedsStripes() bool {
 func (w *world) shapeForStripes() {
 	s := &w.shape
 	s.stripes = &stripeShape{code: codes[w.intN(len(codes))], zoned: w.chance(0.3), mixed: w.chance(0.5), miscomputes: w.chance(0.25)}
+	if s.stripes.zoned && s.stripes.code.Pieces() > len(zones)*s.stripes.code.Parity() {
+		s.stripes.code = codes[0]
+	}
 	s.nodes, s.blocks, s.names, s.clients = mostPieces+w.intN(3), 4+w.intN(5), 4+w.intN(5), 2+w.intN(2)
 	s.redundancy, s.quorum = uint32(2+w.intN(2)), uint32(1+min(w.intN(4), 1))
 	s.level, s.buckets, s.copies, s.twoDisks = state.FeatureLevel, s.buckets[:min(len(s.buckets), 2)], nil, false
-	s.backups, w.restless, w.frail = w.chance(0.5), false, false
+	s.backups, w.restless, w.frail = w.chance(0.5) || s.stripes.zoned, false, false
 }
 
 // shortenCodingWaits takes a command of its own, because Bootstrap is applied below feature level 3.
@@ -162,13 +165,28 @@ func (s *server) meddleWithStripe(generation uint32) {
 		s.propose(&record.Command{Body: &record.Command_DissolveStripes{DissolveStripes: list}}, nil)
 	case n < 100:
 		s.propose(&record.Command{Body: &record.Command_SealStripes{SealStripes: list}}, nil)
-	case n < 280:
+	case n < 240:
 		item := &record.NodeBlock{Hash: at.Pieces[position].Hash, Node: node}
 		s.propose(&record.Command{Body: &record.Command_Drop{Drop: &record.Drop{Items: []*record.NodeBlock{item}}}}, nil)
-	case n < 360 && at.Surveyor != 0:
-		s.makeAnywhere(generation, at, position, at.Surveyor)
-	case n >= 360:
+	case n < 360 && at.Surveyor != 0 && w.shape.stripes.miscomputes:
+		for position := at.code().Data(); position < len(at.Pieces); position++ {
+			s.makeAnywhere(generation, at, position, at.Surveyor)
+		}
+	case n < 360:
+		s.makeInOtherForms(generation, at)
+	default:
 		s.makeAnywhere(generation, at, position, node)
+	}
+}
+
+// makeInOtherForms proposes as pieces the files that have another form than the stripe.
+func (s *server) makeInOtherForms(generation uint32, at stripe) {
+	for _, n := range s.w.nodes {
+		for position, p := range at.Pieces {
+			if f := n.files[s.w.indexOfBlock(p.Hash)]; n.ready && f.good && !f.fits(p.Form) {
+				s.makeAnywhere(generation, at, position, uint32(n.id))
+			}
+		}
 	}
 }
 
