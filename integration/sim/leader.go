@@ -209,6 +209,7 @@ func (s *server) runRound() {
 	s.changeBucketCopies()
 	if w.opt.Stripes {
 		s.changeBucketCode()
+		s.convertObjects()
 		s.meddleWithStripe(obs.Generation)
 	}
 	s.changeVersioning()

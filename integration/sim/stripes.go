@@ -125,6 +125,17 @@ func (s *server) changeBucketCode() {
 	})
 }
 
+// convertObjects takes short steps, so that objects change on both sides of the cursor.
+func (s *server) convertObjects() {
+	running, err := state.Conversions(s.table, 1)
+	if err != nil {
+		s.w.fail("state", "conversions: %v", err)
+	}
+	for _, c := range running {
+		s.propose(&record.Command{Body: &record.Command_ConvertStep{ConvertStep: &record.ConvertStep{Bucket: c.Bucket, Count: 1 + uint32(s.w.step%4)}}}, nil)
+	}
+}
+
 // retryFailedCoding ends the pauses after failed surveys. They are in the log's time, which no clock can put ahead.
 func (s *server) retryFailedCoding() {
 	for _, class := range []uint32{state.ClassCode, state.ClassRecode} {

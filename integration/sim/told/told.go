@@ -74,6 +74,12 @@ func (o *Objects) NoteResult(cmd *record.Command, r *record.Result, there func(N
 	switch b := cmd.Body.(type) {
 	case *record.Command_PutBucket:
 		o.asks[b.PutBucket.Bucket] = cmp.Or(b.PutBucket.Code, b.PutBucket.Redundancy)
+	case *record.Command_ConvertStep: // The step does not say which objects have got the code.
+		for name, at := range o.objects {
+			if code := o.asks[name.Bucket]; name.Bucket == b.ConvertStep.Bucket && code > protocol.MaxRedundancy && at.content != nil {
+				at.content.asks = code
+			}
+		}
 	case *record.Command_CreateUpload:
 		o.uploads[string(b.CreateUpload.Upload)] = upload{b.CreateUpload.Bucket, &content{asks: o.asks[b.CreateUpload.Bucket]}}
 	case *record.Command_AppendUpload:
