@@ -110,9 +110,9 @@ func (l *leading) readPages(ctx context.Context, w *nodememory.Walk) (more bool,
 // nodeRow returns a node's row; nil if the node is no longer a member.
 func (l *leading) nodeRow(ctx context.Context, id protocol.NodeID) (n *record.Node, err error) {
 	err = l.readState(ctx, func(r state.Reader) error {
-		nodes, err := state.Nodes(r)
-		if at := int(id) - 1; at < len(nodes) && state.IsMember(nodes[at]) {
-			n = nodes[at]
+		row, err := state.FindNode(r, id)
+		if state.IsMember(row) {
+			n = row
 		}
 		return err
 	})

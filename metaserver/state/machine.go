@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -72,20 +73,30 @@ func Open(t Table) (*Machine, error) {
 }
 
 // readNodes returns the nodes by number; a gap is an error.
-func readNodes(r Reader) ([]*record.Node, error) {
-	var nodes []*record.Node
-	var gap []byte
-	err := scanRows(r, []byte{tableNodes}, func(key []byte, n *record.Node) bool {
-		nodes = append(nodes, n)
-		if string(key) != string(keyNode(uint32(len(nodes)))) {
-			gap = append(gap, key...)
+//
+// It reads them one by one. A commit rewrites the row of each node that it names, and a scan would pass over all
+// old values that the table has not compacted yet.
+func readNodes(r Reader) (nodes []*record.Node, err error) {
+	for {
+		key, n := keyNode(uint32(len(nodes)+1)), &record.Node{}
+		found, err := load(r, key, n)
+		if err != nil {
+			return nil, err
 		}
-		return gap == nil
-	})
-	if err == nil && gap != nil {
-		err = protocol.Errorf(protocol.Corrupt, "nodes are numbered without gaps; key %x follows %d nodes", gap, len(nodes)-1)
+		if !found {
+			return nodes, checkNoNodeAbove(r, key, len(nodes))
+		}
+		nodes = append(nodes, n)
 	}
-	return nodes, err
+}
+
+func checkNoNodeAbove(r Reader, free []byte, nodes int) error {
+	var gap error
+	err := r.Scan(append(free, 0), prefixEnd([]byte{tableNodes}), func(key, _ []byte) bool {
+		gap = protocol.Errorf(protocol.Corrupt, "nodes are numbered without gaps; key %x follows %d nodes", key, nodes)
+		return false
+	})
+	return cmp.Or(err, gap)
 }
 
 // Applied returns the index and term of the last applied entry; 0 and 0 before the first.
