@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
-	"time"
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/backup"
@@ -16,8 +15,8 @@ import (
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 )
 
-// TestGrowth stores backups of a made-up state in a real cluster. They get an index early, as those of a petabyte
-// do. Allocations stand for the work of all servers, since they do not depend on the speed of the machine.
+// TestGrowth measures backups, inventories and sweeps at two sizes. They share a test because the made-up state
+// takes minutes to make at the largest size.
 func TestGrowth(t *testing.T) {
 	sizes := madeup.Sizes(t)
 	s, dir := madeup.New(t), t.TempDir()
@@ -25,23 +24,37 @@ func TestGrowth(t *testing.T) {
 	node := servers.StartBlock(t, meta, store.Dir{Path: filepath.Join(dir, "block")})
 	defer servers.Close(t, node, meta)
 	waitForNode(t, meta)
-	var stored, allocations, manifests [2]int
+	var allocations, rows, entries [2]int
 	for i, size := range sizes {
+		if i > 0 {
+			s.ReturnNode()
+		}
 		s.Grow(size)
-		snapshot, begun := filepath.Join(t.TempDir(), "snapshot"), time.Now()
-		s.Must(s.Table.Checkpoint(snapshot))
-		before := countAllocations()
-		m, err := backup.Make(t.Context(), meta, i, backup.Options{MostListed: 60, Write: func(_ context.Context, w io.Writer) error {
-			return bundle.Write(w, snapshot, bundle.Header{Cluster: meta.Cluster()})
-		}})
-		s.Must(err)
-		stored[i], allocations[i], manifests[i] = int(m.Size()>>10), int(countAllocations()-before), len(m.Text())
-		t.Logf("%d blocks: a backup of %d KiB takes %v, and its manifest has %d bytes", size, stored[i], time.Since(begun), manifests[i])
+		allocations[i], rows[i], entries[i] = backUpState(t, s, meta, i), s.TakeInventories(), s.LoseNode()
 	}
-	madeup.WantLinear(t, "the allocations for each KiB of a backup", stored, allocations)
-	if manifests[1] > 4<<10 {
-		t.Errorf("each node gets a manifest of %d bytes", manifests[1])
+	madeup.WantLinear(t, "the allocations of a backup for each block", sizes, allocations)
+	madeup.WantLinear(t, "the rows that all inventories read for each block", sizes, rows)
+	madeup.WantLinear(t, "the log entries of a sweep for each block", sizes, entries)
+	// A record is read once, for its section. The rest is the rows of nodes, for each page.
+	if most := 3 * sizes[1]; rows[1] > most {
+		t.Errorf("the inventories of %d nodes have read %d rows, not at most %d", madeup.Nodes, rows[1], most)
 	}
+}
+
+// backUpState stores a backup of s in a real cluster. It gets an index early, as that of a petabyte does. The result
+// is the number of allocations, which stands for the work of all servers and does not depend on the machine's speed.
+func backUpState(t *testing.T, s *madeup.State, meta *metaserver.Server, slot int) int {
+	snapshot, clock, before := filepath.Join(t.TempDir(), "snapshot"), madeup.StartStopwatch(), countAllocations()
+	s.Must(s.Table.Checkpoint(snapshot))
+	m, err := backup.Make(t.Context(), meta, slot, backup.Options{MostListed: 20, Write: func(_ context.Context, w io.Writer) error {
+		return bundle.Write(w, snapshot, bundle.Header{Cluster: meta.Cluster()})
+	}})
+	s.Must(err)
+	t.Logf("a backup has %d bytes, and its manifest %d: %v", m.Size(), len(m.Text()), clock)
+	if len(m.Index) == 0 || len(m.Text()) > 4<<10 {
+		t.Errorf("each node gets a manifest of %d bytes, with %d blocks of an index", len(m.Text()), len(m.Index))
+	}
+	return int(countAllocations() - before)
 }
 
 func countAllocations() uint64 {

@@ -1,12 +1,13 @@
 // Package madeup makes the metadata of a large cluster that does not exist. It applies real commits to a real
 // table on disk, with the claims that 300 nodes would have given. Tests use it to show that work on the whole state
-// grows no faster than the state. They count work, and only log times.
+// grows no faster than the state. They count work, and only log times. TestGrowth in cmd/backup is such a test.
 package madeup
 
 import (
 	"encoding/binary"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/ashlar/ashlar/internal/tier"
@@ -33,8 +34,8 @@ func Sizes(t *testing.T) [2]int {
 // State is the metadata.
 type State struct {
 	Table *table.Pebble
-	// Blocks is the number of blocks so far. Their hashes are those of HashOf.
-	Blocks  int
+	// hashes are those of all blocks, sorted.
+	hashes  []protocol.Hash
 	t       *testing.T
 	machine *state.Machine
 	index   uint64
@@ -48,11 +49,11 @@ func New(t *testing.T) *State {
 	t.Cleanup(func() { s.Must(db.Close()) })
 	s.machine, err = state.Open(db)
 	s.Must(err)
-	s.Apply(&record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{
+	s.apply(&record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{
 		Cluster: idOf("cluster", 0), Settings: &record.Settings{Redundancy: Copies, Quorum: 2, FeatureLevel: state.FeatureLevel},
 	}}})
 	for n := range Nodes {
-		s.Apply(&record.Command{Body: &record.Command_Register{Register: &pb.RegisterRequest{
+		s.apply(&record.Command{Body: &record.Command_Register{Register: &pb.RegisterRequest{
 			Identity: idOf("node", n), Address: "127.0.0.1:1", Start: idOf("start", n), Zone: fmt.Sprint("zone", n%zones),
 			Disks: []*pb.DiskInfo{{Disk: idOf("disk", n), CapacityBytes: 20 << 40}},
 		}}})
@@ -65,11 +66,6 @@ func idOf(kind string, n int) []byte {
 	return h[:16]
 }
 
-// HashOf returns the hash of block n, counted from 0.
-func HashOf(n int) protocol.Hash {
-	return protocol.HashOf(binary.BigEndian.AppendUint64(nil, uint64(n)))
-}
-
 // Must ends the test after an error.
 func (s *State) Must(err error) {
 	s.t.Helper()
@@ -78,8 +74,8 @@ func (s *State) Must(err error) {
 	}
 }
 
-// Apply applies an entry with one command, which must not be refused.
-func (s *State) Apply(c *record.Command) {
+// apply applies an entry with one command, which must not be refused.
+func (s *State) apply(c *record.Command) {
 	s.t.Helper()
 	entry, err := (&record.Entry{Commands: []*record.Command{c}}).MarshalVT()
 	s.Must(err)
@@ -91,28 +87,33 @@ func (s *State) Apply(c *record.Command) {
 	}
 }
 
-// Grow commits objects of one full page each, until there are at least this many blocks. Each has its copies on
-// its wanted nodes.
+// Grow commits objects of one full page each, until there are this many blocks. Each has its copies on its wanted
+// nodes. The new blocks come in the order of their hashes, which spares the table most compactions.
 func (s *State) Grow(blocks int) {
 	placing, err := state.ReadPlacing(s.Table)
 	s.Must(err)
-	for s.Blocks < blocks {
+	clock, before := StartStopwatch(), len(s.hashes)
+	for n := before; n < blocks; n++ {
+		s.hashes = append(s.hashes, protocol.HashOf(binary.BigEndian.AppendUint64(nil, uint64(n))))
+	}
+	slices.SortFunc(s.hashes[before:], protocol.Hash.Compare)
+	for page := range slices.Chunk(s.hashes[before:], protocol.MaxBlocksPerPage) {
 		v := s.machine.Version()
-		q := &pb.CommitRequest{Bucket: "large", Name: fmt.Sprint("object-", s.Blocks), Size: protocol.MaxBlocksPerPage * protocol.DefaultBlockSize, Blocks: &pb.Blocks{}}
-		for i := range uint32(protocol.MaxBlocksPerPage) {
-			h := HashOf(s.Blocks)
-			s.Blocks++
+		q := &pb.CommitRequest{Bucket: "large", Name: fmt.Sprint("object-", s.index), Size: uint64(len(page)) * protocol.DefaultBlockSize, Blocks: &pb.Blocks{}}
+		for i, h := range page {
 			q.Blocks.Hashes = append(q.Blocks.Hashes, h[:]...)
 			q.Blocks.PlainSizes = append(q.Blocks.PlainSizes, protocol.DefaultBlockSize)
 			q.Blocks.StoredSizes = append(q.Blocks.StoredSizes, protocol.DefaultBlockSize)
 			for _, node := range placing.WantedNodes(h[:], nil) {
 				q.Claims = append(q.Claims, &pb.Claim{
-					Block: i, Node: node, Incarnation: placing.Nodes[node-1].Incarnation, Ack: v.Counter, Generation: v.Generation, Counter: v.Counter,
+					Block: uint32(i), Node: node, Incarnation: placing.Nodes[node-1].Incarnation, Ack: v.Counter, Generation: v.Generation, Counter: v.Counter,
 				})
 			}
 		}
-		s.Apply(&record.Command{Body: &record.Command_Commit{Commit: q}})
+		s.apply(&record.Command{Body: &record.Command_Commit{Commit: q}})
 	}
+	slices.SortFunc(s.hashes, protocol.Hash.Compare)
+	s.t.Logf("%d blocks are made up: %v", blocks, clock)
 }
 
 // WantLinear fails the test if the work for each unit of size is more than a quarter higher at the second size.
