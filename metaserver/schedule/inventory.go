@@ -42,21 +42,24 @@ type Walk struct {
 // since. That does no harm: a verify order finds a new file, and all other orders depend on
 // versions.
 func CompareInventory(r state.Reader, obs Observation, node protocol.NodeID, page *pb.InventoryPage, from, to protocol.Hash) (Walk, error) {
-	return compareInventory(r, obs, node, page, from, func(w *walker) error { return w.findMissingCopies(page.GetItems(), from, to) })
+	return compareInventory(r, obs, node, from, func(w *walker) ([]*pb.InventoryItem, error) {
+		return page.GetItems(), w.findMissingCopies(page.GetItems(), from, to)
+	})
 }
 
-// compareInventory compares the files above from, up to the hash that findMissing puts into Walk.Upto.
-func compareInventory(r state.Reader, obs Observation, node protocol.NodeID, page *pb.InventoryPage, from protocol.Hash, findMissing func(*walker) error) (Walk, error) {
+// compareInventory compares the files that findMissing returns, above from and up to the hash that it puts into Walk.Upto.
+func compareInventory(r state.Reader, obs Observation, node protocol.NodeID, from protocol.Hash, findMissing func(*walker) ([]*pb.InventoryItem, error)) (Walk, error) {
 	pic, err := readPicture(r)
 	if err != nil {
 		return Walk{}, err
 	}
 	obs.Limits = obs.Limits.withDefaults()
 	w := &walker{picture: pic, obs: obs, node: uint32(node)}
-	if err := findMissing(w); err != nil {
+	files, err := findMissing(w)
+	if err != nil {
 		return Walk{}, err
 	}
-	for _, item := range page.GetItems() {
+	for _, item := range files {
 		h, err := protocol.HashFromBytes(item.GetHash())
 		if err != nil {
 			return Walk{}, err

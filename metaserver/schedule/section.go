@@ -11,15 +11,21 @@ import (
 )
 
 // Section lists the counted copies of each node in the range of hashes (From, To]. With it, the records are
-// read once for the inventories of all nodes. It only says which records to look at: every decision uses the
+// read once for the inventories of all nodes. It only says which records to look at: every order rests on the
 // present record. A Section does not change, so it is safe for concurrent use.
 type Section struct {
 	From, To protocol.Hash
-	// counted[n] has the hashes of node n, sorted.
-	counted [][]protocol.Hash
+	// counted[n] has the copies of node n, sorted by hash.
+	counted [][]countedCopy
 }
 
-// maxSectionCopies bounds the size of a section. It takes 32 bytes for each.
+type countedCopy struct {
+	hash    protocol.Hash
+	version protocol.Version
+	isPiece bool
+}
+
+// maxSectionCopies bounds the size of a section. It takes 56 bytes for each.
 const maxSectionCopies = 1 << 18
 
 // SectionSize returns the number of copies in a section that has perNode of them for the average node. shared
@@ -43,7 +49,7 @@ func ReadSection(r state.Reader, from protocol.Hash, copies int) (*Section, erro
 			for len(s.counted) <= int(c.Node) {
 				s.counted = append(s.counted, nil)
 			}
-			s.counted[c.Node] = append(s.counted[c.Node], h)
+			s.counted[c.Node] = append(s.counted[c.Node], countedCopy{h, state.HeldVersion(c), state.HasPieceOn(b, c.Node)})
 		}
 		if copies -= max(len(b.Copies), 1); copies <= 0 {
 			s.To = h
@@ -55,45 +61,55 @@ func ReadSection(r state.Reader, from protocol.Hash, copies int) (*Section, erro
 // CompareInventory is the function of that name, but does not scan the records. It compares no hash above To,
 // and from must not be below From.
 //
-// It misses a copy that was counted after the section was read, just as a scan misses one that is counted
+// It may miss what has changed in the records after the section was read, just as a scan misses what changes
 // after it has passed. So the section must have been read after the node's inventory began.
 func (s *Section) CompareInventory(r state.Reader, obs Observation, node protocol.NodeID, page *pb.InventoryPage, from, to protocol.Hash) (Walk, error) {
 	if s.To.Compare(to) < 0 {
 		to = s.To
 	}
-	return compareInventory(r, obs, node, page, from, func(w *walker) error { return s.findMissingCopies(w, page.GetItems(), from, to) })
+	return compareInventory(r, obs, node, from, func(w *walker) ([]*pb.InventoryItem, error) { return s.findDifferences(w, page.GetItems(), from, to) })
 }
 
-// findMissingCopies is walker.findMissingCopies for the copies that the section lists.
-func (s *Section) findMissingCopies(w *walker, items []*pb.InventoryItem, from, to protocol.Hash) error {
+// findDifferences is walker.findMissingCopies for the copies that the section lists. It returns the files whose
+// records have to be read, which in a healthy cluster are few, beside pieces.
+func (s *Section) findDifferences(w *walker, items []*pb.InventoryItem, from, to protocol.Hash) ([]*pb.InventoryItem, error) {
 	w.out.Upto = to
 	if int(w.node) >= len(s.counted) {
-		return nil
+		return items, nil
 	}
 	counted := s.counted[w.node]
-	first, found := slices.BinarySearchFunc(counted, from, protocol.Hash.Compare)
+	first, found := slices.BinarySearchFunc(counted, from, func(c countedCopy, h protocol.Hash) int { return c.hash.Compare(h) })
 	if found {
 		first++
 	}
-	for i, h := range counted[first:] {
-		if h.Compare(to) > 0 {
+	suspect := w.picture.node(w.node).GetInventoryDue() != nil
+	var differing []*pb.InventoryItem
+	for i, c := range counted[first:] {
+		if c.hash.Compare(to) > 0 {
 			break
 		}
-		if _, listed := slices.BinarySearchFunc(items, h[:], compareItem); !listed {
-			b, exists, err := state.BlockRow(w.r, h)
+		at, listed := slices.BinarySearchFunc(items, c.hash[:], compareItem)
+		switch {
+		case !listed:
+			b, _, err := state.BlockRow(w.r, c.hash)
 			if err != nil {
-				return err
+				return nil, err
 			}
-			if exists {
-				w.verifyOrRecopy(h, b)
-			}
+			w.verifyOrRecopy(c.hash, b)
+		case !suspect && c.agreesWith(items[at]):
+			differing, items = append(differing, items[:at]...), items[at+1:]
 		}
 		if i+1 == maxWalkBlocks {
-			w.out.Upto = h
+			w.out.Upto = c.hash
 			break
 		}
 	}
-	return nil
+	return append(differing, items...), nil
+}
+
+// agreesWith reports whether the file needed no order when the section was read.
+func (c countedCopy) agreesWith(file *pb.InventoryItem) bool {
+	return !c.isPiece && file.State == stateGood && !state.VersionFromPB(file.Version).Less(c.version)
 }
 
 func compareItem(item *pb.InventoryItem, hash []byte) int { return bytes.Compare(item.GetHash(), hash) }
