@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -37,16 +38,23 @@ func orderTexts(orders []*pb.Order) (texts []string) {
 	return texts
 }
 
-// TestSectionsFindWhatAScanFinds, wherever they end, also for a node without copies.
+// TestSectionsFindWhatAScanFinds, wherever they end, also for a node without copies. Files are missing, older or
+// newer than counted, or stray.
 func TestSectionsFindWhatAScanFinds(t *testing.T) {
-	b := newBed(t, 5)
-	for i := range protocol.NodeID(24) {
-		text := fmt.Sprint("block ", int(i))
+	b, random := newBed(t, 5), chance.New(t)
+	for i := range protocol.NodeID(48) {
+		text, old := fmt.Sprint("block ", random.Uint64()), b.m.Version()
+		b.storeFiles("stray "+text, i%5+1)
+		b.commitBlock("other "+text, 1, 2, 3)
 		b.commitBlock(text, i%4+1, (i+1)%4+1, (i+2)%4+1)
-		if i%3 == 0 {
-			delete(b.files[i%4], hashOf(text))
+		switch files := b.files[i%4]; i % 3 {
+		case 0:
+			delete(files, hashOf(text))
+		case 1:
+			files[hashOf(text)] = old
+		default:
+			b.storeFiles(text, protocol.NodeID(1+random.IntN(5)))
 		}
-		b.storeFiles(fmt.Sprint("stray ", int(i)), i%5+1)
 	}
 	for n := protocol.NodeID(1); n <= 5; n++ {
 		want := b.compareInventory(n)
