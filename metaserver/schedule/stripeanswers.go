@@ -54,7 +54,7 @@ func (s *interpreter) handleOtherForm(h protocol.Hash, b *record.Block, o *pb.Or
 // addSurveyed begins the stripe of a survey. An answer that does not fit the order is a failure.
 func (s *interpreter) addSurveyed(o *pb.Order, a *pb.OrderAnswer) error {
 	asked, got := o.GetRecipe(), a.GetSurveyed()
-	stripe := &record.NewStripe{Recipe: got, Partition: partitionOfStripe(asked.GetStripe()), Surveyor: s.node}
+	stripe := &record.NewStripe{Recipe: got, Partition: state.PartitionOfStripe(asked.GetStripe()), Surveyor: s.node}
 	sameHash := func(x, y *pb.RecipePiece) bool { return bytes.Equal(x.Hash, y.Hash) }
 	if state.ValidateNewStripe(stripe) != nil || got.Stripe != asked.GetStripe() || got.Code != asked.GetCode() ||
 		!slices.EqualFunc(asked.Pieces, got.Pieces[:protocol.Code(got.Code).Data()], sameHash) {

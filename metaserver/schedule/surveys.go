@@ -17,11 +17,7 @@ const (
 	partitionTries   = 64
 	// maxSurveys is the most surveys in one batch. Each is followed by k+m orders.
 	maxSurveys = 8
-	// A stripe's id begins with its partition, so the answer to a survey says where the stripe goes.
-	stripeIDRandomBits = 52
 )
-
-func partitionOfStripe(id uint64) uint32 { return uint32(id >> stripeIDRandomBits) }
 
 // orderSurvey orders a node to compute the parity of k blocks. It returns blocked if no partition can take the
 // stripe, and full if its nodes are busy.
@@ -45,7 +41,8 @@ func (p *planner) orderSurvey(code protocol.Code, group []member) verdict {
 	if surveyor == nil {
 		return full
 	}
-	recipe := &pb.Recipe{Stripe: uint64(partition)<<stripeIDRandomBits | seed>>(64-stripeIDRandomBits) | 1, Code: uint32(code)}
+	// The id begins with the partition, so the answer to the survey says where the stripe goes.
+	recipe := &pb.Recipe{Stripe: uint64(partition)<<state.StripeIDRandomBits | seed>>(64-state.StripeIDRandomBits) | 1, Code: uint32(code)}
 	for i, m := range group {
 		// The form of the first source becomes that of the piece, so it is the copy that will stay.
 		recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: m.hash[:], Size: m.row.StoredSize, Sources: p.sourcesFrom(&p.obs, m.row, holders[i], 0)})

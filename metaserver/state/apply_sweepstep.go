@@ -19,7 +19,7 @@ func (a *applier) sweepStep(q *record.SweepStep) *record.Result {
 		return a.finishBatch(effect{ignored: 1}, false)
 	}
 	var e effect
-	visit := func(d *draft) bool {
+	mark := func(d *draft) bool {
 		before := d.row.Moving
 		if after := a.wantedMark(d, true); after != before {
 			d.swept = true
@@ -32,11 +32,17 @@ func (a *applier) sweepStep(q *record.SweepStep) *record.Result {
 				s.BytesMarked += uint64(d.row.StoredSize)
 			}
 		}
-		s.BlocksSeen++
 		return true
 	}
+	visit := func(d *draft) bool {
+		taken := mark(d)
+		if taken {
+			s.BlocksSeen++
+		}
+		return taken
+	}
 	if len(s.EarlyPartitions) > 0 {
-		a.walkEarlyPartitions(s, visit)
+		a.walkEarlyPartitions(s, mark)
 	} else if last, more := a.walkRecords(s.Cursor, visit); more {
 		s.Cursor = last
 	} else {

@@ -10,35 +10,55 @@ import (
 
 // In a large cluster, one node is in few partitions, and a walk over all records takes hours. So a sweep first
 // visits the partitions in which it expects work. That only marks blocks sooner. The walk over all records
-// follows, because a copy can be on a node that its partition does not name, and so can a piece of a stripe.
+// follows, because a copy can be on a node that its partition does not name.
 
 const (
 	// partitionSize is the number of bytes for one partition in Sweep.EarlyPartitions.
 	partitionSize = 2
+	// firstOfStripes is added there to the number of a partition of stripes.
+	firstOfStripes = protocol.Partitions
 	// seekCost is the least number of records that a read counts for, so that empty partitions are not free.
 	seekCost = 16
 )
 
-// planEarlyPartitions gives the new sweep s its early partitions. First come those that have changed, unless most
-// have. Then come those that the replaced sweep has not reached, so that nodes which go and return all the time
+// StripeIDRandomBits is the number of bits that follow the partition in the id of a stripe. So the stripes of a
+// partition are neighbours in the table. The leader chooses ids in this way; no rule depends on it.
+const StripeIDRandomBits = 52
+
+// PartitionOfStripe returns the partition with which the id of a stripe begins.
+func PartitionOfStripe(id uint64) uint32 { return uint32(id >> StripeIDRandomBits) }
+
+// planEarlyPartitions gives the new sweep s its early partitions. First come those that have changed, for copies
+// and for stripes. Then come those that the replaced sweep has not reached, so that nodes which go and return all the time
 // cannot keep every sweep in the low hashes.
 func (a *applier) planEarlyPartitions(s *record.Sweep, left []int) {
 	if a.level() < 3 || s.BlocksTotal <= stepScan {
 		return
 	}
-	early := a.changedPartitions(s.Node)
-	if len(early) > protocol.Partitions/2 {
-		early = nil
-	}
-	listed := make([]bool, protocol.Partitions)
-	for _, p := range append(early, left...) {
-		if !listed[p] {
-			listed[p] = true
-			s.EarlyPartitions = binary.BigEndian.AppendUint16(s.EarlyPartitions, uint16(p))
+	copies, codes := []uint32{a.cluster.Settings.GetRedundancy()}, []uint32(nil)
+	for _, r := range ownRedundancies(a.cluster) {
+		if r > protocol.MaxRedundancy {
+			codes = append(codes, r)
+		} else {
+			copies = append(copies, r)
 		}
 	}
-	// Their records are seen twice.
-	s.BlocksTotal += s.BlocksTotal * uint64(len(s.EarlyPartitions)/partitionSize) / protocol.Partitions
+	early := a.changedPartitions(s.Node, copies)
+	for _, p := range a.changedPartitions(s.Node, codes) {
+		early = append(early, firstOfStripes+p)
+	}
+	listed, twice := make([]bool, firstOfStripes+protocol.Partitions), uint64(0)
+	for _, p := range append(early, left...) {
+		if listed[p] {
+			continue
+		}
+		listed[p] = true
+		s.EarlyPartitions = binary.BigEndian.AppendUint16(s.EarlyPartitions, uint16(p))
+		if p < firstOfStripes {
+			twice++
+		}
+	}
+	s.BlocksTotal += s.BlocksTotal * twice / protocol.Partitions
 }
 
 // partitionsLeft lists the partitions that a sweep would have visited next, unless it would begin with the first.
@@ -55,16 +75,14 @@ func partitionsLeft(s *record.Sweep) (left []int) {
 	return left
 }
 
-// changedPartitions lists the partitions that name the node, or to which this command has given other nodes.
-func (a *applier) changedPartitions(node uint32) (changed []int) {
+// changedPartitions lists the partitions that name the node, or to which this command has given other nodes, in the
+// tables of these redundancies. It lists none if that is most of them.
+func (a *applier) changedPartitions(node uint32, redundancies []uint32) (changed []int) {
 	now := a.m.layout
 	before := now
 	if kept := (&record.Layout{}); VersionFromPB(now.Applied) == a.version() && a.load(keyKeptLayout(now.LayoutVersion-1), kept) {
 		before = kept
 	}
-	redundancies := append(ownRedundancies(a.cluster), a.cluster.Settings.GetRedundancy())
-	// The partition of a stripe is not that of its blocks' hashes, so the tables of codes say nothing here.
-	redundancies = slices.DeleteFunc(redundancies, func(r uint32) bool { return r > protocol.MaxRedundancy })
 	for p := range protocol.Partitions {
 		if slices.ContainsFunc(redundancies, func(r uint32) bool {
 			was, is := sortedPlaces(before, r, p), sortedPlaces(now, r, p)
@@ -73,6 +91,9 @@ func (a *applier) changedPartitions(node uint32) (changed []int) {
 			changed = append(changed, p)
 		}
 	}
+	if len(changed) > protocol.Partitions/2 {
+		return nil
+	}
 	return changed
 }
 
@@ -80,32 +101,83 @@ func (a *applier) changedPartitions(node uint32) (changed []int) {
 func sortedPlaces(l *record.Layout, redundancy uint32, partition int) []uint32 {
 	table, width := packedTableFor(l, redundancy)
 	places := unpackTable(table[partition*width*placeSize:][:width*placeSize], uint32(width)).Places
-	wanted := min(int(redundancy), width)
+	wanted := int(redundancy)
+	if _, code := SplitRedundancy(redundancy); code != 0 {
+		wanted = code.Pieces()
+	}
+	wanted = min(wanted, width)
 	slices.Sort(places[:wanted])
 	slices.Sort(places[wanted:])
 	return places
 }
 
-// walkEarlyPartitions is walkRecords for the early partitions of s. It moves their cursor itself.
-func (a *applier) walkEarlyPartitions(s *record.Sweep, fn func(d *draft) bool) {
+// walkEarlyPartitions passes the records of the next early partitions of s to mark, until it returns false or about
+// stepScan rows were read.
+func (a *applier) walkEarlyPartitions(s *record.Sweep, mark func(d *draft) bool) {
 	for seen := 0; seen < stepScan && len(s.EarlyPartitions) > 0; {
-		partition := partitionPrefix(int(binary.BigEndian.Uint16(s.EarlyPartitions)))
-		after := s.EarlyCursor
-		if len(after) == 0 {
-			after = partition
+		partition := int(binary.BigEndian.Uint16(s.EarlyPartitions))
+		walkPage := a.walkEarlyBlocks
+		if partition >= firstOfStripes {
+			walkPage, partition = a.walkEarlyStripes, partition-firstOfStripes
 		}
-		// The last hashes of a partition have all of the next four bits set.
-		drafts := a.draftsBetween(after, prefixEnd(keyBlock([]byte{partition[0], partition[1] | 0x0f})))
-		for i := range drafts {
-			if a.err != nil || !fn(&drafts[i]) {
-				return
-			}
-			s.EarlyCursor = drafts[i].hash
+		rows, whole := walkPage(s, partition, mark)
+		if !whole {
+			return
 		}
-		if seen += max(len(drafts), seekCost); len(drafts) < stepPage {
+		if seen += max(rows, seekCost); rows < stepPage {
 			s.EarlyPartitions, s.EarlyCursor = s.EarlyPartitions[partitionSize:], nil
 		}
 	}
+}
+
+// walkEarlyBlocks reads the next page of a partition's records, and moves the early cursor, which is a hash.
+// whole says that mark has taken all.
+func (a *applier) walkEarlyBlocks(s *record.Sweep, partition int, mark func(d *draft) bool) (rows int, whole bool) {
+	prefix, after := partitionPrefix(partition), s.EarlyCursor
+	if len(after) == 0 {
+		after = prefix
+	}
+	// The last hashes of a partition have all of the next four bits set.
+	drafts := a.draftsBetween(after, prefixEnd(keyBlock([]byte{prefix[0], prefix[1] | 0x0f})))
+	for i := range drafts {
+		if a.err != nil || !mark(&drafts[i]) {
+			return i, false
+		}
+		s.EarlyCursor = drafts[i].hash
+		s.BlocksSeen++
+	}
+	return len(drafts), true
+}
+
+// walkEarlyStripes does the same for a partition's stripes, and the records of their pieces that are not on wanted
+// nodes. The cursor is the id of a stripe.
+func (a *applier) walkEarlyStripes(s *record.Sweep, partition int, mark func(d *draft) bool) (rows int, whole bool) {
+	after := uint64(partition) << StripeIDRandomBits
+	if len(s.EarlyCursor) > 0 {
+		after = binary.BigEndian.Uint64(s.EarlyCursor)
+	}
+	var stripes []stripeDraft
+	a.noteError(ScanStripes(a, after, stepPage, func(id uint64, row *record.Stripe) bool {
+		inside := int(PartitionOfStripe(id)) == partition
+		if inside {
+			stripes = append(stripes, stripeDraft{id: id, row: row})
+		}
+		return inside
+	}))
+	placing := a.placing()
+	for i, stripe := range stripes {
+		wanted := placing.WantedForStripe(protocol.Code(stripe.row.Code), stripe.row.Partition)
+		for _, piece := range stripe.row.Pieces {
+			if piece.Node == 0 || slices.Contains(wanted, piece.Node) {
+				continue
+			}
+			if d := a.openDraft(piece.Hash); a.err != nil || !mark(&d) {
+				return i, false
+			}
+		}
+		s.EarlyCursor = binary.BigEndian.AppendUint64(nil, stripe.id)
+	}
+	return len(stripes), true
 }
 
 // partitionPrefix returns the first two bytes of the lowest hash in a partition.

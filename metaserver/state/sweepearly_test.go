@@ -4,22 +4,25 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// sweptCluster has 30 nodes, and more blocks than one step of a sweep looks at. All are in their places.
+// sweptCluster has more blocks than one step of a sweep looks at. All are in their places.
 type sweptCluster struct{ *machine }
 
-func newSweptCluster(t *testing.T, level uint32) sweptCluster {
+func newSweptCluster(t *testing.T, level uint32, nodes int) sweptCluster {
 	m := newMachine(t)
 	m.unchecked = true
-	m.bootstrapAt(level, 30)
+	m.bootstrapAt(level, nodes)
 	placing, err := state.ReadPlacing(m.table)
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +86,7 @@ func TestSweepBeginsWithChangedPartitions(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newSweptCluster(t, 3)
+			c := newSweptCluster(t, 3, 30)
 			change(c)
 			c.stepWhile(isEarly)
 			early := c.sweep()
@@ -103,7 +106,7 @@ func TestSweepBeginsWithChangedPartitions(t *testing.T) {
 // TestSweepGoesOnWhereTheLastOneWas: the partitions that a replaced sweep has not reached come before the low
 // hashes, but after those of the new change.
 func TestSweepGoesOnWhereTheLastOneWas(t *testing.T) {
-	c := newSweptCluster(t, 3)
+	c := newSweptCluster(t, 3, 30)
 	c.sendAway(7)
 	c.stepWhile(func(s *record.Sweep) bool { return len(s.Cursor) == 0 })
 	cursor := c.sweep().Cursor
@@ -126,8 +129,64 @@ func TestSweepGoesOnWhereTheLastOneWas(t *testing.T) {
 	c.wantInvariants()
 }
 
+// TestEarlyPartitionsMissNothing: nodes go, return and drain at random, while sweeps are anywhere. Whenever the
+// early partitions end, every copy and piece that has to move is marked. All began in their places.
+func TestEarlyPartitionsMissNothing(t *testing.T) {
+	tier.Need(t, tier.Full)
+	const nodes = 40
+	random := chance.New(t)
+	c := newSweptCluster(t, 3, nodes)
+	b := &stripeBed{machine: c.machine}
+	b.mustApply(bucketCodeCommand("coded", sixThree))
+	// The first and the last partition are edges, and one has more stripes than a page.
+	partitions := append(slices.Repeat([]int{random.IntN(protocol.Partitions)}, 260), 0, protocol.Partitions-1)
+	for n, p := range append(partitions, random.Perm(protocol.Partitions)[:60]...) {
+		blocks := madeUpBlocks(fmt.Sprint("stripe ", n, " "), sixThree.Data())
+		b.put(fmt.Sprint(n), blocks)
+		b.lastStripe = uint64(p)<<state.StripeIDRandomBits + uint64((n+1)*protocol.Partitions+p) - 1
+		b.encode(sixThree, blocks.Hashes)
+	}
+	crowded := b.placing().StripeNodes(sixThree, uint32(partitions[0]))
+	for round := range 12 {
+		node := uint32(1 + random.IntN(nodes))
+		if round == 0 {
+			node = crowded[0]
+		}
+		switch was := b.placing().Nodes[node-1]; {
+		case was.State == up && round%4 == 3:
+			c.changeLayout(&pb.NodeChange{Node: node, Kind: pb.NodeChange_DRAIN})
+		case was.State == up:
+			c.sendAway(node)
+		case was.State == down:
+			c.mustApply(&record.Command{Body: &record.Command_SetNodeState{SetNodeState: &record.SetNodeState{Node: node, IfIncarnation: 1, IfState: down, State: up}}})
+		}
+		for steps := random.IntN(3) * random.IntN(40); steps > 0 && !c.sweep().Walked; steps-- {
+			early := isEarly(c.sweep())
+			if c.stepSweep(uint32(1 + random.IntN(state.MaxBatch))); early && !isEarly(c.sweep()) {
+				c.wantAllMarked(b.placing())
+			}
+		}
+	}
+	c.stepWhile(isEarly)
+	c.wantAllMarked(b.placing())
+	c.wantInvariants()
+}
+
+func (c sweptCluster) wantAllMarked(p *state.Placing) {
+	c.tb.Helper()
+	err := state.ScanBlocks(c.table, protocol.Hash{}, math.MaxInt, func(h protocol.Hash, b *record.Block) bool {
+		if s, err := p.ReadStanding(c.table, h[:], b); err != nil || !s.IsInPlace() && b.Moving == 0 {
+			c.tb.Fatalf("block %s is not marked: %v, %+v, %v", h.Short(), b, s, err)
+		}
+		return true
+	})
+	if err != nil {
+		c.tb.Fatal(err)
+	}
+}
+
 func TestNoEarlyPartitionsAtLevel2(t *testing.T) {
-	c := newSweptCluster(t, 2)
+	c := newSweptCluster(t, 2, 30)
 	if c.sendAway(7); isEarly(c.sweep()) || c.sweep().BlocksTotal != 5000 {
 		t.Errorf("the sweep is not that of the released version: %v", c.sweep())
 	}
