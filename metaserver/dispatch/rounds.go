@@ -149,7 +149,7 @@ func (l *leading) proposeAll(ctx context.Context, commands []*record.Command) (a
 			return applied, err
 		}
 		l.metrics.countCommand(c)
-		if res.GetEffect() == nil || res.GetEffect().GetApplied() > 0 || c.GetReap() != nil {
+		if hasAdvanced(c, res.GetEffect()) {
 			applied++
 		}
 		if c.GetCopied() != nil || c.GetPlacePieces() != nil {
@@ -158,6 +158,15 @@ func (l *leading) proposeAll(ctx context.Context, commands []*record.Command) (a
 		}
 	}
 	return applied, nil
+}
+
+// hasAdvanced reports whether a command has got the work further. A step over the records does that even if it
+// changes none of them. To wait for the next tick after it would limit a sweep to 4,096 records a second.
+func hasAdvanced(c *record.Command, effect *record.EffectResult) bool {
+	if c.GetSweepStep() != nil || c.GetCleanNode() != nil || c.GetReindex() != nil {
+		return effect.GetIgnored() == 0
+	}
+	return effect == nil || effect.Applied > 0 || c.GetReap() != nil
 }
 
 // proposeWork proposes one command. If that removes lost copies, the blocks at risk must be
