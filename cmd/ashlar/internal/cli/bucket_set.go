@@ -25,7 +25,7 @@ var bucketFlags = []struct{ name, usage string }{
 	{"versioning", "keep old versions of objects: the `state` enabled, or suspended"},
 	{"quota", "refuse writes that would make the bucket larger than this `limit`, a size as in 500GiB, or off"},
 	{"quota-objects", "refuse writes that would give the bucket more than this `number` of objects, or off"},
-	{"block-size", "`size` of the blocks of new objects, 1MiB to 8MiB, or default"},
+	{"block-size", "cut new objects into blocks of this `length`, 1MiB to 8MiB, or default"},
 	{"feed", "record the changes of objects for ashlar watch, and keep them for this `time`, as in 7d, or off"},
 	{"snapshots", "take and prune snapshots by these `rules`, as in hourly=24,daily=7,weekly=4 or every=15m,last=8, or off"},
 	{"owner", "`name` of the owner of the bucket"},

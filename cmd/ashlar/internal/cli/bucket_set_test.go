@@ -22,3 +22,14 @@ func TestIfVersionOutlivesAnAdoption(t *testing.T) {
 		t.Errorf("exit %d\n%s%s", code, stdout, stderr)
 	}
 }
+
+func TestSetAndResetBlockSize(t *testing.T) {
+	t.Parallel()
+	cluster := ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))
+	for _, step := range [][2]string{{"create", "8MiB"}, {"set", "default"}} {
+		code, stdout, stderr := runCommand(t, nil, "bucket", step[0], "films", "--block-size", step[1], "--endpoints", cluster.Endpoints()[0])
+		if code != 0 || strings.Contains(stdout, "block size  8 MiB") != (step[1] == "8MiB") {
+			t.Errorf("%s: exit %d\n%s%s", step, code, stdout, stderr)
+		}
+	}
+}
