@@ -12,11 +12,14 @@ import (
 )
 
 // When half of the walks of a pass wait, the others get patienceFactor times as long as that has taken, and at
-// least patiencePauses times Timing.WalkPause.
+// least patiencePauses times Timing.WalkPause for each page of the node that has most of the section.
 const (
 	patienceFactor = 3
 	patiencePauses = 10
 )
+
+// maxLatePasses bounds the passes that split off from one, since each reads all records again. Beyond it, walks wait.
+const maxLatePasses = 8
 
 // pass reads the block records round and round, one section at a time, as long as walks follow it. So the cost of
 // inventories does not grow with the number of nodes. A walk joins wherever the pass is, and ends there one round later.
@@ -24,6 +27,8 @@ type pass struct {
 	*leading
 	// running has the goroutines of all passes and walks.
 	running *sync.WaitGroup
+	// latePasses has an element for each pass that has split off and still runs.
+	latePasses chan struct{}
 	// joins brings new walks. It is nil for a pass of walks that were left behind, which ends with them.
 	joins chan *nodememory.Walk
 	// from is the hash after which the next section begins, and ready are the walks that wait for it.
@@ -34,11 +39,13 @@ type pass struct {
 	busy  int
 	begun time.Time
 	back  chan *nodememory.Walk
+	// patience is the least time that they get after the others.
+	patience time.Duration
 }
 
 // startPass starts a pass that runs until ctx ends.
 func (l *leading) startPass(ctx context.Context, running *sync.WaitGroup) *pass {
-	p := &pass{leading: l, running: running, joins: make(chan *nodememory.Walk, protocol.MaxNodes)}
+	p := &pass{leading: l, running: running, latePasses: make(chan struct{}, maxLatePasses), joins: make(chan *nodememory.Walk, protocol.MaxNodes)}
 	running.Go(func() { p.run(ctx) })
 	return p
 }
@@ -66,6 +73,7 @@ func (p *pass) run(ctx context.Context) {
 		}
 		back := make(chan *nodememory.Walk, len(walks))
 		p.busy, p.begun, p.back = len(walks), time.Now(), back
+		p.patience = patiencePauses * p.cfg.Timing.WalkPause * time.Duration(max(section.MostCopies()/p.cfg.Timing.WalkSection, 1))
 		for _, w := range walks {
 			p.running.Go(func() {
 				if w.Enter(section); p.advanceInventory(ctx, w) {
@@ -83,7 +91,7 @@ func (p *pass) gatherWalks(ctx context.Context) bool {
 	var late <-chan time.Time
 	for p.busy > 0 || len(p.joins) > 0 || len(p.ready) == 0 && p.joins != nil {
 		if late == nil && p.busy > 0 && len(p.ready) >= p.busy {
-			late = time.After(max(patienceFactor*time.Since(p.begun), patiencePauses*p.cfg.Timing.WalkPause))
+			late = time.After(max(patienceFactor*time.Since(p.begun), p.patience))
 		}
 		select {
 		case w := <-p.joins:
@@ -93,15 +101,28 @@ func (p *pass) gatherWalks(ctx context.Context) bool {
 				p.ready = append(p.ready, w)
 			}
 		case <-late:
-			// Slow nodes must not hold up the others. They go on together.
-			behind := &pass{leading: p.leading, running: p.running, from: p.from, busy: p.busy, begun: p.begun, back: p.back}
-			p.running.Go(func() { behind.run(ctx) })
-			p.busy, p.back = 0, nil
+			p.leaveBehind(ctx)
 		case <-ctx.Done():
 			return false
 		}
 	}
 	return len(p.ready) > 0
+}
+
+// leaveBehind lets the busy walks go on together in a pass of their own, so that slow nodes do not hold up the others.
+func (p *pass) leaveBehind(ctx context.Context) {
+	select {
+	case p.latePasses <- struct{}{}:
+	default:
+		return
+	}
+	behind := *p
+	behind.joins, behind.ready = nil, nil
+	p.running.Go(func() {
+		behind.run(ctx)
+		<-behind.latePasses
+	})
+	p.busy, p.back = 0, nil
 }
 
 func (p *pass) readSection(ctx context.Context) (section *schedule.Section, err error) {

@@ -182,6 +182,27 @@ func TestOnePassServesAllNodes(t *testing.T) {
 	})
 }
 
+// TestPassStaysTogetherInLargePartitions: three nodes have all copies of a section, and are not taken for slow.
+func TestPassStaysTogetherInLargePartitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &passBed{bed: newBed(t, passNodes)}
+		for i := range passBlocks {
+			text := fmt.Sprint("block", i)
+			first := uint32(protocol.HashOf([]byte(text))[0]>>6)*3 + 1
+			b.commitObject(text, first, first+1, first+2)
+		}
+		b.disturb = func(string) error {
+			time.Sleep(2 * quickTiming.WalkPause)
+			return nil
+		}
+		b.start(6)
+		time.Sleep(1000 * quickTiming.WalkPause)
+		if n := b.scanned.Load(); n < passBlocks || n > 2*passBlocks {
+			t.Errorf("the inventories of %d nodes have scanned %d records, of %d", passNodes, n, passBlocks)
+		}
+	})
+}
+
 func TestSlowNodeHoldsUpNoOtherInventory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newPassBed(t)

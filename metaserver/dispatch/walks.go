@@ -95,10 +95,16 @@ func (l *leading) readPages(ctx context.Context, w *nodememory.Walk) (more bool,
 		if err != nil || n == nil || w.IsOutdated(n) {
 			return false, err
 		}
+		begun := time.Now()
 		if err := l.readPage(ctx, w, n.Address); err != nil || w.IsDone() {
 			return false, err
 		}
-		if !w.IsSuspect() && !sleep.For(ctx, l.cfg.Timing.WalkPause) {
+		pause := l.cfg.Timing.WalkPause
+		if w.IsWithinSection() {
+			// The node rests during the sections in which it has few files.
+			pause = min(pause, time.Since(begun))
+		}
+		if !w.IsSuspect() && !sleep.For(ctx, pause) {
 			return false, ctx.Err()
 		}
 		if w.NeedsSection() {

@@ -58,6 +58,15 @@ func ReadSection(r state.Reader, from protocol.Hash, copies int) (*Section, erro
 	})
 }
 
+// MostCopies returns the highest number of copies that one node has in the section. That can be far above the average:
+// neighbouring hashes are in the same partition, and so on the same nodes.
+func (s *Section) MostCopies() (most int) {
+	for _, copies := range s.counted {
+		most = max(most, len(copies))
+	}
+	return most
+}
+
 // CompareInventory is the function of that name, but does not scan the records. It compares no hash above To,
 // and from must not be below From.
 //

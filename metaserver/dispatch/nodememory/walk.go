@@ -156,6 +156,9 @@ func (w *Walk) Enter(s *schedule.Section) {
 // NeedsSection reports whether the walk is at the end of its section.
 func (w *Walk) NeedsSection() bool { return w.spent }
 
+// IsWithinSection reports whether the walk has more to compare with its section, so that others may wait for it.
+func (w *Walk) IsWithinSection() bool { return w.section != nil && !w.spent }
+
 // IsSuspect reports whether the node's copies are not trusted until the walk is done. Such
 // a walk makes no pauses between pages.
 func (w *Walk) IsSuspect() bool { return w.due != nil }
