@@ -39,7 +39,7 @@
 //     silent or lacks a disk.
 //   - walks reads every node's inventory, page by page. While a node is suspect, it reads
 //     at once and without pauses. When every copy that the records count on that node was
-//     confirmed, the node's copies are trusted again. One pass over the records serves all nodes.
+//     confirmed, the node's copies are trusted again. One pass over the records serves all nodes, where schedule.SectionSize allows it.
 //
 // [Backups] tells the code that backs the metadata up when garbage waits for it.
 // Package nodememory holds what a leader remembers of the nodes.

@@ -28,8 +28,13 @@ type countedCopy struct {
 // maxSectionCopies bounds the size of a section. It takes 56 bytes for each.
 const maxSectionCopies = 1 << 18
 
+// maxSectionSkew is how many times the average share of a section one node may have, if the section is to be shared.
+// All nodes wait for that one. Beyond this, they are faster if each scans the records itself.
+const maxSectionSkew = 4
+
 // SectionSize returns the number of copies in a section that has perNode of them for the average node. shared
-// is false if all records fit into one, so that nothing is gained by sharing it.
+// is false if all records fit into one, so that nothing is gained by sharing it. It is also false if
+// a few nodes would have most of each section: the copies in a partition are neighbours, and on the same nodes.
 func SectionSize(c *record.Cluster, nodes []*record.Node, perNode int) (copies int, shared bool) {
 	holders := 0
 	for _, n := range nodes {
@@ -38,7 +43,14 @@ func SectionSize(c *record.Cluster, nodes []*record.Node, perNode int) (copies i
 		}
 	}
 	copies = min(max(holders, 1)*perNode, maxSectionCopies)
-	return copies, c.GetCounters().GetCountedCopies() > uint64(copies)
+	n := c.GetCounters()
+	if n.GetCountedCopies() <= uint64(copies) {
+		return copies, false
+	}
+	// Pieces are placed by their stripes, so their hashes are spread over all nodes.
+	placedByHash := n.LiveBlocks - min(n.CodedBlocks+n.SpentBlocks+n.ParityBlocks, n.LiveBlocks) + n.UnreferencedBlocks
+	neighbours := placedByHash / max(protocol.Partitions, n.CountedCopies/uint64(copies))
+	return copies, neighbours <= maxSectionSkew*uint64(perNode)
 }
 
 // ReadSection reads the records above from, until they count this many copies. A record without one counts as one.

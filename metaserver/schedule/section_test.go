@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/metaserver/schedule"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -88,5 +89,28 @@ func TestOldSectionDecidesNothing(t *testing.T) {
 	b.commitBlock("new", 1, 2, 3)
 	if w := b.compareSection(old, 1); w.Open != 0 || w.Strays != 0 || len(w.Orders) != 0 {
 		t.Errorf("a copy that is no longer counted, and one that is counted since: %+v", w)
+	}
+}
+
+func TestSectionsAreSharedUnlessFewNodesHaveThem(t *testing.T) {
+	for _, c := range []struct {
+		nodes          int
+		copied, pieces uint64
+		shared         bool
+	}{
+		{300, 75_000, 0, false},
+		{300, 10_000_000, 0, true},
+		{300, 20_000_000, 0, false},
+		{9, 1_000_000_000, 0, true},
+		{300, 10_000_000, 1_500_000_000, true},
+		{300, 500_000_000, 750_000_000, false},
+	} {
+		cluster := &record.Cluster{Counters: &pb.Counters{
+			LiveBlocks: c.copied + c.pieces, CodedBlocks: c.pieces * 2 / 3, ParityBlocks: c.pieces / 3, CountedCopies: 3*c.copied + c.pieces,
+		}}
+		nodes := slices.Repeat([]*record.Node{{State: pb.NodeState_NODE_STATE_UP, Copies: 1}}, c.nodes)
+		if _, shared := schedule.SectionSize(cluster, nodes, 750); shared != c.shared {
+			t.Errorf("%+v: shared is %t", c, shared)
+		}
 	}
 }
