@@ -25,7 +25,9 @@ func (f *Fetcher) compute(ctx context.Context, q Request, recipe *pb.Recipe) (*P
 	if err != nil {
 		return nil, err
 	}
-	c := computation{f, q, recipe, stripe, findPosition(recipe, q.Hash), countInFlight(stripe.Code, stripe.ParitySize())}
+	// Up to m-1 of the other nodes may hang, and one more request has to pass them.
+	inFlight := max(countInFlight(stripe.Code, stripe.ParitySize()), stripe.Code.Parity())
+	c := computation{f, q, recipe, stripe, findPosition(recipe, q.Hash), inFlight}
 	if c.position < 0 {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "block %s is not in the recipe of stripe %x", q.Hash, stripe.ID)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -128,34 +129,49 @@ func (f *Fetcher) gather(ctx context.Context, all []*wanted, need, inFlight int)
 	f.gatherOnce(ctx, all, need, inFlight, patient)
 }
 
+// gatherOnce asks for no more blocks than are lacking in the first round. The second asks for all, and ends when it has
+// enough: otherwise a node that hangs would hide one that is only slow.
 func (f *Fetcher) gatherOnce(ctx context.Context, all []*wanted, need, inFlight int, r round) {
-	line, tickets := make(chan *wanted, len(all)), make(chan struct{}, need)
-	lacking := need
+	line := make(chan *wanted, len(all))
 	for _, w := range all {
 		if w.taken {
-			lacking--
+			need--
 		} else if w.isOpen() {
 			line <- w
 		}
 	}
-	for range lacking {
-		tickets <- struct{}{}
-	}
 	close(line)
-	close(tickets)
+	if need <= 0 {
+		return
+	}
+	ask := need
+	if r == patient {
+		ask = len(line)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var begun, taken atomic.Int32
 	var group sync.WaitGroup
-	for range min(inFlight, lacking) {
+	for range min(inFlight, ask) {
 		group.Go(func() {
-			for range tickets {
-				for w := range line {
-					if f.fetch(ctx, w, r); w.taken {
-						break
-					}
+			for int(begun.Add(1)) <= ask && f.fetchNext(ctx, line, r) {
+				if int(taken.Add(1)) == need {
+					cancel()
 				}
 			}
 		})
 	}
 	group.Wait()
+}
+
+// fetchNext fetches blocks from the line until one is taken. It returns false if none is left.
+func (f *Fetcher) fetchNext(ctx context.Context, line <-chan *wanted, r round) bool {
+	for w := range line {
+		if f.fetch(ctx, w, r); w.taken {
+			return true
+		}
+	}
+	return false
 }
 
 // fetch tries the sources in turn. If all fail, w.err is NotFound or Unavailable.

@@ -54,32 +54,62 @@ func TestOneRequestProbesASilentNode(t *testing.T) {
 	})
 }
 
-func TestABusyNodeIsAskedAgain(t *testing.T) {
-	plain := []byte("stone")
-	h := protocol.HashOf(plain)
-	var asked atomic.Int32
-	server := rpc.NewServer(rpc.ServerConfig{Name: "node"})
-	server.HandleRaw(protocol.PathBlocks+"/"+h.String(), func(ctx *fasthttp.RequestCtx) error {
-		if asked.Add(1) <= 3 {
-			return protocol.Errorf(protocol.Busy, "no memory")
-		}
-		ctx.SetBody(plain)
-		return nil
-	})
+var stone = []byte("stone")
+
+func listen(t *testing.T) net.Listener {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	return ln
+}
+
+// serveStone returns the address of a node that has the block stone, and says busy so often first.
+func serveStone(t *testing.T, busy int32) string {
+	var asked atomic.Int32
+	server, ln := rpc.NewServer(rpc.ServerConfig{Name: "node"}), listen(t)
+	server.HandleRaw(protocol.PathBlocks+"/"+protocol.HashOf(stone).String(), func(ctx *fasthttp.RequestCtx) error {
+		if asked.Add(1) <= busy {
+			return protocol.Errorf(protocol.Busy, "no memory")
+		}
+		ctx.SetBody(stone)
+		return nil
+	})
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(ln) }()
-	client := rpc.NewClient(rpc.ClientConfig{Timeout: wait.Limit})
-	f := New(Config{Client: client, Patience: wait.Limit, Memory: 1 << 20, Charge: chargeNothing})
-	piece, err := f.Get(t.Context(), Request{Hash: h, Plain: true, Sources: []string{ln.Addr().String()}})
-	if err != nil || !bytes.Equal(piece.Content, plain) {
-		t.Errorf("after %d requests: %v", asked.Load(), err)
+	t.Cleanup(func() {
+		if err := errors.Join(server.Shutdown(context.Background()), <-served); err != nil {
+			t.Error(err)
+		}
+	})
+	return ln.Addr().String()
+}
+
+func newFetcher(t *testing.T) *Fetcher {
+	client := rpc.NewClient(rpc.ClientConfig{Timeout: 2 * wait.Limit})
+	t.Cleanup(client.Close)
+	return New(Config{Client: client, Patience: wait.Limit, Memory: 1 << 20, Charge: chargeNothing})
+}
+
+func TestABusyNodeIsAskedAgain(t *testing.T) {
+	q := Request{Hash: protocol.HashOf(stone), Plain: true, Sources: []string{serveStone(t, 3)}}
+	if piece, err := newFetcher(t).Get(t.Context(), q); err != nil || !bytes.Equal(piece.Content, stone) {
+		t.Errorf("the block was not fetched: %v", err)
 	}
-	client.Close()
-	if err := errors.Join(server.Shutdown(context.Background()), <-served); err != nil {
-		t.Error(err)
+}
+
+func TestANodeThatHangsDoesNotHideASlowOne(t *testing.T) {
+	hanging, slow := listen(t), serveStone(t, 0) // the first never accepts
+	defer func() { _ = hanging.Close() }()
+	f, h := newFetcher(t), protocol.HashOf(stone)
+	var all []*wanted
+	for _, source := range []string{hanging.Addr().String(), slow} {
+		f.avoided[source] = time.Now().Add(time.Hour)
+		all = append(all, &wanted{hash: h, plain: true, sources: []string{source}, take: h.Verify})
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Limit)
+	defer cancel()
+	if f.gather(ctx, all, 1, 2); !all[1].taken || ctx.Err() != nil {
+		t.Errorf("the fetch has waited for the node that hangs; the other one's error is %v", all[1].err)
 	}
 }
