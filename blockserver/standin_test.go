@@ -15,6 +15,7 @@ import (
 	"github.com/valyala/fasthttp"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -237,6 +238,26 @@ func TestAnUnregisteredNodeKnowsWhetherItIsAStandIn(t *testing.T) {
 		t.Errorf("a node without pieces has asked for %d recipes", asked.Load())
 	}
 	b.wantRead(restart(b.nodes[4]))
+}
+
+func TestANewDiskOfAStandInIsMarked(t *testing.T) {
+	t.Parallel()
+	b := newStripeBed(t)
+	wantMarked := func(disk store.Dir) {
+		t.Helper()
+		if _, err := disk.FS.Stat("data/ashlar-stripes"); err != nil {
+			t.Errorf("%s: %v", disk.Path, err)
+		}
+	}
+	n, added := b.nodes[4], b.newDisk()
+	wantMarked(n.cfg.Data[0])
+	n.stop()
+	b.publish()
+	added.Path = "added"
+	cfg := configFor(t, b.meta.addr)
+	cfg.Data, cfg.Format = []store.Dir{n.cfg.Data[0], added}, true
+	startNode(t, cfg).waitReady()
+	wantMarked(added)
 }
 
 func TestStandInBeginsWithTheMetaserverThatAnswers(t *testing.T) {

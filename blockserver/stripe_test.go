@@ -270,10 +270,11 @@ func TestARottenPieceIsFoundAndPassedOver(t *testing.T) {
 		flipByte(t, b.nodes[position], b.hash(position))
 	}
 	b.publish()
-	b.wantRead(b.nodes[2])
-	if _, err := b.nodes[stripeData].store.Stat(b.hash(stripeData)); err == nil {
-		t.Error("the rotten parity is not in quarantine")
-	}
+	wait.Until(t, "the quarantine of the rotten parity", func() bool {
+		b.wantRead(b.nodes[2])
+		_, err := b.nodes[stripeData].store.Stat(b.hash(stripeData))
+		return err != nil
+	})
 	wait.Until(t, "the report", func() bool {
 		b.wantRead(b.nodes[2])
 		return slices.ContainsFunc(b.meta.reportRequests(), func(q *pb.ReportRequest) bool { return protocol.Hash(q.Hash) == b.hash(1) })

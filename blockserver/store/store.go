@@ -18,7 +18,9 @@
 //	data/ashlar-journal-0        changes that may not be durable in block files; also -1
 //	data/ashlar-lock             locked while a process uses the disk
 //	data/ashlar-metadata-0       which blocks are a backup of the metadata; also -1, -2
+//	data/ashlar-object-lock      since which version the cluster has had object lock
 //	data/ashlar-scrub.json       how far the scrub has come, see package scrub
+//	data/ashlar-stripes          present if the node may have pieces of stripes
 //	data/ab/cd/<64 digits>       a block, by the first two bytes of its hash
 //	tmp/                         files without a name yet; emptied at Open
 //	quarantine/<64 digits>-<version>   bad copies, until a good one stands here again

@@ -1,10 +1,6 @@
 package store
 
-import (
-	"context"
-
-	"github.com/ashlar/ashlar/blockserver/durable"
-)
+import "context"
 
 // A node that may have pieces of stripes has this file on every disk. Only its presence counts.
 const (
@@ -18,7 +14,7 @@ func (s *Store) HasStripes() bool { return s.hasStripes.Load() }
 // readHasStripes is called when the disks are open.
 func (s *Store) readHasStripes() {
 	for _, d := range s.disks {
-		if _, err := durable.ReadFile(d.fs, nameStripes, int64(len(textStripes))); err == nil {
+		if _, err := d.fs.Stat(nameStripes); err == nil {
 			s.hasStripes.Store(true)
 		}
 	}
