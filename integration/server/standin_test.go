@@ -60,6 +60,9 @@ func TestAStandInKeepsKeysApart(t *testing.T) {
 		stripe = block.Stripes[0]
 		return len(filesOf(mine)) == 1 && len(filesOf(protocol.HashOf(contents["theirs"]))) == 1
 	})
+	if len(stripe.Pieces) != len(disks) {
+		t.Fatalf("the stripe has the pieces %v", stripe.Pieces)
+	}
 	m.Run("resync", "pause", "rebuild")
 
 	m.Run("key", "create", "--allow", "all:mine", "--save", "mine.key")
