@@ -134,6 +134,9 @@ func (c *coder) groupLane(lane uint32) error {
 		if c.noteError(err); !found {
 			return blocked
 		}
+		if state.BlockCode(b) == 0 { // other objects want it as copies
+			return c.leaveOver(w.Hash, b)
+		}
 		if !fits {
 			return c.waitForLayout(code, w.Hash, b)
 		}

@@ -34,6 +34,12 @@ func (p *planner) explainWaitForCode(w state.DueWork, b *record.Block) (string, 
 	code, _ := state.SplitCodeLane(w.Lane)
 	text := fmt.Sprintf("it is to join a stripe of the code %s", code)
 	switch {
+	case state.BlockCode(b) == 0:
+		text = fmt.Sprintf("some objects want it as copies and others in the code %s, so it is to get %d copies", code, code.Parity()+1)
+		if p.mustWait(w) {
+			text += " in " + p.waitText(w)
+		}
+		return text, nil
 	case p.obs.isSurveyed(w.Hash):
 		return text + "; a node was ordered to compute the parity", nil
 	case w.Attempts > 0 || p.isPaused(w.Class):

@@ -124,6 +124,15 @@ func TestOldStripeStaysWhileNodesAreTooFewForNewCode(t *testing.T) {
 	}
 }
 
+func TestBlockThatIsSharedWithCopiesIsLeftOver(t *testing.T) {
+	b := newStripeBed(t, 8)
+	texts := b.commitBlocks(4)
+	b.commitTo("plain", texts[0], nil)
+	b.wantExplanation(texts[0], "so it is to get 4 copies in ")
+	b.pass(2 * codeAfterMs)
+	b.wantCopies(4, texts...)
+}
+
 func TestCodingLeavesDataWhereItIs(t *testing.T) {
 	b := newStripeBed(t, 7)
 	texts := b.commitBlocks(4)

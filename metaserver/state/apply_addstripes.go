@@ -126,12 +126,12 @@ func (a *applier) tryStoreStripe(d *stripeDraft, blocks []draft) (fits bool) {
 
 func validateLeaveOver(q *record.LeaveOver) error { return validateHashes(q.Hashes, 1) }
 
-// leaveOver gives blocks that have found no partners as many copies as their code is worth. They go on waiting.
+// leaveOver gives waiting blocks that have found no stripe as many copies as their code is worth. They may still join one.
 func (a *applier) leaveOver(q *record.LeaveOver) *record.Result {
 	var e effect
 	for i := range len(q.Hashes) / protocol.HashSize {
 		d := a.openDraft(hashAt(q.Hashes, i))
-		applies := awaitedCode(d.row) != 0 && !d.row.LeftOver
+		applies := !d.row.LeftOver && slices.ContainsFunc(d.before.works, func(w work) bool { return w.class == ClassCode })
 		d.row.LeftOver = true
 		e.countItem(applies && a.tryStoreDraft(&d))
 	}

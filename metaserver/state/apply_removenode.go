@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -60,7 +61,7 @@ func (a *applier) guardNeededNode(q *record.RemoveNode) error {
 		n.StripesByStrength = nil
 		defer func() { n.StripesByStrength = counts }()
 	}
-	return guardRemoval(a.cluster, a.m.nodes, q.Node)
+	return guardRemoval(a, a.cluster, a.m.nodes, q.Node)
 }
 
 // guardRemoval refuses to remove a node if a referenced block needs the node's copy. It
@@ -69,16 +70,16 @@ func (a *applier) guardNeededNode(q *record.RemoveNode) error {
 // suspect and no removed node is still mentioned in records, so it first checks that. The
 // count is an upper bound on the blocks that would be left without any copy.
 // FindCriticalBlocks lists these blocks, but has to read all records.
-func guardRemoval(cluster *record.Cluster, nodes []*record.Node, id uint32) error {
+func guardRemoval(r Reader, cluster *record.Cluster, nodes []*record.Node, id uint32) error {
 	if err := guardTrustedCopies(cluster, nodes, id); err != nil {
 		return err
 	}
 	err := guardCritical(cluster, nodes[id-1], id)
 	if err == nil {
-		return nil
+		return guardSurplusCopies(r, nodes[id-1], id, cluster.Settings.GetQuorum())
 	}
 	if quorum := settingsWithout(cluster, nodes, id).Quorum; quorum < cluster.Settings.Quorum {
-		return guardLowerQuorum(cluster, nodes, id, quorum)
+		return cmp.Or(guardLowerQuorum(cluster, nodes, id, quorum), guardSurplusCopies(r, nodes[id-1], id, quorum))
 	}
 	return protocol.Errorf(protocol.PreconditionFailed, "%s; drain it first if it answers, wait for its copies to be made again elsewhere if it does not, or accept the loss", protocol.AsError(err).Detail)
 }

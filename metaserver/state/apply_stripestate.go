@@ -51,7 +51,8 @@ func (a *applier) setStripeState(d *stripeDraft, state pb.StripeState) bool {
 		if link := findLink(b, d.id); link != nil {
 			link.State = state
 		}
-		b.LeftOver, blocks[i].swept = BlockCode(b) != 0 && !isSealedIn(b), true
+		code, _ := askedCode(b)
+		b.LeftOver, blocks[i].swept = code != 0 && !isSealedIn(b), true
 	}
 	return a.tryStoreStripe(d, blocks)
 }

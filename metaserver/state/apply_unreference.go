@@ -143,7 +143,6 @@ func (a *applier) takeBackReference(hash []byte, redundancy uint32, ended *[]byt
 		return
 	}
 	if d.row.Refs == 0 {
-		d.row.LeftOver = false
 		*ended = append(*ended, hash...)
 	}
 	if d.row.Refs == 0 && (len(d.row.Stripes) == 0 || !a.m.enforces(StripeHolds)) {

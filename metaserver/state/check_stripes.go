@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// checkCodes checks that the cluster knows each code once, and every code that a bucket or a reference asks for.
+// checkCodes checks that the cluster knows each code once, and those of all buckets. A reference may ask for a retired one.
 func checkCodes(w *world) error {
 	last := uint32(0)
 	for _, use := range w.cluster.Codes {
@@ -27,9 +27,12 @@ func checkCodes(w *world) error {
 	}
 	for _, b := range w.blocks {
 		for _, l := range b.row.Levels {
-			if _, known := findCode(w.cluster, l.Redundancy); !known && l.Redundancy > protocol.MaxRedundancy {
-				return brokenInvariant("codes", "block %x asks for the code %s, of which nothing is known", b.key, protocol.Code(l.Redundancy))
+			if _, code := SplitRedundancy(l.Redundancy); code != 0 && w.cluster.AskedRedundancies>>copiesLike(code)&1 == 0 {
+				return brokenInvariant("codes", "block %x asks for the code %s, whose left-over blocks have no table", b.key, code)
 			}
+		}
+		if code, _ := askedCode(b.row); b.row.LeftOver && code == 0 {
+			return brokenInvariant("codes", "block %x is left over, and nothing asks for a code", b.key)
 		}
 	}
 	return checkStripesOfCodes(w)

@@ -38,6 +38,28 @@ func guardNodesForStripes(c *record.Cluster, left int) error {
 	return nil
 }
 
+// guardZonesForStripes refuses a drain after which stripes would no longer survive the loss of one of several zones
+// (Spread). before and after have the zone of each node.
+func guardZonesForStripes(c *record.Cluster, before, after []string) error {
+	for _, use := range c.Codes {
+		if code := protocol.Code(use.Code); use.Stripes > 0 && !use.AcceptsZoneLoss && countDistinct(after) > 1 && survivesZone(before, code) && !survivesZone(after, code) {
+			return protocol.Errorf(protocol.PreconditionFailed, "the %d stripes of the code %s would no longer survive the loss of a zone, because some zone would hold more than %d of their pieces; add a node to the same zone first, or run `ashlar bucket set BUCKET --code %s --accept-zone-loss`",
+				use.Stripes, code, code.Parity(), code)
+		}
+	}
+	return nil
+}
+
+// maxStripeWidth bounds the wanted nodes and spares of a partition in the table of a code.
+const maxStripeWidth = protocol.MaxPieces + protocol.MaxParityBlocks
+
+// countStripeSpares returns how many spares a partition has in the table of a code: m, and one for each zone that a
+// stripe fills. So the piece of an absent node can be rebuilt in its own zone.
+func countStripeSpares(code protocol.Code) int {
+	zones := (code.Pieces() + code.Parity() - 1) / code.Parity()
+	return min(max(code.Parity(), zones), maxStripeWidth-code.Pieces())
+}
+
 // checkStripesOfCodes checks that each code's count of stripes equals a recount.
 func checkStripesOfCodes(w *world) error {
 	for _, use := range w.cluster.Codes {

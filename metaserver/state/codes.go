@@ -67,10 +67,10 @@ func BlockCode(b *record.Block) protocol.Code {
 // copiesForCode returns how many copies the references to a code ask for. clusters is the cluster's redundancy.
 // A block that cannot be coded must survive as much as its neighbours in the object do.
 func copiesForCode(b *record.Block, clusters uint32) uint32 {
-	switch code := BlockCode(b); {
+	switch code, _ := askedCode(b); {
 	case isSealedIn(b):
 		return 0
-	case code != 0 && (b.LeftOver || !hasCodableSize(b)):
+	case b.LeftOver || !hasCodableSize(b):
 		return max(clusters, copiesLike(code))
 	}
 	return clusters
@@ -109,7 +109,12 @@ func (p *Placing) CheckCode(code protocol.Code, acceptZoneLoss bool) error {
 
 // SurvivesZone reports whether the nodes can hold the pieces of a stripe with at most m in each zone.
 func (p *Placing) SurvivesZone(code protocol.Code) bool {
-	zones, room := placeableZones(sitesOf(p.Nodes)), 0
+	return survivesZone(placeableZones(sitesOf(p.Nodes)), code)
+}
+
+// survivesZone is SurvivesZone for nodes in these zones.
+func survivesZone(zones []string, code protocol.Code) bool {
+	room := 0
 	for i, zone := range zones {
 		if countEqual(zones[:i], zone) < code.Parity() {
 			room++
@@ -148,13 +153,39 @@ func (a *applier) guardCode(row *record.Bucket, q *record.PutBucket) error {
 	if q.Code == 0 || q.Code == row.Code {
 		return nil
 	}
-	if _, known := findCode(a.cluster, q.Code); !known && len(a.cluster.Codes) >= protocol.MaxCodes {
-		return protocol.Errorf(protocol.LimitExceeded, "buckets have asked for %d different codes, which is the limit; choose one of them, such as %s", protocol.MaxCodes, protocol.Code(a.cluster.Codes[0].Code))
+	if _, known := findCode(a.cluster, q.Code); !known && len(a.cluster.Codes) >= protocol.MaxCodes && a.findIdleCode() < 0 {
+		return protocol.Errorf(protocol.LimitExceeded, "buckets, stripes and waiting blocks have %d different codes, which is the limit; choose one of them, such as %s, or change the buckets of one and wait until its stripes are gone",
+			protocol.MaxCodes, protocol.Code(a.cluster.Codes[0].Code))
 	}
 	return a.placing().CheckCode(protocol.Code(q.Code), q.AcceptZoneLoss)
 }
 
+// findIdleCode returns the place in Cluster.Codes of a code that no bucket, stripe or waiting block has, or -1. An
+// upload or a shared block may still ask for it. Such blocks find no partition, and are left over.
+func (a *applier) findIdleCode() int {
+	present, err := presentCodes(a, a.cluster)
+	a.noteError(err)
+	lanes, err := ListLanes(a, ClassCode)
+	a.noteError(err)
+	return slices.IndexFunc(a.cluster.Codes, func(use *pb.CodeUse) bool {
+		return !slices.Contains(present, use) && !slices.ContainsFunc(lanes, func(lane uint32) bool {
+			code, _ := SplitCodeLane(lane)
+			return uint32(code) == use.Code
+		})
+	})
+}
+
+// retireIdleCode removes such a code and its table. The caller stores the layout.
+func (a *applier) retireIdleCode() {
+	if at := a.findIdleCode(); at >= 0 {
+		code := a.cluster.Codes[at].Code
+		a.cluster.Codes = slices.Delete(a.cluster.Codes, at, at+1)
+		a.m.layout.Own = slices.DeleteFunc(a.m.layout.Own, func(own *record.OwnTable) bool { return own.Redundancy == code })
+	}
+}
+
 // addCode makes a bucket's code known to the cluster, with the tables for its stripes and for its left-over blocks.
+// An accepted zone loss is forgotten if the code no longer needs it.
 func (a *applier) addCode(q *record.PutBucket) {
 	if q.Code == 0 {
 		return
@@ -162,9 +193,13 @@ func (a *applier) addCode(q *record.PutBucket) {
 	at, known := findCode(a.cluster, q.Code)
 	if !known {
 		a.addOwnTable(copiesLike(protocol.Code(q.Code)))
+		if len(a.cluster.Codes) >= protocol.MaxCodes {
+			a.retireIdleCode()
+			at, _ = findCode(a.cluster, q.Code)
+		}
 		a.cluster.Codes = slices.Insert(a.cluster.Codes, at, &pb.CodeUse{Code: q.Code})
 		a.insertOwnTable(q.Code)
 	}
 	use := a.cluster.Codes[at]
-	use.AcceptsZoneLoss = use.AcceptsZoneLoss || q.AcceptZoneLoss
+	use.AcceptsZoneLoss = q.AcceptZoneLoss || use.AcceptsZoneLoss && !a.placing().SurvivesZone(protocol.Code(q.Code))
 }

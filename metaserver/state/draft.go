@@ -55,6 +55,7 @@ func footprintOf(b *record.Block, limits thresholds) footprint {
 // refreshFootprint updates the mark of the changed record and returns the new footprint.
 func (a *applier) refreshFootprint(d *draft) footprint {
 	a.endLostPieces(d.row)
+	followCode(d.row)
 	limits := thresholdsFor(a.cluster, d.hash).forBlock(d.row)
 	redundancy := limits.redundancy
 	if a.level() >= 3 {

@@ -46,8 +46,11 @@ func planLayoutChange(r Reader, cluster *record.Cluster, nodes []*record.Node, l
 	if left := countNodesLeft(c.sites, nodes); drains && left < int(HighestRedundancy(cluster)) {
 		return nil, tooFewNodesError(cluster, left)
 	}
-	if err := guardNodesForStripes(cluster, countNodesLeft(c.sites, nodes)); drains && err != nil {
-		return nil, err
+	if drains {
+		zones := guardZonesForStripes(cluster, placeableZones(sitesOf(nodes)), placeableZones(c.sites))
+		if err := cmp.Or(guardNodesForStripes(cluster, countNodesLeft(c.sites, nodes)), zones); err != nil {
+			return nil, err
+		}
 	}
 	before, err := layoutBeforeDrain(r, layout, changes, &c.input)
 	if err != nil {

@@ -65,7 +65,7 @@ func computeOwnTable(redundancy uint32, before *record.OwnTable, main placement.
 	in := main
 	in.Redundancy, in.Previous, in.PreviousRedundancy = int(redundancy), table, main.Redundancy
 	if _, code := SplitRedundancy(redundancy); code != 0 {
-		in.Redundancy, in.Spares = code.Pieces(), max(code.Parity(), spareNodes)
+		in.Redundancy, in.Spares = code.Pieces(), countStripeSpares(code)
 	}
 	if before != nil && main.Previous.Width > 0 {
 		in.Previous, in.PreviousRedundancy = unpackTable(before.Table, before.Width), in.Redundancy

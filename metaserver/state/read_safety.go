@@ -30,7 +30,7 @@ func PlanRemoval(r Reader, id uint32, answers bool) (*record.RemoveNode, error) 
 		err = guardRunningNode(cluster, nodes, id)
 	}
 	if err == nil {
-		err = guardRemoval(cluster, nodes, id)
+		err = guardRemoval(r, cluster, nodes, id)
 	}
 	if err != nil {
 		return nil, err

@@ -1,10 +1,12 @@
 package state
 
 import (
+	"math"
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // A block's strength is how many nodes must be lost before the block is. It is the number of its trusted copies. In
@@ -129,9 +131,54 @@ func guardWeakStripes(n *record.Node, id, quorum uint32) error {
 	return nil
 }
 
-// isCriticalPiece reports whether the node has a piece of the block, whose stripes would be weaker than a quorum without it.
+// maxWeakStripes is the most stripes whose blocks guardSurplusCopies reads.
+const maxWeakStripes = 256
+
+// guardSurplusCopies refuses to remove a node that has a copy of any block of a sealed stripe below the quorum
+// (RemoveCountsStripes). No count of the node has that copy, but it may be the block's last.
+func guardSurplusCopies(r Reader, n *record.Node, id, quorum uint32) error {
+	var weak []DueWork
+	for strength := uint32(0); strength < quorum && n.Copies > 0; strength++ {
+		rows, err := ListDueWork(r, ClassRebuild, strength, math.MaxInt64, Place{}, maxWeakStripes+1)
+		if err != nil {
+			return err
+		}
+		weak = append(weak, rows...)
+	}
+	needed := len(weak) > maxWeakStripes
+	for i := 0; i < len(weak) && !needed; i++ {
+		var err error
+		if needed, err = hasCopyInSealed(r, StripeOfWork(weak[i].Hash), id); err != nil {
+			return err
+		}
+	}
+	if needed {
+		return protocol.Errorf(protocol.PreconditionFailed, "some stripes are worth fewer copies than writes wait for (%d), and their blocks may need the copies on node %d; wait until they are rebuilt (`ashlar resync list --class rebuild`), or accept the loss", quorum, id)
+	}
+	return nil
+}
+
+// hasCopyInSealed reports whether a stripe is sealed, and the node has a counted copy of one of its blocks.
+func hasCopyInSealed(r Reader, stripe uint64, node uint32) (bool, error) {
+	s, _, err := StripeRow(r, stripe)
+	if s.GetState() != pb.StripeState_STRIPE_STATE_SEALED {
+		return false, err
+	}
+	for _, piece := range s.Pieces {
+		b := &record.Block{}
+		_, err := load(r, keyBlock(piece.Hash), b)
+		if _, holds := findHeld(b.Copies, node); holds || err != nil {
+			return holds, err
+		}
+	}
+	return false, nil
+}
+
+// isCriticalPiece reports whether the node has a piece of the block, or a copy beside a sealed stripe, and the block's
+// stripes would be weaker than a quorum without that node.
 func isCriticalPiece(r Reader, c *record.Cluster, b *record.Block, node uint32) (bool, error) {
-	if !slices.ContainsFunc(b.Stripes, func(l *record.StripeLink) bool { return l.Node == node && !isForming(l) }) {
+	_, holds := findHeld(b.Copies, node)
+	if !slices.ContainsFunc(b.Stripes, func(l *record.StripeLink) bool { return l.Node == node && !isForming(l) || holds && isSealed(l) }) {
 		return false, nil
 	}
 	strength, err := strengthByStripes(r, c, b, node)

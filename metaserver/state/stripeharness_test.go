@@ -80,6 +80,32 @@ func newStripeBed(tb testing.TB, nodes int) *stripeBed {
 	return b
 }
 
+// newZonedBed has one node for each letter, in the zone of that name, and a bucket "coded" with this code.
+func newZonedBed(tb testing.TB, zones string, code protocol.Code) *stripeBed {
+	b := &stripeBed{machine: newMachine(tb)}
+	b.bootstrapAt(3, 0)
+	for i, zone := range zones {
+		c := registerCommand(uint32(i+1), 1)
+		c.GetRegister().Zone = string(zone)
+		b.mustApply(c)
+	}
+	b.mustApply(bucketCodeCommand("coded", code))
+	return b
+}
+
+// setCode changes the code of a bucket; 0 means copies.
+func (b *stripeBed) setCode(bucket string, code protocol.Code, acceptZoneLoss bool) *record.Result {
+	c := bucketCodeCommand(bucket, code)
+	c.GetPutBucket().IfVersion, c.GetPutBucket().AcceptZoneLoss = b.bucketInfo(bucket).Version, acceptZoneLoss
+	return b.applyOne(c)
+}
+
+func (b *stripeBed) cluster() *record.Cluster {
+	c, err := state.ClusterRow(b.table)
+	b.require(err)
+	return c
+}
+
 func (b *stripeBed) require(err error) {
 	b.tb.Helper()
 	if err != nil {
@@ -93,11 +119,7 @@ func (b *stripeBed) placing() *state.Placing {
 	return p
 }
 
-func (b *stripeBed) counters() *pb.Counters {
-	c, err := state.ClusterRow(b.table)
-	b.require(err)
-	return c.Counters
-}
+func (b *stripeBed) counters() *pb.Counters { return b.cluster().Counters }
 
 func (b *stripeBed) block(hash []byte) *record.Block {
 	row, _, err := state.BlockRow(b.table, protocol.Hash(hash))

@@ -63,6 +63,25 @@ func awaitedCode(b *record.Block) protocol.Code {
 	return code
 }
 
+// codeWork returns a block's work in ClassCode, if it has any. copies is its R. A block that other objects want as
+// copies joins no stripe, but waits too if these are fewer than its code is worth. Then it is left over.
+func codeWork(b *record.Block, copies uint32) (w work, found bool) {
+	code, refs := askedCode(b)
+	if code == 0 {
+		return w, false
+	}
+	shared := refs < b.Refs && copies < copiesLike(code) && !isSealedIn(b)
+	return work{ClassCode, CodeLane(code, b.StoredSize)}, shared || awaitedCode(b) != 0
+}
+
+// followCode ends LeftOver with the last reference to a code.
+func followCode(b *record.Block) {
+	if b.LeftOver {
+		code, _ := askedCode(b)
+		b.LeftOver = code != 0
+	}
+}
+
 // useOf returns what a block needs the stripe of its link number i for.
 func useOf(b *record.Block, i int) pb.PieceUse {
 	own, code := b.Stripes[i], uint32(BlockCode(b))

@@ -68,6 +68,159 @@ func TestBlockThatIsNotCodedSurvivesAsMuch(t *testing.T) {
 	b.expectLanes("with a left-over block", state.ClassCode, state.CodeLane(sixThree, pieceSize))
 }
 
+func TestSharedBlockSurvivesAsMuch(t *testing.T) {
+	b, blocks := newStripeBed(t, 10), madeUpBlocks("a", 1)
+	b.put("a", blocks)
+	b.reuse("plain", "a", blocks)
+	want := func(when string, copies uint32, lanes ...uint32) {
+		t.Helper()
+		if got := b.placing().RedundancyOf(b.block(blocks.Hashes)); got != copies {
+			t.Fatalf("%s, the block wants %d copies, not %d", when, got, copies)
+		}
+		b.expectLanes(when, state.ClassCode, lanes...)
+	}
+	want("while it waits", 3, state.CodeLane(sixThree, pieceSize))
+	b.mustApply(leaveOverCommand(blocks.Hashes))
+	want("when it is left over", 4)
+	b.remove("coded", "a")
+	want("without the code", 3)
+	b.reuse("coded", "a", blocks)
+	want("with the code again", 3, state.CodeLane(sixThree, pieceSize))
+}
+
+func TestNewCodeReplacesAnIdleOne(t *testing.T) {
+	const twoOne, twoTwo, last protocol.Code = 2<<8 | 1, 2<<8 | 2, 3<<8 | 1
+	b, waiting, coded := newZonedBed(t, "aaaaaa", twoOne), madeUpBlocks("waiting", 1), madeUpBlocks("coded", 2)
+	b.put("waiting", waiting)
+	b.setCode("coded", twoTwo, false)
+	b.put("coded", coded)
+	id := b.encode(twoTwo, coded.Hashes)
+	b.setCode("coded", 0, false)
+	for i, code := range []protocol.Code{2<<8 | 3, 2<<8 | 4, 3<<8 | 2, 3<<8 | 3, 4<<8 | 1, 4<<8 | 2} {
+		b.setCode(fmt.Sprint("bucket", i), code, false)
+	}
+	if r := b.setCode("coded", last, false); protocol.Kind(r.Kind) != protocol.LimitExceeded {
+		t.Fatalf("the ninth code: %v", r)
+	}
+	b.remove("coded", "coded")
+	b.mustApply(dissolveStripesCommand(id))
+	if r := b.setCode("coded", last, false); r.Kind != 0 {
+		t.Fatalf("the ninth code after the stripes of one are gone: %v", r)
+	}
+	if p := b.placing(); p.StripeNodes(twoTwo, 0) != nil || p.StripeNodes(twoOne, 0) == nil || p.StripeNodes(last, 0) == nil {
+		t.Fatalf("the codes are %v", b.cluster().Codes)
+	}
+}
+
+func TestDrainKeepsStripesSpread(t *testing.T) {
+	const fourTwo protocol.Code = 4<<8 | 2
+	b, blocks := newZonedBed(t, "aabbccc", fourTwo), madeUpBlocks("a", 4)
+	b.put("a", blocks)
+	b.encode(fourTwo, blocks.Hashes)
+	mayDrain := func(node uint32) bool {
+		_, err := state.PlanLayout(b.table, []*pb.NodeChange{{Node: node, Kind: pb.NodeChange_DRAIN}})
+		if err != nil && !strings.Contains(err.Error(), "--accept-zone-loss") {
+			t.Fatal(err)
+		}
+		return err == nil
+	}
+	if mayDrain(1) || !mayDrain(7) {
+		t.Fatal("only the zone with three nodes can lose one")
+	}
+	if b.setCode("coded", fourTwo, true); !mayDrain(1) {
+		t.Fatal("the drain is refused although the loss of a zone is accepted")
+	}
+	if b.setCode("coded", fourTwo, false); mayDrain(1) {
+		t.Fatal("the loss of a zone stays accepted")
+	}
+}
+
+func TestAbsentNodeHasASpareInItsZone(t *testing.T) {
+	for zones, code := range map[string]protocol.Code{"aabbcc": 2<<8 | 1, "aaabbbccc": 4<<8 | 2, "aaaabbbbcccc": sixThree} {
+		b := newZonedBed(t, zones, code)
+		p, cluster := b.placing(), b.cluster()
+		for partition := range uint32(protocol.Partitions) {
+			p.Away = p.StripeNodes(code, partition)[int(partition)%code.Pieces():][:1]
+			s := &record.Stripe{Code: uint32(code)}
+			for _, node := range p.WantedForStripe(code, partition) {
+				s.Pieces = append(s.Pieces, &record.Piece{Node: node})
+			}
+			if len(s.Pieces) != code.Pieces() || !p.IsSpread(cluster, s) {
+				t.Fatalf("%s in the zones %s, without node %d: %v", code, zones, p.Away, s)
+			}
+		}
+	}
+}
+
+// A piece in a full zone is better than none. It leaves again when it can.
+func TestCrowdedZoneIsUndone(t *testing.T) {
+	const fourTwo protocol.Code = 4<<8 | 2
+	b, blocks := newZonedBed(t, "aabbccc", fourTwo), madeUpBlocks("a", 4)
+	b.put("a", blocks)
+	id := b.encode(fourTwo, blocks.Hashes)
+	at := slices.IndexFunc(b.stripe(id).Pieces, func(piece *record.Piece) bool { return piece.Node == 1 })
+	moveIsSpread := func() bool {
+		t.Helper()
+		b.walkSweep()
+		s := b.stripe(id)
+		hash := s.Pieces[at].Hash
+		if b.block(hash).Moving == 0 {
+			t.Fatalf("the piece on node %d is not marked", s.Pieces[at].Node)
+		}
+		b.mustApply(placePiecesCommand(pieceClaimOf(id, hash, b.placing().FreeNodes(s)[0], b.Version())))
+		return b.placing().IsSpread(b.cluster(), b.stripe(id))
+	}
+	b.stop(1)
+	b.stop(1)
+	if moveIsSpread() {
+		t.Fatal("six pieces are spread over five nodes")
+	}
+	b.mustApply(&record.Command{Body: &record.Command_SetNodeState{SetNodeState: &record.SetNodeState{Node: 1, State: up, IfState: down, IfIncarnation: 1}}})
+	if !moveIsSpread() {
+		t.Fatalf("after the node is back: %v", b.stripe(id))
+	}
+}
+
+func TestRemovalKeepsSurplusCopiesOfAWeakStripe(t *testing.T) {
+	b, blocks := newStripeBed(t, 10), madeUpBlocks("a", 6)
+	b.put("a", blocks)
+	s := b.stripe(b.encode(sixThree, blocks.Hashes))
+	spare := b.placing().StripeNodes(sixThree, s.Partition)[sixThree.Pieces()]
+	first := &pb.Blocks{Hashes: s.Pieces[0].Hash, PlainSizes: blocks.PlainSizes[:1], StoredSizes: blocks.StoredSizes[:1]}
+	b.mustApply(&record.Command{Body: &record.Command_Copied{Copied: &pb.ClaimsRequest{Blocks: first, Claims: claimsOf(1, b.Version(), spare)}}})
+	for lost, refused := range []bool{false, false, true, true} {
+		b.lose(s.Pieces[lost])
+		_, err := state.PlanRemoval(b.table, spare, false)
+		critical, _, _, failed := state.FindCriticalBlocks(b.table, spare, protocol.Hash{}, 100)
+		if b.require(failed); (err != nil) != refused || (len(critical) == 1) != refused {
+			t.Fatalf("with %d pieces lost, %d blocks are critical: %v", lost+1, len(critical), err)
+		}
+	}
+	if r := b.applyOne(removeNodeCommand(spare, false)); protocol.Kind(r.Kind) != protocol.PreconditionFailed {
+		t.Fatalf("the node with the last copy of a block: %v", r)
+	}
+}
+
+// TestGoldenLevel3Stripe has the digests that the life of a stripe leads to.
+func TestGoldenLevel3Stripe(t *testing.T) {
+	var out strings.Builder
+	b, blocks, alone := newZonedBed(t, "aaabbbcccc", sixThree), madeUpBlocks("a", 6), madeUpBlocks("alone", 1)
+	note := func(what string) { fmt.Fprintf(&out, "%s %x\n", what, digestOf(t, b.table)) }
+	b.put("a", blocks)
+	b.put("alone", alone)
+	b.mustApply(leaveOverCommand(alone.Hashes))
+	note("waiting")
+	id := b.encode(sixThree, blocks.Hashes)
+	note("sealed")
+	b.lose(b.stripe(id).Pieces[0])
+	b.mustApply(endStripesCommand(id))
+	note("ending")
+	b.remove("coded", "a")
+	b.mustApply(dissolveStripesCommand(id))
+	note("dissolved")
+	compareGolden(t, "testdata/golden/level3stripe", out.String())
+}
+
 func TestPieceLeavesANodeThatIsAway(t *testing.T) {
 	b, blocks := newStripeBed(t, 10), madeUpBlocks("a", 6)
 	b.put("a", blocks)
@@ -105,8 +258,7 @@ func TestDropLeavesAStripeOnNodesThatAreUp(t *testing.T) {
 	b, blocks := newStripeBed(t, 10), madeUpBlocks("a", 6)
 	b.put("a", blocks)
 	s := b.stripe(b.encode(sixThree, blocks.Hashes))
-	cluster, err := state.ClusterRow(b.table)
-	b.require(err)
+	cluster := b.cluster()
 	for down, want := range []uint32{0, 0, 0, 3} {
 		if got, err := b.placing().CopiesForDrop(b.table, cluster, b.block(s.Pieces[0].Hash)); got != want || err != nil {
 			t.Fatalf("with %d nodes down, a drop must leave %d copies, not %d: %v", down, got, want, err)
@@ -208,11 +360,15 @@ func TestRemovedNodeLeavesItsStripes(t *testing.T) {
 	b.expectLanes("without one of nine nodes", state.ClassRebuild, 3)
 }
 
-// A coded block may take 280 bytes of metadata. A young cluster has shorter versions than an old one.
+// A coded block may take 280 bytes of metadata, also in a cluster whose versions are long.
 func TestRowsOfAFullPageOfCodedBlocks(t *testing.T) {
-	const count, limit = 198, 280
+	const count, limit, age = 198, 280, 10_000_000_000
 	b, blocks := newStripeBed(t, 10), madeUpBlocks("a", count)
-	b.unchecked = true
+	old := b.cluster()
+	old.Counter = age
+	b.require(b.table.Write([]state.Mutation{{Key: state.KeyCluster(), Value: marshal(t, old)}}))
+	b.machine = newMachineOn(t, b.table)
+	b.unchecked, b.lastStripe = true, protocol.Partitions/2
 	b.put("a", blocks)
 	var ids []uint64
 	for data := range slices.Chunk(blocks.Hashes, 6*protocol.HashSize) {

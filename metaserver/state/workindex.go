@@ -43,8 +43,8 @@ func impliedWork(b *record.Block, limits thresholds, out []work) []work {
 			out = append(out, work{ClassMove, b.Moving - 1})
 		}
 		out = appendDeletes(b.Drops, out)
-		if code := awaitedCode(b); code != 0 {
-			out = append(out, work{ClassCode, CodeLane(code, b.StoredSize)})
+		if w, found := codeWork(b, limits.redundancy); found {
+			out = append(out, w)
 		}
 	case record.Block_UNREFERENCED:
 		out = append(appendDeletes(b.Drops, out), work{ClassCondemn, 0})
