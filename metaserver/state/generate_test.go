@@ -2,6 +2,7 @@ package state_test
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -30,6 +31,8 @@ type generator struct {
 	identities, members uint32
 	// withoutCopyPrefix leaves out the jobs that copy or move a prefix.
 	withoutCopyPrefix bool
+	// storedSize replaces the 60 bytes of each block.
+	storedSize uint32
 }
 
 const (
@@ -54,8 +57,9 @@ func (g *generator) chance(percent int) bool { return g.draw(100) < percent }
 func (g *generator) anyName(kind string, n int) string { return fmt.Sprintf("%s%d", kind, g.draw(n)) }
 
 // anyCommand returns a random command of any kind.
-func (g *generator) anyCommand() *record.Command {
-	c := g.anyUntimedCommand()
+func (g *generator) anyCommand() *record.Command { return g.withAnyTime(g.anyUntimedCommand()) }
+
+func (g *generator) withAnyTime(c *record.Command) *record.Command {
 	c.NowUnixMs = int64(g.draw(100))
 	if c.LedMs = 10*g.m.index + uint64(g.draw(30)); !g.chance(3) {
 		c.LedTerm = 1
@@ -147,7 +151,11 @@ func (g *generator) anyBlocks() *pb.Blocks {
 	for i := range texts {
 		texts[i] = g.anyName("block", someBlocks)
 	}
-	return blocksOf(texts...)
+	blocks := blocksOf(texts...)
+	if g.storedSize > 0 {
+		blocks.StoredSizes = slices.Repeat([]uint32{g.storedSize}, len(texts))
+	}
+	return blocks
 }
 
 func (g *generator) anyClaims(blocks *pb.Blocks) []*pb.Claim {
