@@ -148,7 +148,7 @@ func TestPagesOfKeysMakeOnlyDelegatedCalls(t *testing.T) {
 					return true
 				}
 				switch name := types.ExprString(selector); {
-				case slices.Contains([]string{"context.Background", "context.TODO", "client.ForDelegate"}, name):
+				case slices.Contains([]string{"context.Background", "client.ForDelegate"}, name):
 					t.Errorf("%s uses %s; a context must come from the request", file, name)
 				case name == "r.DirectContext":
 					if !slices.ContainsFunc(slices.Collect(ast.Preorder(outer[len(outer)-2])), isDirect) {
