@@ -62,10 +62,11 @@ func (m Mutant) NeedsStripes() bool {
 func (w *world) shapeForStripes() {
 	s := &w.shape
 	s.stripes = &stripeShape{code: codes[w.intN(len(codes))], zoned: w.chance(0.3), mixed: w.chance(0.5), miscomputes: w.chance(0.25)}
-	if s.stripes.zoned && s.stripes.code.Pieces() > len(zones)*s.stripes.code.Parity() {
-		s.stripes.code = codes[0]
-	}
 	s.nodes, s.blocks, s.names, s.clients = mostPieces+w.intN(3), 4+w.intN(5), 4+w.intN(5), 2+w.intN(2)
+	if st := s.stripes; st.zoned && st.code.Pieces() > len(zones)*st.code.Parity() {
+		// The zones cannot hold this code. Stripes that have every node instead stay whole when zones are merged.
+		st.code, st.miscomputes, s.nodes = codes[len(codes)-1], false, mostPieces
+	}
 	s.redundancy, s.quorum = uint32(2+w.intN(2)), uint32(1+min(w.intN(4), 1))
 	s.level, s.buckets, s.copies, s.twoDisks = state.FeatureLevel, s.buckets[:min(len(s.buckets), 2)], nil, false
 	s.backups, w.restless, w.frail = w.chance(0.5) || s.stripes.zoned, false, false
@@ -167,7 +168,7 @@ func (s *server) meddleWithStripe(generation uint32) {
 	list, position := &record.StripeList{Stripes: []uint64{at.id}}, w.intN(len(at.Pieces))
 	node := uint32(1 + w.intN(len(w.facts.members)))
 	switch n := w.intN(400); {
-	case w.shape.stripes.zoned && !at.protects() && !at.hasPieceOn(0) && n < 80:
+	case w.shape.stripes.zoned && !at.protects() && !at.hasPieceOn(0) && n < 200:
 		s.mergeZones()
 		s.propose(&record.Command{Body: &record.Command_SealStripes{SealStripes: list}}, nil)
 	case n < 1:
