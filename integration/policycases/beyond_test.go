@@ -55,6 +55,7 @@ func TestWhatS3HasNot(t *testing.T) {
 	t.Run("batches and prefixes", c.testBatchesAndPrefixes)
 	t.Run("racing writers", c.testRacingWriters)
 	t.Run("tenants", c.testTenants)
+	t.Run("conditions in the list of buckets", c.testConditionalBucketList)
 	t.Run("a released key destroys no version", c.testReleasedKey)
 	t.Run("a released key adopts no new setting", c.testAdoption)
 	t.Run("digests", c.testDigests)
@@ -166,6 +167,23 @@ func (c *cluster) testRacingWriters(t *testing.T) {
 	writers.Wait()
 	if i := slices.IndexFunc(last, b.Version.Less); i >= 0 {
 		t.Errorf("a put has version %s, after the Deny at %s", last[i], b.Version)
+	}
+}
+
+func (c *cluster) testConditionalBucketList(t *testing.T) {
+	allowIf := func(operator string) string {
+		return policy(`{"Effect": "Allow", "Action": "s3:*", "NotResource": "arn:aws:s3:::other", ` + when(operator, "aws:SourceIp", `["127.0.0.0/8", "::1"]`) + "}")
+	}
+	clients := c.setUp(t, "listed", Case{Keys: []Key{{Name: "near", Policy: allowIf("IpAddress")}, {Name: "far", Policy: allowIf("NotIpAddress")}}})
+	for who, want := range map[string]bool{"near": true, "far": false} {
+		var names []string
+		for b, err := range clients[who].ListBuckets(t.Context()) {
+			must(t, err)
+			names = append(names, b.Name)
+		}
+		if slices.Contains(names, "listed") != want {
+			t.Errorf("%s sees %v", who, names)
+		}
 	}
 }
 

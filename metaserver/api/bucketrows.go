@@ -51,16 +51,16 @@ func (a *API) bucketList(ctx context.Context, q *pb.BucketListRequest) (*pb.Buck
 	if err := checkList(&pb.ListRequest{Prefix: q.GetPrefix(), After: q.GetAfter(), Limit: q.GetLimit(), Level: q.GetLevel()}); err != nil {
 		return nil, err
 	}
-	d := deciderOf(ctx)
-	viewer := d.viewer()
-	ans, err := read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, func(r state.Reader, q *pb.BucketListRequest) (*pb.BucketListAnswer, error) {
-		return state.ListBuckets(r, q, viewer.VisibleRanges())
+	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, func(r state.Reader, q *pb.BucketListRequest) (*pb.BucketListAnswer, error) {
+		d := deciderOf(ctx)
+		viewer := d.viewer()
+		ans, err := state.ListBuckets(r, q, viewer.VisibleRanges())
+		if err != nil {
+			return nil, err
+		}
+		ans.Buckets = slices.DeleteFunc(ans.Buckets, func(b *pb.BucketInfo) bool {
+			return b.GetBucket() == protocol.BackupBucket || b.GetBucket() == protocol.GatewayBucket || !d.sees(viewer, b)
+		})
+		return ans, nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	ans.Buckets = slices.DeleteFunc(ans.Buckets, func(b *pb.BucketInfo) bool {
-		return b.GetBucket() == protocol.BackupBucket || b.GetBucket() == protocol.GatewayBucket || !d.sees(viewer, b)
-	})
-	return ans, nil
 }

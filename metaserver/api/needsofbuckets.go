@@ -209,6 +209,7 @@ func needsOfBucketAdopt(d *decider, action access.Action, q *pb.BucketAdoptReque
 }
 
 // viewer returns the caller with the rights that show the names of buckets. With a wildcard, only list has ever shown them.
+// Call it after the decision, which collects the facts of the connection.
 func (d *decider) viewer() *access.Principal {
 	p := d.caller.Principal
 	p.Grants = slices.DeleteFunc(slices.Clone(p.Grants), func(g access.Grant) bool {
