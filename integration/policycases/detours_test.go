@@ -143,9 +143,13 @@ func (c *cluster) testTrashOfDeletedBucket(t *testing.T) {
 func (c *cluster) testGatewayBucket(t *testing.T) {
 	ctx := t.Context()
 	clients := c.setUp(t, "closed", Case{
-		Keys:   []Key{own, guest, {Name: "wide", Policy: policy(allow(noPrincipal, "s3:*", "*"))}, {Name: "gateway", Allow: "gateway"}},
+		Keys:   []Key{own, guest, {Name: "wide", Policy: policy(allow(noPrincipal, "s3:*", "*"))}, {Name: "gateway", Allow: "gateway"}, {Name: "historian", Allow: "gateway all,history:*"}},
 		Policy: policy(deny(everybody, "s3:*Object", "BUCKET/*.key")),
 	})
+	must(t, errorOf(c.operator.CreateBucket(ctx, "drafts", client.BucketChange{})))
+	must(t, errorOf(c.operator.Put(ctx, "drafts", "unmarked", strings.NewReader(Content))))
+	snapshot, err := c.operator.CreateSnapshot(ctx, "drafts", "draft")
+	must(t, err)
 	id := func(digit string) string { return strings.Repeat(digit, protocol.MultipartIDLength) }
 	record := func(object, digit string) string { return protocol.MultipartPrefix + object + "  " + id(digit) }
 	part := func(digit string) string { return protocol.PartPrefix + id(digit) + "/00001" }
@@ -165,6 +169,9 @@ func (c *cluster) testGatewayBucket(t *testing.T) {
 		},
 		"mv -r to": func(c *client.Client, prefix string) error {
 			return errorOf(c.MovePrefix(ctx, protocol.GatewayBucket, "draft/", protocol.GatewayBucket, prefix))
+		},
+		"cp -r --at to": func(c *client.Client, prefix string) error {
+			return errorOf(c.CopyPast(ctx, "drafts", "", snapshot.At, protocol.GatewayBucket, prefix))
 		},
 		"undelete": func(c *client.Client, name string) error {
 			return errorOf(c.Undelete(ctx, protocol.GatewayBucket, name))
@@ -186,6 +193,8 @@ func (c *cluster) testGatewayBucket(t *testing.T) {
 		{"gateway", "cp -r to", "setting/unmarked/", refused},
 		{"gateway", "mv -r to", "b", refused},
 		{"gateway", "cp -r to", "copy/", 0},
+		{"historian", "cp -r --at to", "bucket/", refused},
+		{"historian", "cp -r --at to", "past/", 0},
 		{"own", "put", record("old/a", "1"), 0},
 		{"own", "put", part("1"), 0},
 		{"own", "get", part("1"), 0},
