@@ -139,7 +139,7 @@ func (s *server) checkToken(ctx context.Context, q join.Request, secret []byte, 
 	})
 	switch {
 	case at < 0:
-		return protocol.RefusedToken.Errorf("there is no such join token; it may have been revoked, or its time is over. `ashlar token create` makes a new one")
+		return protocol.RefusedToken.Errorf("there is no such join token; its time may be over, or it was revoked, perhaps with the key or the console sign-in that made it. `ashlar token create` makes a new one")
 	case revoked:
 		return protocol.RefusedRevoked.Errorf("the certificate %s of this key was revoked, so every other one for the same key would be refused too; use a new key", certificate)
 	case tokens[at].Role != q.Role:

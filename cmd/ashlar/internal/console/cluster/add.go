@@ -14,6 +14,9 @@ type addView struct {
 	// Line has a token, so it is shown only once.
 	Line  string
 	Valid time.Duration
+	// The token ends with the key that has this id, if any.
+	KeyID          string
+	KeyIsTemporary bool
 	// Joining has the nodes that wait for an operator, and AddURL their plan.
 	Joining page[node]
 	AddURL  string
@@ -38,5 +41,5 @@ func invite(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	return r.Render("add.html", newPage("Add a machine", addView{Line: line, Valid: metaserver.InvitationTime}))
+	return r.Render("add.html", newPage("Add a machine", addView{Line: line, Valid: metaserver.InvitationTime, KeyID: r.Who.Key.ID, KeyIsTemporary: r.Who.KeyIsTemporary}))
 }

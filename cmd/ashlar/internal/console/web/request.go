@@ -21,6 +21,8 @@ type Identity struct {
 	// Key is zero if a certificate gives the rights, or the cluster has no TLS.
 	Key      access.Key
 	Operator bool
+	// KeyIsTemporary is set if Key was made for this sign-in, and is revoked when that ends.
+	KeyIsTemporary bool
 }
 
 // Request is a request of somebody who has signed in.

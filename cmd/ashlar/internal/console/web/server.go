@@ -217,11 +217,11 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 		}
 		// After other errors the page is tried, because it may need no leader. The metaservers check the key anyway.
 		r.signIn, r.Client, r.Direct, r.Admin = in, in.client, in.client, admin.New(in.client)
-		r.Who = Identity{Key: in.key, Operator: in.isOperator.Load()}
+		r.Who = Identity{Key: in.key, Operator: in.isOperator.Load(), KeyIsTemporary: in.revokeKey != nil}
 		switch r.S3 = s.cfg.S3; {
 		case in.key.ID == "":
 			r.S3.Key = s.cfg.OwnKey
-		case in.revokeKey == nil:
+		case !r.Who.KeyIsTemporary:
 			r.S3.Key = s3.OneKey{ID: in.key.ID, Secret: in.key.SecretText()}
 		}
 		if r.Who.Operator && err == nil {
