@@ -18,6 +18,9 @@ const (
 	survivalSample = 20_000
 	// stripedSample bounds those among them whose stripes are read too. Each stripe is a read at a random place.
 	stripedSample = 4_000
+	// weakSample bounds the stripes under repair that are added. They may be too few for a random sample, and the loss
+	// of a zone can be fatal for a stripe that lacks only one piece.
+	weakSample = 128
 )
 
 // sampleBlocks adds to c where blocks are stored, and where the stripes of their codes go.
@@ -31,18 +34,13 @@ func sampleBlocks(r state.Reader, c *survival.Cluster, counters *pb.Counters) er
 		if code := state.BlockCode(b); code != 0 {
 			codes[code] = true
 		}
-		var copies []uint32
-		for _, held := range b.GetCopies() {
-			copies = append(copies, held.GetNode())
-		}
 		if len(b.GetStripes()) == 0 {
+			copies := nodesOfCopies(b)
 			if key := fmt.Sprint(copies); !seen[key] {
 				seen[key], c.Stored = true, append(c.Stored, copies)
 			}
 		} else if len(c.Striped) < stripedSample {
-			var stripes []survival.Stripe
-			stripes, failed = readStripesOf(r, b)
-			c.Striped = append(c.Striped, survival.Striped{Copies: copies, Stripes: stripes})
+			failed = addStriped(r, c, b)
 		}
 		return failed == nil
 	})
@@ -52,15 +50,36 @@ func sampleBlocks(r state.Reader, c *survival.Cluster, counters *pb.Counters) er
 	if count == survivalSample || len(c.Striped) == stripedSample {
 		c.FewestCopies = lowestStrength(counters)
 	}
+	if len(counters.GetStripesByStrength()) > 0 {
+		if err := sampleWeakStripes(r, c); err != nil {
+			return err
+		}
+	}
 	c.Planned, err = listPlannedStripes(r, codes)
 	return err
 }
 
-func readStripesOf(r state.Reader, b *record.Block) (stripes []survival.Stripe, err error) {
+func sampleWeakStripes(r state.Reader, c *survival.Cluster) error {
+	weak, err := state.ListWeakBlocks(r, weakSample)
+	for i := 0; err == nil && i < len(weak); i++ {
+		err = addStriped(r, c, weak[i])
+	}
+	return err
+}
+
+func nodesOfCopies(b *record.Block) (nodes []uint32) {
+	for _, held := range b.GetCopies() {
+		nodes = append(nodes, held.GetNode())
+	}
+	return nodes
+}
+
+func addStriped(r state.Reader, c *survival.Cluster, b *record.Block) error {
+	striped := survival.Striped{Copies: nodesOfCopies(b)}
 	for _, link := range b.GetStripes() {
 		row, _, err := state.StripeRow(r, link.GetStripe())
 		if err != nil {
-			return nil, err
+			return err
 		}
 		s := survival.Stripe{Needed: protocol.Code(link.GetCode()).Data()}
 		for _, piece := range row.GetPieces() {
@@ -68,9 +87,10 @@ func readStripesOf(r state.Reader, b *record.Block) (stripes []survival.Stripe, 
 				s.Nodes = append(s.Nodes, piece.GetNode())
 			}
 		}
-		stripes = append(stripes, s)
+		striped.Stripes = append(striped.Stripes, s)
 	}
-	return stripes, nil
+	c.Striped = append(c.Striped, striped)
+	return nil
 }
 
 // lowestStrength returns the least that any block or stripe is worth, in copies; 0 if there are none.
