@@ -63,8 +63,9 @@ func (c *coder) replaceStripe(w state.DueWork) verdict {
 	if s == nil {
 		return blocked
 	}
+	// A full node shortens the first wait, but not the pause after a failure.
 	left := c.timeUntilDue(w)
-	if left > 0 && !slices.ContainsFunc(s.Pieces, func(piece *record.Piece) bool { return c.isFull(piece.Node) }) {
+	if left > 0 && (w.Attempts > 0 || !slices.ContainsFunc(s.Pieces, func(piece *record.Piece) bool { return c.isFull(piece.Node) })) {
 		return blocked
 	}
 	members, underWay := c.sortBlocks(s)
@@ -104,7 +105,7 @@ func (c *coder) sortBlocks(s *stripe) (members []member, underWay bool) {
 			underWay = true
 		case !state.CanJoinStripe(b, state.BlockCode(b)):
 		case use == pb.PieceUse_PIECE_USE_OTHER:
-			underWay = underWay || !b.LeftOver // it waits in the class code
+			underWay = underWay || !b.LeftOver && !c.needsCopyToLeave(s, b) // it waits in the class code
 		case len(c.sourcesOf(&c.obs, b, 0, 0)) == 0:
 			underWay = true
 		default:
@@ -112,6 +113,13 @@ func (c *coder) sortBlocks(s *stripe) (members []member, underWay bool) {
 		}
 	}
 	return members, underWay
+}
+
+// needsCopyToLeave reports whether only the end of its stripe lets a block join one of its new code. A survey needs
+// a file of the block, and no node is left to rebuild its piece.
+func (c *coder) needsCopyToLeave(s *stripe, b *record.Block) bool {
+	return c.countPlacedCopies(b) == 0 && len(c.sourcesOf(&c.obs, b, 0, 0)) == 0 &&
+		len(c.placing.FreeNodes(s.Stripe)) == 0 && c.layoutFits(state.BlockCode(b))
 }
 
 func isFormingLink(l *record.StripeLink) bool { return l.State == pb.StripeState_STRIPE_STATE_FORMING }

@@ -146,8 +146,10 @@ func (b *stripeBed) answer(n protocol.NodeID, o *pb.Order) *pb.OrderAnswer {
 	failure := func(k protocol.Kind) *pb.OrderAnswer {
 		return &pb.OrderAnswer{Id: o.Id, Outcome: pb.Outcome_OUTCOME_FAILED, Kind: uint32(k)}
 	}
-	if b.refuse != nil && b.refuse(o) != 0 {
-		return failure(b.refuse(o))
+	if b.refuse != nil {
+		if kind := b.refuse(o); kind != 0 {
+			return failure(kind)
+		}
 	}
 	h := protocol.Hash(o.Hash)
 	switch _, has := b.files[n-1][h]; {

@@ -453,6 +453,12 @@ func TestSurvivorsJoinNewStripeOrGetCopies(t *testing.T) {
 	}
 }
 
+func findSharedNode(first, second *record.Stripe) uint32 {
+	return first.Pieces[slices.IndexFunc(first.Pieces, func(p *record.Piece) bool {
+		return slices.ContainsFunc(second.Pieces, func(q *record.Piece) bool { return p.Node == q.Node })
+	})].Node
+}
+
 func TestFullNodeShortensWaitOfSpentStripes(t *testing.T) {
 	b, texts := codedBed(t, 10, 8)
 	b.changeSettings(func(s *record.Settings) { s.GraceMs = 100 * codeAfterMs })
@@ -464,10 +470,7 @@ func TestFullNodeShortensWaitOfSpentStripes(t *testing.T) {
 	}
 	_, first := b.stripeOf(texts[2])
 	_, second := b.stripeOf(texts[6])
-	both := slices.IndexFunc(first.Pieces, func(p *record.Piece) bool {
-		return slices.ContainsFunc(second.Pieces, func(q *record.Piece) bool { return p.Node == q.Node })
-	})
-	b.full = map[protocol.NodeID]bool{protocol.NodeID(first.Pieces[both].Node): true}
+	b.full = map[protocol.NodeID]bool{protocol.NodeID(findSharedNode(first, second)): true}
 	b.pass(1)
 	b.wantCoded(texts[2], texts[3], texts[6], texts[7])
 	if n := b.counters(); n.SpentBlocks != 0 || n.SealedStripes != 1 {
@@ -510,4 +513,99 @@ func TestAnotherCodeAndBackToCopies(t *testing.T) {
 	b.pass(1)
 	b.wantCopies(3, texts...)
 	b.wantInPlace(texts)
+}
+
+// The old stripe has no node left for a piece, so the block of that piece has no file for a survey.
+func TestSmallerCodeAfterLossOfNode(t *testing.T) {
+	for _, removed := range []bool{false, true} {
+		b, texts := codedBed(t, 7, 4)
+		old, _ := b.stripeOf(texts[0])
+		node := uint32(b.nodeOfPiece(texts[0]))
+		if b.setAway(true, node); removed {
+			b.mustApply(&record.Command{Body: &record.Command_RemoveNode{RemoveNode: &record.RemoveNode{Node: node, AcceptLoss: true}}})
+		}
+		b.setCode("small", twoOne)
+		for _, text := range texts {
+			b.commitTo("small", text, nil)
+			b.deleteObject(text)
+		}
+		for range 3 {
+			b.pass(2 * codeAfterMs)
+		}
+		if _, found, err := state.StripeRow(b.table, old); found || err != nil {
+			t.Fatalf("removed %t: the old stripe stays: %v; planned:\n%s", removed, err, b.plan(b.sight()))
+		}
+		b.wantCoded(texts...)
+	}
+}
+
+func TestFailedSurveyPausesAlsoWhileNodeIsFull(t *testing.T) {
+	b, texts := codedBed(t, 10, 8)
+	for _, i := range []int{0, 1, 4, 5} {
+		b.deleteObject(texts[i])
+	}
+	_, first := b.stripeOf(texts[2])
+	_, second := b.stripeOf(texts[6])
+	b.full = map[protocol.NodeID]bool{protocol.NodeID(findSharedNode(first, second)): true}
+	surveys := 0
+	b.refuse = func(o *pb.Order) protocol.Kind {
+		if o.Kind != pb.OrderKind_ORDER_KIND_SURVEY {
+			return 0
+		}
+		surveys++
+		return protocol.Unavailable
+	}
+	if b.pass(1); surveys != 1 {
+		t.Errorf("%d surveys", surveys)
+	}
+	b.refuse = nil
+	b.pass(codeAfterMs / 2)
+	b.wantCoded(texts[2], texts[3], texts[6], texts[7])
+}
+
+func TestDrainSaysThatStripesNeedMoreNodes(t *testing.T) {
+	b, texts := codedBed(t, 8, 4)
+	node := b.nodeOfPiece(texts[0])
+	b.changeLayout(pb.NodeChange_DRAIN, uint32(node))
+	b.setAway(true, uint32(b.nodeOfPiece(texts[1])), uint32(b.nodeOfPiece(texts[2])))
+	b.pass(0)
+	if why, err := schedule.ExplainNode(b.table, b.sight(), node); err != nil || !strings.Contains(why, "4+3 needs 7, and 5 are left") {
+		t.Errorf("the drain waits for %q, %v", why, err)
+	}
+}
+
+func TestWeakBlocksAreThoseOfStripesUnderRepair(t *testing.T) {
+	b, texts := codedBed(t, 8, 12)
+	want := func(limit int, stripes ...uint64) {
+		t.Helper()
+		weak, err := state.ListWeakBlocks(b.table, limit)
+		b.require(err)
+		var got []uint64
+		for _, row := range weak {
+			got = append(got, row.Stripes[0].Stripe)
+		}
+		if slices.Sort(stripes); len(got) != 4*len(stripes) || !slices.Equal(slices.Compact(got), stripes) {
+			t.Errorf("%d blocks of the stripes %x, want those of %x", len(weak), got, stripes)
+		}
+	}
+	want(10)
+	weaker, _ := b.stripeOf(texts[0])
+	weakest, _ := b.stripeOf(texts[4])
+	b.losePieces(texts[0], 5)
+	b.losePieces(texts[4], 0, 6)
+	want(1, weakest)
+	want(10, weaker, weakest)
+	b.pass(0)
+	want(10)
+
+	moving, _ := b.stripeOf(texts[8])
+	b.changeLayout(pb.NodeChange_DRAIN, uint32(b.nodeOfPiece(texts[8])))
+	b.refuse = func(o *pb.Order) protocol.Kind {
+		if protocol.Hash(o.Hash) == hashOf(texts[8]) {
+			return protocol.Unavailable
+		}
+		return 0
+	}
+	b.pass(0)
+	want(10, moving)
 }

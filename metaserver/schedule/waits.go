@@ -67,7 +67,7 @@ func (p *planner) whyMovesWait(node uint32) (string, error) {
 		return why, err
 	}
 	number, s, err := state.RunningSweep(p.r)
-	switch {
+	switch widest := p.widestCode(); {
 	case err != nil:
 		return "", err
 	case s != nil && !s.Walked:
@@ -76,6 +76,8 @@ func (p *planner) whyMovesWait(node uint32) (string, error) {
 		return "", nil
 	case int(state.HighestRedundancy(p.cluster)) > p.placing.CountPlaceable():
 		return fmt.Sprintf("more nodes: some blocks are to have %d copies, and %d nodes are left to hold them", state.HighestRedundancy(p.cluster), p.placing.CountPlaceable()), nil
+	case widest.Pieces() > p.placing.CountPlaceable():
+		return p.whyLayoutDoesNotFit(widest), nil
 	case p.cluster.GetCounters().GetUnreferencedBlocks() > 0:
 		text := "blocks that nothing refers to, which go when their grace ends"
 		if p.cluster.GetBackupPin() != nil && p.obs.MakesBackups {
@@ -84,6 +86,16 @@ func (p *planner) whyMovesWait(node uint32) (string, error) {
 		return text, nil
 	}
 	return "a sweep, and none runs: balancing the layout starts one", nil
+}
+
+// widestCode returns the code with the most pieces that stripes have, or 0.
+func (p *picture) widestCode() (widest protocol.Code) {
+	for _, use := range p.cluster.GetCodes() {
+		if code := protocol.Code(use.Code); use.Stripes > 0 && code.Pieces() > widest.Pieces() {
+			widest = code
+		}
+	}
+	return widest
 }
 
 // findBlockedMove looks for a marked block that cannot be moved now, and says why. marked
