@@ -31,7 +31,7 @@ func (p *Placing) CheapestCode(copies uint32) (protocol.Code, error) {
 func guardNodesForStripes(c *record.Cluster, left int) error {
 	for _, use := range c.Codes {
 		if code := protocol.Code(use.Code); use.Stripes > 0 && left < code.Pieces() {
-			return protocol.Errorf(protocol.PreconditionFailed, "%d nodes would be left to hold the %d pieces of a stripe; add nodes first, or give the buckets with the code %s a smaller one or copies (`ashlar bucket set`, then `ashlar bucket renew`) and wait until its %d stripes are gone",
+			return protocol.Errorf(protocol.PreconditionFailed, "%d nodes would be left to hold the %d pieces of a stripe; add nodes first, or give the buckets with the code %s a smaller one or copies (`ashlar bucket set`) and wait until its %d stripes are gone",
 				left, code.Pieces(), code, use.Stripes)
 		}
 	}

@@ -71,7 +71,7 @@ func (j *judge) judgeCodes() {
 		code := protocol.Code(use.GetCode())
 		switch fit := FitOf(code, j.Status.GetNodes()); {
 		case fit.Nodes < code.Pieces():
-			j.add(warning, "code-needs-nodes", "add blockservers; or give these buckets a smaller code with `ashlar bucket set`, and run `ashlar bucket renew`",
+			j.add(warning, "code-needs-nodes", "add blockservers; or give these buckets a smaller code with `ashlar bucket set`",
 				"buckets have the code %s, which needs %d blockservers, and the layout has %d: no block is coded, and lost pieces are not rebuilt", code, code.Pieces(), fit.Nodes)
 		case fit.LosesZone() && !use.GetAcceptsZoneLoss():
 			j.add(warning, "code-needs-zones", fmt.Sprintf("add blockservers to other zones; or run `ashlar bucket set BUCKET --code %s --accept-zone-loss`", code),

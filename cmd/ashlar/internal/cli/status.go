@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -267,7 +268,11 @@ func atRiskText(s report.Status) string {
 		text += "; " + numberText(s.UnreadableBlocks) + " of them have none that answers"
 	}
 	if s.AtRiskAtMost {
-		text += ", at most: they are being counted"
+		text += ", at most"
+		// For stripes that lack pieces while all nodes work, the leader has only the bound.
+		if slices.ContainsFunc(s.Blockservers, func(b report.Blockserver) bool { return !b.Reachable || b.BadDisks > 0 }) {
+			text += ": they are being counted"
+		}
 	}
 	return text
 }
