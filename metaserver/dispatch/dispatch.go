@@ -215,6 +215,8 @@ type leading struct {
 	// schedules knows when snapshots are due.
 	schedules schedules
 	coding    codingPace
+	// nextRecordStep is the earliest time for a step over the block records. Only the rounds use it.
+	nextRecordStep time.Time
 	// repairs counts the commands with which this leader has reported new copies of blocks.
 	repairs atomic.Uint64
 	// copiesRefused is why the log takes no steps of copies and moves of prefixes; nil if it does.

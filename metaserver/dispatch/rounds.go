@@ -75,17 +75,26 @@ func (l *leading) planAndSend(ctx context.Context, sending *sync.WaitGroup) (wai
 		sending.Go(func() { l.sendBatch(ctx, b, pace) })
 	}
 	begun := time.Now()
-	applied, err := l.proposeAll(ctx, plan.Commands)
+	steps, others := splitRecordSteps(plan.Commands)
+	applied, err := l.proposeAll(ctx, others)
 	if err != nil {
 		return 0, err
 	}
-	if applied > 0 {
+	stepped, err := l.takeRecordSteps(ctx, steps, pace)
+	if err != nil {
+		return 0, err
+	}
+	if applied+stepped > 0 {
 		return 0, l.keepPace(ctx, time.Since(begun), pace)
 	}
+	wait = l.waitForRound(plan)
 	if rest > 0 {
-		return min(rest, l.waitForRound(plan)), nil
+		wait = min(wait, rest)
 	}
-	return l.waitForRound(plan), nil
+	if len(steps) > 0 {
+		wait = min(wait, max(time.Until(l.nextRecordStep), 0))
+	}
+	return wait, nil
 }
 
 // keepPace pauses after some background work. The longer the work took, the longer is the
@@ -149,7 +158,7 @@ func (l *leading) proposeAll(ctx context.Context, commands []*record.Command) (a
 			return applied, err
 		}
 		l.metrics.countCommand(c)
-		if hasAdvanced(c, res.GetEffect()) {
+		if res.GetEffect() == nil || res.GetEffect().GetApplied() > 0 || c.GetReap() != nil {
 			applied++
 		}
 		if c.GetCopied() != nil || c.GetPlacePieces() != nil {
@@ -158,15 +167,6 @@ func (l *leading) proposeAll(ctx context.Context, commands []*record.Command) (a
 		}
 	}
 	return applied, nil
-}
-
-// hasAdvanced reports whether a command has got the work further. A step over the records does that even if it
-// changes none of them. To wait for the next tick after it would limit a sweep to 4,096 records a second.
-func hasAdvanced(c *record.Command, effect *record.EffectResult) bool {
-	if c.GetSweepStep() != nil || c.GetCleanNode() != nil || c.GetReindex() != nil {
-		return effect.GetIgnored() == 0
-	}
-	return effect == nil || effect.Applied > 0 || c.GetReap() != nil
 }
 
 // proposeWork proposes one command. If that removes lost copies, the blocks at risk must be

@@ -17,8 +17,26 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// TestSweepWaitsForNoTick: a step that finds nothing to move is followed by the next at once.
-func TestSweepWaitsForNoTick(t *testing.T) {
+const sweepStepTime = 100 * time.Millisecond
+
+// slowSteps is a log in which each step of a sweep takes sweepStepTime.
+type slowSteps struct {
+	*bed
+	begun chan time.Time
+}
+
+// Propose implements dispatch.Log.
+func (s slowSteps) Propose(ctx context.Context, c *record.Command) (*record.Result, error) {
+	if c.GetSweepStep() != nil {
+		s.begun <- time.Now()
+		time.Sleep(sweepStepTime)
+	}
+	return s.bed.Propose(ctx, c)
+}
+
+// TestSweepIsPacedByItsSteps: after a step that finds nothing to move, the next waits for no tick. But it
+// leaves most of the time to users' commits, however many rounds begin.
+func TestSweepIsPacedByItsSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBed(t, 3)
 		for page := range 110 {
@@ -49,11 +67,27 @@ func TestSweepWaitsForNoTick(t *testing.T) {
 		if hasEnded() {
 			t.Fatal("no sweep runs")
 		}
-		b.runDispatcher(dispatch.New(dispatch.Config{
-			Log: b, Nodes: b, Registry: prometheus.NewRegistry(),
+		log := slowSteps{b, make(chan time.Time, 100)}
+		d := dispatch.New(dispatch.Config{
+			Log: log, Nodes: b, Registry: prometheus.NewRegistry(),
 			Timing: dispatch.Timing{RoundTick: time.Hour, UnreferenceTick: time.Hour, Rest: time.Hour, MaxRest: time.Hour},
 			Ping:   func(context.Context, string) (*pb.BlockserverStatus, error) { return nil, nil },
-		}), 1)
+		})
+		b.runDispatcher(d, 1)
+		wait.Until(t, "the third step has begun", func() bool {
+			d.StartRound()
+			return len(log.begun) >= 3
+		})
 		wait.Until(t, "the sweep has ended", hasEnded)
+		if len(log.begun) < 5 {
+			t.Fatalf("the sweep had only %d steps", len(log.begun))
+		}
+		for last := <-log.begun; len(log.begun) > 0; {
+			next := <-log.begun
+			if next.Sub(last) < 4*sweepStepTime {
+				t.Errorf("a step of %v began %v after the one before", sweepStepTime, next.Sub(last))
+			}
+			last = next
+		}
 	})
 }

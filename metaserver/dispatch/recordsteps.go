@@ -1,0 +1,37 @@
+package dispatch
+
+import (
+	"context"
+	"time"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+)
+
+// minRecordStepPace is the least tranquility after a step that has changed no record, in percent. Users' commits wait
+// while a step is applied, and a large cluster needs such steps for hours. So they get a quarter of the time at most.
+const minRecordStepPace = 300
+
+// splitRecordSteps separates the commands that scan the block records: for a sweep, a removed node or new settings.
+func splitRecordSteps(commands []*record.Command) (steps, others []*record.Command) {
+	for _, c := range commands {
+		if c.GetSweepStep() != nil || c.GetCleanNode() != nil || c.GetReindex() != nil {
+			steps = append(steps, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+	return steps, others
+}
+
+// takeRecordSteps proposes the steps if they are due, and counts those that changed a record. Only they
+// rest, not the rounds, so repairs go on. The rest ends within a tick, because one slow commit says little about the next.
+func (l *leading) takeRecordSteps(ctx context.Context, steps []*record.Command, pace int) (applied int, err error) {
+	begun := time.Now()
+	if len(steps) == 0 || begun.Before(l.nextRecordStep) {
+		return 0, nil
+	}
+	if applied, err = l.proposeAll(ctx, steps); applied == 0 {
+		l.nextRecordStep = time.Now().Add(min(paceRest(time.Since(begun), max(pace, minRecordStepPace)), l.cfg.Timing.RoundTick))
+	}
+	return applied, err
+}
