@@ -9,6 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/metaserver/replica"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -94,7 +95,7 @@ type fetcher struct {
 // fetchBlock reads a block from a source that has a good copy.
 func (f *fetcher) fetchBlock(ctx context.Context, b protocol.ManifestBlock) ([]byte, error) {
 	var last error
-	hit := &f.lastHit[int(b.Hash[0])<<4|int(b.Hash[1])>>4]
+	hit := &f.lastHit[state.PartitionOf(b.Hash[:])]
 	for i := range f.sources {
 		at := (*hit + i) % len(f.sources)
 		s := f.sources[at]

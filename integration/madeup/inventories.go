@@ -72,26 +72,24 @@ func (f *files) page(node protocol.NodeID, after protocol.Hash) (*pb.InventoryPa
 // the number of rows that it has read.
 func (s *State) TakeInventories() int {
 	f := s.listFiles()
-	cluster, err := state.ClusterRow(s.Table)
-	s.Must(err)
 	nodes, err := state.Nodes(s.Table)
 	s.Must(err)
-	copies, shared := schedule.SectionSize(cluster, nodes, dispatch.DefaultWalkSection)
-	if !shared {
-		s.t.Fatalf("%d blocks are too few for a pass", len(s.hashes))
-	}
+	copies := schedule.SectionSize(nodes, dispatch.DefaultWalkSection)
 	view := s.Table.View()
 	defer func() { s.Must(view.Close()) }()
 	r, clock := &rowCounter{Reader: view}, StartStopwatch()
 	var sections, missing, strays int
 	for from := (protocol.Hash{}); from != schedule.LastHash(); sections++ {
-		section, err := schedule.ReadSection(r, from, copies)
+		section, err := schedule.ReadSection(r, from, copies, dispatch.DefaultWalkSection)
 		s.Must(err)
 		for node := protocol.NodeID(1); node <= Nodes; node++ {
 			for at := from; at != section.To; {
 				page, to := f.page(node, at)
 				found, err := section.CompareInventory(r, schedule.Observation{}, node, page, at, to)
 				s.Must(err)
+				if found.Skipped != nil {
+					s.t.Fatalf("%d blocks are so many that sections have runs, which this test does not compare", len(s.hashes))
+				}
 				at, missing, strays = found.Upto, missing+found.Open, strays+found.Strays
 			}
 		}

@@ -34,12 +34,14 @@
 //   - rounds asks package schedule for a plan and sends each node its orders (send.go). It
 //     turns the answers into commands, and proposes these and the plan's own commands. A
 //     round begins when something has happened, when postponed work is due, or on a tick.
-//     Only some rounds look at new and spent stripes (codingpace.go).
+//     Only some rounds look at new and spent stripes (codingpace.go), or take a step over
+//     the block records (recordsteps.go).
 //   - risks counts the blocks with too few copies on nodes that answer, while some node is
 //     silent or lacks a disk.
 //   - walks reads every node's inventory, page by page. While a node is suspect, it reads
 //     at once and without pauses. When every copy that the records count on that node was
-//     confirmed, the node's copies are trusted again. One pass over the records serves all nodes, where schedule.SectionSize allows it.
+//     confirmed, the node's copies are trusted again.
+//     One pass over the records serves all nodes (passes.go).
 //
 // [Backups] tells the code that backs the metadata up when garbage waits for it.
 // Package nodememory holds what a leader remembers of the nodes.

@@ -22,7 +22,7 @@ const (
 const maxLatePasses = 8
 
 // pass reads the block records round and round, one section at a time, as long as walks follow it. So the cost of
-// inventories does not grow with the number of nodes. A walk joins wherever the pass is, and ends there one round later.
+// inventories does not grow with the number of nodes. A walk joins wherever the pass is, and leaves there one round later.
 type pass struct {
 	*leading
 	// running has the goroutines of all passes and walks.
@@ -35,7 +35,7 @@ type pass struct {
 	from  protocol.Hash
 	ready []*nodememory.Walk
 	// busy counts the walks that have been in the present section since begun. Each then sends itself to
-	// back, or nil if it has ended.
+	// back, or nil if it has left the pass.
 	busy  int
 	begun time.Time
 	back  chan *nodememory.Walk
@@ -75,14 +75,22 @@ func (p *pass) run(ctx context.Context) {
 		p.busy, p.begun, p.back = len(walks), time.Now(), back
 		p.patience = patiencePauses * p.cfg.Timing.WalkPause * time.Duration(max(section.MostCopies()/p.cfg.Timing.WalkSection, 1))
 		for _, w := range walks {
-			p.running.Go(func() {
-				if w.Enter(section); p.advanceInventory(ctx, w) {
-					back <- w
-				} else {
-					back <- nil
-				}
-			})
+			w.Enter(section)
+			p.running.Go(func() { p.followSection(ctx, w, back) })
 		}
+	}
+}
+
+// followSection takes a walk through its section. After the last one, the walk leaves the pass and compares its runs.
+func (l *leading) followSection(ctx context.Context, w *nodememory.Walk, back chan<- *nodememory.Walk) {
+	more := l.advanceInventory(ctx, w)
+	if more && w.NeedsSection() {
+		back <- w
+		return
+	}
+	back <- nil
+	if more {
+		l.advanceInventory(ctx, w)
 	}
 }
 
@@ -127,16 +135,12 @@ func (p *pass) leaveBehind(ctx context.Context) {
 
 func (p *pass) readSection(ctx context.Context) (section *schedule.Section, err error) {
 	err = p.readState(ctx, func(r state.Reader) error {
-		cluster, err := state.ClusterRow(r)
-		if err != nil {
-			return err
-		}
 		nodes, err := state.Nodes(r)
 		if err != nil {
 			return err
 		}
-		copies, _ := schedule.SectionSize(cluster, nodes, p.cfg.Timing.WalkSection)
-		section, err = schedule.ReadSection(r, p.from, copies)
+		perNode := p.cfg.Timing.WalkSection
+		section, err = schedule.ReadSection(r, p.from, schedule.SectionSize(nodes, perNode), perNode)
 		return err
 	})
 	return section, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -23,11 +24,17 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-const passNodes, passBlocks = 12, 120
+const passBlocks = 120
+
+// passNodes is the size of a cluster whose blocks are spread over the partitions, and crowdedNodes of one whose
+// sections have runs.
+const passNodes, crowdedNodes = 12, 30
 
 // passBed has so many blocks that inventories share their sections. Each node's is read only once.
 type passBed struct {
 	*bed
+	// texts are the contents of the blocks.
+	texts []string
 	// scanned counts the block records that were read by scans.
 	scanned atomic.Int64
 	// slow is the address of a node whose pages come only when resume is closed.
@@ -42,15 +49,46 @@ type passBed struct {
 func newPassBed(t *testing.T) *passBed {
 	b := &passBed{bed: newBed(t, passNodes), resume: make(chan struct{})}
 	for i := range uint32(passBlocks) {
-		b.commitObject(fmt.Sprint("block", i), i%passNodes+1, (i+1)%passNodes+1, (i+2)%passNodes+1)
+		b.addBlock(fmt.Sprint("block", i), i%passNodes+1, (i+1)%passNodes+1, (i+2)%passNodes+1)
 	}
 	return b
 }
 
-func (b *passBed) start(section int) {
+// crowdedTexts has the contents of blocks for each of a few partitions.
+var crowdedTexts = sync.OnceValue(func() (texts [crowdedNodes / 3][]string) {
+	const perPartition, apart = 48, protocol.Partitions / len(texts)
+	for i, found := 0, 0; found < perPartition*len(texts); i++ {
+		text := strconv.Itoa(i)
+		h := protocol.HashOf([]byte(text))
+		if p := state.PartitionOf(h[:]); p%apart == 0 && p/apart < len(texts) && len(texts[p/apart]) < perPartition {
+			texts[p/apart], found = append(texts[p/apart], text), found+1
+		}
+	}
+	return texts
+})
+
+// newCrowdedBed has up to 48 blocks in each of a few partitions, and other nodes for each of these.
+func newCrowdedBed(t *testing.T, perPartition int) *passBed {
+	b := &passBed{bed: newBed(t, crowdedNodes)}
+	for p, texts := range crowdedTexts() {
+		first := uint32(p)*3 + 1
+		for _, text := range texts[:perPartition] {
+			b.addBlock(text, first, first+1, first+2)
+		}
+	}
+	return b
+}
+
+func (b *passBed) addBlock(text string, nodes ...uint32) {
+	b.texts = append(b.texts, text)
+	b.commitObject(text, nodes...)
+}
+
+// start runs a leader, until end is called.
+func (b *passBed) start(section int) (end func()) {
 	timing := quickTiming
 	timing.WalkSection, timing.WalkRest = section, time.Hour
-	b.runDispatcher(dispatch.New(dispatch.Config{
+	return b.runDispatcher(dispatch.New(dispatch.Config{
 		Log: b, Nodes: b, Registry: prometheus.NewRegistry(), Timing: timing,
 		Ping: func(context.Context, string) (*pb.BlockserverStatus, error) { return nil, nil },
 	}), 1)
@@ -98,10 +136,10 @@ func (b *passBed) Propose(ctx context.Context, c *record.Command) (*record.Resul
 		b.dropped.Store(fileOnNode{protocol.Hash(item.Hash), item.Node}, true)
 	}
 	if taken := c.GetInventoryTaken(); taken != nil {
-		for i := range passBlocks {
-			for _, held := range b.blockRow(fmt.Sprint("block", i)).Copies {
+		for _, text := range b.texts {
+			for _, held := range b.blockRow(text).Copies {
 				if held.Node == taken.Node && state.HeldVersion(held).Less(state.VersionFromPB(taken.Due)) {
-					b.t.Errorf("node %d is trusted, and its copy of block %d was not confirmed", taken.Node, i)
+					b.t.Errorf("node %d is trusted, and its copy of %s was not confirmed", taken.Node, text)
 				}
 			}
 		}
@@ -111,10 +149,23 @@ func (b *passBed) Propose(ctx context.Context, c *record.Command) (*record.Resul
 
 // loseFiles takes one copy of each block, and tells nobody.
 func (b *passBed) loseFiles() {
-	for i := range passBlocks {
-		n := b.nodes[i%passNodes]
-		n.withLock(func() { delete(n.files, protocol.HashOf(fmt.Append(nil, "block", i))) })
+	for i, text := range b.texts {
+		n := b.nodes[b.blockRow(text).Copies[i%3].Node-1]
+		n.withLock(func() { delete(n.files, protocol.HashOf([]byte(text))) })
 	}
+}
+
+// addStrays puts a file of each block on a node that has no copy of it.
+func (b *passBed) addStrays(random *rand.Rand) {
+	for _, text := range b.texts {
+		row := b.blockRow(text)
+		others := slices.DeleteFunc(slices.Clone(b.nodes), func(n *node) bool { return hasNode(row.Copies, n.id) })
+		others[random.IntN(len(others))].addFile(protocol.HashOf([]byte(text)), strayVersion)
+	}
+}
+
+func hasNode(held []*record.Held, node uint32) bool {
+	return slices.ContainsFunc(held, func(c *record.Held) bool { return c.Node == node })
 }
 
 // strayVersion is that of the files that a test puts on nodes. An order that touches one raises it.
@@ -125,34 +176,36 @@ type fileOnNode struct {
 	node uint32
 }
 
-// findDifference returns "" if each block has three counted copies that exist, and each stray was touched or proposed
-// for a drop. It may still be there: a drop of another copy voids the claim, and leaves it to the next inventory.
-func (b *passBed) findDifference() string {
-	for i := range passBlocks {
-		text := fmt.Sprint("block", i)
+// findDifference returns "" if each block has three counted copies that exist, and no other file. With mayRace,
+// it accepts a stray if the inventory has acted on it, and the state has overtaken that.
+func (b *passBed) findDifference(mayRace bool) string {
+	for _, text := range b.texts {
 		h, row := protocol.HashOf([]byte(text)), b.blockRow(text)
-		var files []uint32
+		if len(row.Copies) < 3 || len(row.Drops) > 0 {
+			return fmt.Sprintf("%s has the record %v", text, row)
+		}
 		for _, n := range b.nodes {
 			var v protocol.Version
 			n.withLock(func() { v = n.files[h] })
-			if _, dropped := b.dropped.Load(fileOnNode{h, n.id}); v == strayVersion && !dropped {
-				return fmt.Sprintf("nobody has seen the stray %s on node %d", text, n.id)
+			if v.IsZero() != hasNode(row.Copies, n.id) {
+				continue
 			}
-			if !v.IsZero() {
-				files = append(files, n.id)
+			// The loss or drop of another copy raises the floor, which voids a claim that is on its way. A drop is
+			// refused if a copy that it relies on has become suspect.
+			_, refused := b.dropped.Load(fileOnNode{h, n.id})
+			voided := v != strayVersion && v.Less(state.VersionFromPB(row.Floor))
+			if v.IsZero() || !mayRace || !voided && !refused {
+				return fmt.Sprintf("%s has version %s on node %d, and the record %v", text, v, n.id, row)
 			}
-		}
-		if len(row.Copies) < 3 || slices.ContainsFunc(row.Copies, func(c *record.Held) bool { return !slices.Contains(files, c.Node) }) {
-			return fmt.Sprintf("%s has files on %d, and the record %v", text, files, row)
 		}
 	}
 	return ""
 }
 
-func (b *passBed) waitForAgreement() {
+func (b *passBed) waitForAgreement(mayRace bool) {
 	b.t.Helper()
-	if !wait.For(func() bool { return len(b.suspects()) == 0 && b.findDifference() == "" }) {
-		b.t.Fatalf("the nodes %d are suspect; %s", b.suspects(), b.findDifference())
+	if !wait.For(func() bool { return len(b.suspects()) == 0 && b.findDifference(mayRace) == "" }) {
+		b.t.Fatalf("the nodes %d are suspect; %s", b.suspects(), b.findDifference(mayRace))
 	}
 }
 
@@ -174,7 +227,7 @@ func TestOnePassServesAllNodes(t *testing.T) {
 		b := newPassBed(t)
 		b.loseFiles()
 		b.start(2)
-		b.waitForAgreement()
+		b.waitForAgreement(false)
 		// Nodes that join later need a part of the records again.
 		if n := b.scanned.Load(); n < passBlocks/2 || n > 3*passBlocks {
 			t.Errorf("the inventories of %d nodes have scanned %d records, of %d", passNodes, n, passBlocks)
@@ -189,7 +242,7 @@ func TestPassStaysTogetherInLargePartitions(t *testing.T) {
 		for i := range passBlocks {
 			text := fmt.Sprint("block", i)
 			first := uint32(protocol.HashOf([]byte(text))[0]>>6)*3 + 1
-			b.commitObject(text, first, first+1, first+2)
+			b.addBlock(text, first, first+1, first+2)
 		}
 		b.disturb = func(string) error {
 			time.Sleep(2 * quickTiming.WalkPause)
@@ -201,6 +254,34 @@ func TestPassStaysTogetherInLargePartitions(t *testing.T) {
 			t.Errorf("the inventories of %d nodes have scanned %d records, of %d", passNodes, n, passBlocks)
 		}
 	})
+}
+
+// TestNodesCompareTheirRunsSideBySide: a partition is larger than a section, as from 300 million blocks on. Neither
+// does each node scan all records, nor does the pass wait for the nodes of one partition after the other.
+func TestNodesCompareTheirRunsSideBySide(t *testing.T) {
+	for _, perPartition := range []int{24, 48} {
+		synctest.Test(t, func(t *testing.T) {
+			const pageTime = 100 * time.Millisecond
+			b, begun := newCrowdedBed(t, perPartition), time.Now()
+			var lastPage atomic.Int64
+			b.disturb = func(string) error {
+				time.Sleep(pageTime)
+				lastPage.Store(int64(time.Since(begun) / pageTime))
+				return nil
+			}
+			b.start(2)
+			blocks := int64(len(b.texts))
+			time.Sleep(time.Duration(blocks/3) * pageTime)
+			t.Logf("%d blocks: %d records scanned, in the time of %d pages", blocks, b.scanned.Load(), lastPage.Load())
+			// The pass reads each record once, and so do three nodes. After each page of three files they look at one more.
+			if n := b.scanned.Load(); n < 3*blocks || n > 6*blocks {
+				t.Errorf("the inventories of %d nodes have scanned %d records, of %d", crowdedNodes, n, blocks)
+			}
+			if inTurn := blocks / 3; lastPage.Load() > inTurn*2/3 {
+				t.Errorf("they took the time of %d pages; one partition after the other takes %d", lastPage.Load(), inTurn)
+			}
+		})
+	}
 }
 
 func TestSlowNodeHoldsUpNoOtherInventory(t *testing.T) {
@@ -215,18 +296,20 @@ func TestSlowNodeHoldsUpNoOtherInventory(t *testing.T) {
 	})
 }
 
-// TestPassesMissNothing: walks join anywhere, fail, fall behind and become suspect. No inventory that has ended is
-// repeated, so a range of hashes that one of them skips leaves a difference for good.
+// TestPassesMissNothing: walks join anywhere, skip runs, fail, fall behind and become suspect. No inventory that has
+// ended is repeated, so a range of hashes that one of them misses leaves a difference. Only a stray that has lost a
+// race may stay, until the next inventory.
 func TestPassesMissNothing(t *testing.T) {
 	seeds := chance.New(t)
-	for range tier.Pick(3, 20, 400) {
+	for round := range tier.Pick(2, 12, 400) {
 		random := rand.New(rand.NewPCG(seeds.Uint64(), 0))
 		synctest.Test(t, func(t *testing.T) {
-			b := newPassBed(t)
-			b.loseFiles()
-			for i := range passBlocks {
-				b.nodes[(i+3+random.IntN(passNodes-3))%passNodes].addFile(protocol.HashOf(fmt.Append(nil, "block", i)), strayVersion)
+			b, section := newPassBed(t), 1+random.IntN(6)
+			if round%2 == 1 {
+				b, section = newCrowdedBed(t, 12), 1+random.IntN(2)
 			}
+			b.loseFiles()
+			b.addStrays(random)
 			var mu sync.Mutex
 			draw := func(n int) int {
 				mu.Lock()
@@ -242,7 +325,7 @@ func TestPassesMissNothing(t *testing.T) {
 				}
 				return nil
 			}
-			b.start(1 + draw(6))
+			end := b.start(section)
 			for start := range 4 {
 				time.Sleep(time.Duration(draw(40)) * quickTiming.WalkPause)
 				// The node counts fewer acknowledgements than the records, as after a rollback of its disk.
@@ -255,7 +338,10 @@ func TestPassesMissNothing(t *testing.T) {
 					t.Fatalf("node %d is not suspect", n.id)
 				}
 			}
-			b.waitForAgreement()
+			b.waitForAgreement(true)
+			end()
+			b.start(section)
+			b.waitForAgreement(false)
 		})
 	}
 }

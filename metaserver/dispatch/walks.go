@@ -46,7 +46,8 @@ func (l *leading) startWalks(ctx context.Context, start func(w *nodememory.Walk,
 			return err
 		}
 		nodes, err := state.Nodes(r)
-		_, shared := schedule.SectionSize(cluster, nodes, l.cfg.Timing.WalkSection)
+		// Nothing is gained by sharing the only section.
+		shared := cluster.GetCounters().GetCountedCopies() > uint64(schedule.SectionSize(nodes, l.cfg.Timing.WalkSection))
 		for i, n := range nodes {
 			if !state.IsMember(n) {
 				continue
@@ -63,7 +64,7 @@ func (l *leading) startWalks(ctx context.Context, start func(w *nodememory.Walk,
 	})
 }
 
-// advanceInventory reads an inventory until the walk needs its next section, or ends. It reports whether the walk goes on.
+// advanceInventory reads an inventory until the walk leaves its section, or ends. It reports whether the walk goes on.
 func (l *leading) advanceInventory(ctx context.Context, w *nodememory.Walk) bool {
 	more, err := l.readPages(ctx, w)
 	if !more {
@@ -87,9 +88,10 @@ func (l *leading) endWalk(ctx context.Context, w *nodememory.Walk, err error) {
 	l.StartRound()
 }
 
-// readPages reads one page after the other until the walk is done or outdated. If it needs its next
+// readPages reads one page after the other until the walk is done or outdated. If it leaves its
 // section before, more is true.
 func (l *leading) readPages(ctx context.Context, w *nodememory.Walk) (more bool, err error) {
+	hadSection := w.IsWithinSection()
 	for {
 		n, err := l.nodeRow(ctx, w.Node)
 		if err != nil || n == nil || w.IsOutdated(n) {
@@ -107,7 +109,7 @@ func (l *leading) readPages(ctx context.Context, w *nodememory.Walk) (more bool,
 		if !w.IsSuspect() && !sleep.For(ctx, pause) {
 			return false, ctx.Err()
 		}
-		if w.NeedsSection() {
+		if hadSection && !w.IsWithinSection() {
 			return true, nil
 		}
 	}

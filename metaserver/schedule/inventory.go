@@ -21,6 +21,8 @@ type Walk struct {
 	Open int
 	// Upto is the last hash that this call has compared. The next call continues after it.
 	Upto protocol.Hash
+	// Skipped is a run that ends at Upto and is still to be compared, or nil.
+	Skipped *Run
 	// Waits is the highest version of a file that can be deleted only once the reap
 	// watermark W is above it. Zero means that there is none.
 	Waits protocol.Version

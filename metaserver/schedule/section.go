@@ -15,9 +15,15 @@ import (
 // present record. A Section does not change, so it is safe for concurrent use.
 type Section struct {
 	From, To protocol.Hash
-	// counted[n] has the copies of node n, sorted by hash.
+	// counted[n] has the copies of node n outside of runs[n]. Both are sorted by hash.
 	counted [][]countedCopy
+	runs    map[protocol.NodeID][]Run
 }
+
+// Run is a range of hashes (From, To] within one partition, in which a node has very many copies. A section leaves
+// it out, because all other nodes would wait for that one. The node's inventory scans these records by itself.
+// Only the few nodes of the partition do that, so the work does not grow with the number of nodes.
+type Run struct{ From, To protocol.Hash }
 
 type countedCopy struct {
 	hash    protocol.Hash
@@ -28,35 +34,25 @@ type countedCopy struct {
 // maxSectionCopies bounds the size of a section. It takes 56 bytes for each.
 const maxSectionCopies = 1 << 18
 
-// maxSectionSkew is how many times the average share of a section one node may have, if the section is to be shared.
-// All nodes wait for that one. Beyond this, they are faster if each scans the records itself.
+// maxSectionSkew is how many times its average share of a section a node may have in one partition. More are a Run.
 const maxSectionSkew = 4
 
-// SectionSize returns the number of copies in a section that has perNode of them for the average node. shared
-// is false if all records fit into one, so that nothing is gained by sharing it. It is also false if
-// a few nodes would have most of each section: the copies in a partition are neighbours, and on the same nodes.
-func SectionSize(c *record.Cluster, nodes []*record.Node, perNode int) (copies int, shared bool) {
+// SectionSize returns the number of copies in a section that has perNode of them for the average node.
+func SectionSize(nodes []*record.Node, perNode int) int {
 	holders := 0
 	for _, n := range nodes {
 		if state.IsMember(n) && n.Copies > 0 {
 			holders++
 		}
 	}
-	copies = min(max(holders, 1)*perNode, maxSectionCopies)
-	n := c.GetCounters()
-	if n.GetCountedCopies() <= uint64(copies) {
-		return copies, false
-	}
-	// Pieces are placed by their stripes, so their hashes are spread over all nodes.
-	placedByHash := n.LiveBlocks - min(n.CodedBlocks+n.SpentBlocks+n.ParityBlocks, n.LiveBlocks) + n.UnreferencedBlocks
-	neighbours := placedByHash / max(protocol.Partitions, n.CountedCopies/uint64(copies))
-	return copies, neighbours <= maxSectionSkew*uint64(perNode)
+	return min(max(holders, 1)*perNode, maxSectionCopies)
 }
 
 // ReadSection reads the records above from, until they count this many copies. A record without one counts as one.
-func ReadSection(r state.Reader, from protocol.Hash, copies int) (*Section, error) {
-	s := &Section{From: from, To: LastHash()}
-	return s, state.ScanBlocks(r, from, copies, func(h protocol.Hash, b *record.Block) bool {
+// perNode is as for SectionSize.
+func ReadSection(r state.Reader, from protocol.Hash, copies, perNode int) (*Section, error) {
+	s := &Section{From: from, To: LastHash(), runs: map[protocol.NodeID][]Run{}}
+	err := state.ScanBlocks(r, from, copies, func(h protocol.Hash, b *record.Block) bool {
 		for _, c := range b.Copies {
 			for len(s.counted) <= int(c.Node) {
 				s.counted = append(s.counted, nil)
@@ -68,9 +64,32 @@ func ReadSection(r state.Reader, from protocol.Hash, copies int) (*Section, erro
 		}
 		return copies > 0
 	})
+	for node, all := range s.counted {
+		s.counted[node], s.runs[protocol.NodeID(node)] = cutRuns(all, maxSectionSkew*perNode)
+	}
+	return s, err
 }
 
-// MostCopies returns the highest number of copies that one node has in the section. That can be far above the average:
+// cutRuns takes the runs out of a node's copies, which it overwrites. A run begins after a copy that stays listed.
+// Pieces make no run: they are placed by their stripes, so all nodes have some in each partition.
+func cutRuns(copies []countedCopy, most int) (listed []countedCopy, runs []Run) {
+	for listed = copies[:0]; len(copies) > 0; {
+		partition, end, placedByHash := state.PartitionOf(copies[0].hash[:]), 0, 0
+		for ; end < len(copies) && state.PartitionOf(copies[end].hash[:]) == partition; end++ {
+			if !copies[end].isPiece {
+				placedByHash++
+			}
+		}
+		stay := copies[:end]
+		if placedByHash > most {
+			runs, stay = append(runs, Run{copies[0].hash, copies[end-1].hash}), copies[:1]
+		}
+		listed, copies = append(listed, stay...), copies[end:]
+	}
+	return listed, runs
+}
+
+// MostCopies returns the highest number of copies that the section lists for one node. That can be far above the average:
 // neighbouring hashes are in the same partition, and so on the same nodes.
 func (s *Section) MostCopies() (most int) {
 	for _, copies := range s.counted {
@@ -80,7 +99,7 @@ func (s *Section) MostCopies() (most int) {
 }
 
 // CompareInventory is the function of that name, but does not scan the records. It compares no hash above To,
-// and from must not be below From.
+// and from must not be below From. If it reaches a run, it skips that and names it in Walk.Skipped.
 //
 // It may miss what has changed in the records after the section was read, just as a scan misses what changes
 // after it has passed. So the section must have been read after the node's inventory began.
@@ -88,7 +107,16 @@ func (s *Section) CompareInventory(r state.Reader, obs Observation, node protoco
 	if s.To.Compare(to) < 0 {
 		to = s.To
 	}
-	return compareInventory(r, obs, node, from, func(w *walker) ([]*pb.InventoryItem, error) { return s.findDifferences(w, page.GetItems(), from, to) })
+	runs := s.runs[node]
+	next := slices.IndexFunc(runs, func(run Run) bool { return run.To.Compare(from) > 0 })
+	if next >= 0 && runs[next].From.Compare(to) < 0 {
+		to = runs[next].From
+	}
+	out, err := compareInventory(r, obs, node, from, func(w *walker) ([]*pb.InventoryItem, error) { return s.findDifferences(w, page.GetItems(), from, to) })
+	if next >= 0 && out.Upto == runs[next].From {
+		out.Skipped, out.Upto = &runs[next], runs[next].To
+	}
+	return out, err
 }
 
 // findDifferences is walker.findMissingCopies for the copies that the section lists. It returns the files whose

@@ -15,7 +15,7 @@ import (
 
 func (b *bed) readSection(from protocol.Hash, copies int) *schedule.Section {
 	b.tb.Helper()
-	s, err := schedule.ReadSection(b.table, from, copies)
+	s, err := schedule.ReadSection(b.table, from, copies, copies)
 	if err != nil {
 		b.tb.Fatal(err)
 	}
@@ -92,25 +92,16 @@ func TestOldSectionDecidesNothing(t *testing.T) {
 	}
 }
 
-func TestSectionsAreSharedUnlessFewNodesHaveThem(t *testing.T) {
-	for _, c := range []struct {
-		nodes          int
-		copied, pieces uint64
-		shared         bool
-	}{
-		{300, 75_000, 0, false},
-		{300, 10_000_000, 0, true},
-		{300, 20_000_000, 0, false},
-		{9, 1_000_000_000, 0, true},
-		{300, 10_000_000, 1_500_000_000, true},
-		{300, 500_000_000, 750_000_000, false},
-	} {
-		cluster := &record.Cluster{Counters: &pb.Counters{
-			LiveBlocks: c.copied + c.pieces, CodedBlocks: c.pieces * 2 / 3, ParityBlocks: c.pieces / 3, CountedCopies: 3*c.copied + c.pieces,
-		}}
-		nodes := slices.Repeat([]*record.Node{{State: pb.NodeState_NODE_STATE_UP, Copies: 1}}, c.nodes)
-		if _, shared := schedule.SectionSize(cluster, nodes, 750); shared != c.shared {
-			t.Errorf("%+v: shared is %t", c, shared)
-		}
+// TestOldSectionTrustsNoSuspect: a file that agrees with a section from before the suspicion is still touched.
+func TestOldSectionTrustsNoSuspect(t *testing.T) {
+	b := newBed(t, 3)
+	b.commitBlock("block", 1, 2, 3)
+	old := b.readSection(protocol.Hash{}, 100)
+	if w := b.compareSection(old, 1); w.Open != 0 {
+		t.Fatalf("a trusted copy: %+v", w)
+	}
+	b.mustApply(&record.Command{Body: &record.Command_StartGeneration{StartGeneration: &record.StartGeneration{Generation: 2}}})
+	if w := b.compareSection(old, 1); w.Open != 1 || len(w.Orders) != 1 {
+		t.Errorf("a suspect copy: %+v", w)
 	}
 }

@@ -52,7 +52,7 @@ func LayoutRow(r Reader) (*record.Layout, error) {
 func WantedNodes(l *record.Layout, away []uint32, redundancy uint32, hash []byte) []uint32 {
 	table, width := packedTableFor(l, redundancy)
 	out := make([]uint32, 0, min(int(redundancy), width))
-	for at := partitionOf(hash) * width; at < (partitionOf(hash)+1)*width && len(out) < int(redundancy); at++ {
+	for at := PartitionOf(hash) * width; at < (PartitionOf(hash)+1)*width && len(out) < int(redundancy); at++ {
 		if node := nodeAtPlace(table, at); !slices.Contains(away, node) {
 			out = append(out, node)
 		}
@@ -100,7 +100,7 @@ func (p *Placing) WantedFor(hash []byte, redundancy uint32) []uint32 {
 // spares.
 func (p *Placing) PartitionNodes(hash []byte, b *record.Block) []uint32 {
 	table, width := packedTableFor(p.Layout, p.RedundancyOf(b))
-	return unpackTable(table[partitionOf(hash)*width*placeSize:][:width*placeSize], uint32(width)).Places
+	return unpackTable(table[PartitionOf(hash)*width*placeSize:][:width*placeSize], uint32(width)).Places
 }
 
 // Standing compares where a block's copies are with where they belong.
@@ -213,5 +213,5 @@ func countRecords(c *pb.Counters) uint64 {
 	return c.GetLiveBlocks() + c.GetUnreferencedBlocks() + c.GetCondemnedBlocks()
 }
 
-// partitionOf returns the partition of a hash: its first 12 bits.
-func partitionOf(hash []byte) int { return int(hash[0])<<4 | int(hash[1])>>4 }
+// PartitionOf returns the partition of a hash: its first 12 bits.
+func PartitionOf(hash []byte) int { return int(hash[0])<<4 | int(hash[1])>>4 }

@@ -68,7 +68,7 @@ func partitionsLeft(s *record.Sweep) (left []int) {
 		left = append(left, int(binary.BigEndian.Uint16(p)))
 	}
 	if len(s.GetCursor()) > 0 {
-		for p := partitionOf(s.Cursor); p < protocol.Partitions; p++ {
+		for p := PartitionOf(s.Cursor); p < protocol.Partitions; p++ {
 			left = append(left, p)
 		}
 	}

@@ -48,7 +48,7 @@ func (p *Placing) wantedAcrossZones(hash []byte, redundancy uint32) (wanted []ui
 	table, width := packedTableFor(p.Layout, redundancy)
 	var spares []uint32
 	for at := range width {
-		switch node := nodeAtPlace(table, partitionOf(hash)*width+at); {
+		switch node := nodeAtPlace(table, PartitionOf(hash)*width+at); {
 		case slices.Contains(p.Away, node):
 		case at < int(redundancy):
 			wanted = append(wanted, node)

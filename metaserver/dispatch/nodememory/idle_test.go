@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -20,7 +19,7 @@ func TestIdleNodeIsWalkedRarely(t *testing.T) {
 		walks := 0
 		for end := now.Add(during); now.Before(end); now = now.Add(time.Minute) {
 			if w := m.BeginWalk(now, 1, row, &record.Cluster{}); w != nil {
-				w.from, w.eventful = schedule.LastHash(), eventful
+				w.around, w.eventful = true, eventful
 				m.EndWalk(now, w, nil)
 				walks++
 			}

@@ -244,7 +244,7 @@ func TestWalks(t *testing.T) {
 	if w == nil || w.IsSuspect() || begin(start) != nil {
 		t.Fatal("the first walk does not begin, or twice")
 	}
-	w.from = schedule.LastHash()
+	w.around = true
 	m.EndWalk(start, w, nil)
 	if begin(start.Add(time.Minute-1)) != nil {
 		t.Fatal("no rest between two walks")
@@ -253,7 +253,7 @@ func TestWalks(t *testing.T) {
 	if w = begin(start.Add(time.Second)); w == nil {
 		t.Fatal("files that waited for paused work wait for the next walk, too, after the work was resumed")
 	}
-	w.from = schedule.LastHash()
+	w.around = true
 	if m.EndWalk(start, w, nil); begin(start.Add(time.Second)) != nil {
 		t.Fatal("work that was resumed causes more than one walk")
 	}
@@ -269,14 +269,14 @@ func TestWalks(t *testing.T) {
 		if w == nil || !w.IsSuspect() {
 			t.Fatalf("walk %d of a suspect node does not begin", round)
 		}
-		w.from, w.open = schedule.LastHash(), true
+		w.around, w.open = true, true
 		if m.EndWalk(now, w, nil); w.TrustCommand() != nil || begin(now.Add(rest-1)) != nil {
 			t.Fatalf("after walk %d, which confirmed too little, the next comes within %v", round, rest)
 		}
 		now = now.Add(rest)
 	}
 	w = begin(now)
-	w.from = schedule.LastHash()
+	w.around = true
 	if c := w.TrustCommand().GetInventoryTaken(); c.GetNode() != 1 || c.GetDue().GetCounter() != 7 {
 		t.Errorf("a walk that has confirmed all says %v", c)
 	}
@@ -305,7 +305,7 @@ func testPauseDuringWalk(t *testing.T, m *Memory, row *record.Node) {
 	} {
 		w := m.BeginWalk(now, 1, row, running)
 		pause(w)
-		w.from = schedule.LastHash()
+		w.around = true
 		m.EndWalk(now, w, nil)
 		if w = m.BeginWalk(now, 1, row, paused); w != nil {
 			t.Fatalf("%s: no rest while deletes are paused", name)
@@ -313,7 +313,7 @@ func testPauseDuringWalk(t *testing.T, m *Memory, row *record.Node) {
 		if w = m.BeginWalk(now, 1, row, running); w == nil {
 			t.Fatalf("%s: files wait for the next walk, although deletes were resumed", name)
 		}
-		w.from = schedule.LastHash()
+		w.around = true
 		m.EndWalk(now, w, nil)
 		now = now.Add(time.Hour)
 	}

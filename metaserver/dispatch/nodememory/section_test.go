@@ -27,7 +27,7 @@ func TestWalkGoesRound(t *testing.T) {
 			if w.Enter(&schedule.Section{From: from, To: to}); w.From() != from || w.NeedsSection() {
 				t.Fatalf("%s: the walk is at %s, and its section at %s", name, w.From().Short(), from.Short())
 			}
-			if _, err := w.JudgePage(table.NewMemory(), schedule.Observation{}, &pb.InventoryPage{Node: 1, Incarnation: 1}); err != nil || !w.NeedsSection() {
+			if _, err := w.JudgePage(table.NewMemory(), schedule.Observation{}, &pb.InventoryPage{Node: 1, Incarnation: 1}); err != nil || w.NeedsSection() == w.IsDone() {
 				t.Fatalf("%s: the section up to %s is not compared: %v", name, to.Short(), err)
 			}
 			if from = to; to == last {

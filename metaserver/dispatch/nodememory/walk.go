@@ -43,13 +43,15 @@ type Walk struct {
 	// compared again.
 	from  protocol.Hash
 	tries int
-	// section is what the walk compares its pages with; nil if it scans the records itself. start is
-	// where its first section began, and wrapped says that it has gone on from the last hash to the first.
+	// section is what the walk compares its pages with; nil if it waits for the next, or scans the records itself.
 	section *schedule.Section
-	start   protocol.Hash
-	wrapped bool
-	// spent says that all of the section was compared.
-	spent bool
+	// joined says that the walk has had a section. start is where the first began, and wrapped says that the walk
+	// has gone on from the last hash to the first.
+	joined, wrapped bool
+	start           protocol.Hash
+	// around says that the walk has passed all hashes. runs are those that it has skipped, and compares after that.
+	around bool
+	runs   []schedule.Run
 	// open means that the records count a copy on the node which the walk could not
 	// confirm.
 	open bool
@@ -140,24 +142,22 @@ func (w *Walk) IsOutdated(n *record.Node) bool { return isOutdated(n, w.incarnat
 func (w *Walk) From() protocol.Hash { return w.from }
 
 // IsDone reports whether all pages were compared.
-func (w *Walk) IsDone() bool {
-	return w.from == schedule.LastHash() || w.wrapped && w.from.Compare(w.start) >= 0
-}
+func (w *Walk) IsDone() bool { return w.around && len(w.runs) == 0 }
 
 // Enter makes the walk compare its next pages with a section that was read after the walk began. The first
 // section may begin anywhere. Each other must begin at From, when NeedsSection is true.
 func (w *Walk) Enter(s *schedule.Section) {
-	if w.section == nil {
-		w.start, w.from = s.From, s.From
+	if !w.joined {
+		w.joined, w.start, w.from = true, s.From, s.From
 	}
-	w.section, w.spent = s, false
+	w.section = s
 }
 
-// NeedsSection reports whether the walk is at the end of its section.
-func (w *Walk) NeedsSection() bool { return w.spent }
+// NeedsSection reports whether the walk cannot go on without the next section.
+func (w *Walk) NeedsSection() bool { return w.joined && w.section == nil && !w.around }
 
 // IsWithinSection reports whether the walk has more to compare with its section, so that others may wait for it.
-func (w *Walk) IsWithinSection() bool { return w.section != nil && !w.spent }
+func (w *Walk) IsWithinSection() bool { return w.section != nil }
 
 // IsSuspect reports whether the node's copies are not trusted until the walk is done. Such
 // a walk makes no pauses between pages.
@@ -186,6 +186,8 @@ func (w *Walk) JudgePage(r state.Reader, obs schedule.Observation, page *pb.Inve
 	compare := schedule.CompareInventory
 	if w.section != nil {
 		compare = w.section.CompareInventory
+	} else if w.around && w.runs[0].To.Compare(to) < 0 {
+		to = w.runs[0].To
 	}
 	out, err := compare(r, obs, w.Node, page, w.from, to)
 	if err != nil {
@@ -199,11 +201,33 @@ func (w *Walk) JudgePage(r state.Reader, obs schedule.Observation, page *pb.Inve
 	}
 	w.open = w.open || out.Open > 0
 	w.from, w.tries = out.Upto, 0
-	w.spent = w.section != nil && w.from == w.section.To
+	switch {
+	case !w.around:
+		w.goRound(out.Skipped)
+	case w.from == w.runs[0].To:
+		w.runs = w.runs[1:]
+	default:
+		return out, nil
+	}
+	if w.around && len(w.runs) > 0 {
+		w.from = w.runs[0].From
+	}
+	return out, nil
+}
+
+// goRound notes what follows from the walk's new position on its way over all hashes.
+func (w *Walk) goRound(skipped *schedule.Run) {
+	if skipped != nil {
+		w.runs = append(w.runs, *skipped)
+	}
+	spent := w.section != nil && w.from == w.section.To
 	if w.from == schedule.LastHash() && !w.start.IsZero() && !w.wrapped {
 		w.from, w.wrapped = protocol.Hash{}, true
 	}
-	return out, nil
+	w.around = w.from == schedule.LastHash() || w.wrapped && w.from.Compare(w.start) >= 0
+	if spent || w.around {
+		w.section = nil
+	}
 }
 
 // TrustCommand returns the command that makes the copies of a suspect node trusted again;
