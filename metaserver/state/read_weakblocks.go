@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -16,7 +15,7 @@ func ListWeakBlocks(r Reader, limit int) (weak []*record.Block, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, id := range slices.Sorted(maps.Keys(ids)) {
+	for _, id := range ids {
 		s, _, err := StripeRow(r, id)
 		if err != nil {
 			return nil, err
@@ -34,10 +33,9 @@ func ListWeakBlocks(r Reader, limit int) (weak []*record.Block, err error) {
 	return weak, nil
 }
 
-func findWeakStripes(r Reader, limit int) (map[uint64]bool, error) {
-	ids := map[uint64]bool{}
-	err := ScanWork(r, ClassRebuild, func(w DueWork) bool {
-		ids[StripeOfWork(w.Hash)] = true
+func findWeakStripes(r Reader, limit int) (ids []uint64, err error) {
+	err = ScanWork(r, ClassRebuild, func(w DueWork) bool {
+		ids = append(ids, StripeOfWork(w.Hash))
 		return len(ids) < limit
 	})
 	if err != nil {
@@ -48,10 +46,11 @@ func findWeakStripes(r Reader, limit int) (map[uint64]bool, error) {
 		var b *record.Block
 		b, _, failed = BlockRow(r, w.Hash)
 		for _, l := range b.GetStripes() {
-			ids[l.Stripe] = true
+			ids = append(ids, l.Stripe)
 		}
 		limit--
 		return failed == nil && limit > 0
 	})
-	return ids, cmp.Or(err, failed)
+	slices.Sort(ids)
+	return slices.Compact(ids), cmp.Or(err, failed)
 }
