@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func TestCodeOfBucket(t *testing.T) {
@@ -60,4 +62,25 @@ func TestCodeOfBucket(t *testing.T) {
 	if b, err := w.c.CreateBucket(ctx, "wide", client.BucketChange{Code: &large}); !errors.Is(err, client.ErrPreconditionFailed) || b.State != client.BucketCreated {
 		t.Errorf("a code for more nodes than there are: %+v, %v", b, err)
 	}
+}
+
+func TestMoreCopiesConvertALockedVersionThatKeptItsCode(t *testing.T) {
+	w := newWorld(t, ashlartest.WithMetaservers(1))
+	code, _ := protocol.NewCode(2, 1)
+	lock := client.BucketChange{Code: &code, Versioning: client.VersioningEnabled, ObjectLock: true, DefaultRetention: &client.DefaultRetention{Mode: client.Compliance, Days: 1}}
+	if _, err := w.c.CreateBucket(t.Context(), w.bucket, lock); err != nil {
+		t.Fatal(err)
+	}
+	w.put(w.bucket, "photo", randomBytes(w.rng, 2*protocol.MinCodedSize))
+	w.setBucket(w.c, client.BucketChange{Redundancy: new(1)})
+	wait.Until(t, "the conversion has left the version", func() bool {
+		return slices.ContainsFunc(w.listAudit(client.AuditFilter{Bucket: w.bucket}), func(row *pb.AuditRow) bool {
+			return slices.ContainsFunc(row.Settings, func(s *pb.AuditSetting) bool { return s.Name == "locked_objects_left" && s.After == 1 })
+		})
+	})
+	w.setBucket(w.c, client.BucketChange{Redundancy: new(2)})
+	wait.Until(t, "the version has two copies", func() bool {
+		o, err := w.c.Stat(t.Context(), w.bucket, "photo")
+		return err == nil && o.Code == 0 && o.Redundancy == 2
+	})
 }

@@ -37,9 +37,11 @@ func (a *API) bucketSet(ctx context.Context, q *pb.BucketSetRequest) (*pb.Bucket
 	} else if q.Code != nil {
 		info.Code = 0
 	}
+	// An earlier conversion may have left locked versions their code.
+	endsCode := info.Code == 0 && (hadCode || q.Redundancy != nil && info.ObjectLock)
 	cmd := &record.PutBucket{
 		Bucket: info.Bucket, TrashKeepMs: info.TrashKeepMs, Redundancy: info.Redundancy, Code: info.Code, AcceptZoneLoss: q.GetAcceptZoneLoss(),
-		Convert:   q.Code != nil || q.GetAutoCode() || hadCode && info.Code == 0,
+		Convert:   q.Code != nil || q.GetAutoCode() || endsCode,
 		IfVersion: cmp.Or(q.GetIfVersion(), present.GetBucket().GetVersion()),
 	}
 	res, err := a.propose(ctx, &record.Command{Body: &record.Command_PutBucket{PutBucket: cmd}})
