@@ -12,8 +12,8 @@ import (
 // A conversion makes the references of a bucket's existing objects ask for its code, or for its copies in place of a
 // code. Nothing else about an object changes, so it gets no new version and no event. The schedule does the rest.
 //
-// An object and each of its pages say what their own references ask for. So an object may be deleted or moved when it
-// is half converted. An undelete can move it behind the cursor, so passes repeat until one has changed nothing.
+// An object and each of its pages say what their own references ask for. So an object may be deleted when it is half
+// converted. One pass meets all objects, except those that come in behind its cursor. These ask for another pass.
 
 // convertedTables have the objects that hold references, in the order in which an object goes through them.
 const convertedTables = string(tableObjects) + string(tableHistory) + string(tableTrash) + string(tableSpans)
@@ -28,8 +28,39 @@ func validateConvertStep(q *record.ConvertStep) error {
 	return cmp.Or(protocol.CheckBucket(q.Bucket), validateBatch(int(q.Count)))
 }
 
+// needsConversion leaves out one number of copies for another, which applies only to new objects.
+func needsConversion(from, to uint32) bool {
+	return from != to && max(from, to) > protocol.MaxRedundancy
+}
+
 func (a *applier) isConverting(bucket string) bool {
-	return a.load(keyConversion(bucket), &record.Conversion{})
+	return len(a.cluster.Codes) > 0 && a.load(keyConversion(bucket), &record.Conversion{})
+}
+
+// mayBeHalfConverted reports whether the pages of an object may ask for something else than the object says.
+func (a *applier) mayBeHalfConverted(bucket string, o *record.Object) bool {
+	return len(o.Upload) > 0 && a.isConverting(bucket)
+}
+
+// convertUploaded is called when an object gets the pages of an upload, which may be older than the bucket's code.
+func (a *applier) convertUploaded(bucket string, o *record.Object) {
+	if len(a.cluster.Codes) > 0 && needsConversion(o.Redundancy, a.bucketRedundancy(bucket)) {
+		a.askForPass(bucket)
+	}
+}
+
+// convertReturned is called when an object comes back from the trash or the history.
+func (a *applier) convertReturned(bucket string, o *record.Object) {
+	if a.mayBeHalfConverted(bucket, o) || o.BlockCount > 0 && a.isConverting(bucket) && needsConversion(o.Redundancy, a.bucketRedundancy(bucket)) {
+		a.askForPass(bucket)
+	}
+}
+
+// askForPass begins a conversion, or lets the running one take another pass.
+func (a *applier) askForPass(bucket string) {
+	c := &record.Conversion{}
+	c.Repeats = a.load(keyConversion(bucket), c)
+	a.store(keyConversion(bucket), c)
 }
 
 // beginConversion replaces one that runs. A bucket without objects needs none, and neither does a cluster without codes.
@@ -82,8 +113,8 @@ func (a *applier) convertObjects(q *record.ConvertStep) *record.Result {
 	for s.budget > 0 && a.err == nil {
 		key := a.findConvertedRow(q.Bucket, s.Cursor)
 		switch {
-		case key == nil && s.Changed:
-			s.Cursor, s.Changed, s.Locked = nil, false, 0
+		case key == nil && s.Repeats:
+			s.Cursor, s.Repeats, s.Locked = nil, false, 0
 			s.applied++
 		case key == nil:
 			return s.finish()
@@ -92,6 +123,9 @@ func (a *applier) convertObjects(q *record.ConvertStep) *record.Result {
 		default:
 			s.Cursor, s.budget = key, 0
 		}
+	}
+	if s.applied == 0 {
+		return a.finishBatch(effect{ignored: 1}, false)
 	}
 	a.store(keyConversion(q.Bucket), s.Conversion)
 	return a.finishBatch(s.effect, true)
@@ -109,23 +143,32 @@ func (s *convertStep) finish() *record.Result {
 // convertRow returns false if the row needs another step.
 func (s *convertStep) convertRow(key []byte) (done bool) {
 	stored, o := s.loadOwner(key)
-	isLocked := s.guardsLocks() && IsLocked(s.cluster, s.bucketRow(s.bucket), o, s.elapsed(), s.nowUnixMs)
-	if !s.convertPages(o.Upload, isLocked) {
+	to, isLeft := o.Redundancy, false
+	if o.BlockCount > 0 && needsConversion(o.Redundancy, s.asked) {
+		if isLeft = s.isLocked(o) && s.weakens(o.Redundancy); !isLeft {
+			to = s.asked
+		}
+	}
+	if !s.convertPages(o.Upload, to) {
 		return false
 	}
 	switch {
-	case o.BlockCount == 0 || !s.differs(o.Redundancy):
-	case isLocked && s.weakens(o.Redundancy):
+	case isLeft:
 		s.Locked++
-	case !s.convertReferences(o.Blocks, o.Redundancy):
+	case to == o.Redundancy:
+	case !s.convertReferences(o.Blocks, o.Redundancy, to):
 		return false
 	default:
-		o.Redundancy = s.asked
+		o.Redundancy = to
 		s.store(key, stored)
 		s.Converted++
 	}
 	s.spend(1)
 	return true
+}
+
+func (s *convertStep) isLocked(o *record.Object) bool {
+	return s.guardsLocks() && IsLocked(s.cluster, s.bucketRow(s.bucket), o, s.elapsed(), s.nowUnixMs)
 }
 
 // loadOwner returns a row of convertedTables, and the object in it. That is empty for a shadow, which has no references.
@@ -147,9 +190,10 @@ func (s *convertStep) loadOwner(key []byte) (row, *record.Object) {
 	return o, o
 }
 
-// convertPages reads the pages even if their object is converted, because an earlier conversion may have ended among them.
-func (s *convertStep) convertPages(upload []byte, isLocked bool) (done bool) {
-	if !bytes.Equal(upload, s.Upload) {
+// convertPages makes all pages of an upload ask for the same. It also reads those of an object that stays as it is,
+// because an earlier step may have converted some of them.
+func (s *convertStep) convertPages(upload []byte, to uint32) (done bool) {
+	if !bytes.Equal(upload, s.Upload) || !s.haveDonePages(to) {
 		s.Upload, s.Offset = upload, 0
 	}
 	for len(upload) > 0 {
@@ -160,11 +204,11 @@ func (s *convertStep) convertPages(upload []byte, isLocked bool) (done bool) {
 		if s.budget <= 0 {
 			return false
 		}
-		if s.differs(page.Redundancy) && !(isLocked && s.weakens(page.Redundancy)) {
-			if !s.convertReferences(page.Blocks, page.Redundancy) {
+		if page.Redundancy != to {
+			if !s.convertReferences(page.Blocks, page.Redundancy, to) {
 				return false
 			}
-			page.Redundancy = s.asked
+			page.Redundancy = to
 			s.store(key, page)
 		}
 		s.Offset = endOfPage(key)
@@ -173,14 +217,20 @@ func (s *convertStep) convertPages(upload []byte, isLocked bool) (done bool) {
 	return true
 }
 
+// haveDonePages reports whether the pages that earlier steps have done have this redundancy. A lock may have begun or
+// ended since.
+func (s *convertStep) haveDonePages(redundancy uint32) bool {
+	if s.Offset == 0 {
+		return true
+	}
+	last, _, err := pageAtOffset(s.applier, s.Upload, s.Offset-1)
+	s.noteError(err)
+	return last.GetRedundancy() == redundancy
+}
+
 func (s *convertStep) spend(count int) {
 	s.budget -= count
 	s.applied++
-}
-
-// differs leaves out one number of copies for another, which applies only to new objects.
-func (s *convertStep) differs(from uint32) bool {
-	return from != s.asked && max(from, s.asked) > protocol.MaxRedundancy
 }
 
 // weakens reports whether a block would survive less at some time than the redundancy from promises.
@@ -203,7 +253,7 @@ func (s *convertStep) weakens(from uint32) bool {
 }
 
 // convertReferences changes one reference for each of the blocks. If the entry has no room, it changes none.
-func (s *convertStep) convertReferences(blocks *pb.Blocks, from uint32) (fits bool) {
+func (s *convertStep) convertReferences(blocks *pb.Blocks, from, to uint32) (fits bool) {
 	groups, err := s.groupMentions(cmp.Or(blocks, &pb.Blocks{}), nil)
 	s.noteError(err)
 	s.readMentions(groups)
@@ -213,12 +263,11 @@ func (s *convertStep) convertReferences(blocks *pb.Blocks, from uint32) (fits bo
 				s.noteError(protocol.Errorf(protocol.Corrupt, "block %x is held by an object and has no such reference, of redundancy %d", m.hash, from))
 			}
 		}
-		gainReferences(m.row, s.asked, m.count)
+		gainReferences(m.row, to, m.count)
 	}
 	if s.storeMentions(groups) != nil || s.err != nil {
 		return false
 	}
-	s.Changed = true
 	s.budget -= costOfBlock * len(groups)
 	return true
 }

@@ -38,6 +38,16 @@ func (b *stripeBed) finishConversion(count uint32) {
 	}
 }
 
+// unreferenceNext returns a step of the oldest job, or nil if there is none.
+func (b *stripeBed) unreferenceNext(count uint32) *record.Command {
+	jobs, err := state.ListUnreferenceJobs(b.table, 1)
+	if b.require(err); len(jobs) == 0 {
+		return nil
+	}
+	step := &record.UnreferenceStep{Job: versionPB(jobs[0].Job), Cursor: jobs[0].Cursor, Count: count}
+	return &record.Command{Body: &record.Command_Unreference{Unreference: &record.Unreference{Steps: []*record.UnreferenceStep{step}}}}
+}
+
 // expectAsked checks what the one reference to each block asks for.
 func (b *stripeBed) expectAsked(what string, blocks *pb.Blocks, want uint32) {
 	b.tb.Helper()
@@ -55,6 +65,12 @@ func (b *stripeBed) expectAsked(what string, blocks *pb.Blocks, want uint32) {
 // putPages stores an object with a page for each list of blocks. Other objects have them first.
 func (b *stripeBed) putPages(name string, pages ...*pb.Blocks) {
 	b.tb.Helper()
+	b.mustApply(b.uploadPages(name, pages...))
+}
+
+// uploadPages is putPages, but returns the commit.
+func (b *stripeBed) uploadPages(name string, pages ...*pb.Blocks) *record.Command {
+	b.tb.Helper()
 	b.mustApply(openSessionCommand(name))
 	sequence, upload, size := uint64(0), idOf(name), uint64(0)
 	call := func() *pb.Call { sequence++; return b.sessionCall(name, sequence, sequence) }
@@ -65,7 +81,7 @@ func (b *stripeBed) putPages(name string, pages ...*pb.Blocks) {
 		b.remove("coded", "page")
 		size += uint64(len(blocks.PlainSizes)) * pieceSize
 	}
-	b.mustApply(commitCommand(&pb.CommitRequest{Call: call(), Bucket: "coded", Name: name, Upload: upload, Size: size}))
+	return commitCommand(&pb.CommitRequest{Call: call(), Bucket: "coded", Name: name, Upload: upload, Size: size})
 }
 
 func TestConversionReachesEveryObject(t *testing.T) {
@@ -144,6 +160,68 @@ func TestChangeDuringConversion(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestConversionReachesObjectBehindItsCursor(t *testing.T) {
+	for _, from := range []string{"trash", "history", "upload", "upload after the end"} {
+		t.Run(from, func(t *testing.T) {
+			b, blocks := newStripeBed(t, 9), madeUpBlocks("late", 2)
+			b.ask(&record.PutBucket{TrashKeepMs: 1000})
+			var arrival *record.Command
+			switch from {
+			case "trash":
+				b.put("a", blocks)
+				b.mustApply(deleteCommand("coded", "a"))
+				arrival = &record.Command{Body: &record.Command_Undelete{Undelete: &pb.UndeleteRequest{Bucket: "coded", Name: "a"}}}
+			case "history":
+				b.mustApply(createBucketCommand("coded", &pb.BucketChange{Versioning: versioningEnabled}))
+				b.put("a", blocks)
+				newer := b.mustApply(sizedCommit("coded", "a", 1)).GetCommit().GetVersionId()
+				arrival = deleteVersionsCommand("coded", &pb.DeleteItem{Name: "a", VersionId: newer})
+			default:
+				b.ask(&record.PutBucket{})
+				arrival = b.uploadPages("a", blocks)
+			}
+			b.mustApply(sizedCommit("coded", "z", 1))
+			b.ask(&record.PutBucket{Code: uint32(sixThree), Convert: true})
+			if b.mustApply(convertStepCommand("coded", 1)); from == "upload after the end" {
+				b.finishConversion(1)
+			}
+			b.mustApply(arrival)
+			b.finishConversion(1)
+			b.expectAsked("the object", blocks, uint32(sixThree))
+		})
+	}
+}
+
+// A page that has got 8+1 must not keep it while its object says that it has copies.
+func TestHalfConvertedObjectBecomesUniform(t *testing.T) {
+	for _, event := range []string{"move", "lock", "other copies"} {
+		t.Run(event, func(t *testing.T) {
+			b, first, second := newStripeBed(t, 9), madeUpBlocks("first", 1), madeUpBlocks("second", 1)
+			b.ask(&record.PutBucket{})
+			b.putPages("dir/large", first, second)
+			b.ask(&record.PutBucket{Code: 8<<8 | 1, Convert: true})
+			b.mustApply(convertStepCommand("coded", 1))
+			b.expectAsked("the first page", first, 8<<8|1)
+			switch event {
+			case "move":
+				job := b.mustApply(copyPrefixCommand(&pb.CopyPrefixRequest{Bucket: "coded", Prefix: "dir/", ToBucket: "other", Moves: true})).Version
+				b.mustApply(copyStepCommand(state.VersionFromPB(job), protocol.MaxPrefixStep))
+				if c := b.unreferenceNext(2); c != nil {
+					b.mustApply(c)
+				}
+			case "lock":
+				b.mustApply(updateBucketCommand("coded", &pb.BucketChange{Versioning: versioningEnabled, ObjectLock: true}))
+				b.mustApply(&record.Command{Body: &record.Command_SetLock{SetLock: &pb.LockRequest{Bucket: "coded", Name: "dir/large", Change: &pb.LockChange{LegalHold: new(true)}}}})
+			default:
+				b.ask(&record.PutBucket{Redundancy: 1, Convert: true})
+			}
+			b.finishConversion(1)
+			b.expectAsked("the first page", first, 0)
+			b.expectAsked("the second page", second, 0)
+		})
 	}
 }
 

@@ -53,6 +53,7 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 	}
 	a.forgetFormerOwner(q.Bucket)
 	a.restoreAttributes(q.Bucket, object, trashed.Ended)
+	a.convertReturned(q.Bucket, object)
 	if q.KeepId {
 		answer.VersionId = VersionID(object)
 		replaced = a.putBack(&Stored{Bucket: q.Bucket, Name: q.Name, Object: object}) && replaced

@@ -165,6 +165,7 @@ func (a *applier) attachUpload(object *record.Object, q *pb.CommitRequest) *reco
 	a.closeUpload(q.Upload, upload)
 	if upload.BlockCount > 0 {
 		object.Upload, object.BlockCount, object.Redundancy = q.Upload, upload.BlockCount, upload.Redundancy
+		a.convertUploaded(q.Bucket, object)
 	}
 	return nil
 }

@@ -112,7 +112,7 @@ func (s *copyStep) fitsQuota(p pendingCopy, name string, source *record.Object) 
 // canHandOver reports whether the new object can take over the references of its source. The
 // move then costs the same for an object of any size.
 func (s *copyStep) canHandOver(p pendingCopy, source *record.Object) bool {
-	if !s.job.Copy.Moves || len(p.Upload) > 0 || source.Redundancy != s.redundancy {
+	if !s.job.Copy.Moves || len(p.Upload) > 0 || source.Redundancy != s.redundancy || s.mayBeHalfConverted(s.job.Bucket, source) {
 		return false
 	}
 	if s.staysAsVersion(source, s.versioningOf(s.job.Bucket)) && s.m.enforces(MoveLeavesReferences) {
@@ -203,6 +203,7 @@ func (s *copyStep) copyBlocks(p pendingCopy, source, object *record.Object) bloc
 			}
 		case state == blocksReady:
 			object.Upload, object.Redundancy, p.Upload = p.Upload, upload.Redundancy, nil
+			s.convertUploaded(s.job.Copy.ToBucket, object)
 			return blocksReady
 		default:
 			return blocksPending

@@ -25,6 +25,14 @@ func KeyWorkDue(class, lane uint32, hash []byte) []byte {
 // TableSessions is the first byte of the keys of sessions.
 const TableSessions = tableSessions
 
+// The first bytes of the keys of rows that have an object.
+const (
+	TableObjects = tableObjects
+	TableHistory = tableHistory
+	TableTrash   = tableTrash
+	TableSpans   = tableSpans
+)
+
 // MaxPastNames and MaxDates are limits of the past.
 const (
 	MaxPastNames = maxPastNames

@@ -188,7 +188,7 @@ func sampleRowsLevel3() []sample {
 			{Stripe: 1, Code: uint32(sixThree), State: pb.StripeState_STRIPE_STATE_SEALED, Partition: 4, Position: 5, Node: 6},
 		}}},
 		{"row bucket with a code", &record.Bucket{Code: uint32(sixThree)}},
-		{"row conversion", &record.Conversion{Cursor: []byte("key"), Upload: idOf("upload"), Offset: 3, Changed: true, Converted: 5, Locked: 6}},
+		{"row conversion", &record.Conversion{Cursor: []byte("key"), Upload: idOf("upload"), Offset: 3, Repeats: true, Converted: 5, Locked: 6}},
 		{"row node with pieces", &record.Node{StripesByStrength: []uint64{0, 1}}},
 		{"row cluster with codes", &record.Cluster{
 			Codes: []*pb.CodeUse{{Code: uint32(sixThree), AcceptsZoneLoss: true}}, PiecePlaced: sampleVersion(), Settings: &record.Settings{CodeAfterMs: 100, RecodeWithinMs: 101},

@@ -157,6 +157,7 @@ func (a *applier) promote(v *Stored) {
 	a.leave(v)
 	if v.Replaced = nil; !v.DeleteMarker {
 		v.Area = AreaCurrent
+		a.convertReturned(v.Bucket, v.Object)
 		if a.m.enforces(PromotionTakesVersion) {
 			v.First, v.Version = VersionToPB(FirstVersion(v.Object)), VersionToPB(a.version())
 		}

@@ -3746,8 +3746,8 @@ type Conversion struct {
 	// If that row still has this upload, its pages are done up to this byte.
 	Upload []byte `protobuf:"bytes,2,opt,name=upload,proto3" json:"upload,omitempty"`
 	Offset uint64 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
-	// The pass has changed something, so another one follows.
-	Changed bool `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
+	// An object may have come in behind the cursor, so another pass follows.
+	Repeats bool `protobuf:"varint,4,opt,name=repeats,proto3" json:"repeats,omitempty"`
 	// The objects that all passes have converted, and the locked ones that this pass has left.
 	Converted     uint64 `protobuf:"varint,5,opt,name=converted,proto3" json:"converted,omitempty"`
 	Locked        uint64 `protobuf:"varint,6,opt,name=locked,proto3" json:"locked,omitempty"`
@@ -3806,9 +3806,9 @@ func (x *Conversion) GetOffset() uint64 {
 	return 0
 }
 
-func (x *Conversion) GetChanged() bool {
+func (x *Conversion) GetRepeats() bool {
 	if x != nil {
-		return x.Changed
+		return x.Repeats
 	}
 	return false
 }
@@ -12207,7 +12207,7 @@ const file_record_proto_rawDesc = "" +
 	"\x06cursor\x18\x01 \x01(\fR\x06cursor\x12\x16\n" +
 	"\x06upload\x18\x02 \x01(\fR\x06upload\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x18\n" +
-	"\achanged\x18\x04 \x01(\bR\achanged\x12\x1c\n" +
+	"\arepeats\x18\x04 \x01(\bR\arepeats\x12\x1c\n" +
 	"\tconverted\x18\x05 \x01(\x04R\tconverted\x12\x16\n" +
 	"\x06locked\x18\x06 \x01(\x04R\x06locked\";\n" +
 	"\vConvertStep\x12\x16\n" +

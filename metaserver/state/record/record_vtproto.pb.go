@@ -4326,9 +4326,9 @@ func (m *Conversion) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x28
 	}
-	if m.Changed {
+	if m.Repeats {
 		i--
-		if m.Changed {
+		if m.Repeats {
 			dAtA[i] = 1
 		} else {
 			dAtA[i] = 0
@@ -15173,7 +15173,7 @@ func (m *Conversion) SizeVT() (n int) {
 	if m.Offset != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Offset))
 	}
-	if m.Changed {
+	if m.Repeats {
 		n += 2
 	}
 	if m.Converted != 0 {
@@ -27556,7 +27556,7 @@ func (m *Conversion) UnmarshalVT(dAtA []byte) error {
 			}
 		case 4:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Changed", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Repeats", wireType)
 			}
 			var v int
 			for shift := uint(0); ; shift += 7 {
@@ -27573,7 +27573,7 @@ func (m *Conversion) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
-			m.Changed = bool(v != 0)
+			m.Repeats = bool(v != 0)
 		case 5:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Converted", wireType)
