@@ -22,11 +22,6 @@ func IsTrustedPiece(c *record.Cluster, piece *record.Piece) bool {
 	return piece.Node != 0 && !isSuspect(c, piece.Node, PieceVersion(piece))
 }
 
-// CountTrustedPieces counts the trusted pieces of a stripe.
-func CountTrustedPieces(c *record.Cluster, s *record.Stripe) int {
-	return countPieces(s, func(piece *record.Piece) bool { return IsTrustedPiece(c, piece) })
-}
-
 // countPieces counts the pieces that have a node, and for which counts returns true.
 func countPieces(s *record.Stripe, counts func(*record.Piece) bool) (n int) {
 	for _, piece := range s.Pieces {
@@ -80,15 +75,7 @@ func (a *applier) hasQuorumByStripe(b *record.Block, quorum uint32) bool {
 	return strength >= max(int(quorum), 1) || isSealedIn(b) && !a.m.enforces(CommitByStrength)
 }
 
-// IsRecoverable reports whether members have a counted copy of a block, or k pieces of one of its stripes.
-func IsRecoverable(r Reader, b *record.Block) (bool, error) {
-	c, err := ClusterRow(r)
-	if err != nil {
-		return false, err
-	}
-	return isRecoverable(r, b, func(node uint32) bool { return !isRemoved(c, node) })
-}
-
+// isRecoverable reports whether members have a counted copy of a block, or k pieces of one of its stripes.
 func isRecoverable(r Reader, b *record.Block, isMember func(node uint32) bool) (bool, error) {
 	if slices.ContainsFunc(b.GetCopies(), func(held *record.Held) bool { return isMember(held.Node) }) {
 		return true, nil
