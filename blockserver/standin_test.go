@@ -274,6 +274,10 @@ func TestStandInBeginsWithTheMetaserverThatAnswers(t *testing.T) {
 	n.waitReady()
 	wait.Until(t, "a read that does not ask the first metaserver", func() bool {
 		before := asked.Load()
+		if before == 0 {
+			// After a stall, the second may answer before the first has got the request.
+			n.answered.Store(&failing.addr)
+		}
 		b.wantRead(n)
 		return before > 0 && asked.Load() == before
 	})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -44,10 +45,8 @@ type codedBed struct {
 // newCodedBed starts a cluster in which blocks wait for their stripes until awaitCoded.
 func newCodedBed(t *testing.T, nodes int, metaFlags ...string) *codedBed {
 	t.Helper()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
 	c, ctx := startCluster(t, cluster.Config{Metaservers: 1, Blockservers: nodes, MetaFlags: metaFlags})
-	b := &codedBed{random: rand.New(rand.NewPCG(seed, 0)), contents: map[string][]byte{}}
+	b := &codedBed{random: chance.New(t), contents: map[string][]byte{}}
 	b.connect(t, ctx, c)
 	setCode(t, ctx, b.sdk, codedBucket, sixThree)
 	b.setWork(&pb.WorkSetRequest{Pause: 1 << state.ClassCode})

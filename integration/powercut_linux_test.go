@@ -16,6 +16,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/integration/chance"
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
@@ -47,7 +48,7 @@ func TestPowerCut(t *testing.T) {
 // are read without three nodes, and nothing remains when they are deleted.
 func TestPowerCutWhileCoding(t *testing.T) {
 	tier.Need(t, tier.Release)
-	b := &codedBed{random: rand.New(rand.NewPCG(rand.Uint64(), 0))}
+	b := &codedBed{random: chance.New(t)}
 	cutPower(t, powerCut{
 		cfg: cluster.Config{Blockservers: 10, MetaFlags: []string{"--session-idle=5s"}}, least: codedSize, steps: 100,
 		prepare: func(ctx context.Context, c *cluster.Cluster) {

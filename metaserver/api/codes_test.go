@@ -43,8 +43,12 @@ func TestChooseCode(t *testing.T) {
 	} {
 		old = c.old
 		code, err := a.chooseCode(t.Context(), c.q, c.present)
-		if err == nil && protocol.Code(code).String() != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %s, %v; want %q", c.name, protocol.Code(code), err, c.want)
+		got := protocol.Code(code).String()
+		if err != nil {
+			got = err.Error()
+		}
+		if wantsError := strings.Contains(c.want, " "); wantsError != (err != nil) || !strings.Contains(got, c.want) {
+			t.Errorf("%s: %q; want %q", c.name, got, c.want)
 		}
 	}
 }

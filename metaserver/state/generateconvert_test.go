@@ -47,10 +47,17 @@ type owner struct {
 // uploads, holds, prefix jobs and stripes. Every invariant must hold after each. A step changes only what objects ask
 // for, and weakens no locked version. While no conversion runs, no other object is left to convert.
 func TestRandomConversions(t *testing.T) {
-	const steps, coveredRuns = 400, 30
+	const steps, coveredRuns, mostRuns = 400, 30, 100
 	rng, events := rand.New(rand.NewPCG(testSeed(t), 0)), map[string]int{}
 	runs := runLength(300)
-	for range runs {
+	wanted := []string{
+		"converted in o", "converted in V", "converted in t", "converted in Y", "converted with pages", "converted with a lock", "left with a lock", "stripe sealed",
+		"append-upload", "undelete", "delete-versions", "copy-prefix-step", "hold", "empty-trash", "trim-past", "unreference", "dissolve-stripes",
+	}
+	for run := 0; run < runs || runs >= coveredRuns && slices.ContainsFunc(wanted, func(event string) bool { return events[event] == 0 }); run++ {
+		if run == runs+mostRuns {
+			t.Fatalf("of %q, only these have happened: %v", wanted, events)
+		}
 		b := &convertingBed{stripeBed: &stripeBed{machine: newMachine(t)}, rng: rng, buckets: []string{"coded", "other"}, wasLocked: map[string]bool{}, events: events}
 		b.bootstrapAt(3, 5)
 		b.mustApply(createBucketCommand("coded", &pb.BucketChange{}))
@@ -63,14 +70,6 @@ func TestRandomConversions(t *testing.T) {
 		}
 	}
 	t.Log(events)
-	for _, event := range []string{
-		"converted in o", "converted in V", "converted in t", "converted in Y", "converted with pages", "converted with a lock", "left with a lock", "stripe sealed",
-		"append-upload", "undelete", "delete-versions", "copy-prefix-step", "hold", "empty-trash", "trim-past", "unreference", "dissolve-stripes",
-	} {
-		if runs >= coveredRuns && events[event] == 0 {
-			t.Errorf("never happened: %s", event)
-		}
-	}
 }
 
 func pickOne[T any](rng *rand.Rand, choices ...T) (choice T) {
