@@ -1,5 +1,7 @@
 package console_test
 
+//lint:file-ignore SA1019 Only WrapConn lets a test lose an answer of a metaserver.
+
 import (
 	"cmp"
 	"context"
