@@ -167,11 +167,7 @@ func answersOK(url string) bool {
 
 func (b *codedBed) startReleasedGateway(released string) *s3test.Client {
 	b.t.Helper()
-	keyFile := filepath.Join(b.t.TempDir(), "key")
-	if err := os.WriteFile(keyFile, fmt.Appendf(nil, "aws_access_key_id = %s\naws_secret_access_key = %s\n", codedKey.ID, codedKey.Secret), 0o600); err != nil {
-		b.t.Fatal(err)
-	}
-	m, err := b.c.AddGateway(keyFile)
+	m, err := b.c.AddGateway(writeGatewayKey(b.t))
 	if err == nil {
 		m.Kill()
 		err = m.Upgrade(released)

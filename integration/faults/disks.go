@@ -30,7 +30,7 @@ func diskFaults(c *cluster.Cluster, r *rand.Rand) []Fault {
 			all = append(all, fillDisk(c, m))
 		}
 	}
-	if checkStrace() != nil {
+	if CheckStrace() != nil {
 		return all
 	}
 	return append(
@@ -151,8 +151,8 @@ func isTraced(pid int) bool {
 	return true
 }
 
-// checkStrace returns an error if strace cannot trace processes on this system.
-func checkStrace() error {
+// CheckStrace returns an error if strace cannot trace processes on this system.
+func CheckStrace() error {
 	if _, err := exec.LookPath("strace"); err != nil {
 		return fmt.Errorf("the command strace is not installed")
 	}

@@ -99,7 +99,7 @@ func Missing() []string {
 	if err := machines.Missing(); err != nil {
 		out = append(out, fmt.Sprintf("no cut, lossy or slow links and no full disks: %v", err))
 	}
-	if err := checkStrace(); err != nil {
+	if err := CheckStrace(); err != nil {
 		out = append(out, fmt.Sprintf("no failing and no stalling syncs: %v", err))
 	}
 	return out
