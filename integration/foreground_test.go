@@ -33,7 +33,7 @@ type foreground struct {
 	label string
 	stop  context.CancelFunc
 	group sync.WaitGroup
-	set   int
+	set   objectSet
 	base  []byte
 
 	mu   sync.Mutex
@@ -49,10 +49,21 @@ type due struct {
 	number int
 }
 
+// objectSet describes objects whose names are a prefix and a number.
+type objectSet struct {
+	prefix      string
+	count, size int
+}
+
 // startForeground starts a foreground that reads the objects of the bed.
 func (b *bed) startForeground(label string) *foreground {
+	return b.startLoad(label, foregroundPut, objectSet{"set/", len(b.contents), reportBlock})
+}
+
+// startLoad starts a foreground that puts objects of putSize, and reads those of set.
+func (b *bed) startLoad(label string, putSize int, set objectSet) *foreground {
 	random := rand.New(rand.NewPCG(b.seed, uint64(len(label))))
-	f := &foreground{t: b.t, ctx: b.ctx, sdk: b.sdk, label: label, set: len(b.contents), base: randomBytes(random, foregroundPut)}
+	f := &foreground{t: b.t, ctx: b.ctx, sdk: b.sdk, label: label, set: set, base: randomBytes(random, putSize)}
 	running, stop := context.WithCancel(b.ctx)
 	f.stop = stop
 	puts, gets := make(chan due), make(chan due)
@@ -115,14 +126,14 @@ func (f *foreground) put(ctx context.Context, number int) error {
 // get reads one object of the bed. The order visits all of them.
 func (f *foreground) get(ctx context.Context, number int) error {
 	const stride = 7919 // a prime, so that every object is visited
-	r, err := f.sdk.Get(ctx, "report", fmt.Sprint("set/", number*stride%f.set))
+	r, err := f.sdk.Get(ctx, "report", fmt.Sprint(f.set.prefix, number*stride%f.set.count))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = r.Close() }()
 	n, err := io.Copy(io.Discard, r)
-	if err == nil && n != reportBlock {
-		err = fmt.Errorf("%d of %d bytes", n, reportBlock)
+	if err == nil && n != int64(f.set.size) {
+		err = fmt.Errorf("%d of %d bytes", n, f.set.size)
 	}
 	return err
 }
@@ -130,11 +141,14 @@ func (f *foreground) get(ctx context.Context, number int) error {
 // awaitMore waits until n more puts and gets have ended.
 func (f *foreground) awaitMore(n int) {
 	f.t.Helper()
-	wait.Within(f.t, f.ctx, "the foreground to go on", func() bool {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		return len(f.took.puts) >= n && len(f.took.gets) >= n
-	})
+	wait.Within(f.t, f.ctx, "the foreground to go on", func() bool { return f.hasDone(n) })
+}
+
+// hasDone reports whether n puts and n gets have ended.
+func (f *foreground) hasDone(n int) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.took.puts) >= n && len(f.took.gets) >= n
 }
 
 // finish stops the foreground. Operations that have begun still end.

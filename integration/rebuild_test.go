@@ -64,9 +64,9 @@ func TestRebuildReport(t *testing.T) {
 }
 
 // newBed starts a cluster and fills it with objects.
-func newBed(t *testing.T, seed uint64) *bed {
+func newBed(t *testing.T, seed uint64, metaFlags ...string) *bed {
 	t.Helper()
-	c, ctx := startCluster(t, cluster.Config{Blockservers: 5})
+	c, ctx := startCluster(t, cluster.Config{Blockservers: 5, MetaFlags: metaFlags})
 	b := &bed{t: t, ctx: ctx, c: c, o: newOperator(t, ctx, c), sdk: openClient(t, ctx, c), seed: seed}
 	t.Cleanup(func() { _ = b.sdk.Close() })
 	b.o.runCommand("gc", "set", "--grace", "0s")

@@ -74,7 +74,7 @@ func (r *report) String() string {
 	}
 	_ = w.Flush()
 	fmt.Fprintf(&b, "\n")
-	fmt.Fprintf(w, "FOREGROUND\tCOUNT\tP50 BEFORE\tP99 BEFORE\tCOUNT\tP50 DURING\tP99 DURING\tP99 RATIO\t\n")
+	fmt.Fprint(w, feltHeader)
 	for _, row := range r.felt {
 		writeFeltRow(w, row.name+": put 256 KiB", row.before.puts, row.during.puts)
 		writeFeltRow(w, row.name+": get 1 MiB", row.before.gets, row.during.gets)
@@ -90,6 +90,8 @@ func share(speed, of float64) string {
 	}
 	return fmt.Sprintf("%.0f %%", 100*speed/of)
 }
+
+const feltHeader = "FOREGROUND\tCOUNT\tP50 BEFORE\tP99 BEFORE\tCOUNT\tP50 DURING\tP99 DURING\tP99 RATIO\t\n"
 
 func writeFeltRow(w *tabwriter.Writer, name string, before, during []time.Duration) {
 	ms := func(d time.Duration) string { return fmt.Sprintf("%.1f ms", float64(d.Microseconds())/1000) }
