@@ -1,0 +1,112 @@
+// Package yield lets background work give way to users' requests.
+//
+// A server notes each request of a user in its [Gate]. While there are many, background work takes turns and rests.
+// Otherwise it runs at full speed.
+//
+// Invariants, by name:
+//   - Nobody starves: no wait and no rest is longer than MaxWait.
+//   - Clocks pace: times decide when work is done, never whether.
+package yield
+
+import (
+	"context"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/sleep"
+)
+
+const (
+	// BusyRequests is how many requests within a second make a server busy. Fewer, such as those of a health check,
+	// must not slow a repair down.
+	BusyRequests = 10
+	// staysBusy is for how long after that.
+	staysBusy = 2 * time.Second
+	// MaxWait bounds each wait for a turn, and each rest.
+	MaxWait = time.Second
+	// RestShare is how long work that can wait rests on a busy server, as a multiple of the time that it has worked.
+	RestShare = 3
+	// leastStep is how long a Writer works before it rests. Timers are too coarse for less.
+	leastStep = 2 * time.Millisecond
+)
+
+// Gate knows whether users keep a server busy. It is safe for concurrent use. A nil Gate is never busy.
+type Gate struct {
+	turns chan struct{}
+
+	mu sync.Mutex
+	// requests counts those since the time since.
+	requests         int
+	since, busyUntil time.Time
+}
+
+// NewGate returns a gate that lets this many pieces of work in at once while the server is busy.
+func NewGate(turns int) *Gate { return &Gate{turns: make(chan struct{}, turns)} }
+
+// NoteRequest counts a request of a user.
+func (g *Gate) NoteRequest() {
+	if g == nil {
+		return
+	}
+	now := time.Now()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if now.Sub(g.since) >= time.Second {
+		g.since, g.requests = now, 0
+	}
+	if g.requests++; g.requests >= BusyRequests {
+		g.busyUntil = now.Add(staysBusy)
+	}
+}
+
+// IsBusy reports whether users have sent many requests lately.
+func (g *Gate) IsBusy() bool {
+	if g == nil {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return time.Now().Before(g.busyUntil)
+}
+
+// Enter waits for a turn if the server is busy, but not beyond MaxWait or the end of ctx. The caller then does one piece
+// of work, and calls leave. The turn stays taken for as long again, so users have the disk to themselves half of the time.
+func (g *Gate) Enter(ctx context.Context) (leave func()) {
+	if !g.IsBusy() {
+		return func() {}
+	}
+	ctx, cancel := context.WithTimeout(ctx, MaxWait)
+	defer cancel()
+	select {
+	case g.turns <- struct{}{}:
+	case <-ctx.Done():
+		return func() {}
+	}
+	begun := time.Now()
+	return func() { time.AfterFunc(min(time.Since(begun), MaxWait), func() { <-g.turns }) }
+}
+
+// Writer returns a writer to w that rests while the server is busy. All time between two rests counts as work, so it
+// also slows down whoever makes the bytes.
+func (g *Gate) Writer(ctx context.Context, w io.Writer) io.Writer {
+	return &writer{gate: g, ctx: ctx, to: w, since: time.Now()}
+}
+
+type writer struct {
+	gate  *Gate
+	ctx   context.Context
+	to    io.Writer
+	since time.Time
+}
+
+// Write implements io.Writer.
+func (w *writer) Write(p []byte) (int, error) {
+	if worked := time.Since(w.since); worked >= leastStep {
+		if w.gate.IsBusy() {
+			sleep.For(w.ctx, min(RestShare*worked, MaxWait))
+		}
+		w.since = time.Now()
+	}
+	return w.to.Write(p)
+}
