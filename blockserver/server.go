@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/internal/device"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -40,6 +41,8 @@ type Server struct {
 	orders *orders.Worker
 	peers  *rpc.Client
 	scrub  *scrub.Scrub
+	// users counts the requests of clients for blocks. Orders and the scrub yield to them.
+	users *yield.Gate
 	// standIns gets the blocks that clients ask this node for in place of another.
 	standIns *pieces.Fetcher
 	leftOut  leftOut
@@ -137,7 +140,8 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		Trust: cfg.trust, Roles: Roles, Refused: &s.refused,
 	})
 	s.peers = rpc.NewClient(rpc.ClientConfig{Cluster: s.store.Cluster(), MaxAnswer: protocol.MaxStoredSize, Trust: cfg.trust, Servers: trust.Block | trust.Meta})
-	s.orders = orders.New(orders.Config{Store: s.store, Client: s.peers, Pieces: s.newFetcher(cfg.MaxMemory/4, orderPatience), Charge: s.charge, Logger: cfg.Logger})
+	s.users = yield.NewGate(len(s.store.Disks()))
+	s.orders = orders.New(orders.Config{Store: s.store, Users: s.users, Client: s.peers, Pieces: s.newFetcher(cfg.MaxMemory/4, orderPatience), Charge: s.charge, Logger: cfg.Logger})
 	s.standIns = s.newFetcher(cfg.MaxMemory/2, readPatience)
 	s.scrub = scrub.New(scrub.Config{Store: s.store, Within: cfg.ScrubWithin, Report: s.reportBadCopy, Logger: cfg.Logger})
 	s.addRoutes()
@@ -395,6 +399,9 @@ func (s *Server) charge(n int) (discharge func(), err error) {
 
 // serveBlock handles all methods of a block's path.
 func (s *Server) serveBlock(ctx *fasthttp.RequestCtx) error {
+	if !wantsOwnFile(ctx) { // Other nodes want that.
+		s.users.NoteRequest()
+	}
 	name, fn := "other", func(ctx *fasthttp.RequestCtx, _ protocol.Hash) error { return checkMethod(ctx, "GET, HEAD, PUT") }
 	switch string(ctx.Method()) {
 	case fasthttp.MethodGet:

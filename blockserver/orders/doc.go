@@ -8,6 +8,9 @@
 // disk gets fewer orders and there is no queue here. An order that fails changes nothing,
 // and its answer has the kind of the error.
 //
+// While users keep the node busy, copies, surveys and pieces take turns (package yield), if the
+// leader allows that.
+//
 // Invariants, by name:
 //   - Lower is refused: the node remembers the highest generation and term of any batch. A
 //     lower batch is refused as a whole, which acknowledges nothing. Before the first order

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -36,6 +37,8 @@ type Config struct {
 	// Charge takes n bytes of the memory limit for blocks in flight. discharge gives them
 	// back. The error is Busy, and it fails the order.
 	Charge func(n int) (discharge func(), err error)
+	// Users tells whether users keep the node busy. It may be nil.
+	Users  *yield.Gate
 	Logger *slog.Logger
 }
 
@@ -96,11 +99,7 @@ func (w *Worker) FreeSlots() uint32 {
 // generation or term arrives.
 func (w *Worker) carryOutAll(ctx context.Context, q *pb.OrdersRequest, end time.Time) []*pb.OrderAnswer {
 	answers := make([]*pb.OrderAnswer, len(q.GetOrders()))
-	next := make(chan int, len(answers))
-	for i := range answers {
-		next <- i
-	}
-	close(next)
+	next := w.queueOrders(q)
 	var group sync.WaitGroup
 	for range min(workers, len(answers)) {
 		group.Go(func() {
@@ -110,7 +109,7 @@ func (w *Worker) carryOutAll(ctx context.Context, q *pb.OrdersRequest, end time.
 					answers[i] = answerHandedBack(o)
 					continue
 				}
-				answers[i] = w.carryOutOne(ctx, q, o)
+				answers[i] = w.carryOutInTurn(ctx, q, o)
 			}
 		})
 	}

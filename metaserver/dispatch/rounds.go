@@ -44,6 +44,7 @@ func (l *leading) planAndSend(ctx context.Context, sending *sync.WaitGroup) (wai
 		plan     schedule.Plan
 		pace     int
 		inFlight bool
+		mayYield bool
 	)
 	started := time.Now()
 	rest := l.coding.restLeft(started)
@@ -65,6 +66,7 @@ func (l *leading) planAndSend(ctx context.Context, sending *sync.WaitGroup) (wai
 			return err
 		}
 		l.withMemory(func(m *nodememory.Memory) { batches = m.BeginBatches(time.Now(), obs, plan, cluster) })
+		mayYield = len(batches) > 0 && l.mayOrdersYield(r, &obs)
 		return nil
 	})
 	if err != nil {
@@ -72,7 +74,7 @@ func (l *leading) planAndSend(ctx context.Context, sending *sync.WaitGroup) (wai
 	}
 	l.backups.noteNeed(l.coding.notePlan(plan, inFlight, started, time.Now()))
 	for _, b := range batches {
-		sending.Go(func() { l.sendBatch(ctx, b, pace) })
+		sending.Go(func() { l.sendBatch(ctx, b, pace, mayYield) })
 	}
 	begun := time.Now()
 	steps, others := splitRecordSteps(plan.Commands)

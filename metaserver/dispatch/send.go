@@ -19,10 +19,10 @@ const failuresBeforeWarning = 3
 // sendBatch sends one batch to its node, proposes the commands that follow from the
 // answers, and makes the node free for the next batch. If there is no answer, the batch is
 // forgotten, and its orders are planned again.
-func (l *leading) sendBatch(ctx context.Context, b *nodememory.Batch, pace int) {
+func (l *leading) sendBatch(ctx context.Context, b *nodememory.Batch, pace int, mayYield bool) {
 	q := &pb.OrdersRequest{
 		Generation: b.Generation, Term: l.term, Orders: b.Orders, Node: uint32(b.Node.ID), Incarnation: uint64(b.Node.Incarnation),
-		SliceMs: uint32(orderSlice.Milliseconds()),
+		SliceMs: uint32(orderSlice.Milliseconds()), MayYield: mayYield,
 	}
 	begun := time.Now()
 	timed, cancel := context.WithTimeout(ctx, l.cfg.Timing.OrderTimeout)

@@ -15,6 +15,8 @@ import (
 // missing disk.
 type Risk struct {
 	Blocks, Unreadable uint64
+	// OnLastCopy counts those of Blocks that one more loss would make unreadable. BoundRisk does not set it.
+	OnLastCopy uint64
 	// AtMost says that the numbers are upper bounds.
 	AtMost bool
 }
@@ -39,6 +41,9 @@ func (k *Risk) AddBlocks(r state.Reader, obs *Observation, after protocol.Hash, 
 			k.Blocks++
 		case answering < wanted:
 			k.Blocks++
+			if answering == 1 {
+				k.OnLastCopy++
+			}
 		}
 		return true
 	})

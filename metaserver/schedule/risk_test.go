@@ -24,8 +24,8 @@ func TestAtRisk(t *testing.T) {
 	}{
 		{"all answer", nil, schedule.Risk{Blocks: 1}},
 		{"one is silent", []protocol.NodeID{4}, schedule.Risk{Blocks: 2}},
-		{"another one", []protocol.NodeID{1}, schedule.Risk{Blocks: 2}},
-		{"two, which had all of one block", []protocol.NodeID{1, 2}, schedule.Risk{Blocks: 3, Unreadable: 1}},
+		{"another one", []protocol.NodeID{1}, schedule.Risk{Blocks: 2, OnLastCopy: 1}},
+		{"two, which had all of one block", []protocol.NodeID{1, 2}, schedule.Risk{Blocks: 3, Unreadable: 1, OnLastCopy: 1}},
 		{"all are silent", []protocol.NodeID{1, 2, 3, 4}, schedule.Risk{Blocks: 3, Unreadable: 3}},
 	} {
 		obs := b.observe()

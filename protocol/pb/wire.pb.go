@@ -11498,7 +11498,9 @@ type OrdersRequest struct {
 	// The node's incarnation according to the sender. A node with a lower one, or one
 	// that registered in a lower generation, carries out nothing and registers again.
 	// 0: unspecified.
-	Incarnation   uint64 `protobuf:"varint,6,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Incarnation uint64 `protobuf:"varint,6,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// No block is one more loss from being lost, so the node may serve its users first.
+	MayYield      bool `protobuf:"varint,160,opt,name=may_yield,json=mayYield,proto3" json:"may_yield,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11573,6 +11575,13 @@ func (x *OrdersRequest) GetIncarnation() uint64 {
 		return x.Incarnation
 	}
 	return 0
+}
+
+func (x *OrdersRequest) GetMayYield() bool {
+	if x != nil {
+		return x.MayYield
+	}
+	return false
 }
 
 type OrderAnswer struct {
@@ -24659,7 +24668,7 @@ const file_wire_proto_rawDesc = "" +
 	"\vincarnation\x18\a \x01(\x04R\vincarnation\x12\x12\n" +
 	"\x04form\x18d \x01(\fR\x04form\x12)\n" +
 	"\x06recipe\x18e \x01(\v2\x11.ashlar.v1.RecipeR\x06recipe\x12\x12\n" +
-	"\x04size\x18x \x01(\rR\x04size\"\xbe\x01\n" +
+	"\x04size\x18x \x01(\rR\x04size\"\xdc\x01\n" +
 	"\rOrdersRequest\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\rR\n" +
@@ -24668,7 +24677,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x06orders\x18\x03 \x03(\v2\x10.ashlar.v1.OrderR\x06orders\x12\x19\n" +
 	"\bslice_ms\x18\x04 \x01(\rR\asliceMs\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\rR\x04node\x12 \n" +
-	"\vincarnation\x18\x06 \x01(\x04R\vincarnation\"\xe8\x01\n" +
+	"\vincarnation\x18\x06 \x01(\x04R\vincarnation\x12\x1c\n" +
+	"\tmay_yield\x18\xa0\x01 \x01(\bR\bmayYield\"\xe8\x01\n" +
 	"\vOrderAnswer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12,\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x12.ashlar.v1.OutcomeR\aoutcome\x12 \n" +
