@@ -143,7 +143,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	s.users = yield.NewGate(len(s.store.Disks()))
 	s.orders = orders.New(orders.Config{Store: s.store, Users: s.users, Client: s.peers, Pieces: s.newFetcher(cfg.MaxMemory/4, orderPatience), Charge: s.charge, Logger: cfg.Logger})
 	s.standIns = s.newFetcher(cfg.MaxMemory/2, readPatience)
-	s.scrub = scrub.New(scrub.Config{Store: s.store, Within: cfg.ScrubWithin, Report: s.reportBadCopy, Logger: cfg.Logger})
+	s.scrub = scrub.New(scrub.Config{Store: s.store, Users: s.users, Within: cfg.ScrubWithin, Report: s.reportBadCopy, Logger: cfg.Logger})
 	s.addRoutes()
 	s.background.Go(s.serve)
 	s.background.Go(s.keepRegistered)

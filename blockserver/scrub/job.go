@@ -242,7 +242,10 @@ func (j *job) pace() (rate int64, share time.Duration) {
 	disk := j.diskState()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.notes.Hurried {
+	switch {
+	case j.notes.Hurried && j.cfg.Users.IsBusy():
+		return maxRate, restShare
+	case j.notes.Hurried:
 		return maxRate, 1
 	}
 	work := int64(disk.Used) + int64(disk.Blocks)*fileCost

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -23,7 +24,7 @@ const (
 	maxRate  = 64 << 20
 	fileCost = 256 << 10
 	// restShare is the least pause after a read, as a multiple of the time that the read
-	// took. A hurried job pauses as long as it reads.
+	// took. A hurried job pauses as long as it reads, unless users keep the node busy.
 	restShare = 3
 
 	// maxAside and maxAsideBytes bound the quarantine of a disk. Above them its job stops.
@@ -49,6 +50,8 @@ type Config struct {
 	// are ignored, because the leader will also find the copy missing in the next
 	// inventory.
 	Report func(ctx context.Context, h protocol.Hash)
+	// Users tells whether users keep the node busy. It may be nil.
+	Users  *yield.Gate
 	Logger *slog.Logger
 	// Now is the wall clock; nil means the machine's.
 	Now func() time.Time
