@@ -60,7 +60,7 @@ func (s *Server) wire() {
 		Authority: own,
 		Log:       s.replica, Group: s.group, Self: s.ID(), Observed: s.dispatcher.Observed, Ended: s.dispatcher.WakeLoops, Work: s.dispatcher, Members: admin.NewMembership(ports),
 		Sealer: s.secrets.Sealer, Open: s.cfg.trust == nil || s.cfg.Insecure, RequireKeys: s.cfg.RequireKeys, WhyBehind: s.whyBehind, Metrics: api.NewMetrics(s.registry), Logger: s.cfg.Logger, Now: s.cfg.now, Clock: s.askClock, BackupEvery: s.cfg.BackupEvery,
-		Device: device.Of(s.cfg.Dir), Webhooks: s.dispatcher.Notifier(), BackupFailure: s.dispatcher.Backups().WhyGarbageWaits,
+		Device: device.Of(s.cfg.Dir), Users: s.dispatcher.Users(), Webhooks: s.dispatcher.Notifier(), BackupFailure: s.dispatcher.Backups().WhyGarbageWaits,
 	})
 	s.api.Mount(s.client)
 	ports.FindKey = s.api.FindKey

@@ -166,7 +166,7 @@ func (k *keeper) backUp(ctx context.Context, p place, version protocol.Version) 
 		return err
 	}
 	var stats client.Stats
-	blocks, err := k.store(ctx, c, objectName(p.slot), func(w io.Writer) error { return k.write(ctx, w) },
+	blocks, err := k.store(ctx, c, objectName(p.slot), func(w io.Writer) error { return k.write(ctx, k.server.Backups().Yielding(ctx, w)) },
 		p.object, client.CutByContent(), client.WithBlockSize(k.blockSize), client.WithStats(&stats))
 	if err != nil {
 		return err

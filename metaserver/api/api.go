@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/metaserver/api/fleet"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
@@ -80,6 +81,8 @@ type Config struct {
 	// Ended, if it is set, is called after commands that may have ended an object or
 	// upload.
 	Ended func()
+	// Users counts commits, lookups and listings, so that background work can yield to them. It may be nil.
+	Users *yield.Gate
 	// Work is the leader's background work.
 	Work    Work
 	Members Membership

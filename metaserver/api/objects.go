@@ -11,6 +11,7 @@ import (
 
 // commit makes an object visible under its name (reclamation.md, Commit).
 func (a *API) commit(ctx context.Context, q *pb.CommitRequest) (*pb.CommitAnswer, error) {
+	a.cfg.Users.NoteRequest()
 	if err := checkInline(q); err != nil {
 		return nil, err
 	}
@@ -45,6 +46,7 @@ func (a *API) setAttributes(ctx context.Context, q *pb.AttributesRequest) (*pb.A
 
 // lookup returns an object's description, and its bytes or its blocks.
 func (a *API) lookup(ctx context.Context, q *pb.LookupRequest) (*pb.LookupAnswer, error) {
+	a.cfg.Users.NoteRequest()
 	if err := checkLookup(q); err != nil {
 		return nil, err
 	}
@@ -62,6 +64,7 @@ func (a *API) lookup(ctx context.Context, q *pb.LookupRequest) (*pb.LookupAnswer
 
 // list returns one page of names. Without a limit, the page is as long as allowed.
 func (a *API) list(ctx context.Context, q *pb.ListRequest) (*pb.ListAnswer, error) {
+	a.cfg.Users.NoteRequest()
 	if err := checkList(q); err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ func (l *leading) convertObjects(ctx context.Context) {
 			if err != nil || len(cluster.GetCodes()) == 0 {
 				return err
 			}
-			pace = int(cluster.GetSettings().GetTranquilityPercent())
+			pace = l.yieldingPace(int(cluster.GetSettings().GetTranquilityPercent()))
 			list, err = state.Conversions(r, maxConversions)
 			return err
 		})

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/metaserver/dispatch/health"
 	"github.com/ashlar/ashlar/metaserver/dispatch/nodememory"
 	"github.com/ashlar/ashlar/metaserver/dispatch/notify"
@@ -195,6 +196,7 @@ type Dispatcher struct {
 	leading  atomic.Pointer[leading]
 	backups  Backups
 	notifier *notify.Notifier
+	users    *yield.Gate
 }
 
 // leading is everything that a leader has learnt in one term.
@@ -233,7 +235,7 @@ func New(cfg Config) *Dispatcher {
 	}
 	cfg.Timing = cfg.Timing.withDefaults()
 	d := &Dispatcher{cfg: cfg, metrics: newMetrics(cfg.Registry), wake: make(chan struct{}, 1), bulk: make(chan struct{}, 1), copies: make(chan struct{}, 1), nudge: make(chan struct{}, 1)}
-	d.relieved = make(chan struct{}, 1)
+	d.relieved, d.users = make(chan struct{}, 1), yield.NewGate(1)
 	d.notifier = notify.New(notify.Config{
 		Look: d.readUnlessRolledBack, Propose: d.propose, OpenToken: cfg.OpenToken, Registry: cfg.Registry, Logger: cfg.Logger,
 		Idle: cfg.Timing.TrashTick, Rest: cfg.Timing.Rest, MaxRest: cfg.Timing.MaxRest,

@@ -43,6 +43,7 @@
 //     confirmed, the node's copies are trusted again.
 //     One pass over the records serves all nodes (passes.go).
 //
+// Lifecycle rules, conversions, backups and orders give way to users (yield.go).
 // [Backups] tells the code that backs the metadata up when garbage waits for it.
 // Package nodememory holds what a leader remembers of the nodes.
 //

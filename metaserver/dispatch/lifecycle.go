@@ -93,7 +93,7 @@ func (l *leading) expiryStep(ctx context.Context) (more bool, pace int, err erro
 			return err
 		}
 		now = state.Instant{ElapsedMs: l.elapsed(cluster), UnixMs: l.cfg.Now().UnixMilli()}
-		pace = max(int(cluster.GetSettings().GetTranquilityPercent()), minExpiryPace)
+		pace = l.yieldingPace(max(int(cluster.GetSettings().GetTranquilityPercent()), minExpiryPace))
 		if w, err = l.chooseWalk(r, cluster, now.ElapsedMs); w == nil {
 			return err
 		}

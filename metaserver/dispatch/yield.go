@@ -1,8 +1,11 @@
 package dispatch
 
 import (
+	"context"
+	"io"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
 )
@@ -19,4 +22,21 @@ func (l *leading) mayOrdersYield(r state.Reader, obs *schedule.Observation) bool
 	doubts := doubtsOf(obs)
 	counted, isValid := l.risk.countedWhile(doubts)
 	return len(doubts) == 0 || isValid && counted.OnLastCopy == 0
+}
+
+// Users returns the gate that must count the requests of users.
+func (d *Dispatcher) Users() *yield.Gate { return d.users }
+
+// yieldingPace raises the pace of work that can wait while users keep this server busy. Their commits wait for each log
+// entry of such work.
+func (d *Dispatcher) yieldingPace(pace int) int {
+	if d.users.IsBusy() {
+		return max(pace, 100*yield.RestShare)
+	}
+	return pace
+}
+
+// Yielding returns a writer to w that slows a backup down while users keep this server busy.
+func (b *Backups) Yielding(ctx context.Context, w io.Writer) io.Writer {
+	return b.d.users.Writer(ctx, w)
 }
