@@ -205,7 +205,7 @@ func (b *farBed) listOperations() []timedOperation {
 		{"SDK: get 1 KiB", 2, 0, always(func() { b.get("old/inline") })},
 		{"SDK: get 64 KiB", 3, 0, always(func() { b.get("old/small") })},
 		{"SDK: put 1 KiB", 2, 4, putting(inline, b.put)},
-		{"SDK: put 64 KiB", 4, 5, putting(small, b.put)},
+		{"SDK: put 64 KiB", 3, 5, putting(small, b.put)},
 		{"SDK: put 512 KiB", 4, 6, putting(oneBlock, b.put)},
 		{"SDK: put 3 MiB", 6, 7, putting(blocks, b.put)},
 		{"SDK: delete", 2, 4, deleting(func(name string) { b.must(b.sdk.Delete(b.ctx, farBucket, name)) })},
@@ -213,7 +213,7 @@ func (b *farBed) listOperations() []timedOperation {
 		{"S3: list", 4, 0, always(func() { b.send(http.MethodGet, "", url.Values{"list-type": {"2"}, "prefix": {"old/"}}, nil) })},
 		{"S3: GET 64 KiB", 3, 0, always(func() { b.send(http.MethodGet, "old/small", nil, nil) })},
 		{"S3: PUT 1 KiB", 2, 4, putting(inline, putS3)},
-		{"S3: PUT 64 KiB", 4, 5, putting(small, putS3)},
+		{"S3: PUT 64 KiB", 3, 5, putting(small, putS3)},
 		{"S3: DELETE", 4, 4, deleting(func(name string) { b.send(http.MethodDelete, name, nil, nil) })},
 		{"S3: create an upload", 6, 4, always(func() { b.createUpload(b.newName()) })},
 		{"S3: part of 512 KiB", 6, 6, putting(oneBlock, func(_ string, content []byte) {
