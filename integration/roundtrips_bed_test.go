@@ -207,7 +207,7 @@ func (b *farBed) listOperations() []timedOperation {
 		{"SDK: put 1 KiB", 2, 4, putting(inline, b.put)},
 		{"SDK: put 64 KiB", 3, 5, putting(small, b.put)},
 		{"SDK: put 512 KiB", 4, 6, putting(oneBlock, b.put)},
-		{"SDK: put 3 MiB", 6, 7, putting(blocks, b.put)},
+		{"SDK: put 3 MiB", 5, 7, putting(blocks, b.put)},
 		{"SDK: delete", 2, 4, deleting(func(name string) { b.must(b.sdk.Delete(b.ctx, farBucket, name)) })},
 		{"S3: HEAD", 2, 0, always(func() { b.send(http.MethodHead, "old/small", nil, nil) })},
 		{"S3: list", 4, 0, always(func() { b.send(http.MethodGet, "", url.Values{"list-type": {"2"}, "prefix": {"old/"}}, nil) })},

@@ -2,10 +2,14 @@ package blocks
 
 import (
 	"context"
+	"time"
 
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
+
+// livePatience is longer than a prepare request takes in a local network, so there they stay shared.
+const livePatience = 10 * time.Millisecond
 
 // IsLive reports whether a commit to bucket can use h without an upload. It is a hint:
 // after any error it returns false. Simultaneous callers for the same bucket share

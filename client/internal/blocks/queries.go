@@ -3,6 +3,7 @@ package blocks
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -13,6 +14,10 @@ const maxAsk = 256
 
 // queries lets callers that each ask about one block share requests. A bucket has one request at a time.
 type queries[A any] struct {
+	// patience, unless it is 0, is how long a request keeps the next one waiting. On a long link, each caller would
+	// otherwise wait for two round trips.
+	patience time.Duration
+
 	mu sync.Mutex
 	// waiting has an entry for each bucket with a running sendAll.
 	waiting map[string][]*query[A]
@@ -63,11 +68,21 @@ func (s *queries[A]) sendAll(f *Fleet, bucket string, send sendBatch[A]) {
 		}
 		s.waiting[bucket] = list[n:]
 		s.mu.Unlock()
-		ctx, cancel := context.WithTimeout(f.ctx, f.cfg.ExchangeTimeout)
-		send(f, ctx, bucket, list[:n:n])
-		cancel()
-		for _, q := range list[:n] {
-			close(q.done)
+		var overdue <-chan time.Time
+		if s.patience > 0 {
+			overdue = time.After(s.patience)
+		}
+		f.work.Go(func() {
+			ctx, cancel := context.WithTimeout(f.ctx, f.cfg.ExchangeTimeout)
+			defer cancel()
+			send(f, ctx, bucket, list[:n:n])
+			for _, q := range list[:n] {
+				close(q.done)
+			}
+		})
+		select {
+		case <-list[n-1].done:
+		case <-overdue:
 		}
 	}
 }
