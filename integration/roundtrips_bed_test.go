@@ -220,7 +220,7 @@ func (b *farBed) listOperations() []timedOperation {
 			parts++
 			b.putPart("parts", upload, parts, content)
 		})},
-		{"S3: complete an upload", 14, 8, func() func() {
+		{"S3: complete an upload", 12, 8, func() func() {
 			name := b.newName()
 			id := b.createUpload(name)
 			etag := b.putPart(name, id, 1, randomBytes(b.random, small))

@@ -109,11 +109,12 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 	if err != nil {
 		return o, err
 	}
-	parts, _, err := q.gateway.listParts(q.ctx(), id, 0, maxParts)
+	stored, _, err := q.gateway.listParts(q.ctx(), id, 0, maxParts)
 	if err != nil {
 		return o, err
 	}
-	if parts, err = selectParts(parts, wanted); err != nil {
+	parts, err := selectParts(stored, wanted)
+	if err != nil {
 		return o, err
 	}
 	metadata := maps.Clone(upload.UserMetadata)
@@ -160,7 +161,7 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 	if o, err = q.gateway.client.Compose(q.ctx(), q.bucket, q.name, sources, opts...); err != nil {
 		return o, q.explain(q.ctx(), condition, err)
 	}
-	if err := q.gateway.deleteParts(q.ctx(), id); err != nil {
+	if err := q.gateway.deleteListedParts(q.ctx(), stored); err != nil {
 		q.gateway.cfg.Logger.Debug("could not delete the parts of a completed upload; EndAbandonedUploads will", "upload", id, "err", err)
 	}
 	return o, nil

@@ -263,14 +263,19 @@ func (g *Gateway) deleteParts(ctx context.Context, id string) error {
 		if err != nil {
 			return err
 		}
-		names := make([]string, len(parts))
-		for i, p := range parts {
-			names[i] = p.Name
-		}
-		if _, err := g.client.DeleteBatch(ctx, StateBucket, names); err != nil || !more {
+		if err := g.deleteListedParts(ctx, parts); err != nil || !more {
 			return err
 		}
 	}
+}
+
+func (g *Gateway) deleteListedParts(ctx context.Context, parts []client.Object) error {
+	names := make([]string, len(parts))
+	for i, p := range parts {
+		names[i] = p.Name
+	}
+	_, err := g.client.DeleteBatch(ctx, StateBucket, names)
+	return err
 }
 
 // An id of an upload begins with the time that the log of the cluster had counted when the upload began, in
