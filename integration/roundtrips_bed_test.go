@@ -214,7 +214,7 @@ func (b *farBed) listOperations() []timedOperation {
 		{"S3: GET 64 KiB", 3, 0, always(func() { b.send(http.MethodGet, "old/small", nil, nil) })},
 		{"S3: PUT 1 KiB", 2, 4, putting(inline, putS3)},
 		{"S3: PUT 64 KiB", 3, 5, putting(small, putS3)},
-		{"S3: DELETE", 4, 4, deleting(func(name string) { b.send(http.MethodDelete, name, nil, nil) })},
+		{"S3: DELETE", 2, 4, deleting(func(name string) { b.send(http.MethodDelete, name, nil, nil) })},
 		{"S3: create an upload", 6, 4, always(func() { b.createUpload(b.newName()) })},
 		{"S3: part of 512 KiB", 6, 6, putting(oneBlock, func(_ string, content []byte) {
 			parts++

@@ -163,13 +163,14 @@ func (q *request) decideInstead(r access.Request) error {
 	return err
 }
 
-// isLikelyAllowed reports whether the request may go by a recalled row, so that only its lookup or its commit decides.
+// isLikelyAllowed reports whether the request may go by a recalled row, so that only its lookup, commit or delete decides.
 // An upload that is going to be refused should not be received first.
 func (q *request) isLikelyAllowed(row client.Bucket) bool {
 	isOwner := q.caller() == ownerOfBucket(row)
 	switch {
 	case q.delegate == nil || !isCreated(row):
-		isOwner = isOwner && q.caller() == protocol.DefaultOwner
+		// A delete must know whether the bucket goes with its last object.
+		isOwner = isOwner && q.caller() == protocol.DefaultOwner && q.operation.action != access.DeleteObject
 	case q.operation.action == access.GetObject:
 		return true
 	}

@@ -63,7 +63,7 @@ func (q *request) deleteObject() error {
 	}
 	condition, err := q.readWriteCondition()
 	if err != nil {
-		return err
+		return cmp.Or(q.freshRow(), err)
 	}
 	if len(condition.options) > 0 && condition.version.IsZero() {
 		return refuse("InvalidArgument", "a delete cannot depend on the absence of its object")
@@ -71,6 +71,11 @@ func (q *request) deleteObject() error {
 	done, err := q.deleteVersions(q.ctx(), []client.Deletion{{Name: q.name, VersionID: q.wantedID(), IfVersion: condition.version}})
 	if err != nil {
 		return err
+	}
+	if done[0].Err != nil {
+		if err := q.freshRow(); err != nil { // The bucket may be gone too.
+			return err
+		}
 	}
 	if err := done[0].Err; err != nil && (condition.etag != "" || !errors.Is(err, client.ErrNotFound)) {
 		return q.explain(q.ctx(), condition, err)

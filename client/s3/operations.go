@@ -40,7 +40,7 @@ var operations = []operation{
 		name: "CopyObject", at: route{http.MethodPut, object, copySource}, verb: Write, need: writeBucket, run: (*request).copyObject,
 		headers: slices.Concat(copyConditions, lockHeaders, []string{copySource}),
 	},
-	{name: "DeleteObject", at: route{http.MethodDelete, object, ""}, verb: Delete, need: writeBucket, run: (*request).deleteObject},
+	{name: "DeleteObject", at: route{http.MethodDelete, object, ""}, verb: Delete, need: writeBucket, plain: true, run: (*request).deleteObject},
 	{name: "DeleteObjects", at: route{http.MethodPost, bucket, "delete"}, verb: Find, need: writeBucket, run: (*request).deleteObjects},
 	{name: "GetObjectAttributes", at: route{http.MethodGet, object, "attributes"}, verb: Read, need: readObject, run: (*request).getAttributes},
 

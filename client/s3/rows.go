@@ -71,8 +71,8 @@ func (g *Gateway) findBucket(ctx context.Context, name string, kinds ...pb.Setti
 	return b, err
 }
 
-// findRow sets q.row. A plain put or get by the bucket's owner takes the row that was seen lately, and makes the
-// metaservers check that it still holds (inBucket).
+// findRow sets q.row. A plain put, get or delete by the bucket's owner takes the row that was seen lately. The
+// metaservers check that it still holds (inBucket), or the request reads it again when it finds no object.
 func (q *request) findRow() error {
 	if q.operation.plain && q.versionID == "" {
 		q.row, q.recalled = q.gateway.rows.Find(q.bucket)
