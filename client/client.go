@@ -82,7 +82,7 @@ type Config struct {
 	// means DefaultCloseTimeout.
 	CloseTimeout time.Duration
 	// Zone is the zone of this client, named as the blockservers name theirs. Copies in
-	// the same zone are read first. Empty means no zone.
+	// the same zone are read first, unless their node is much slower than another. Empty means no zone.
 	Zone string
 	// Logger receives events that callers get no error for, at Debug and Warn; nil means
 	// none.

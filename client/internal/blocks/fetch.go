@@ -186,19 +186,20 @@ func (f *Fleet) hasUnknownNode(r Ref) bool {
 // the time that the node is expected to take.
 type rankedCopy struct {
 	node     protocol.NodeID
-	demerits [5]bool
+	demerits [6]bool
 	cost     time.Duration
 }
 
-// rankCopies sorts r's nodes, best first: healthy nodes, trusted copies, this host, this
+// rankCopies sorts r's nodes, best first: healthy nodes, trusted copies, nodes that are not slow, this host, this
 // zone, nodes that are not about to be removed, then the fastest expected answer.
 func (f *Fleet) rankCopies(l *layout, r Ref) []protocol.NodeID {
-	list := make([]rankedCopy, 0, len(r.Copies))
+	list, slow := make([]rankedCopy, 0, len(r.Copies)), f.slowAbove(r.Copies)
 	for _, c := range r.Copies {
 		n, state := l.nodes[c.Node], l.nodeState(c.Node)
 		list = append(list, rankedCopy{node: c.Node, cost: f.roster.expectedTime(c.Node), demerits: [...]bool{
 			state == pb.NodeState_NODE_STATE_DOWN || !f.roster.isHealthy(c.Node) || f.roster.isOvertaken(c.Node),
 			!c.Trusted,
+			f.roster.isSlow(c.Node, slow),
 			n == nil || !f.isSameHost(n.GetAddress()),
 			n == nil || n.GetZone() != f.cfg.Zone && f.cfg.Zone != "",
 			!takesNewBlocks(state) && state != pb.NodeState_NODE_STATE_JOINING,

@@ -27,7 +27,9 @@ type health struct {
 	// hungUntil is set by a request that got no answer.
 	hungUntil time.Time
 	latency   time.Duration
-	inflight  int
+	// answered is when the node gave the last sample of its latency.
+	answered time.Time
+	inflight int
 	// overtaken is set while a read goes on that another node has answered first.
 	overtaken bool
 	// full counts refusals for lack of space since the last block that the node stored.
@@ -68,9 +70,10 @@ func (r *roster) endExchange(n protocol.NodeID, took time.Duration, err error) {
 	switch {
 	case err == nil:
 		h.failures, h.until, h.hungUntil = 0, time.Time{}, time.Time{}
-		if h.latency == 0 {
+		if h.latency == 0 || time.Since(h.answered) >= retrySlow {
 			h.latency = took
 		}
+		h.answered = time.Now()
 		h.latency += time.Duration(ewmaWeight * float64(took-h.latency))
 	case protocol.KindOf(err) == protocol.Full:
 		h.full++
