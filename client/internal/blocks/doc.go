@@ -1,7 +1,7 @@
 // Package blocks moves blocks between a client and the blockservers.
 //
 // A [Fleet] is the client's view of the blockservers. The layout says where a block
-// belongs; recent failures and latency say which node to ask first.
+// belongs; recent failures and latency say which node to ask first, and which to avoid (slow.go).
 //
 //   - [Fleet.Need] returns how many copies the blocks of a bucket should have, and how
 //     many a commit waits for.

@@ -30,6 +30,8 @@ type health struct {
 	// answered is when the node gave the last sample of its latency.
 	answered time.Time
 	inflight int
+	// lagsUntil is set by a put that had to wait long for this node alone.
+	lagsUntil time.Time
 	// overtaken is set while a read goes on that another node has answered first.
 	overtaken bool
 	// full counts refusals for lack of space since the last block that the node stored.

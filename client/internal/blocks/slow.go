@@ -1,6 +1,7 @@
 package blocks
 
 import (
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/protocol"
@@ -15,6 +16,10 @@ const (
 	slowRead = 25 * time.Millisecond
 	// retrySlow is after how long one read finds out whether the node is still slow.
 	retrySlow = 5 * time.Second
+	// slowWrite comes on top for writes. It is more than the pauses of a healthy disk.
+	slowWrite = 100 * time.Millisecond
+	// avoidLagging is for how long new blocks go to spare nodes, after a put had to wait for a slow one.
+	avoidLagging = 10 * time.Second
 )
 
 // slowAbove returns the latency above which a node is much slower than the best of the copies. A node that was never
@@ -41,4 +46,48 @@ func (r *roster) isSlow(n protocol.NodeID, limit time.Duration) bool {
 	defer r.mu.Unlock()
 	h := r.healthOf(n)
 	return h.latency > limit && (h.inflight > 0 || time.Since(h.answered) < retrySlow)
+}
+
+// awaitLast waits for the uploads that are left after a quorum, which has taken toQuorum. A node that takes much longer
+// lags.
+func (d *delivery) awaitLast(toQuorum time.Duration) {
+	begun := time.Now()
+	for d.pending > 0 {
+		r := <-d.results
+		if d.recordResult(r) && time.Since(begun) > slowFactor*toQuorum+slowWrite {
+			d.fleet.roster.noteLagging(r.node)
+		}
+	}
+}
+
+func (r *roster) noteLagging(n protocol.NodeID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.healthOf(n).lagsUntil = time.Now().Add(avoidLagging)
+}
+
+func (r *roster) lags(n protocol.NodeID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Now().Before(r.healthOf(n).lagsUntil)
+}
+
+// replaceLagging lets nodes that lag change places with later ones of healthy, so that they get none of the first
+// copies. The block still gets as many copies, in as many zones.
+func (d *delivery) replaceLagging(healthy []protocol.NodeID, copies int) {
+	if len(healthy) <= copies || len(d.claims) > 0 {
+		return
+	}
+	chosen, spares, l, lags := healthy[:copies], healthy[copies:], d.layout, d.fleet.roster.lags
+	for i, n := range chosen {
+		if !lags(n) {
+			continue
+		}
+		at := slices.IndexFunc(spares, func(spare protocol.NodeID) bool {
+			return !lags(spare) && (l.nodes[spare].GetZone() == l.nodes[n].GetZone() || l.addsZone(chosen, spare))
+		})
+		if at >= 0 {
+			chosen[i], spares[at] = spares[at], n
+		}
+	}
 }

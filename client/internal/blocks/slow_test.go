@@ -43,3 +43,48 @@ func TestSlowDiskOfOwnZone(t *testing.T) {
 		check("well again", 50)
 	})
 }
+
+// TestWritesGoAroundALaggingNode: node 3 of 4 takes a second for each block, and there is no room for slow copies.
+func TestWritesGoAroundALaggingNode(t *testing.T) {
+	for _, c := range []struct {
+		zones    string
+		replaces bool
+	}{{"aaaa", true}, {"abcc", true}, {"abcd", true}, {"abca", false}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 4)
+			for i, n := range w.layout.Nodes {
+				n.Zone = c.zones[i : i+1]
+			}
+			slow, spare := w.nodes[2], w.nodes[3]
+			slow.setPut(func(ctx *fasthttp.RequestCtx) error {
+				time.Sleep(time.Second)
+				return slow.storeAndAck(ctx)
+			})
+			w.fleet.stragglers.held = w.fleet.stragglers.limit
+			for i := range 5 {
+				w.storeBlock(i)
+			}
+			wantSpare := 0
+			if c.replaces {
+				wantSpare = 4
+			}
+			if spare.countRequests() != wantSpare || slow.countRequests() != 5-wantSpare {
+				t.Errorf("zones %s: the slow node got %d of 5 blocks and the spare %d", c.zones, slow.countRequests(), spare.countRequests())
+			}
+			time.Sleep(avoidLagging)
+			if w.storeBlock(5); spare.countRequests() != wantSpare {
+				t.Errorf("zones %s: the slow node is not tried again", c.zones)
+			}
+		})
+	}
+}
+
+func TestLargeStragglersLeaveRoomForSmallOnes(t *testing.T) {
+	s := stragglers{limit: 16 << 20}
+	for range 16 {
+		s.tryAdd(1 << 20)
+	}
+	if !s.tryAdd(smallStraggler) || s.held > s.limit {
+		t.Errorf("with %d of %d bytes held, a small put waits for its slowest copy", s.held, s.limit)
+	}
+}

@@ -95,7 +95,7 @@ func (f *Fleet) Store(ctx context.Context, p *Parcel, u protocol.Version, need N
 		if done {
 			// The remaining uploads continue even if the caller's context ends.
 			unlink()
-			return d.takeClaims(late), nil
+			return d.takeClaims(late, time.Since(begun)), nil
 		}
 		if ctx.Err() != nil || err != nil || areRefusals(d.causes[before:]) && (d.layout == nil || d.layout.fetched.After(begun)) {
 			break // also a new pass is refused
@@ -150,6 +150,7 @@ func (d *delivery) runRound(ctx context.Context, refresh bool) (done bool, err e
 	}
 	need := d.need.withDefaults(d.layout)
 	quorum, redundancy := need.Quorum, need.Redundancy
+	d.replaceLagging(healthy, redundancy)
 	d.queue, d.healthy = append(healthy, others...), len(healthy)
 	if !d.layout.isQuorum(slices.Concat(d.asked, d.queue), quorum) {
 		return false, nil
@@ -248,13 +249,11 @@ func (d *delivery) recordResult(r sendResult) bool {
 }
 
 // takeClaims returns the claims so far. The remaining uploads continue in the background
-// if the budget for stragglers allows it; otherwise takeClaims waits for them.
-func (d *delivery) takeClaims(late func(protocol.Claim)) []protocol.Claim {
+// if the budget for stragglers allows it; otherwise takeClaims waits for them. took is the time so far.
+func (d *delivery) takeClaims(late func(protocol.Claim), took time.Duration) []protocol.Claim {
 	size := int64(len(d.parcel.Body))
 	if d.pending > 0 && !d.fleet.stragglers.tryAdd(size) {
-		for d.pending > 0 {
-			d.recordResult(<-d.results)
-		}
+		d.awaitLast(took)
 	}
 	claims := slices.Clone(d.claims)
 	if d.pending == 0 {

@@ -5,6 +5,9 @@ import (
 	"sync"
 )
 
+// smallStraggler is the size of the largest upload that may use the whole limit.
+const smallStraggler = 128 << 10
+
 // stragglers counts the uploads that continue after their quorum, and their bytes.
 type stragglers struct {
 	mu     sync.Mutex
@@ -15,11 +18,16 @@ type stragglers struct {
 	closed bool
 }
 
-// tryAdd adds an upload of n bytes unless that would exceed the limit.
+// tryAdd adds an upload of n bytes unless that would exceed the limit. Large ones leave an eighth
+// of it, so that small puts do not wait for a slow node because of them.
 func (s *stragglers) tryAdd(n int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || (s.held > 0 && s.held+n > s.limit) {
+	limit := s.limit
+	if n > smallStraggler {
+		limit -= limit / 8
+	}
+	if s.closed || (s.held > 0 && s.held+n > limit) {
 		return false
 	}
 	s.held += n
