@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -85,6 +86,8 @@ type Config struct {
 	// OtherMetrics, if it is set, returns metrics to serve with those of the node, or nil. Their names must differ from
 	// the node's.
 	OtherMetrics func() prometheus.Gatherer
+	// Direct lets clients in this process reach the node without a socket. Only `ashlar server` sets it.
+	Direct *direct.Table
 	// OnReady, if it is set, is called by [Run] when [Server.Ready] is closed.
 	OnReady func()
 	// TLS names the files of a certificate with the role block. Without them, the node does

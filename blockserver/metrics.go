@@ -24,6 +24,8 @@ type metrics struct {
 	corrupt   prometheus.Counter
 	registers *prometheus.CounterVec
 	standIns  *prometheus.CounterVec
+	// directCalls are counted in requests too.
+	directCalls prometheus.Counter
 }
 
 func newMetrics(s *Server) *metrics {
@@ -46,10 +48,11 @@ func newMetrics(s *Server) *metrics {
 		registers: counters("ashlar_blockserver_register_attempts_total", "Attempts to register with the metaservers, by outcome.", "outcome"),
 		standIns:  counters("ashlar_blockserver_stand_in_reads_total", "Reads of coded blocks that this blockserver lacks, by result: computed from a stripe, fetched from a copy, busy or absent.", "result"),
 	}
+	m.directCalls = counter("ashlar_blockserver_direct_requests_total", "Puts and gets of blocks that the gateway in the same process has made without a socket.")
 	for _, result := range []string{"computed", "fetched", "busy", "absent"} {
 		m.standIns.WithLabelValues(result)
 	}
-	m.registry.MustRegister(m.requests, m.duration, m.received, m.sent, m.corrupt, m.registers, m.standIns, state{s},
+	m.registry.MustRegister(m.requests, m.duration, m.received, m.sent, m.corrupt, m.registers, m.standIns, m.directCalls, state{s},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }

@@ -184,12 +184,16 @@ func (s *Server) storeAndReply(ctx *fasthttp.RequestCtx, r store.PutRequest, bod
 	header.Set(protocol.HeaderNode, claim.Node.String())
 	header.Set(fasthttp.HeaderETag, etag(claim.Hash))
 	header.Set(fasthttp.HeaderLocation, protocol.PathBlocks+"/"+claim.Hash.String())
-	pass := readPass(ctx)
-	ack, k := s.acknowledge(claim, pass)
+	return rpc.Reply(ctx, fasthttp.StatusCreated, s.acknowledgePut(claim, readPass(ctx)))
+}
+
+// acknowledgePut is acknowledge for a client that has sent the block, and so gets a pass to it.
+func (s *Server) acknowledgePut(c protocol.Claim, pass string) *pb.Ack {
+	ack, k := s.acknowledge(c, pass)
 	if k != nil {
-		ack.Pass = []byte(k.GiveBack(pass, claim.Hash, time.Now()))
+		ack.Pass = []byte(k.GiveBack(pass, c.Hash, time.Now()))
 	}
-	return rpc.Reply(ctx, fasthttp.StatusCreated, ack)
+	return ack
 }
 
 // otherFormSize returns the largest possible size of the other form of r's body: plain for

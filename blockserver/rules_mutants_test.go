@@ -20,3 +20,16 @@ func TestWhyNot(t *testing.T) {
 		})
 	}
 }
+
+func TestWhyNotDirect(t *testing.T) {
+	for r, check := range directChecks {
+		t.Run(string(r), func(t *testing.T) {
+			t.Parallel()
+			b := newDirectBed(t)
+			b.leftOut.rules.Store(r, true)
+			if check(b) == nil {
+				t.Fatalf("without %s nothing fails", r)
+			}
+		})
+	}
+}

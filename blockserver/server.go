@@ -32,6 +32,8 @@ type Server struct {
 	ln      net.Listener
 	memory  *memory
 	metrics *metrics
+	// local is the node in Config.Direct.
+	local *directNode
 	// devices has the disk of each data folder (package device).
 	devices map[string]uint64
 	// refused counts the clients that were refused.
@@ -145,6 +147,8 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	s.standIns = s.newFetcher(cfg.MaxMemory/2, readPatience)
 	s.scrub = scrub.New(scrub.Config{Store: s.store, Users: s.users, Within: cfg.ScrubWithin, Report: s.reportBadCopy, Logger: cfg.Logger})
 	s.addRoutes()
+	s.local = &directNode{s: s, meeting: trust.Meeting{Server: cfg.trust, Address: cfg.Advertise}}
+	cfg.Direct.Add(cfg.Advertise, s.local)
 	s.background.Go(s.serve)
 	s.background.Go(s.keepRegistered)
 	s.background.Go(func() { s.scrub.Run(s.life) })
@@ -301,6 +305,7 @@ func (s *Server) Close(ctx context.Context) error {
 }
 
 func (s *Server) close(ctx context.Context) error {
+	s.cfg.Direct.Remove(s.cfg.Advertise, s.local)
 	s.cut = s.rpc.Shutdown(ctx)
 	s.end()
 	s.peers.Close()

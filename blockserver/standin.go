@@ -25,7 +25,7 @@ const (
 	orderPatience = 5 * time.Second
 )
 
-// rule is a rule of stripes.md. A build with the tag mutants can switch it off.
+// rule is a rule of stripes.md or of package direct. A build with the tag mutants can switch it off.
 type rule string
 
 const (

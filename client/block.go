@@ -81,7 +81,7 @@ func (c *Client) storeBlock(ctx context.Context, plain []byte, claimed func(prot
 	}
 	pc := &cut.Piece{Plain: c.buffers.Get(len(plain)), Cost: cost}
 	copy(pc.Plain, plain)
-	parcel := c.compressPiece(protocol.HashOf(plain), pc)
+	parcel := c.compressPiece(protocol.HashOf(pc.Plain), pc)
 	parcel.Hold()
 	defer parcel.Release()
 	claims, err := c.fleet.Store(ctx, parcel, c.meta.HighestSeen(), blocks.Need{}, claimed)

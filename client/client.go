@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/client/internal/cut"
 	"github.com/ashlar/ashlar/client/internal/meta"
+	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/internal/repeats"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -94,6 +95,8 @@ type Config struct {
 	// MetaserversChanged is called, from a goroutine of the client, when the result of
 	// Client.Metaservers has changed. The client asks at least once a minute. nil means no call.
 	MetaserversChanged func(addresses []string)
+	// Direct has blockservers in this process, which the client reaches without a socket. Only `ashlar server` sets it.
+	Direct *direct.Table
 	// WrapConn gets each new TCP connection to a server, before TLS begins, and returns the one to use.
 	// It is called from any goroutine. Unless the result is a syscall.Conn, the client cannot see that a
 	// server has closed an idle connection. nil means no call.
@@ -193,7 +196,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	wire.Cluster, wire.Servers, wire.Key = transport.Cluster(), trust.Block, access.Key{}
 	c.nodes = rpc.NewClient(wire)
-	c.fleet = blocks.NewFleet(blocks.Config{Doer: c.nodes, Meta: group, Codec: codec, Buffers: c.buffers, StragglerBytes: cfg.MemoryBudget / 2, ExchangeTimeout: cfg.ExchangeTimeout, Zone: cfg.Zone, Logger: cfg.Logger, Trust: source})
+	c.fleet = blocks.NewFleet(blocks.Config{Doer: c.nodes, Meta: group, Codec: codec, Buffers: c.buffers, StragglerBytes: cfg.MemoryBudget / 2, ExchangeTimeout: cfg.ExchangeTimeout, Zone: cfg.Zone, Logger: cfg.Logger, Trust: source, Direct: cfg.Direct, Cluster: wire.Cluster})
 	c.cache = blocks.NewCache(c.fleet, cfg.CacheSize)
 	known := c.Metaservers()
 	c.calls.Go(func() { c.followMembers(known) })

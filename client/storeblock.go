@@ -92,10 +92,14 @@ func (c *Client) compressPiece(h protocol.Hash, pc *cut.Piece) *blocks.Parcel {
 	c.buffers.Put(pc.Plain)
 	pc.Plain = nil
 	c.putBudget.Shrink(pc, len(body))
-	return &blocks.Parcel{Hash: h, Plain: size, Body: body, Free: func() {
-		c.buffers.Put(body)
+	parcel := &blocks.Parcel{Hash: h, Plain: size, Body: body}
+	parcel.Free = func() {
+		if !parcel.IsLent() {
+			c.buffers.Put(body)
+		}
 		c.putBudget.Release(pc.Cost)
-	}}
+	}
+	return parcel
 }
 
 // releasePiece returns pc's buffer and budget.

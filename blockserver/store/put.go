@@ -21,6 +21,9 @@ type PutRequest struct {
 	// KeepForm stores frames unchanged even if their window is too wide for some clients, because a stripe
 	// relies on them.
 	KeepForm bool
+	// Verified says that the caller, which is in this process, has checked the frames against Hash. Put then hashes them only if it
+	// has to compress them again.
+	Verified bool
 	// PlainSize is the declared length of the plain bytes. If it is unknown, it is -1, and
 	// the limit is protocol.MaxBlockSize.
 	PlainSize int
@@ -88,6 +91,9 @@ func (s *Store) Put(ctx context.Context, r PutRequest) (protocol.Claim, error) {
 // prepareParcel verifies the body and converts it to the form that is stored. If it has to
 // compress the bytes, it uses buf.
 func (s *Store) prepareParcel(ctx context.Context, r PutRequest, buf *[]byte) (parcel, error) {
+	if r.Verified && r.Zstd && blockfile.IsStorable(r.Body, r.PlainSize) {
+		return parcel{hash: r.Hash, plainSize: uint32(r.PlainSize), stored: r.Body}, nil
+	}
 	codec, err := s.codecs.get(ctx)
 	if err != nil {
 		return parcel{}, err

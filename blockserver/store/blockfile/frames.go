@@ -45,6 +45,15 @@ func WidestWindow(stored []byte) (uint64, error) {
 	return l.window, err
 }
 
+// IsStorable reports whether frames of plainSize bytes can be stored as they are, as far as their headers tell.
+func IsStorable(frames []byte, plainSize int) bool {
+	if plainSize < 0 || plainSize > protocol.MaxBlockSize || len(frames) > protocol.MaxStoredSize {
+		return false
+	}
+	l, err := scanFrames(frames)
+	return err == nil && l.window <= protocol.MaxZstdWindow && (!l.raw || l.rawSize == plainSize)
+}
+
 // scanFrames reads the headers of a body's frames (RFC 8878, 3.1.1). It returns
 // InvalidArgument for bytes outside of frames, a skippable frame, a frame that is cut
 // short, and more than MaxFrames frames. It returns Unsupported for a dictionary and for a

@@ -115,28 +115,11 @@ const rawBlock = 0
 // moves the bytes to the start of frame. For any other frame it returns false and changes
 // nothing. The caller checks the result against the block's hash.
 func unwrap(frame []byte) (plain []byte, ok bool) {
-	var head zstd.Header
-	if head.Decode(frame) != nil || head.Skippable || head.DictionaryID != 0 {
+	at, ok := scanRaw(frame)
+	if !ok {
 		return nil, false
 	}
-	end := head.HeaderSize
-	for last := false; !last; {
-		kind, size := 0, 0
-		if kind, size, last = blockHeader(frame[end:]); kind != rawBlock {
-			return nil, false
-		}
-		end += blockHeaderSize + size
-		if end > len(frame) {
-			return nil, false
-		}
-	}
-	if head.HasCheckSum {
-		end += frameChecksumSize
-	}
-	if end != len(frame) {
-		return nil, false
-	}
-	n, at := 0, head.HeaderSize
+	n := 0
 	for last := false; !last; {
 		size := 0
 		_, size, last = blockHeader(frame[at:])
@@ -145,6 +128,29 @@ func unwrap(frame []byte) (plain []byte, ok bool) {
 		at += size
 	}
 	return frame[:n], true
+}
+
+// scanRaw reports whether frame is one whole frame of uncompressed blocks.
+func scanRaw(frame []byte) (headerSize int, ok bool) {
+	var head zstd.Header
+	if head.Decode(frame) != nil || head.Skippable || head.DictionaryID != 0 {
+		return 0, false
+	}
+	end := head.HeaderSize
+	for last := false; !last; {
+		kind, size := 0, 0
+		if kind, size, last = blockHeader(frame[end:]); kind != rawBlock {
+			return 0, false
+		}
+		end += blockHeaderSize + size
+		if end > len(frame) {
+			return 0, false
+		}
+	}
+	if head.HasCheckSum {
+		end += frameChecksumSize
+	}
+	return head.HeaderSize, end == len(frame)
 }
 
 const (

@@ -12,6 +12,8 @@
 //   - [Fleet.IsLive] asks which blocks need no upload. Many callers share one request.
 //   - [Fleet.ClaimStored] does the same for blocks that nodes have, and no object.
 //
+// Blocks go to and from the nodes of this process without a socket (package direct).
+//
 // A background queue sends reports to the leader: claims (acknowledgements of stored
 // blocks) that arrived after their commit, and copies that are missing or corrupt.
 //

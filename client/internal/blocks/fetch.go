@@ -241,7 +241,7 @@ func (f *Fleet) getBlock(ctx context.Context, l *layout, n protocol.NodeID, r Re
 	}
 	own := resp.SwapBody(f.cfg.Buffers.Get(MaxEncoded(size))[:0])
 	begun := time.Now()
-	err := f.sendRequest(ctx, l, n, blockPath(r.Hash), r.Size, req, resp)
+	err := f.sendWithShortcut(ctx, l, n, blockPath(r.Hash), r.Size, req, resp, f.getDirectly(r.Hash, resp))
 	isZstd := bytes.Equal(resp.Header.ContentEncoding(), []byte("zstd"))
 	body := resp.SwapBody(own)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/client/internal/meta"
+	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -53,6 +54,9 @@ type Config struct {
 	Logger *slog.Logger
 	// Trust is what Doer connects with; nil means no TLS.
 	Trust *trust.Source
+	// Direct has the nodes in this process, and may be nil. Cluster is what they must belong to.
+	Direct  *direct.Table
+	Cluster protocol.ID
 }
 
 // Fleet is a client's view of the blockservers. It is safe for concurrent use.
@@ -141,6 +145,11 @@ func (f *Fleet) RenewPass(ctx context.Context) {
 // ExchangeTimeout plus one second per MiB. It also fails if it is slower than a server
 // would accept (rpc.MinBodyRate).
 func (f *Fleet) sendRequest(ctx context.Context, l *layout, n protocol.NodeID, path string, size int, req *fasthttp.Request, resp *fasthttp.Response) error {
+	return f.sendWithShortcut(ctx, l, n, path, size, req, resp, nil)
+}
+
+// sendWithShortcut is sendRequest for a request that a node in this process can take without a socket.
+func (f *Fleet) sendWithShortcut(ctx context.Context, l *layout, n protocol.NodeID, path string, size int, req *fasthttp.Request, resp *fasthttp.Response, short shortcut) error {
 	node, ok := l.nodes[n]
 	if !ok {
 		return protocol.Errorf(protocol.Unavailable, "node %d is not in the layout", n)
@@ -156,7 +165,10 @@ func (f *Fleet) sendRequest(ctx context.Context, l *layout, n protocol.NodeID, p
 	defer hangs.Stop()
 	f.roster.beginExchange(n)
 	begun := time.Now()
-	err := f.cfg.Doer.Do(rpc.OnProgress(timed, func() { hangs.Reset(still) }), node.GetAddress(), path, req, resp)
+	done, err := f.tryShortcut(timed, node.GetAddress(), short)
+	if !done && err == nil {
+		err = f.cfg.Doer.Do(rpc.OnProgress(timed, func() { hangs.Reset(still) }), node.GetAddress(), path, req, resp)
+	}
 	took := time.Since(begun)
 	if err != nil && ctx.Err() == nil && timed.Err() != nil {
 		err = protocol.Errorf(protocol.Unavailable, "node %d did not answer within %v: %v", n, took.Round(time.Millisecond), err)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,7 @@ import (
 // Parcel is a compressed block that is being uploaded. The caller and every request that
 // may still read Body hold it. Free runs once, when the last holder releases it.
 type Parcel struct {
+	// Hash must have been computed from, or checked against, the very bytes that Body was made of.
 	Hash  protocol.Hash
 	Plain int
 	Body  []byte
@@ -29,7 +31,15 @@ type Parcel struct {
 	Free func()
 
 	holders atomic.Int32
+	lent    atomic.Bool
+	// check sets sound (Fleet.isSound).
+	check sync.Once
+	sound bool
 }
+
+// IsLent reports whether a node in this process may still read Body, although nobody waits for it any more. Free must
+// then leave Body to the garbage collector.
+func (p *Parcel) IsLent() bool { return p.lent.Load() }
 
 // Hold adds a holder. The first one is the caller.
 func (p *Parcel) Hold() { p.holders.Add(1) }
@@ -345,7 +355,7 @@ func (f *Fleet) putBlock(ctx context.Context, l *layout, n protocol.NodeID, p *P
 	req.Header.SetContentType(protocol.TypeBytes)
 	setPass(req, l.answer.GetPass())
 	req.SetBodyRaw(p.Body)
-	err := f.sendRequest(ctx, l, n, blockPath(p.Hash), len(p.Body), req, resp)
+	err := f.sendWithShortcut(ctx, l, n, blockPath(p.Hash), len(p.Body), req, resp, f.putDirectly(l, p, u, resp))
 	var ack pb.Ack
 	if err == nil && len(resp.Body()) <= maxAnswer {
 		err = ack.UnmarshalVT(resp.Body())

@@ -231,7 +231,9 @@ func (m *Machine) OpenClientWithKey(ctx context.Context, key access.Key) (*clien
 }
 
 func (m *Machine) openClient(ctx context.Context) (*client.Client, error) {
-	return m.openClientAs(ctx, m.cfg.Client)
+	cfg := m.cfg.Client
+	cfg.Direct = &m.local
+	return m.openClientAs(ctx, cfg)
 }
 
 func (m *Machine) openClientAs(ctx context.Context, cfg client.Config) (*client.Client, error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver"
@@ -51,6 +52,8 @@ type Machine struct {
 	shared []byte
 
 	blockToken sharedToken
+	// local has the running blockservers, for the machine's client.
+	local direct.Table
 
 	mu     sync.Mutex
 	record record

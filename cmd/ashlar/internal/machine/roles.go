@@ -193,7 +193,7 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disk) (*blockserver.S
 	start := func(token string) (*blockserver.Server, error) {
 		return blockserver.Start(ctx, blockserver.Config{
 			Listen: m.cfg.listenAddress(blockPort(e.Slot)), Advertise: m.cfg.address(blockPort(e.Slot)), Zone: m.Name(),
-			Join: m.adminAddresses(), Token: token,
+			Join: m.adminAddresses(), Token: token, Direct: &m.local,
 			Data:      []store.Dir{{Path: dir, Capacity: d.capacity}},
 			MaxMemory: min(max(blockMemory/int64(len(m.disks)), blockserver.MinMaxMemory), blockserver.DefaultMaxMemory),
 			Logger:    m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },

@@ -1,0 +1,107 @@
+package blockserver
+
+import (
+	"context"
+	"time"
+
+	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/direct"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/trust"
+)
+
+// The rules of package direct.
+const (
+	directNeedsNoPass   rule = "DirectNeedsNoPass"
+	directChecksVersion rule = "DirectChecksVersion"
+)
+
+// directNode serves the clients in the server's own process.
+type directNode struct {
+	s       *Server
+	meeting trust.Meeting
+}
+
+// Put implements direct.Node.
+func (n *directNode) Put(from direct.Caller, b direct.Block) (ack *pb.Ack, err error) {
+	s := n.s
+	err = n.serve("put", from, func(ctx context.Context) error {
+		if _, err := s.requireRegistration(); err != nil {
+			return err
+		}
+		if s.leftOut.enforces(directChecksVersion) {
+			if err := s.checkVersion(ctx, b.Version); err != nil {
+				return err
+			}
+		}
+		if err := s.store.CheckRoom(b.Hash); err != nil {
+			return err
+		}
+		// The memory is the caller's, but a disk that hangs would keep it.
+		discharge, err := s.charge(len(b.Frames))
+		if err != nil {
+			return err
+		}
+		defer discharge()
+		claim, err := s.store.Put(ctx, store.PutRequest{
+			Hash: b.Hash, Version: b.Version, Body: b.Frames, Zstd: true, PlainSize: b.PlainSize, Verified: true,
+		})
+		if err != nil {
+			return err
+		}
+		s.metrics.received.Add(float64(len(b.Frames)))
+		ack = s.acknowledgePut(claim, b.Pass)
+		return nil
+	})
+	return ack, err
+}
+
+// Get implements direct.Node.
+func (n *directNode) Get(from direct.Caller, h protocol.Hash, dst []byte) (frames []byte, err error) {
+	s := n.s
+	err = n.serve("get", from, func(ctx context.Context) error {
+		// Charged first, because a disk may hang when the file is opened.
+		discharge, err := s.charge(cap(dst))
+		if err != nil {
+			return err
+		}
+		defer discharge()
+		block, err := s.store.Get(ctx, h)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = block.Close() }()
+		if frames, err = block.AppendStored(dst); err != nil {
+			return err
+		}
+		s.metrics.sent.Add(float64(block.Info.StoredSize))
+		return nil
+	})
+	return frames, err
+}
+
+// serve checks the caller and runs fn. It counts only a success: a failure is counted when it comes again over HTTP.
+func (n *directNode) serve(name string, from direct.Caller, fn func(context.Context) error) error {
+	s, roles := n.s, trusted
+	if !s.leftOut.enforces(directNeedsNoPass) {
+		roles = trust.Anybody
+	}
+	if err := n.meeting.Check(from.Trust, roles); err != nil {
+		return err
+	}
+	s.users.NoteRequest()
+	return s.rpc.ServeDirect(protocol.PathBlocks+"/", from.Cluster, func(ctx context.Context) error {
+		if !s.work.TryRLock() {
+			return protocol.Errorf(protocol.Unavailable, "the server is closing")
+		}
+		defer s.work.RUnlock()
+		begun := time.Now()
+		if err := fn(ctx); err != nil {
+			return err
+		}
+		s.metrics.observe(name, begun, nil)
+		s.metrics.directCalls.Inc()
+		return nil
+	})
+}

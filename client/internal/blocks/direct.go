@@ -1,0 +1,99 @@
+package blocks
+
+import (
+	"context"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/ashlar/ashlar/internal/direct"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// shortcut tries a request on a node in this process. If it returns true, the response is as over HTTP. If it returns
+// neither true nor an error, the request has to go over HTTP.
+type shortcut func(context.Context, direct.Node) (done bool, err error)
+
+// tryShortcut takes the shortcut, if there is one and the node at this address is in this process.
+func (f *Fleet) tryShortcut(ctx context.Context, address string, take shortcut) (done bool, err error) {
+	node := f.cfg.Direct.Find(address)
+	if node == nil || take == nil || ctx.Err() != nil {
+		return false, nil
+	}
+	return take(ctx, node)
+}
+
+func (f *Fleet) directCaller() direct.Caller {
+	return direct.Caller{Cluster: f.cfg.Cluster, Trust: f.cfg.Trust}
+}
+
+// putDirectly is the shortcut of a PUT.
+func (f *Fleet) putDirectly(l *layout, p *Parcel, u protocol.Version, resp *fasthttp.Response) shortcut {
+	return func(ctx context.Context, node direct.Node) (bool, error) {
+		if !f.isSound(p) {
+			return false, nil
+		}
+		b := direct.Block{Hash: p.Hash, Version: u, PlainSize: p.Plain, Frames: p.Body, Pass: string(l.answer.GetPass())}
+		ack, done, err := awaitDirect(ctx, func() ([]byte, error) {
+			ack, err := node.Put(f.directCaller(), b)
+			if err != nil {
+				return nil, err
+			}
+			return ack.MarshalVT()
+		})
+		if done {
+			resp.SetBody(ack)
+		} else if err != nil {
+			p.lent.Store(true)
+		}
+		return done, err
+	}
+}
+
+// getDirectly is the shortcut of a GET. It reads into the buffer that resp has.
+func (f *Fleet) getDirectly(h protocol.Hash, resp *fasthttp.Response) shortcut {
+	return func(ctx context.Context, node direct.Node) (bool, error) {
+		buf := resp.SwapBody(nil)
+		frames, done, err := awaitDirect(ctx, func() ([]byte, error) { return node.Get(f.directCaller(), h, buf[:0]) })
+		if done {
+			resp.SwapBody(frames)
+			resp.Header.SetContentEncoding("zstd")
+		} else if err == nil {
+			resp.SwapBody(buf)
+		}
+		return done, err
+	}
+}
+
+// awaitDirect returns what call returns; done is false if that has failed. The only error is UnknownOutcome, if ctx ends
+// first. Then call still runs, and its buffer must never return to the pool.
+func awaitDirect(ctx context.Context, call func() ([]byte, error)) (body []byte, done bool, err error) {
+	var got []byte
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		got, err = call()
+		ended <- err
+	}()
+	select {
+	case failed := <-ended:
+		return got, failed == nil, nil
+	case <-ctx.Done():
+		return nil, false, protocol.Errorf(protocol.UnknownOutcome, "the disk has not answered: %w", ctx.Err())
+	}
+}
+
+// isSound reports whether p's body has the bytes that p.Hash names. A node does not check that in a direct call. Raw
+// frames are a copy of what was hashed. Others are decoded, once for all nodes, so that a fault of the compressor cannot
+// spoil every copy.
+func (f *Fleet) isSound(p *Parcel) bool {
+	p.check.Do(func() {
+		if _, p.sound = scanRaw(p.Body); p.sound {
+			return
+		}
+		buf := f.cfg.Buffers.Get(p.Plain)
+		defer f.cfg.Buffers.Put(buf)
+		plain, err := f.cfg.Codec.Decode(buf[:0:p.Plain], p.Body)
+		p.sound = err == nil && len(plain) == p.Plain && p.Hash.Verify(plain) == nil
+	})
+	return p.sound
+}

@@ -1,0 +1,118 @@
+package blocks
+
+import (
+	"bytes"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/ashlar/ashlar/internal/direct"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// nearNode is a node in the fleet's process. Its fields are set before the first call.
+type nearNode struct {
+	id     protocol.NodeID
+	frames []byte
+	err    error
+	// hang, if it is set, keeps every call waiting until it is closed.
+	hang  chan struct{}
+	calls atomic.Int32
+}
+
+func (n *nearNode) begin() error {
+	if n.calls.Add(1); n.hang != nil {
+		<-n.hang
+	}
+	return n.err
+}
+
+func (n *nearNode) Put(_ direct.Caller, b direct.Block) (*pb.Ack, error) {
+	return &pb.Ack{Hash: b.Hash[:], Node: uint32(n.id), Incarnation: 1, Ack: 1}, n.begin()
+}
+
+func (n *nearNode) Get(_ direct.Caller, _ protocol.Hash, dst []byte) ([]byte, error) {
+	err := n.begin()
+	return append(dst, n.frames...), err
+}
+
+// nearBed has one node with one block, which the fleet can reach in both ways.
+type nearBed struct {
+	*world
+	near   *nearNode
+	plain  []byte
+	parcel *Parcel
+}
+
+func newNearBed(t *testing.T) *nearBed {
+	b := &nearBed{world: newWorld(t, 1), plain: bytes.Repeat([]byte("block"), 1000)}
+	b.parcel, _ = b.newParcel(b.plain)
+	b.near = &nearNode{id: 1, frames: b.parcel.Body}
+	b.nodes[0].setGet(answerWith(b.plain, false))
+	b.fleet.cfg.Direct = &direct.Table{}
+	b.fleet.cfg.Direct.Add(b.nodes[0].addr, b.near)
+	return b
+}
+
+func (b *nearBed) put() error {
+	l, err := b.fleet.currentLayout(b.t.Context(), false)
+	if err == nil {
+		_, err = b.fleet.putBlock(b.t.Context(), l, 1, b.parcel, testVersion)
+	}
+	return err
+}
+
+func (b *nearBed) get() error {
+	got, err := b.fleet.Fetch(b.t.Context(), b.refTo(b.plain))
+	if err == nil && !bytes.Equal(got, b.plain) {
+		b.t.Error("a get has returned other bytes")
+	}
+	return err
+}
+
+// TestDirectOrHTTP: HTTP is used if and only if the direct call fails.
+func TestDirectOrHTTP(t *testing.T) {
+	for requests, failure := range map[int]error{0: nil, 2: protocol.Errorf(protocol.NotFound, "says the fake")} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newNearBed(t)
+			b.near.err = failure
+			if put, get := b.put(), b.get(); put != nil || get != nil {
+				t.Fatalf("put: %v; get: %v", put, get)
+			}
+			if got := b.nodes[0].countRequests(); got != requests || b.near.calls.Load() != 2 || b.parcel.IsLent() {
+				t.Errorf("after %v: %d requests, %d direct calls, lent %v", failure, got, b.near.calls.Load(), b.parcel.IsLent())
+			}
+		})
+	}
+}
+
+// TestDirectIsVerified: wrong frames reach neither a reader, nor a node that would not check them.
+func TestDirectIsVerified(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newNearBed(t)
+		wrong := b.codec.Encode(nil, bytes.ToUpper(b.plain))
+		b.parcel.Body, b.near.frames = wrong, wrong
+		if err := b.put(); err != nil || b.near.calls.Load() != 0 {
+			t.Errorf("%d direct puts of wrong frames, %v", b.near.calls.Load(), err)
+		}
+		if err := b.get(); protocol.KindOf(err) != protocol.DataLost {
+			t.Errorf("a get of wrong frames: %v", err)
+		}
+	})
+}
+
+// TestDirectHangs: a disk that hangs fails a call as a silent server does, and keeps the buffer.
+func TestDirectHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newNearBed(t)
+		b.near.hang = make(chan struct{})
+		defer close(b.near.hang)
+		if err := b.put(); protocol.KindOf(err) != protocol.Unavailable || !b.parcel.IsLent() {
+			t.Errorf("put: %v, lent %v", err, b.parcel.IsLent())
+		}
+		if err := b.get(); protocol.KindOf(err) != protocol.Unavailable || !b.fleet.roster.hangs(1) {
+			t.Errorf("get: %v, avoided %v", err, b.fleet.roster.hangs(1))
+		}
+	})
+}

@@ -1,0 +1,74 @@
+// Package direct lets a client reach the blockservers of its own process without a socket. `ashlar server` gives the
+// same [Table] to its blockservers and to the client of its gateway.
+//
+// A direct call is a short cut for requests that succeed. After any error the client sends the same request over HTTP.
+// So refusals, stand-ins and the repair of bad copies have one implementation.
+//
+// Invariants, by name:
+//   - No more rights. A node serves only a caller whose certificate it would accept on a connection, and who needs no pass.
+//   - Same claims. A put passes the same checks of registration, version, space and memory, and gets the same seal.
+//   - The sender has verified. A node stores the frames of a put without hashing them. The caller verifies those of a get.
+package direct
+
+import (
+	"sync"
+
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/trust"
+)
+
+// Caller is what a connection and the headers of a request would show of a client.
+type Caller struct {
+	Cluster protocol.ID
+	// Trust has the client's certificate; nil means no TLS.
+	Trust *trust.Source
+}
+
+// Block is a block to store.
+type Block struct {
+	Hash      protocol.Hash
+	Version   protocol.Version
+	PlainSize int
+	// Frames is the zstd form. The caller must know that it decodes to bytes with this hash.
+	Frames []byte
+	// Pass is the client's pass; empty if it has none.
+	Pass string
+}
+
+// Node is a blockserver in this process. Its methods are safe for concurrent use. They take no context, because a disk
+// that hangs cannot be interrupted: a caller that stops waiting must leave its buffer to the call.
+type Node interface {
+	// Put stores b, and returns the acknowledgement once it is durable. It does not change b.Frames.
+	Put(from Caller, b Block) (*pb.Ack, error)
+	// Get appends the stored zstd frames of a block to dst. They are not verified.
+	Get(from Caller, h protocol.Hash, dst []byte) ([]byte, error)
+}
+
+// Table has the nodes of a process by their advertised addresses. The zero Table is empty, and a nil one stays so. It is
+// safe for concurrent use.
+type Table struct{ nodes sync.Map }
+
+// Add makes n the node at an address. n must be comparable.
+func (t *Table) Add(address string, n Node) {
+	if t != nil {
+		t.nodes.Store(address, n)
+	}
+}
+
+// Remove removes n, unless another node has its address by now.
+func (t *Table) Remove(address string, n Node) {
+	if t != nil {
+		t.nodes.CompareAndDelete(address, n)
+	}
+}
+
+// Find returns the node at an address, or nil.
+func (t *Table) Find(address string) Node {
+	if t == nil {
+		return nil
+	}
+	found, _ := t.nodes.Load(address)
+	n, _ := found.(Node)
+	return n
+}
