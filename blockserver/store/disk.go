@@ -53,6 +53,7 @@ type disk struct {
 	committer *committer
 	// journal is nil on a disk that works without one.
 	journal *journal
+	fresh   fresh
 
 	// doubted means that the device has returned an error since the last Probe.
 	doubted atomic.Bool

@@ -80,6 +80,7 @@ func (s *Store) openNewestCopy(ctx context.Context, h protocol.Hash) (*Block, er
 // AppendStored appends the zstd frames to dst as they are in the file. It does not verify
 // them; the receiver checks them against the hash, or CheckStored does. Errors: Corrupt, Disk.
 func (b *Block) AppendStored(dst []byte) ([]byte, error) {
+	b.disk.fresh.noteRead(b.Info.Hash)
 	return b.disk.readStored(b.file, b.head, dst)
 }
 

@@ -174,6 +174,7 @@ func (s *Store) storeOnDisk(d *disk, adm *admission, p parcel, v protocol.Versio
 		return nil, err
 	}
 	s.sound.add(p.hash, d)
+	d.keepFresh(p.hash, size)
 	return &held{disk: d, info: (&copyOf{disk: d, head: head}).info(p.hash), job: job}, nil
 }
 
@@ -356,10 +357,6 @@ func (t *tmpFile) finish() error {
 		if err := t.file.Sync(); err != nil {
 			return errors.Join(t.disk.wrapWriteError("sync", err), t.file.Close())
 		}
-		// Most copies of a new block are not read soon. They would push folders and often read
-		// blocks out of the cache, and every write would need new memory. The header stays for
-		// touches and the inventory.
-		t.file.ForgetCache(blockfile.HeaderSize)
 	} else {
 		// Otherwise all these bytes would wait for the sync of the file system, and that would
 		// keep other syncs waiting.

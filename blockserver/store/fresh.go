@@ -1,0 +1,67 @@
+package store
+
+import (
+	"sync"
+
+	"github.com/ashlar/ashlar/blockserver/store/blockfile"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// maxFresh is how many bytes of a disk's newest large blocks stay in the page cache although nobody has read them.
+const maxFresh = 256 << 20
+
+// fresh has the newest large blocks of a disk. Many objects are read right after they were written, so these stay in the
+// page cache. Most copies are not read soon, and would push out folders and often read blocks. So a block is dropped from
+// the cache when it is no longer fresh, unless it was read. It is safe for concurrent use.
+type fresh struct {
+	mu sync.Mutex
+	// queue has the oldest block first, and bytes is the sum of its sizes. unread has those of its blocks that nobody has read.
+	queue  []freshBlock
+	bytes  int64
+	unread map[protocol.Hash]bool
+}
+
+type freshBlock struct {
+	hash protocol.Hash
+	size int64
+}
+
+// add adds a new block, and returns the unread ones that are no longer fresh.
+func (f *fresh) add(h protocol.Hash, size int64) (old []protocol.Hash) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.unread == nil {
+		f.unread = map[protocol.Hash]bool{}
+	}
+	f.queue, f.bytes, f.unread[h] = append(f.queue, freshBlock{h, size}), f.bytes+size, true
+	for f.bytes > maxFresh {
+		first := f.queue[0]
+		f.queue, f.bytes = f.queue[1:], f.bytes-first.size
+		if f.unread[first.hash] {
+			delete(f.unread, first.hash)
+			old = append(old, first.hash)
+		}
+	}
+	return old
+}
+
+func (f *fresh) noteRead(h protocol.Hash) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.unread, h)
+}
+
+// keepFresh notes a new file of this size, and drops older ones from the page cache. Their headers stay, for touches and the
+// inventory.
+func (d *disk) keepFresh(h protocol.Hash, size int64) {
+	if size <= maxJournaled {
+		return
+	}
+	for _, old := range d.fresh.add(h, size) {
+		// The block may be deleted by now, and nothing depends on the cache.
+		if file, err := d.fs.Open(blockName(old)); err == nil {
+			file.ForgetCache(blockfile.HeaderSize)
+			_ = file.Close()
+		}
+	}
+}
