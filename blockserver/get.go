@@ -26,7 +26,12 @@ func (s *Server) getBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 		return s.standIn(ctx, h, err)
 	}
 	defer onDisk.End()
-	defer func() { _ = block.Close() }()
+	sending := false
+	defer func() {
+		if !sending {
+			_ = block.Close()
+		}
+	}()
 	wanted, err := readWanted(&ctx.Request.Header, h)
 	if err != nil {
 		return err
@@ -37,6 +42,9 @@ func (s *Server) getBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 		return nil
 	}
 	if wanted.zstd {
+		if sending = s.sendFile(ctx, block); sending {
+			return nil
+		}
 		if sent, err := s.sendStored(ctx, block); sent || err != nil {
 			return err
 		}
@@ -139,7 +147,7 @@ func (s *Server) sendStored(ctx *fasthttp.RequestCtx, block *store.Block) (sent 
 	if l == nil || err != nil {
 		return false, err
 	}
-	if len(ctx.Request.Header.Peek(protocol.HeaderCluster)) == 0 {
+	if !checksHash(ctx) {
 		if err := block.CheckStored(stored); err != nil {
 			l.release()
 			return false, s.recheckCopy(ctx, block.Info.Hash, err)

@@ -72,7 +72,7 @@ func (s *Server) mayStandIn(ctx *fasthttp.RequestCtx, h protocol.Hash, cause err
 		return false
 	}
 	wanted, err := readWanted(header, h)
-	return err == nil && wanted.zstd && !wanted.notModified && len(header.Peek(protocol.HeaderCluster)) > 0
+	return err == nil && wanted.zstd && !wanted.notModified && checksHash(ctx)
 }
 
 func wantsOwnFile(ctx *fasthttp.RequestCtx) bool {

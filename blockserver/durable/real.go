@@ -189,6 +189,12 @@ func (r *real) openDir(name string) (*os.File, error) {
 // realFile adds the methods of File that os.File lacks.
 type realFile struct{ *os.File }
 
+// SystemFile returns the operating system's file behind f, or nil if f is not of the real file system.
+func SystemFile(f File) *os.File {
+	own, _ := f.(realFile)
+	return own.File
+}
+
 func (f realFile) Size() (int64, error) {
 	info, err := f.Stat()
 	if err != nil {

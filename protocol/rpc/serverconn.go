@@ -60,16 +60,22 @@ func (c *serverConn) SetDeadline(t time.Time) error {
 	return c.Conn.SetDeadline(t)
 }
 
-// Write extends the deadline by the time that a large p needs at MinBodyRate, so that a
-// slow but steady client gets the whole answer.
+// Write gives a large p more time.
 func (c *serverConn) Write(p []byte) (int, error) {
-	if len(p) >= MinBodyRate && !c.writeBy.IsZero() {
-		c.writeBy = c.writeBy.Add(timeAtMinRate(len(p)))
-		if err := c.Conn.SetWriteDeadline(c.writeBy); err != nil {
-			return 0, err
-		}
+	if err := c.allowTimeFor(len(p)); err != nil {
+		return 0, err
 	}
 	return c.Conn.Write(p)
+}
+
+// allowTimeFor extends the deadline by the time that many bytes need at MinBodyRate, so that a
+// slow but steady client gets the whole answer.
+func (c *serverConn) allowTimeFor(n int) error {
+	if n < MinBodyRate || c.writeBy.IsZero() {
+		return nil
+	}
+	c.writeBy = c.writeBy.Add(timeAtMinRate(n))
+	return c.Conn.SetWriteDeadline(c.writeBy)
 }
 
 // CloseWrite tells the client that no more data follows.

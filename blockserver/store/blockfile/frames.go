@@ -39,6 +39,21 @@ type layout struct {
 	rawSize int
 }
 
+// MaxFrameHeader is more than the length of any frame's header.
+const MaxFrameHeader = 32
+
+// BeginsPortably reports whether begin is the beginning of a frame that every client can decode.
+func BeginsPortably(begin []byte) bool {
+	var head zstd.Header
+	if head.Decode(begin) != nil || checkFrame(&head) != nil {
+		return false
+	}
+	if head.SingleSegment {
+		return head.FrameContentSize <= protocol.MaxZstdWindow
+	}
+	return head.WindowSize <= protocol.MaxZstdWindow
+}
+
 // WidestWindow returns the largest window that decoding a file's frames needs, in bytes.
 func WidestWindow(stored []byte) (uint64, error) {
 	l, err := scanFrames(stored)

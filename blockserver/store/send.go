@@ -1,0 +1,46 @@
+package store
+
+import (
+	"context"
+	"io"
+	"os"
+
+	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/blockserver/store/blockfile"
+)
+
+// SeekStored returns the block's file at the beginning of its frames, for the kernel to send. It is valid until Close. The result
+// is nil if AppendStored has to read the frames: the file system is not the real one, the file has a wrong length, or its
+// first frame is not one that every client can decode.
+func (b *Block) SeekStored() *os.File {
+	file := durable.SystemFile(b.file)
+	if file == nil {
+		return nil
+	}
+	if size, err := b.file.Size(); err != nil || size != blockfile.HeaderSize+int64(b.head.StoredSize) {
+		return nil
+	}
+	var begin [blockfile.MaxFrameHeader]byte
+	if _, err := file.ReadAt(begin[:], blockfile.HeaderSize); err != nil || !blockfile.BeginsPortably(begin[:]) {
+		return nil
+	}
+	if _, err := file.Seek(blockfile.HeaderSize, io.SeekStart); err != nil {
+		return nil
+	}
+	b.disk.fresh.noteRead(b.Info.Hash)
+	return file
+}
+
+// ExplainSend returns a Disk error if the disk is why the file of SeekStored could not be sent, and otherwise nil. The kernel
+// gives one error for the file and the socket, so the file is read again.
+func (b *Block) ExplainSend(cause error) error {
+	if !durable.IsIO(cause) || b.store.beginOperation(context.Background()) != nil {
+		return nil
+	}
+	defer b.store.endOperation()
+	buf := getBuffer()
+	defer putBuffer(buf)
+	var err error
+	*buf, err = b.AppendStored(*buf)
+	return err
+}
