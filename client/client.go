@@ -29,7 +29,7 @@ const (
 	// MaxBlocksInFlight bounds the number of blocks that all puts of a client upload at
 	// once, however small they are.
 	MaxBlocksInFlight = 64
-	// DefaultReadAhead is how many blocks a Reader fetches ahead of its caller.
+	// DefaultReadAhead is how many small blocks a Reader fetches ahead of its caller.
 	DefaultReadAhead = 6
 	// MinBlockSize is the smallest block size that a put may ask for.
 	MinBlockSize = 1 << 10
@@ -70,8 +70,8 @@ type Config struct {
 	// CacheSize bounds the memory for blocks that Readers have asked for more than once, in bytes, so that they
 	// need not be fetched again. 0 means none. Every Get still asks the metaservers for the object.
 	CacheSize int64
-	// ReadAhead is how many blocks a Reader fetches ahead; 0 means DefaultReadAhead, a
-	// negative number none.
+	// ReadAhead is how many blocks a Reader fetches ahead; a negative number means none. 0 means
+	// DefaultReadAhead for blocks below 256 KiB, and else as many as the stream needs, within MemoryBudget.
 	ReadAhead int
 	// MaxSessions bounds the sessions of this client; 0 means 4.
 	MaxSessions int
@@ -128,6 +128,8 @@ type Client struct {
 	// room, it fetches nothing ahead.
 	putBudget *cut.Budget
 	getBudget *readBudget
+	// leastAhead is where a readWindow begins; 0 if the caller has set cfg.ReadAhead.
+	leastAhead int
 
 	// failures limits the reports of failed operations to the servers.
 	failures repeats.Limiter[protocol.Kind]
@@ -156,7 +158,7 @@ type Client struct {
 // Open finds a server among cfg.Endpoints, pins its cluster and learns the other
 // metaservers. Sessions are opened on first use.
 func Open(ctx context.Context, cfg Config) (*Client, error) {
-	hasOwnBlockSize := cfg.BlockSize != 0
+	hasOwnBlockSize, hasOwnReadAhead := cfg.BlockSize != 0, cfg.ReadAhead != 0
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
@@ -190,6 +192,9 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	c.learnMembers(status)
 	c.level.Store(status.GetFeatureLevel())
 	c.hasOwnBlockSize = hasOwnBlockSize
+	if !hasOwnReadAhead {
+		c.leastAhead = leastReadAhead()
+	}
 	c.blockSizesUsed.Store(status.GetBlockSizesUsed())
 	if c.maxInline = protocol.MaxInlineSizeLevel2; status.GetFeatureLevel() < 2 {
 		c.maxInline = protocol.MaxInlineSize

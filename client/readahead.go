@@ -15,6 +15,7 @@ import (
 type fetch struct {
 	extent  extent
 	charged int64
+	begun   time.Time
 	done    chan struct{}
 	block   *blocks.Block
 	// cached: the block was in memory, or another Reader has fetched it.
@@ -35,7 +36,7 @@ type pageLookup struct {
 // block that the caller waits for is always requested, the others only while the budget has room.
 // With a ReadMemory, reserveNextBlock requests the former.
 func (r *Reader) fillReadAhead() {
-	ahead := max(0, r.client.cfg.ReadAhead)
+	ahead := r.window.blocks
 	if r.ramping {
 		ahead = min(ahead, r.run)
 	}
@@ -190,6 +191,7 @@ func (r *Reader) releaseBudget(f *fetch) {
 
 // startFetch takes f from memory, or fetches it in the background.
 func (r *Reader) startFetch(ctx context.Context, f *fetch) {
+	f.begun = time.Now()
 	if f.block = r.client.cache.Lookup(f.extent.ref); f.block != nil {
 		f.cached = true
 		close(f.done)

@@ -101,8 +101,9 @@ func (b *readBudget) subtract(s *readShare, n int64) {
 	}
 }
 
-// noteTaken says that the caller of s has taken a block of n bytes.
-func (b *readBudget) noteTaken(s *readShare, n int64) {
+// noteTaken says that the caller of s has taken a block of n bytes. It returns an equal share of the budget for each
+// Reader that uses it, in bytes.
+func (b *readBudget) noteTaken(s *readShare, n int64) (equalShare int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.taken += n
@@ -111,4 +112,5 @@ func (b *readBudget) noteTaken(s *readShare, n int64) {
 	if s.used > 0 {
 		b.holders.MoveToBack(s.place)
 	}
+	return b.limit / int64(max(b.holders.Len(), 1))
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/internal/trace"
@@ -52,6 +53,7 @@ type Reader struct {
 	// present block, which is currentBlock, or of an object that is stored in metadata.
 	fetches      []*fetch
 	share        readShare
+	window       readWindow
 	current      []byte
 	currentBlock *blocks.Block
 	currentFrom  int64 // the offset of currentBlock
@@ -96,7 +98,7 @@ func (c *Client) Get(ctx context.Context, bucket, name string, opts ...Option) (
 	r.share = c.getBudget.newShare(r)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.pages.first = r.page
+	r.pages.first, r.window = r.page, c.newReadWindow(r.object)
 	if r.ramping = o.onDemand; !o.onDemand {
 		r.fillReadAhead()
 	}
@@ -319,7 +321,7 @@ func (r *Reader) loadCurrent() error {
 	if r.at >= r.limit {
 		return io.EOF
 	}
-	again := r.memory.dropped
+	again, asked := r.memory.dropped, time.Now()
 	f, err := r.awaitNextBlock()
 	if err != nil {
 		r.releaseBlock()
@@ -334,7 +336,8 @@ func (r *Reader) loadCurrent() error {
 		return r.err
 	}
 	if !again {
-		r.client.getBudget.noteTaken(&r.share, int64(f.extent.ref.Size))
+		share := r.client.getBudget.noteTaken(&r.share, int64(f.extent.ref.Size))
+		r.window.adapt(time.Since(asked), time.Since(f.begun), share)
 	}
 	r.countFetch(f)
 	r.currentBlock, r.currentFrom = f.block, f.extent.offset
