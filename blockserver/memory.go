@@ -8,9 +8,9 @@ import (
 )
 
 // leaseSizes are the sizes of pooled buffers: a small one, one for the SDK's default block,
-// a larger one, and one for the largest stored block. The buffers for blocks have some
+// two for the larger blocks of buckets, and one for the largest stored block. The buffers for blocks have some
 // extra room, because zstd makes bytes that do not shrink a little longer.
-var leaseSizes = [...]int{64 << 10, protocol.DefaultBlockSize + 64<<10, 4<<20 + 64<<10, protocol.MaxStoredSize + 4<<10}
+var leaseSizes = [...]int{64 << 10, protocol.DefaultBlockSize + 64<<10, 4<<20 + 64<<10, protocol.MaxBucketBlockSize + 64<<10, protocol.MaxStoredSize + 4<<10}
 
 // memory limits the bytes of blocks in flight and pools their buffers. It never waits: at
 // the limit it returns Busy.
