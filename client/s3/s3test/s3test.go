@@ -4,6 +4,7 @@ package s3test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -26,6 +27,8 @@ type Client struct {
 	HTTP *http.Client
 	// Unsigned leaves the bodies out of the signatures, as clients do that use HTTPS.
 	Unsigned bool
+	// Region is the one in the signatures; empty means s3.DefaultRegion.
+	Region string
 }
 
 // Request describes a request.
@@ -74,7 +77,7 @@ func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 		sum := sha256.Sum256(q.Body)
 		payload = hex.EncodeToString(sum[:])
 	}
-	sigv4.Sign(r, c.Key.ID, c.Key.Secret, s3.DefaultRegion, payload, time.Now())
+	sigv4.Sign(r, c.Key.ID, c.Key.Secret, cmp.Or(c.Region, s3.DefaultRegion), payload, time.Now())
 	client := c.HTTP
 	if client == nil {
 		client = http.DefaultClient
