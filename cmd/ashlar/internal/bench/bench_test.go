@@ -62,6 +62,15 @@ func TestParseStat(t *testing.T) {
 	}
 }
 
+func TestParsePeak(t *testing.T) {
+	if got := parsePeak("Name:\tVmHWM: 1\nVmPeak:\t 9 kB\nVmHWM:\t    2048 kB\nVmRSS:\t 7 kB\n"); got != 2<<20 {
+		t.Errorf("got %d", got)
+	}
+	if got := parsePeak("Name:\tended\nState:\tZ (zombie)\n"); got != 0 {
+		t.Errorf("without the line: %d", got)
+	}
+}
+
 func TestProcessorsSeeThisProcess(t *testing.T) {
 	p := Processors{Servers: []int{os.Getpid()}}
 	for u := p.ReadUsage(); u.Own == 0; u = p.ReadUsage() {

@@ -1,8 +1,8 @@
-// Package bench measures a cluster and, in the same run, the machine below it. So each
-// figure can be compared with what the machine can do.
+// Package bench measures a cluster or any S3 endpoint and, in the same run, the machine
+// below it. So each figure can be compared with what the machine can do.
 //
 // A run is a list of measurements. Each one starts a number of workers that repeat one
-// operation (put, get, stat, commit, lookup) for a while, and counts operations, bytes
+// operation (see Ops) for a while, and counts operations, bytes
 // and latencies. Before and after, it reads the processor time of this process and of the
 // servers whose process ids it knows.
 //
@@ -14,5 +14,6 @@
 // histogram of fixed size whose buckets are at most 2 % wide. Data is generated before
 // the clock starts, from a seed that is printed. Ratios compare only results of the same
 // run. A failed operation ends the measurement with its error, so a figure never hides
-// failures.
+// failures. A run writes only below a random prefix, and deletes only names that it has
+// put itself.
 package bench

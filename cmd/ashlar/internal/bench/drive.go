@@ -36,7 +36,7 @@ type Work struct {
 	// Size is the bytes that one operation moves.
 	Size        int
 	Concurrency int
-	// For is how long new operations are started.
+	// For is how long new operations are started. With 0, each worker runs one.
 	For time.Duration
 	// Weight is how many operations one call of Do counts as; 0 means 1.
 	Weight int
@@ -60,7 +60,7 @@ func Drive(ctx context.Context, w Work, cpu *Processors) (Result, error) {
 	defer timer.Stop()
 	for worker := range w.Concurrency {
 		group.Go(func() {
-			for n := 0; (n == 0 || !stop.Load()) && ctx.Err() == nil; n++ {
+			for n := 0; (n == 0 || w.For > 0 && !stop.Load()) && ctx.Err() == nil; n++ {
 				began := time.Now()
 				if err := w.Do(ctx, worker, n); err != nil {
 					cancel(err)

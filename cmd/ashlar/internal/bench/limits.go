@@ -73,6 +73,11 @@ func DataLimits(ctx context.Context, dir string, per time.Duration, concurrency 
 	return measureAll(ctx, dir, per, c, each, limits)
 }
 
+// DiskLimit is the first measurement of DataLimits alone: how fast the disk takes three copies.
+func DiskLimit(ctx context.Context, dir string, per time.Duration, concurrency int, c *Content) (Result, error) {
+	return (&limit{LimitDurable, c.Size, concurrency, 1, openDurable}).measure(ctx, dir, per, c)
+}
+
 // CommitLimits measures how fast this machine could commit names for this number of
 // callers: small requests over loopback, and batches of one entry per caller in a log
 // store.

@@ -1,13 +1,13 @@
 package bench
 
 import (
-	"bytes"
 	"context"
+	"encoding/hex"
 	"fmt"
 	"io"
-	"time"
+	"math/rand/v2"
 
-	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -23,149 +23,229 @@ const (
 	OpLookup = "lookup"
 	// OpCommit puts a small object that is stored in metadata: one log entry, no block.
 	OpCommit = "commit"
+	// OpMix gets, stats, puts and deletes objects of MixSize.
+	OpMix = "mix"
+	// OpRange reads 4 to 64 KiB at random places of large objects.
+	OpRange = "range"
+	// OpMultipart uploads one large object after the other, in parts, as aws does. It needs an S3 endpoint.
+	OpMultipart = "multipart"
+	// OpList lists many small objects, and OpDelete deletes them. Each object counts as an operation.
+	OpList   = "list"
+	OpDelete = "delete"
 )
 
 // WithTLS begins the name of an operation on the cluster with TLS, if a run also measures one without.
 const WithTLS = "tls."
 
-// Ops lists all operations in the order of a run.
-var Ops = []string{OpPut, OpGet, OpCommit, OpLookup, OpStat}
-
-const (
-	// bucket is the bucket for the objects of a run.
-	bucket = "ashlar-bench"
-	// WorkingSet is the number of objects that get, stat and lookup read in turn.
-	WorkingSet = 64
-	// SmallSize is the size of an object for commit and lookup, in bytes.
-	SmallSize = 128
+var (
+	// DefaultOps are the operations that have a limit.
+	DefaultOps = []string{OpPut, OpGet, OpCommit, OpLookup, OpStat}
+	// Ops lists all operations in the order of a run.
+	Ops = []string{OpPut, OpGet, OpMultipart, OpRange, OpMix, OpCommit, OpLookup, OpStat, OpList, OpDelete}
 )
 
-// load runs the operations against one cluster.
+const (
+	// WorkingSet is the most objects that an operation reads in turn.
+	WorkingSet = 64
+	// SmallSize is the size of an object for commit, lookup, stat, list and delete, and MixSize that for mix, in bytes.
+	SmallSize = 128
+	MixSize   = 64 << 10
+
+	minRange, maxRange = 4 << 10, 64 << 10
+	// maxReadBuffer bounds the buffer into which a worker reads, in bytes.
+	maxReadBuffer = 256 << 10
+
+	// mixSteps is what each worker of mix repeats: 45 % gets, 30 % stats, 15 % puts and 10 % deletes. A worker deletes
+	// only what it has put before.
+	mixSteps = "pgsgsgpgdsgsgpgsgdgs"
+)
+
+// load runs the operations against one store.
 type load struct {
-	client *client.Client
+	options *Options
+	store   store
 	// label begins the names of the results.
-	label  string
-	cpu    *Processors
-	per    time.Duration
+	label string
+	cpu   *Processors
+	// prefix begins the names of all objects. It does not follow from the seed, so no other run has it.
 	prefix string
-	// measured counts the measurements. Each of them uses its number as the salt of its
-	// contents, so that no two measurements store the same bytes.
-	measured uint64
+	series []*series
+	// large and many are filled once, for all measurements of range, and for list and delete.
+	large, many *series
 }
 
-// measureData measures put or get with objects of c's size.
-func (l *load) measureData(ctx context.Context, op string, concurrency int, c *Content) (Result, error) {
-	w := Work{Name: l.label + op, Size: c.Size, Concurrency: concurrency, For: l.per}
-	l.measured++
-	c.Salt = l.measured
-	switch op {
-	case OpPut:
-		w.Do = l.newPut(op, c, concurrency)
-	case OpGet:
-		name := func(n int) string { return fmt.Sprintf("%sset-%d/%d", l.prefix, c.Size, n) }
-		if err := l.putWorkingSet(ctx, name, c, concurrency); err != nil {
-			return Result{}, err
-		}
-		buffers := make([][]byte, concurrency)
-		w.Do = func(ctx context.Context, worker, n int) error {
-			if buffers[worker] == nil {
-				buffers[worker] = make([]byte, 256<<10)
-			}
-			return l.getObject(ctx, name((worker*7+n)%WorkingSet), c.Size, buffers[worker])
-		}
-	}
-	return Drive(ctx, w, l.cpu)
+func newLoad(o *Options, s store, pids []int) *load {
+	return &load{options: o, store: s, cpu: &Processors{Servers: pids}, prefix: hex.EncodeToString(draw.IDBytes()) + "/"}
 }
 
-// measureSmall measures commit, lookup or stat.
-func (l *load) measureSmall(ctx context.Context, op string, concurrency int, seed uint64) (Result, error) {
-	l.measured++
-	c := &Content{Seed: seed, Size: SmallSize, Salt: l.measured}
-	c.Prepare()
-	w := Work{Name: l.label + op, Concurrency: concurrency, For: l.per}
-	name := func(n int) string { return fmt.Sprintf("%ssmall/%d", l.prefix, n) }
-	if op != OpCommit {
-		if err := l.putWorkingSet(ctx, name, c, concurrency); err != nil {
-			return Result{}, err
+// measure measures one operation with objects of c's size.
+func (l *load) measure(ctx context.Context, op string, c *Content, workers int) (Result, error) {
+	defer func() {
+		for _, s := range l.series {
+			s.endPuts()
 		}
-	}
-	switch op {
-	case OpCommit:
-		w.Do = l.newPut(fmt.Sprintf("%s-%d", op, concurrency), c, concurrency)
-	case OpLookup:
-		buffer := make([][]byte, concurrency)
-		w.Do = func(ctx context.Context, worker, n int) error {
-			if buffer[worker] == nil {
-				buffer[worker] = make([]byte, 1<<10)
-			}
-			return l.getObject(ctx, name((worker*7+n)%WorkingSet), SmallSize, buffer[worker])
-		}
-	case OpStat:
-		w.Do = func(ctx context.Context, worker, n int) error {
-			_, err := l.client.Stat(ctx, bucket, name((worker*7+n)%WorkingSet))
-			return err
-		}
-	}
-	return Drive(ctx, w, l.cpu)
-}
-
-func (l *load) newPut(label string, c *Content, concurrency int) func(context.Context, int, int) error {
-	buffers := make([][]byte, concurrency)
-	for i := range buffers {
-		buffers[i] = make([]byte, c.Size)
-	}
-	return func(ctx context.Context, worker, n int) error {
-		c.Fill(buffers[worker], worker, n)
-		_, err := l.client.Put(ctx, bucket, fmt.Sprintf("%s%s-%d/%d-%d", l.prefix, label, c.Size, worker, n), bytes.NewReader(buffers[worker]))
-		return err
-	}
-}
-
-func (l *load) getObject(ctx context.Context, name string, size int, buffer []byte) error {
-	r, err := l.client.Get(ctx, bucket, name)
+	}()
+	w, err := l.prepare(ctx, op, c, workers)
 	if err != nil {
-		return err
+		return Result{}, err
 	}
-	defer r.Close()
-	total := 0
-	for {
-		n, err := r.Read(buffer)
-		total += n
-		if err == io.EOF {
-			break
+	result, err := Drive(ctx, w, l.cpu)
+	if err == nil && op == OpDelete {
+		err = l.expectListed(ctx, l.many, 0)
+	}
+	return result, err
+}
+
+// prepare stores the objects that an operation needs.
+func (l *load) prepare(ctx context.Context, op string, c *Content, workers int) (w Work, err error) {
+	w = Work{Name: l.label + op, Concurrency: workers, For: l.options.Duration}
+	if hasSize(op) {
+		w.Size = c.Size
+	}
+	switch op {
+	case OpPut, OpCommit:
+		s := l.newSeries(op, c, workers)
+		w.Do = func(ctx context.Context, worker, _ int) error { return s.putNext(ctx, worker) }
+	case OpGet, OpLookup, OpStat:
+		w.Do, err = l.prepareReads(ctx, op, c, workers)
+	case OpMultipart:
+		w.Do, err = l.prepareMultipart(c, workers)
+	case OpRange:
+		w.Do, err = l.prepareRanges(ctx, c, workers)
+	case OpMix:
+		w.Do, err = l.prepareMix(ctx, c, workers)
+	case OpList, OpDelete:
+		if w.Weight = l.options.Objects; l.many == nil {
+			l.many, err = l.fill(ctx, "many", c, w.Weight)
 		}
+		if op == OpList {
+			w.Do = func(ctx context.Context, _, _ int) error { return l.expectListed(ctx, l.many, l.options.Objects) }
+		} else {
+			w.For, w.Do = 0, func(ctx context.Context, _, _ int) error { return l.many.deleteRest(ctx) }
+		}
+	}
+	return w, err
+}
+
+// hasSize reports whether the operation moves whole objects of a size that the user has chosen.
+func hasSize(op string) bool { return op == OpPut || op == OpGet || op == OpMultipart }
+
+// operation is Work.Do.
+type operation = func(ctx context.Context, worker, n int) error
+
+// countSet returns how many objects of this size are read in turn.
+func (l *load) countSet(size int) int {
+	return int(max(1, min(l.options.SetSize/int64(size), WorkingSet)))
+}
+
+// pick returns the object of a working set for operation n of a worker.
+func pick(worker, n, count int) int { return (worker*7 + n) % count }
+
+func (l *load) prepareReads(ctx context.Context, op string, c *Content, workers int) (operation, error) {
+	count, read := l.countSet(c.Size), l.newReader(workers, c.Size)
+	set, err := l.fill(ctx, op, c, count)
+	return func(ctx context.Context, worker, n int) error {
+		name := set.at(pick(worker, n, count))
+		if op == OpStat {
+			return l.store.stat(ctx, name)
+		}
+		return read(ctx, worker, name, 0, 0)
+	}, err
+}
+
+func (l *load) prepareMultipart(c *Content, workers int) (operation, error) {
+	endpoint, isS3 := l.store.(*s3Store)
+	if !isS3 {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "only S3 has multipart uploads; add --s3")
+	}
+	s := l.newSeries(OpMultipart, c, workers)
+	return func(ctx context.Context, worker, _ int) error {
+		name, b := s.next(worker)
+		return endpoint.putInParts(ctx, name, b)
+	}, nil
+}
+
+func (l *load) prepareRanges(ctx context.Context, c *Content, workers int) (do operation, err error) {
+	size, count, read := c.Size, l.countSet(c.Size), l.newReader(workers, maxRange)
+	if l.large == nil {
+		l.large, err = l.fill(ctx, OpRange, c, count)
+	}
+	randoms := make([]*rand.Rand, workers)
+	for i := range randoms {
+		// Other places for each number of workers, because the earlier ones may be in a cache.
+		randoms[i] = rand.New(rand.NewPCG(c.Seed, uint64(workers)<<32|uint64(i)))
+	}
+	return func(ctx context.Context, worker, _ int) error {
+		random := randoms[worker]
+		length := min(size, minRange+random.IntN(maxRange-minRange+1))
+		return read(ctx, worker, l.large.at(random.IntN(count)), random.IntN(size-length+1), length)
+	}, err
+}
+
+func (l *load) prepareMix(ctx context.Context, c *Content, workers int) (operation, error) {
+	count, read := l.countSet(c.Size), l.newReader(workers, c.Size)
+	set, err := l.fill(ctx, OpGet, c, count)
+	own := l.newSeries(OpMix, c, workers)
+	return func(ctx context.Context, worker, n int) error {
+		switch mixSteps[n%len(mixSteps)] {
+		case 'p':
+			return own.putNext(ctx, worker)
+		case 'd':
+			return own.deleteOldest(ctx, worker)
+		case 's':
+			return l.store.stat(ctx, set.at(pick(worker, n, count)))
+		}
+		return read(ctx, worker, set.at(pick(worker, n, count)), 0, 0)
+	}, err
+}
+
+// newReader returns a function that reads length bytes of an object from offset on. With a length of 0 it reads
+// the whole object, which must have size bytes.
+func (l *load) newReader(workers, size int) func(ctx context.Context, worker int, name string, offset, length int) error {
+	buffers := make([][]byte, workers)
+	return func(ctx context.Context, worker int, name string, offset, length int) error {
+		if buffers[worker] == nil {
+			buffers[worker] = make([]byte, min(size, maxReadBuffer))
+		}
+		r, err := l.store.open(ctx, name, offset, length)
 		if err != nil {
 			return err
 		}
-	}
-	if total != size {
-		return protocol.Errorf(protocol.ShortBody, "got %d of %d bytes of %s", total, size, name)
-	}
-	return nil
-}
-
-// putWorkingSet stores the objects that will be read. This is not measured.
-func (l *load) putWorkingSet(ctx context.Context, name func(int) string, c *Content, concurrency int) error {
-	b := make([]byte, c.Size)
-	const setWorker = 1 << 20 // a worker's number that no worker of put has
-	for n := range WorkingSet {
-		c.Fill(b, setWorker+concurrency, n)
-		if _, err := l.client.Put(ctx, bucket, name(n), bytes.NewReader(b)); err != nil {
+		defer r.Close()
+		total := 0
+		for err == nil {
+			var n int
+			n, err = r.Read(buffers[worker])
+			total += n
+		}
+		if err != io.EOF {
 			return err
 		}
+		if length == 0 {
+			length = size
+		}
+		if total != length {
+			return protocol.Errorf(protocol.ShortBody, "got %d bytes of %s, not %d", total, name, length)
+		}
+		return nil
 	}
-	return nil
+}
+
+// expectListed lists a series.
+func (l *load) expectListed(ctx context.Context, s *series, want int) error {
+	got, err := l.store.count(ctx, s.prefix)
+	if err == nil && got != want {
+		err = fmt.Errorf("the listing of %s has %d objects, not %d", s.prefix, got, want)
+	}
+	return err
 }
 
 // deleteObjects deletes all objects of the run.
 func (l *load) deleteObjects(ctx context.Context) error {
-	var names []string
-	for e, err := range l.client.List(ctx, bucket, client.WithPrefix(l.prefix)) {
-		if err != nil {
+	for _, s := range l.series {
+		if err := s.deleteRest(ctx); err != nil {
 			return err
 		}
-		names = append(names, e.Name)
 	}
-	_, err := l.client.DeleteBatch(ctx, bucket, names)
-	return err
+	return nil
 }

@@ -43,6 +43,23 @@ func (p *Processors) ReadUsage() Usage {
 	return u
 }
 
+// ReadPeakMemory returns the sum of the servers' peaks of resident memory, in bytes. Only Linux tells them.
+func (p *Processors) ReadPeakMemory() (sum uint64) {
+	for _, pid := range p.Servers {
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		sum += parsePeak(string(text))
+	}
+	return sum
+}
+
+// parsePeak reads the line VmHWM of /proc/PID/status, or returns 0.
+func parsePeak(status string) uint64 {
+	_, rest, _ := strings.Cut(status, "\nVmHWM:")
+	number, _, _ := strings.Cut(rest, "kB")
+	kib, _ := strconv.ParseUint(strings.TrimSpace(number), 10, 54)
+	return kib << 10
+}
+
 // parseStat reads the fields 14 and 15 (utime and stime) of /proc/PID/stat. Field 2 is a
 // command, which may contain spaces and parentheses, so fields are counted after the last
 // closing parenthesis.

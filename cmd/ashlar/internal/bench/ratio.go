@@ -48,7 +48,7 @@ func compare(results, others []Result, match map[string]string, suffix string) [
 	for _, r := range results {
 		for _, o := range others {
 			op := strings.TrimPrefix(r.Name, WithTLS)
-			sized := op == OpPut || op == OpGet || op == LimitSecured
+			sized := hasSize(op) || op == LimitSecured
 			if o.Name != match[r.Name] || o.Concurrency != r.Concurrency || (sized && o.Size != r.Size) || o.PerSecond == 0 {
 				continue
 			}

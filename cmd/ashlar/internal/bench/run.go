@@ -14,12 +14,19 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
+// MaxConcurrency bounds the workers of one measurement, and MaxSize the bytes of an object.
+const MaxConcurrency, MaxSize = 4096, 1 << 30
+
 // Options say what a run measures, and where.
 type Options struct {
 	// Ops are names of operations, of Ops.
 	Ops []string
-	// Sizes are bytes of objects, and Concurrency the workers, for put and get.
+	// Sizes are bytes of objects, for put and get. Concurrency are the workers of these, and of range and mix.
 	Sizes, Concurrency []int
+	// LargeSize is the bytes of an object for multipart and range, and Objects the number of those for list and delete.
+	LargeSize, Objects int
+	// SetSize bounds the bytes of the objects that an operation reads in turn. There is at least one.
+	SetSize int64
 	// SmallConcurrency are the workers of commit, lookup and stat.
 	SmallConcurrency []int
 	// Duration is the time of each measurement.
@@ -38,12 +45,14 @@ type Options struct {
 	TLS               trust.Files
 	Key               access.Key
 	Spawn, CompareTLS bool
-	// ServerPIDs are the process ids of servers on this machine. Their processor time is
-	// counted too.
+	// S3 is measured instead of a cluster, if it has a URL.
+	S3 Endpoint
+	// ServerPIDs are the process ids of servers on this machine. Their processor time and
+	// their memory are counted too.
 	ServerPIDs []int
 	// Dir holds the files of the run; empty is the system's temporary folder.
 	Dir string
-	// Keep leaves the objects in the cluster.
+	// Keep leaves the objects in the store.
 	Keep bool
 }
 
@@ -55,6 +64,10 @@ type Report struct {
 	Go           string   `json:"go"`
 	Results      []Result `json:"results"`
 	Ratios       []Ratio  `json:"ratios,omitempty"`
+	// ServerPeak is the sum of the servers' peaks of resident memory since they started, or 0 if it is not known.
+	ServerPeak uint64 `json:"server_peak_memory_bytes,omitempty"`
+	// KeptIn is the bucket and the prefix of the objects, with Options.Keep.
+	KeptIn string `json:"kept_in,omitempty"`
 }
 
 // runner is one run.
@@ -62,6 +75,9 @@ type runner struct {
 	Options
 	report Report
 	each   func(Result)
+	// dir has the files of the run. It is removed at the end, unless keepLogs is set.
+	dir      string
+	keepLogs bool
 }
 
 // Run makes the measurements that o describes. It calls each with every result as soon as
@@ -74,62 +90,110 @@ func Run(ctx context.Context, o Options, each func(Result)) (Report, error) {
 	return r.report, err
 }
 
-func (r *runner) run(ctx context.Context) error {
-	dir, err := os.MkdirTemp(r.Dir, "ashlar-bench-")
+func (r *runner) run(ctx context.Context) (err error) {
+	if r.dir, err = os.MkdirTemp(r.Dir, "ashlar-bench-"); err != nil {
+		return err
+	}
+	defer func() {
+		if !r.keepLogs {
+			_ = os.RemoveAll(r.dir)
+		}
+	}()
+	switch {
+	case r.S3.URL != "":
+		return r.runOnS3(ctx)
+	case r.Spawn:
+		return r.runOnSpawned(ctx)
+	}
+	c, err := r.connect(ctx, r.Endpoints, r.TLS)
 	if err != nil {
 		return err
 	}
-	keep := false
-	defer func() {
-		if !keep {
-			_ = os.RemoveAll(dir)
+	defer c.Close()
+	l := newLoad(&r.Options, sdkStore{c}, r.ServerPIDs)
+	return r.cleanUp(ctx, r.measure(ctx, l), sdkBucket+"/"+l.prefix, l.deleteObjects)
+}
+
+func (r *runner) runOnS3(ctx context.Context) error {
+	s, err := newS3Store(r.S3)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	ownsBucket := r.S3.Bucket == ""
+	if ownsBucket {
+		err = s.createBucket(ctx)
+	} else {
+		err = s.refuseVersioning(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	l := newLoad(&r.Options, s, r.ServerPIDs)
+	// Some stores prepare a bucket when it gets its first object.
+	if _, err = l.fill(ctx, "first", r.newContent(MixSize), 1); err == nil {
+		err = r.measure(ctx, l)
+	}
+	return r.cleanUp(ctx, err, s.bucket+"/"+l.prefix, func(ctx context.Context) error {
+		if err := l.deleteObjects(ctx); err != nil || !ownsBucket {
+			return err
 		}
-	}()
-	clusters := []target{{endpoints: r.Endpoints, pids: r.ServerPIDs, files: r.TLS}}
-	if r.Spawn {
-		clusters = nil
-		for _, secured := range []bool{false, true} {
-			if secured && !r.CompareTLS {
-				break
-			}
-			s, err := Spawn(ctx, dir, secured)
-			if s != nil {
-				defer s.Stop()
-			}
-			if err != nil {
-				keep = true
-				return err
-			}
-			clusters = append(clusters, target{s.Endpoints, s.PIDs(), s.Client})
-		}
+		return s.deleteBucket(ctx)
+	})
+}
+
+func (r *runner) runOnSpawned(ctx context.Context) error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
 	}
 	var loads []*load
-	for i, t := range clusters {
-		c, err := client.Open(ctx, client.Config{Endpoints: t.endpoints, MemoryBudget: r.budget(), MaxSessions: 16, TLS: t.files, Key: r.Key})
+	for _, secured := range []bool{false, true} {
+		if secured && !r.CompareTLS {
+			break
+		}
+		p := &Processes{}
+		if p.Dir, err = os.MkdirTemp(r.dir, "cluster-"); err != nil {
+			return err
+		}
+		defer p.Stop()
+		s, err := Spawn(ctx, p, program, secured)
+		if err != nil {
+			r.keepLogs = true
+			return err
+		}
+		c, err := r.connect(ctx, s.Endpoints, s.Client)
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		l := &load{client: c, cpu: &Processors{Servers: t.pids}, per: r.Duration, prefix: fmt.Sprintf("%d/", r.Seed)}
-		if i > 0 {
+		l := newLoad(&r.Options, sdkStore{c}, p.PIDs())
+		if secured {
 			l.label = WithTLS
 		}
 		loads = append(loads, l)
 	}
-	if err := r.measure(ctx, dir, loads); err != nil {
-		return err
-	}
-	if !r.Spawn && !r.Keep {
-		return loads[0].deleteObjects(ctx)
-	}
-	return nil
+	return r.measure(ctx, loads...)
 }
 
-// target is a cluster to measure.
-type target struct {
-	endpoints []string
-	pids      []int
-	files     trust.Files
+func (r *runner) connect(ctx context.Context, endpoints []string, files trust.Files) (*client.Client, error) {
+	return client.Open(ctx, client.Config{Endpoints: endpoints, MemoryBudget: r.budget(), MaxSessions: 16, TLS: files, Key: r.Key})
+}
+
+// cleanUp removes what the run has stored at place, also if it has failed or was interrupted.
+func (r *runner) cleanUp(ctx context.Context, failed error, place string, remove func(context.Context) error) error {
+	if r.Keep {
+		r.report.KeptIn = place
+		return failed
+	}
+	err := remove(context.WithoutCancel(ctx))
+	switch {
+	case err == nil:
+		return failed
+	case failed != nil:
+		return fmt.Errorf("%w; objects of this run may be left in %s", failed, place)
+	}
+	return fmt.Errorf("objects of this run may be left in %s: %w", place, err)
 }
 
 // budget gives every worker room for a few blocks.
@@ -142,71 +206,70 @@ func (r *runner) budget() int64 {
 	return min(need, most)
 }
 
-func (r *runner) measure(ctx context.Context, dir string, loads []*load) error {
+func (r *runner) newContent(size int) *Content {
+	c := &Content{Seed: r.Seed, Size: size, Compressible: r.Compressible}
+	c.Prepare()
+	return c
+}
+
+// step is operations on objects of one size.
+type step struct {
+	ops     []string
+	size    int
+	workers []int
+	// limits measures the machine for these operations, or is nil.
+	limits func(c *Content, workers int) error
+}
+
+// planSteps puts the deletes last, because a store frees their space in the background.
+func (r *runner) planSteps(ctx context.Context) (steps []step) {
 	for _, size := range r.Sizes {
-		c := &Content{Seed: r.Seed, Size: size, Compressible: r.Compressible}
-		c.Prepare()
-		for _, n := range r.Concurrency {
-			if err := r.measureData(ctx, dir, loads, c, n); err != nil {
+		steps = append(steps, step{[]string{OpPut, OpGet}, size, r.Concurrency, func(c *Content, workers int) error {
+			return DataLimits(ctx, r.dir, r.Duration, workers, c, r.CompareTLS, r.addResult)
+		}})
+	}
+	return append(steps,
+		step{[]string{OpMultipart}, r.LargeSize, []int{1}, nil},
+		step{[]string{OpRange}, r.LargeSize, r.Concurrency, nil},
+		step{[]string{OpMix}, MixSize, r.Concurrency, nil},
+		step{[]string{OpCommit, OpLookup, OpStat}, SmallSize, r.SmallConcurrency, func(_ *Content, workers int) error {
+			return CommitLimits(ctx, r.dir, r.Duration, workers, r.addResult)
+		}},
+		step{[]string{OpList, OpDelete}, SmallSize, []int{1}, nil},
+	)
+}
+
+func (r *runner) measure(ctx context.Context, loads ...*load) error {
+	for _, s := range r.planSteps(ctx) {
+		if s.ops = slices.DeleteFunc(s.ops, func(op string) bool { return !slices.Contains(r.Ops, op) }); len(s.ops) == 0 {
+			continue
+		}
+		c := r.newContent(s.size)
+		for _, workers := range s.workers {
+			if err := r.measureStep(ctx, s, loads, c, workers); err != nil {
 				return err
 			}
 		}
 	}
-	for _, n := range r.SmallConcurrency {
-		if err := r.measureSmall(ctx, dir, loads, n); err != nil {
-			return err
-		}
-	}
-	r.report.Ratios = Ratios(r.report.Results)
+	r.report.Ratios, r.report.ServerPeak = Ratios(r.report.Results), loads[0].cpu.ReadPeakMemory()
 	return nil
 }
 
-func (r *runner) measureData(ctx context.Context, dir string, loads []*load, c *Content, concurrency int) error {
-	wanted := false
-	for _, op := range []string{OpPut, OpGet} {
-		if !slices.Contains(r.Ops, op) {
-			continue
-		}
-		wanted = true
-		err := r.measureEach(loads, op, func(l *load) (Result, error) { return l.measureData(ctx, op, concurrency, c) })
-		if err != nil {
-			return err
+// measureStep measures each operation on each store in turn.
+func (r *runner) measureStep(ctx context.Context, s step, loads []*load, c *Content, workers int) error {
+	for _, op := range s.ops {
+		for _, l := range loads {
+			result, err := l.measure(ctx, op, c, workers)
+			if err != nil {
+				return fmt.Errorf("%s: %w", l.label+op, err)
+			}
+			r.addResult(result)
 		}
 	}
-	if !wanted || !r.Limits {
+	if s.limits == nil || !r.Limits {
 		return nil
 	}
-	return DataLimits(ctx, dir, r.Duration, concurrency, c, r.CompareTLS, r.addResult)
-}
-
-func (r *runner) measureSmall(ctx context.Context, dir string, loads []*load, concurrency int) error {
-	wanted := false
-	for _, op := range []string{OpCommit, OpLookup, OpStat} {
-		if !slices.Contains(r.Ops, op) {
-			continue
-		}
-		wanted = true
-		err := r.measureEach(loads, op, func(l *load) (Result, error) { return l.measureSmall(ctx, op, concurrency, r.Seed) })
-		if err != nil {
-			return err
-		}
-	}
-	if !wanted || !r.Limits {
-		return nil
-	}
-	return CommitLimits(ctx, dir, r.Duration, concurrency, r.addResult)
-}
-
-// measureEach measures one operation on each cluster in turn.
-func (r *runner) measureEach(loads []*load, op string, measure func(*load) (Result, error)) error {
-	for _, l := range loads {
-		result, err := measure(l)
-		if err != nil {
-			return fmt.Errorf("%s: %w", l.label+op, err)
-		}
-		r.addResult(result)
-	}
-	return nil
+	return s.limits(c, workers)
 }
 
 func (r *runner) addResult(result Result) {

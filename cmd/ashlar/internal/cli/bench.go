@@ -12,30 +12,43 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bench"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// maxConcurrency bounds the workers of one measurement.
-const maxConcurrency = 4096
+// maxBenchObjects bounds --objects.
+const maxBenchObjects = 100_000_000
+
+// benchSizes are the flags that bench.Options has as numbers.
+type benchSizes struct {
+	objects    []string
+	large, set string
+}
 
 func benchCommand(a *app.App) *cobra.Command {
 	var o bench.Options
-	var sizes []string
+	var sizes benchSizes
 	var compare string
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure a cluster and this machine",
+		Short: "Measure a cluster or any S3 endpoint, and this machine",
 		Long: "bench measures put, get, commit (a small object: one log entry), lookup (reads a small object) and\n" +
 			"stat. It prints throughput, latency and CPU time. With --spawn it starts 3 metaservers and 3\n" +
 			"blockservers on this machine, and removes them at the end. With --limits it also measures the\n" +
 			"machine without Ashlar, and prints each rate as a share of that limit. With --compare it prints\n" +
 			"each rate as a share of the same one in a report that -o json has written. With --spawn --tls it\n" +
-			"starts a second cluster with TLS, measures both in turns, and prints what TLS leaves of each rate.",
-		Example: "  ashlar bench --spawn --limits\n  ashlar bench --ops put --size 4KiB,1MiB --concurrency 1,8 -o json",
-		Args:    cobra.NoArgs,
+			"starts a second cluster with TLS, measures both in turns, and prints what TLS leaves of each rate.\n\n" +
+			"--ops has more: mix (gets, stats, puts and deletes), range (4 to 64 KiB at random places of large\n" +
+			"objects), multipart (as aws uploads; needs --s3), list and delete (of --objects small objects).\n\n" +
+			"With --s3, bench measures that endpoint, of Ashlar or any other store. It signs with the key in\n" +
+			"--use-key, or in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and trusts the CAs in AWS_CA_BUNDLE.\n" +
+			"bench writes below a random prefix, and deletes only what it has put there.",
+		Example: "  ashlar bench --spawn --limits\n  ashlar bench --ops put --size 4KiB,1MiB --concurrency 1,8 -o json\n" +
+			"  ashlar bench --s3 http://127.0.0.1:7480 --ops mix,range,multipart,list,delete",
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := checkBench(&o, sizes); err != nil {
 				return err
@@ -45,7 +58,12 @@ func benchCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			o.Endpoints, o.TLS = a.Endpoints, a.TLS
-			if o.Key, err = a.Key(); err != nil {
+			if o.S3.URL == "" {
+				o.Key, err = a.Key()
+			} else if o.S3.Key, err = findS3Key(a); err == nil {
+				o.S3.TLS, err = readCABundle(a)
+			}
+			if err != nil {
 				return err
 			}
 			r, err := bench.Run(cmd.Context(), o, func(x bench.Result) {
@@ -59,9 +77,15 @@ func benchCommand(a *app.App) *cobra.Command {
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringSliceVar(&o.Ops, "ops", bench.Ops, "`operations`: put, get, commit, lookup, stat")
-	fs.StringSliceVar(&sizes, "size", []string{"1MiB"}, "`sizes` of objects, for put and get")
-	fs.IntSliceVar(&o.Concurrency, "concurrency", []int{8}, "`workers`, for put and get")
+	fs.StringSliceVar(&o.Ops, "ops", bench.DefaultOps, "`operations`: "+strings.Join(bench.Ops, ", "))
+	fs.StringSliceVar(&sizes.objects, "size", []string{"1MiB"}, "`sizes` of objects, for put and get")
+	fs.IntSliceVar(&o.Concurrency, "concurrency", []int{8}, "`workers`, for put, get, range and mix")
+	fs.StringVar(&sizes.large, "large-size", "128MiB", "`size` of objects, for multipart and range")
+	fs.StringVar(&sizes.set, "working-set", "512MiB", "largest total `size` of the up to 64 objects that are read in turn")
+	fs.IntVar(&o.Objects, "objects", 100_000, "`number` of objects, for list and delete")
+	fs.StringVar(&o.S3.URL, "s3", "", "`URL` of an S3 endpoint to measure instead of the cluster")
+	fs.StringVar(&o.S3.Bucket, "bucket", "", "with --s3, the `name` of a bucket that exists (default: bench creates one, and deletes it)")
+	fs.StringVar(&o.S3.Region, "region", s3.DefaultRegion, "with --s3, the `name` of the region")
 	fs.IntSliceVar(&o.SmallConcurrency, "small-concurrency", []int{64, 256}, "`workers`, for commit, lookup and stat")
 	fs.DurationVar(&o.Duration, "duration", 5*time.Second, "`time` of each measurement")
 	fs.BoolVar(&o.Compressible, "compressible", false, "put text instead of random bytes")
@@ -70,14 +94,22 @@ func benchCommand(a *app.App) *cobra.Command {
 	fs.StringVar(&compare, "compare", "", "`file` with a report to compare with, written with -o json")
 	fs.BoolVar(&o.Spawn, "spawn", false, "start 3 metaservers and 3 blockservers for this run")
 	fs.BoolVar(&o.CompareTLS, "tls", false, "with --spawn, measure a cluster with TLS as well, and compare")
-	fs.IntSliceVar(&o.ServerPIDs, "server-pids", nil, "`process ids` of servers on this machine, for their CPU time")
+	fs.IntSliceVar(&o.ServerPIDs, "server-pids", nil, "`process ids` of servers on this machine, for their CPU time and memory")
 	fs.StringVar(&o.Dir, "dir", "", "`folder` for --spawn and --limits (default: the system's temporary folder)")
-	fs.BoolVar(&o.Keep, "keep", false, "keep the objects in the cluster")
+	fs.BoolVar(&o.Keep, "keep", false, "keep the objects in the store")
 	return cmd
 }
 
 // checkBench checks o, reads sizes into it and draws a seed if none was given.
-func checkBench(o *bench.Options, sizes []string) error {
+func checkBench(o *bench.Options, sizes benchSizes) error {
+	switch onS3 := o.S3.URL != ""; {
+	case onS3 && o.Spawn:
+		return protocol.Errorf(protocol.InvalidArgument, "--s3 measures an endpoint that runs already; leave out --spawn")
+	case !onS3 && (o.S3.Bucket != "" || slices.Contains(o.Ops, bench.OpMultipart)):
+		return protocol.Errorf(protocol.InvalidArgument, "--bucket and the operation multipart are for an S3 endpoint; add --s3 URL")
+	case o.Objects < 1 || o.Objects > maxBenchObjects:
+		return protocol.Errorf(protocol.InvalidArgument, "--objects is 1 to %d, not %d", maxBenchObjects, o.Objects)
+	}
 	if o.CompareTLS && !o.Spawn {
 		return protocol.Errorf(protocol.InvalidArgument, "--tls compares two clusters that --spawn starts; add --spawn")
 	}
@@ -92,22 +124,33 @@ func checkBench(o *bench.Options, sizes []string) error {
 			return protocol.Errorf(protocol.InvalidArgument, "--ops: %s is none of %s", protocol.Quote(op), strings.Join(bench.Ops, ", "))
 		}
 	}
-	for _, text := range sizes {
-		n, err := terminal.ParseBytes(text)
+	for _, n := range append(slices.Clone(o.Concurrency), o.SmallConcurrency...) {
+		if n < 1 || n > bench.MaxConcurrency {
+			return protocol.Errorf(protocol.InvalidArgument, "concurrency is 1 to %d, not %d", bench.MaxConcurrency, n)
+		}
+	}
+	for _, text := range sizes.objects {
+		n, err := parseObjectSize("--size", text)
 		if err != nil {
 			return err
 		}
-		if n < 1 || n > 1<<30 {
-			return protocol.Errorf(protocol.InvalidArgument, "--size is 1 byte to 1 GiB, not %s", text)
-		}
-		o.Sizes = append(o.Sizes, int(n))
+		o.Sizes = append(o.Sizes, n)
 	}
-	for _, n := range append(slices.Clone(o.Concurrency), o.SmallConcurrency...) {
-		if n < 1 || n > maxConcurrency {
-			return protocol.Errorf(protocol.InvalidArgument, "concurrency is 1 to %d, not %d", maxConcurrency, n)
-		}
+	set, err := terminal.ParseBytes(sizes.set)
+	if err != nil {
+		return err
 	}
-	return nil
+	o.SetSize = int64(min(set, bench.WorkingSet*bench.MaxSize))
+	o.LargeSize, err = parseObjectSize("--large-size", sizes.large)
+	return err
+}
+
+func parseObjectSize(flag, text string) (int, error) {
+	n, err := terminal.ParseBytes(text)
+	if err == nil && (n < 1 || n > bench.MaxSize) {
+		err = protocol.Errorf(protocol.InvalidArgument, "%s is 1 byte to 1 GiB, not %s", flag, text)
+	}
+	return int(n), err
 }
 
 // maxReport bounds the file that --compare reads, in bytes.
@@ -148,6 +191,12 @@ func printBench(screen *terminal.Screen, r bench.Report) error {
 	rows = nil
 	for _, x := range r.Ratios {
 		rows = append(rows, []string{x.Name, fmt.Sprintf("%d at once", x.Concurrency), fmt.Sprintf("%.0f %%", 100*x.Share)})
+	}
+	if r.ServerPeak > 0 {
+		rows = append(rows, []string{"servers' peak memory", terminal.FormatBytes(r.ServerPeak), ""})
+	}
+	if r.KeptIn != "" {
+		rows = append(rows, []string{"kept in", r.KeptIn, ""})
 	}
 	rows = append(rows, []string{"seed", fmt.Sprint(r.Seed), ""})
 	return screen.PrintTable(rows)

@@ -77,9 +77,20 @@ func shareCommand(a *app.App) *cobra.Command {
 // openS3HTTP returns a client that trusts the authorities in the file AWS_CA_BUNDLE, as aws does, or those of this
 // machine.
 func openS3HTTP(a *app.App) (*http.Client, error) {
+	trusting, err := readCABundle(a)
+	if trusting == nil {
+		return http.DefaultClient, err
+	}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.TLSClientConfig = trusting
+	return &http.Client{Transport: transport}, nil
+}
+
+// readCABundle returns nil if AWS_CA_BUNDLE is not set.
+func readCABundle(a *app.App) (*tls.Config, error) {
 	file, _ := a.Env("AWS_CA_BUNDLE")
 	if file == "" {
-		return http.DefaultClient, nil
+		return nil, nil
 	}
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -89,9 +100,7 @@ func openS3HTTP(a *app.App) (*http.Client, error) {
 	if !roots.AppendCertsFromPEM(text) {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "AWS_CA_BUNDLE: %s has no certificate in PEM", file)
 	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
-	return &http.Client{Transport: transport}, nil
+	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, nil
 }
 
 // findS3Key returns the key that this user has for S3.

@@ -1,0 +1,125 @@
+package bench
+
+import (
+	"context"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// startTimeout limits the wait until started servers are ready, and startPause is the time between two checks.
+	startTimeout = 2 * time.Minute
+	startPause   = 100 * time.Millisecond
+	// stopTimeout limits the wait for one process to end; then it is killed.
+	stopTimeout = 15 * time.Second
+)
+
+// Processes are the servers that a run has started. The caller must call Stop.
+type Processes struct {
+	// Dir gets their logs. It must exist.
+	Dir string
+	// Env is their environment; nil means that of this process.
+	Env []string
+
+	started []*process
+}
+
+type process struct {
+	name string
+	cmd  *exec.Cmd
+	// ended is closed when the process has ended.
+	ended chan struct{}
+}
+
+// Start runs the program at path. words is its command line, from its own name on. Its output goes to name.log.
+func (p *Processes) Start(name, path string, words ...string) error {
+	log, err := os.Create(filepath.Join(p.Dir, name+".log"))
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd := exec.Command(path)
+	cmd.Args, cmd.Env, cmd.Stdout, cmd.Stderr = words, p.Env, log, log
+	// The server gets a process group of its own. So ^C in the terminal reaches only this
+	// process, which then stops the servers in order.
+	cmd.SysProcAttr = inOwnGroup()
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	one := &process{name, cmd, make(chan struct{})}
+	go func() {
+		_ = cmd.Wait() // Its log says why it has ended.
+		close(one.ended)
+	}()
+	p.started = append(p.started, one)
+	return nil
+}
+
+// Await repeats check until it succeeds. It fails if a process has ended.
+func (p *Processes) Await(ctx context.Context, check func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	for {
+		last := check(ctx)
+		for _, one := range p.started {
+			select {
+			case <-one.ended:
+				return protocol.Errorf(protocol.Unavailable, "the server %s of this run has ended; its log is in %s", one.name, p.Dir)
+			default:
+			}
+		}
+		if last == nil {
+			return nil
+		}
+		if !sleep.For(ctx, startPause) {
+			return protocol.Errorf(protocol.Unavailable, "the servers of this run did not start; their logs are in %s: %w", p.Dir, last)
+		}
+	}
+}
+
+// PIDs returns the process ids of the servers.
+func (p *Processes) PIDs() []int {
+	var out []int
+	for _, one := range p.started {
+		out = append(out, one.cmd.Process.Pid)
+	}
+	return out
+}
+
+// Stop stops all servers: first with a signal, and those that do not end in time by
+// force.
+func (p *Processes) Stop() {
+	for _, one := range p.started {
+		_ = one.cmd.Process.Signal(syscall.SIGTERM)
+	}
+	for _, one := range p.started {
+		select {
+		case <-one.ended:
+		case <-time.After(stopTimeout):
+			_ = one.cmd.Process.Kill()
+			<-one.ended
+		}
+	}
+}
+
+// FreeAddresses finds n free ports on loopback. Another program may take one before it is used;
+// then the start fails.
+func FreeAddresses(n int) ([]string, error) {
+	var out []string
+	for range n {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		defer ln.Close()
+		out = append(out, ln.Addr().String())
+	}
+	return out, nil
+}
