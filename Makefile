@@ -48,7 +48,7 @@ RELEASE  := ASHLAR_TIER=release $(GO) test -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
 .PHONY: help build install static dist demo test ci full release-check long race lint fmt api rules sim s3-tests mutants torture campaign races \
-	scale powercut codes spec fuzz fuzz-build bench peers integration outside faults browser screenshots vuln generate clean
+	scale powercut codes spec fuzz fuzz-build bench table peers integration outside faults browser screenshots vuln generate clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -159,6 +159,10 @@ fuzz-build:
 
 bench: build ## measure six processes on loopback, and the machine in the same run
 	$(BIN)/ashlar bench --spawn --limits
+
+table: ## Ashlar, MinIO and SeaweedFS through S3, side by side; takes hours, or minutes with TABLE=--short
+	$(GO) build $(FLAGS) -o $(BIN)/ ./cmd/ashlar ./cmd/ashlar/internal/bench/table
+	tools=$$(.ci/tools table) && PATH="$$tools:$$PATH" $(BIN)/table --ashlar $(BIN)/ashlar $(TABLE)
 
 peers: ## compile the command that measures etcd and SeaweedFS for `ashlar bench --compare`
 	cd $(PEERS) && $(GO) build -o $(BIN)/peers .

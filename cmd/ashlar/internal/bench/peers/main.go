@@ -1,7 +1,6 @@
 // Command peers measures etcd and SeaweedFS in the way that `ashlar bench` measures Ashlar:
 // the same operations, data and workers, and a report with the same fields. Then
-// `ashlar bench --compare FILE` prints Ashlar's speed as a share of theirs. It also measures
-// any S3 gateway, so that those of Ashlar and others can be compared.
+// `ashlar bench --compare FILE` prints Ashlar's speed as a share of theirs.
 //
 // It is a module of its own, so that Ashlar does not depend on its peers. The page
 // docs/internals/measure.md shows how to start them.
@@ -33,7 +32,7 @@ func main() {
 
 // options are the flags. Those that bench has as well mean the same here.
 type options struct {
-	etcd, weed, s3     string
+	etcd, weed         string
 	sizes, concurrency string
 	small, pids, only  string
 	duration           time.Duration
@@ -44,7 +43,6 @@ func run(ctx context.Context) error {
 	var o options
 	flag.StringVar(&o.etcd, "etcd", "", "client addresses of etcd's members, for commit and lookup")
 	flag.StringVar(&o.weed, "seaweedfs", "", "address of a SeaweedFS master, for put and get")
-	flag.StringVar(&o.s3, "s3", "", "URL of any S3 gateway, for put and get with the key in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	flag.StringVar(&o.sizes, "size", "4096,65536,1048576", "bytes of objects, for put and get")
 	flag.StringVar(&o.concurrency, "concurrency", "8,32", "workers, for put and get")
 	flag.StringVar(&o.small, "small-concurrency", "1,10,100,1000", "workers, for commit and lookup")
@@ -68,11 +66,6 @@ func run(ctx context.Context) error {
 	if o.weed != "" {
 		if err := m.measureStore(ctx, &weed{master: o.weed, http: newHTTP()}); err != nil {
 			return fmt.Errorf("SeaweedFS: %w", err)
-		}
-	}
-	if o.s3 != "" {
-		if err := m.measureS3(ctx); err != nil {
-			return fmt.Errorf("S3: %w", err)
 		}
 	}
 	if o.etcd != "" {

@@ -25,21 +25,13 @@ type weed struct {
 	http   *http.Client
 }
 
-// store is what put and get are measured on.
-type store interface {
-	// put stores b as a new file and returns its address.
-	put(ctx context.Context, b []byte) (string, error)
-	// get reads a whole file of size bytes.
-	get(ctx context.Context, address string, size int) error
-}
-
 // newHTTP returns a client that keeps the connections of all workers.
 func newHTTP() *http.Client {
 	return &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1 << 10, DisableCompression: true}}
 }
 
 // measureStore measures put and get.
-func (m *measurement) measureStore(ctx context.Context, s store) error {
+func (m *measurement) measureStore(ctx context.Context, s *weed) error {
 	sizes, err := parseNumbers(m.sizes)
 	if err != nil {
 		return err
@@ -60,7 +52,7 @@ func (m *measurement) measureStore(ctx context.Context, s store) error {
 	return nil
 }
 
-func (m *measurement) measureFiles(ctx context.Context, s store, concurrency int, c *bench.Content) error {
+func (m *measurement) measureFiles(ctx context.Context, s *weed, concurrency int, c *bench.Content) error {
 	c.Prepare()
 	buffers := make([][]byte, concurrency)
 	for i := range buffers {

@@ -1,0 +1,214 @@
+// Command table starts Ashlar, MinIO and SeaweedFS on loopback, one after the other. It measures each with the
+// operations of `ashlar bench --s3`, and prints the table of docs/reference/performance.md.
+//
+// Each round gives every store new folders, and only one store runs at a time. A figure is the median of the rounds.
+// A store that fails does not end the run: its figures are left out, and the command fails at its end.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bench"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, os.Args[1:], os.Stdout, os.Stderr); err != nil && !errors.Is(err, pflag.ErrHelp) {
+		fmt.Fprintln(os.Stderr, "table:", err)
+		os.Exit(1)
+	}
+}
+
+// diskWorkers is how many blocks the measurement of the disk writes at once.
+const diskWorkers = 16
+
+// operations are those that have rows.
+var operations = []string{bench.OpPut, bench.OpGet, bench.OpMultipart, bench.OpRange, bench.OpMix, bench.OpList, bench.OpDelete}
+
+// shortForm has the defaults of --short.
+var shortForm = map[string]string{"rounds": "1", "duration": "1s", "objects": "2000", "working-set": "256MiB"}
+
+// plan is what the command line asks for.
+type plan struct {
+	bench.Options
+	rounds int
+	stores []store
+	// programs has the path of each program that a store needs.
+	programs map[string]*string
+}
+
+func parsePlan(args []string, log io.Writer) (*plan, error) {
+	p := &plan{programs: map[string]*string{}}
+	flags := pflag.NewFlagSet("table", pflag.ContinueOnError)
+	flags.SetOutput(log)
+	var all []string
+	for _, s := range stores {
+		if all = append(all, s.name); p.programs[s.program] == nil {
+			p.programs[s.program] = flags.String(s.program, s.program, "`path` of this program")
+		}
+	}
+	short := flags.Bool("short", false, "one round of 1s, with 2000 objects and a working set of 256MiB")
+	names := flags.StringSlice("stores", all, "`names` of the stores")
+	sizes := flags.StringSlice("size", []string{"4KiB", "64KiB", "1MiB", "32MiB"}, "`sizes` of objects, for put and get")
+	large := flags.String("large-size", "128MiB", "`size` of objects, for multipart and range")
+	set := flags.String("working-set", "1GiB", "largest total `size` of the up to 64 objects that are read in turn")
+	flags.StringSliceVar(&p.Ops, "ops", operations, "`operations`")
+	flags.IntSliceVar(&p.Concurrency, "concurrency", []int{1, 16}, "`workers`, for put, get, range and mix")
+	flags.IntVar(&p.Objects, "objects", 1_000_000, "`number` of objects, for list and delete, which run in the first round only")
+	flags.IntVar(&p.rounds, "rounds", 3, "`number` of rounds")
+	flags.DurationVar(&p.Duration, "duration", 3*time.Second, "`time` of each measurement")
+	flags.StringVar(&p.Dir, "dir", os.TempDir(), "`folder` on the disk to measure")
+	if err := flags.Parse(args); err != nil {
+		return nil, err
+	}
+	for name, value := range shortForm {
+		if *short && !flags.Changed(name) {
+			if err := flags.Set(name, value); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if flags.NArg() > 0 {
+		return nil, fmt.Errorf("%q is no flag; see --help", flags.Arg(0))
+	}
+	if p.rounds < 1 || p.Objects < 1 || p.Duration <= 0 || len(*sizes) == 0 || len(p.Concurrency) == 0 || slices.Min(p.Concurrency) < 1 {
+		return nil, errors.New("--rounds, --objects, --duration, --size and --concurrency are more than 0")
+	}
+	return p, errors.Join(checkNames("--ops", p.Ops, operations), checkNames("--stores", *names, all), p.parseSizes(*sizes, *large, *set), p.findStores(*names))
+}
+
+func checkNames(flag string, names, known []string) error {
+	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(known, name) }) {
+		return fmt.Errorf("%s has some of %s", flag, strings.Join(known, ", "))
+	}
+	return nil
+}
+
+func (p *plan) parseSizes(sizes []string, large, set string) error {
+	var numbers []int
+	for _, text := range append([]string{large}, sizes...) {
+		n, err := terminal.ParseBytes(text)
+		if err != nil || n < 1 || n > bench.MaxSize {
+			return fmt.Errorf("an object has 1 byte to 1 GiB, not %q", text)
+		}
+		numbers = append(numbers, int(n))
+	}
+	n, err := terminal.ParseBytes(set)
+	p.LargeSize, p.Sizes, p.SetSize = numbers[0], numbers[1:], int64(min(n, bench.WorkingSet*bench.MaxSize))
+	return err
+}
+
+// findStores looks for all programs first, so that a run of hours does not fail for a missing one.
+func (p *plan) findStores(names []string) error {
+	for _, s := range stores {
+		if !slices.Contains(names, s.name) {
+			continue
+		}
+		path, err := exec.LookPath(*p.programs[s.program])
+		if err != nil {
+			return fmt.Errorf("%w; name the program with --%s, or leave %s out of --stores", err, s.program, s.name)
+		}
+		*p.programs[s.program], p.stores = path, append(p.stores, s)
+	}
+	return nil
+}
+
+func run(ctx context.Context, args []string, out, log io.Writer) error {
+	p, err := parsePlan(args, log)
+	if err != nil {
+		return err
+	}
+	if p.Dir, err = filepath.Abs(p.Dir); err != nil {
+		return err
+	}
+	t := &table{plan: p, reports: map[string][]bench.Report{}}
+	var failed []error
+	for round := 1; round <= p.rounds && ctx.Err() == nil; round++ {
+		o := p.Options
+		if o.Seed = rand.Uint64(); round > 1 { // To store a million objects takes some stores an hour.
+			o.Ops = slices.DeleteFunc(slices.Clone(o.Ops), func(op string) bool { return op == bench.OpList || op == bench.OpDelete })
+		}
+		if len(o.Ops) == 0 {
+			break
+		}
+		fmt.Fprintf(log, "round %d has the seed %d\n", round, o.Seed)
+		failed = append(failed, t.measureRound(ctx, o, log))
+	}
+	_, err = io.WriteString(out, t.format())
+	return errors.Join(append(failed, err, ctx.Err())...)
+}
+
+func (t *table) measureRound(ctx context.Context, o bench.Options, log io.Writer) (failed error) {
+	for _, s := range t.stores {
+		report, err := measureStore(ctx, s, *t.programs[s.program], o, func(r bench.Result) {
+			fmt.Fprintf(log, "%s: %s, %d bytes, %d at once: %.0f/s, p99 %.1f ms, %.0f us of the servers\n", s.name, r.Name, r.Size, r.Concurrency, r.PerSecond, r.P99, r.ServerCPUPerOp)
+		})
+		if ctx.Err() != nil {
+			return failed
+		}
+		if t.reports[s.name] = append(t.reports[s.name], report); err != nil {
+			fmt.Fprintf(log, "%s: %v\n", s.name, err)
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", s.name, err))
+		}
+	}
+	if !slices.Contains(o.Ops, bench.OpPut) {
+		return failed
+	}
+	blocks := &bench.Content{Seed: o.Seed, Size: protocol.DefaultBlockSize}
+	blocks.Prepare()
+	disk, err := bench.DiskLimit(ctx, o.Dir, o.Duration, diskWorkers, blocks)
+	t.disk = append(t.disk, disk.MBps)
+	return errors.Join(failed, err)
+}
+
+// measureStore starts a store in a new folder, and measures it. If that fails, it returns the results so far and leaves
+// the logs.
+func measureStore(ctx context.Context, s store, program string, o bench.Options, each func(bench.Result)) (report bench.Report, err error) {
+	dir, err := os.MkdirTemp(o.Dir, "table-"+s.name+"-")
+	if err != nil {
+		return report, err
+	}
+	// No store gets the user's settings, keys or proxies.
+	p := &bench.Processes{Dir: dir, Env: []string{"HOME=" + filepath.Join(dir, "home")}}
+	defer func() {
+		p.Stop()
+		if err == nil || ctx.Err() != nil {
+			err = errors.Join(err, os.RemoveAll(dir))
+		} else {
+			err = errors.Join(fmt.Errorf("%w (logs: %s)", err, dir), removeFolders(dir))
+		}
+	}()
+	if o.S3, err = s.open(ctx, p, program); err != nil {
+		return report, err
+	}
+	o.ServerPIDs, o.Keep = p.PIDs(), true
+	return bench.Run(ctx, o, each)
+}
+
+// removeFolders leaves only the files that are directly in dir.
+func removeFolders(dir string) error {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if e.IsDir() {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+		}
+	}
+	return err
+}

@@ -1,0 +1,237 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bench"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
+	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust"
+)
+
+const (
+	bucket = "table"
+	// drives is how many folders `ashlar server` and MinIO get.
+	drives = 4
+)
+
+// store is a column of the table.
+type store struct {
+	name, title, program string
+	// rivals are the stores that one of Ashlar is compared with.
+	rivals []string
+	start  func(context.Context, *launch) error
+}
+
+var stores = []store{
+	{"ashlar", "Ashlar, 7 processes", "ashlar", []string{"minio4", "seaweedfs"}, startCluster},
+	{"minio4", "MinIO, 4 processes", "minio", nil, func(ctx context.Context, l *launch) error { return startMinIO(ctx, l, drives) }},
+	{"seaweedfs", "SeaweedFS", "weed", nil, startSeaweedFS},
+	{"server", "`ashlar server`", "ashlar", []string{"minio1"}, startServer},
+	{"minio1", "MinIO, 1 process", "minio", nil, func(ctx context.Context, l *launch) error { return startMinIO(ctx, l, 1) }},
+}
+
+// launch is a store that starts.
+type launch struct {
+	*bench.Processes
+	program string
+	key     s3.OneKey
+	// address is where the store must serve S3. Its start function sets it.
+	address string
+}
+
+// open starts the store, and returns when it takes objects.
+func (s store) open(ctx context.Context, p *bench.Processes, program string) (bench.Endpoint, error) {
+	l := &launch{Processes: p, program: program, key: s3.OneKey{ID: "table", Secret: fmt.Sprintf("%x", draw.Bytes(16))}}
+	if err := errors.Join(os.Mkdir(l.path("home"), 0o700), os.WriteFile(l.path("key"), []byte(keyfile.Key(l.key).Format()), 0o600)); err != nil {
+		return bench.Endpoint{}, err
+	}
+	if err := s.start(ctx, l); err != nil {
+		return bench.Endpoint{}, err
+	}
+	c := s3test.Client{Endpoint: "http://" + l.address, Key: l.key}
+	err := p.Await(ctx, func(ctx context.Context) error {
+		// An earlier try may have created the bucket. Only the put shows whether the store is ready.
+		_, _ = c.Do(ctx, s3test.Request{Method: http.MethodPut, Path: "/" + bucket})
+		answer, err := c.Do(ctx, s3test.Request{Method: http.MethodPut, Path: "/" + bucket + "/ready", Body: draw.Bytes(bench.MixSize)})
+		if err == nil && answer.Status != http.StatusOK {
+			err = fmt.Errorf("a put gets %d %s", answer.Status, answer.Code())
+		}
+		return err
+	})
+	return bench.Endpoint{URL: c.Endpoint, Key: l.key, Bucket: bucket}, err
+}
+
+func (l *launch) path(name string) string { return filepath.Join(l.Dir, name) }
+
+// run starts a process of the store's program.
+func (l *launch) run(name string, args ...string) error {
+	return l.Start(name, l.program, append([]string{filepath.Base(l.program)}, args...)...)
+}
+
+// makeFolders returns the paths of n new folders.
+func (l *launch) makeFolders(name string, n int) (paths []string, err error) {
+	for i := range n {
+		paths = append(paths, l.path(name+strconv.Itoa(i)))
+		err = errors.Join(err, os.Mkdir(paths[i], 0o700))
+	}
+	return paths, err
+}
+
+// chooseAddresses returns n free addresses. The first one is for S3.
+func (l *launch) chooseAddresses(n int) ([]string, error) {
+	addresses, err := bench.FreeAddresses(n)
+	if err == nil {
+		l.address = addresses[0]
+	}
+	return addresses, err
+}
+
+// startCluster starts three metaservers, three blockservers and a gateway without a cache.
+func startCluster(ctx context.Context, l *launch) error {
+	cluster, err := bench.Spawn(ctx, l.Processes, l.program, false)
+	if err == nil {
+		_, err = l.chooseAddresses(1)
+	}
+	if err != nil {
+		return err
+	}
+	return l.run("gateway", "s3", "--listen", l.address, "--endpoints", strings.Join(cluster.Endpoints, ","), "--key-file", l.path("key"), "--cache", "0")
+}
+
+// startServer starts `ashlar server` without a cache. Its replication factor follows its disks, so it waits for that.
+func startServer(ctx context.Context, l *launch) error {
+	disks, err := l.makeFolders("disk", drives)
+	if err != nil {
+		return err
+	}
+	base, err := findBasePort()
+	if err == nil {
+		_, err = l.chooseAddresses(1)
+	}
+	if err != nil {
+		return err
+	}
+	flags := []string{"--base-port", strconv.Itoa(base), "--s3-listen", l.address, "--key-file", l.path("key"), "--cache", "0", "--no-console"}
+	if err := l.run("server", slices.Concat([]string{"server"}, disks, flags)...); err != nil {
+		return err
+	}
+	login := filepath.Join(disks[0], "login.pem")
+	cluster := bench.Spawned{Endpoints: []string{loopback(base)}, Client: trust.Files{Cert: login, Key: login, CA: login}}
+	return l.Await(ctx, func(ctx context.Context) error { return cluster.CheckComplete(ctx, drives, protocol.DefaultRedundancy) })
+}
+
+func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
+
+// findBasePort returns the first of a hundred free ports. They are above Ashlar's defaults, and below those of tests.
+func findBasePort() (int, error) {
+	const first, last, needed = 8000, 10_000, 100
+	free := 0
+	for port := first; port < last; port++ {
+		ln, err := net.Listen("tcp", loopback(port))
+		if err != nil {
+			free = 0
+			continue
+		}
+		_ = ln.Close()
+		if free++; free == needed {
+			return port - needed + 1, nil
+		}
+	}
+	return 0, fmt.Errorf("no %d ports in a row are free from %d to %d", needed, first, last)
+}
+
+// startMinIO starts one process for all drives, or one for each. Two of the four shards are parity.
+func startMinIO(ctx context.Context, l *launch, processes int) error {
+	folders, err := l.makeFolders("drive", drives)
+	if err != nil {
+		return err
+	}
+	addresses, err := l.chooseAddresses(processes)
+	if err != nil {
+		return err
+	}
+	if processes > 1 {
+		for i, address := range addresses {
+			folders[i] = "http://" + address + filepath.ToSlash(folders[i])
+		}
+	}
+	l.Env = append(l.Env, "MINIO_ROOT_USER="+l.key.ID, "MINIO_ROOT_PASSWORD="+l.key.Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off",
+		"MINIO_STORAGE_CLASS_STANDARD=EC:2",
+		"MINIO_CI_CD=1") // Without it, MinIO refuses folders on the disk of the system.
+	for i, address := range addresses {
+		if err := l.run("minio"+strconv.Itoa(i), append([]string{"server", "--quiet", "--address", address}, folders...)...); err != nil {
+			return err
+		}
+	}
+	return l.Await(ctx, func(ctx context.Context) (err error) {
+		for _, address := range addresses {
+			err = errors.Join(err, expectOK(ctx, "http://"+address+"/minio/health/cluster"))
+		}
+		return err
+	})
+}
+
+func expectOK(ctx context.Context, url string) error {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	response, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", url, response.Status)
+	}
+	return nil
+}
+
+// startSeaweedFS starts a master, three volume servers, a filer and a gateway. Each file gets three copies, so no put
+// succeeds before all volume servers are there.
+func startSeaweedFS(_ context.Context, l *launch) error {
+	const gateway, master, filer, firstVolume, servers = 0, 1, 2, 3, 6
+	folders, err := l.makeFolders("weed", servers)
+	if err != nil {
+		return err
+	}
+	addresses, err := l.chooseAddresses(2 * servers)
+	if err != nil {
+		return err
+	}
+	// Each server has a second port for gRPC. Others name it as HOST:PORT.SECOND.
+	port := func(i int) string { return strings.TrimPrefix(addresses[i], "127.0.0.1:") }
+	addressOf := func(i int) string { return addresses[i] + "." + port(servers+i) }
+	config := fmt.Sprintf(`{"identities":[{"name":"table","credentials":[{"accessKey":%q,"secretKey":%q}],"actions":["Admin","Read","Write","List"]}]}`, l.key.ID, l.key.Secret)
+	if err := os.WriteFile(l.path("s3.json"), []byte(config), 0o600); err != nil {
+		return err
+	}
+	const ip, threeCopies = "-ip=127.0.0.1", "002"
+	commands := [servers][]string{
+		gateway: {"s3", "-filer=" + addressOf(filer), "-config=" + l.path("s3.json"), "-port.iceberg=0"},
+		master:  {"master", ip, "-mdir=" + folders[master], "-defaultReplication=" + threeCopies, "-telemetry=false"},
+		filer:   {"filer", ip, "-master=" + addressOf(master), "-defaultStoreDir=" + folders[filer], "-defaultReplicaPlacement=" + threeCopies},
+	}
+	for i := firstVolume; i < servers; i++ {
+		commands[i] = []string{"volume", ip, "-master=" + addressOf(master), "-dir=" + folders[i], "-max=32", "-preStopSeconds=0"}
+	}
+	for i, args := range commands {
+		if err := l.run(args[0]+strconv.Itoa(i), append(args, "-ip.bind=127.0.0.1", "-port="+port(i), "-port.grpc="+port(servers+i))...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
