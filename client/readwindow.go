@@ -28,7 +28,7 @@ type readWindow struct {
 func leastReadAhead() int { return min(max(runtime.GOMAXPROCS(0), 2), DefaultReadAhead) }
 
 func (c *Client) newReadWindow(o Object) readWindow {
-	size := o.Size / max(int64(o.Blocks), 1)
+	size := o.Size / max(o.Blocks, 1)
 	if c.leastAhead == 0 || size < adaptFrom {
 		return readWindow{blocks: max(0, c.cfg.ReadAhead)}
 	}
