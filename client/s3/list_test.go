@@ -87,6 +87,11 @@ func testLists(t *testing.T, w *world) {
 	if body := w.must(200, "GET", "/lists?list-type=2&max-keys=0", "").body; strings.Contains(body, "<Key>") || !strings.Contains(body, "<IsTruncated>false") {
 		t.Errorf("no keys: %s", body)
 	}
+	for size, more := range map[int]bool{len(names) - 1: true, len(names): false} {
+		if body := w.must(200, "GET", fmt.Sprint("/lists?list-type=2&max-keys=", size), "").body; !strings.Contains(body, fmt.Sprint("<IsTruncated>", more)) {
+			t.Errorf("a full page of %d: %s", size, body)
+		}
+	}
 	if got := w.do("GET", "/lists?list-type=2&continuation-token=%25", ""); got.code() != "InvalidArgument" {
 		t.Errorf("a wrong token: %s", got.body)
 	}
