@@ -211,7 +211,7 @@ func (b *farBed) listOperations() []timedOperation {
 		{"SDK: delete", 2, 4, deleting(func(name string) { b.must(b.sdk.Delete(b.ctx, farBucket, name)) })},
 		{"S3: HEAD", 2, 0, always(func() { b.send(http.MethodHead, "old/small", nil, nil) })},
 		{"S3: list", 4, 0, always(func() { b.send(http.MethodGet, "", url.Values{"list-type": {"2"}, "prefix": {"old/"}}, nil) })},
-		{"S3: list a full page", 6, 0, always(func() {
+		{"S3: list a full page", 4, 0, always(func() {
 			b.send(http.MethodGet, "", url.Values{"list-type": {"2"}, "prefix": {"old/"}, "max-keys": {"1"}}, nil)
 		})},
 		{"S3: GET 64 KiB", 3, 0, always(func() { b.send(http.MethodGet, "old/small", nil, nil) })},

@@ -3,7 +3,6 @@ package s3
 import (
 	"encoding/base64"
 	"encoding/xml"
-	"iter"
 	"net/http"
 	"slices"
 	"strconv"
@@ -159,10 +158,22 @@ func (q *request) listStart(out *objectList, version2 bool, show func(string) st
 // listPage returns at most l.limit entries, and whether more follow.
 func (q *request) listPage(l listQuery, after string) (page []client.Entry, more bool, err error) {
 	l, after = l.forSDK(after)
-	list := func(start client.Option, size int) iter.Seq2[client.Entry, error] {
-		return q.gateway.client.List(q.ctx(), q.bucket, l.options(start, size)...)
+	if l.limit == 0 {
+		return nil, false, nil
 	}
-	return takePage(l.limit, list, client.StartAfter(after), func(e client.Entry) client.Option { return client.StartAfter(e.Key()) })
+	// The SDK wants a further page only if names follow. In a published snapshot, these may all be newer than it. Then
+	// the client's last page is empty, which S3 allows.
+	endIfFull := client.OnPage(func(string) bool {
+		more = len(page) == l.limit
+		return !more
+	})
+	for e, err := range q.gateway.client.List(q.ctx(), q.bucket, append(l.options(client.StartAfter(after), l.limit), endIfFull)...) {
+		if err != nil || len(page) == l.limit {
+			return page, err == nil, err
+		}
+		page = append(page, e)
+	}
+	return page, more, nil
 }
 
 // forSDK returns the query and the start that give the listing of S3.
@@ -186,31 +197,6 @@ func (l listQuery) forSDK(after string) (listQuery, string) {
 
 func (l listQuery) options(start client.Option, size int) []client.Option {
 	return []client.Option{client.WithPrefix(l.prefix), client.WithDelimiter(l.delimiter), start, client.WithPageSize(size)}
-}
-
-// takePage returns at most limit entries from start on, and whether more follow.
-func takePage[E any](limit int, list func(start client.Option, size int) iter.Seq2[E, error], start client.Option, behind func(E) client.Option) (page []E, more bool, err error) {
-	take := func(start client.Option, size int) error {
-		want := len(page) + size
-		for e, err := range list(start, size) {
-			if err != nil {
-				return err
-			}
-			if page = append(page, e); len(page) == want {
-				break
-			}
-		}
-		return nil
-	}
-	if limit == 0 {
-		return nil, false, nil
-	}
-	if err := take(start, limit); err != nil || len(page) < limit {
-		return page, false, err
-	}
-	// The page is full. One more entry would show that others follow.
-	err = take(behind(page[limit-1]), 1)
-	return page[:limit], len(page) > limit, err
 }
 
 func (l listQuery) markerOf(e client.Entry) string { return l.show(e.Key()) }

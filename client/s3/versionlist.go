@@ -2,7 +2,6 @@ package s3
 
 import (
 	"encoding/xml"
-	"iter"
 	"net/http"
 
 	"github.com/ashlar/ashlar/client"
@@ -107,9 +106,26 @@ func (q *request) listVersionPage(l listQuery, after, afterID string) (page []cl
 	if start != after {
 		afterID = ""
 	}
-	list := func(start client.Option, size int) iter.Seq2[client.VersionEntry, error] {
-		return q.gateway.client.ListVersions(q.ctx(), q.bucket, l.options(start, size)...)
+	take := func(start client.Option, size int) error {
+		want := len(page) + size
+		for e, err := range q.gateway.client.ListVersions(q.ctx(), q.bucket, l.options(start, size)...) {
+			if err != nil {
+				return err
+			}
+			if page = append(page, e); len(page) == want {
+				break
+			}
+		}
+		return nil
 	}
-	behind := func(e client.VersionEntry) client.Option { return client.StartAfterVersion(e.Key(), e.Position()) }
-	return takePage(l.limit, list, client.StartAfterVersion(start, afterID), behind)
+	if l.limit == 0 {
+		return nil, false, nil
+	}
+	if err := take(client.StartAfterVersion(start, afterID), l.limit); err != nil || len(page) < l.limit {
+		return page, false, err
+	}
+	// The page is full. One more entry would show that others follow.
+	last := page[l.limit-1]
+	err = take(client.StartAfterVersion(last.Key(), last.Position()), 1)
+	return page[:l.limit], len(page) > l.limit, err
 }
