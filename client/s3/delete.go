@@ -2,10 +2,13 @@ package s3
 
 import (
 	"cmp"
+	"context"
 	"encoding/xml"
 	"errors"
 	"net/http"
 	"slices"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
@@ -17,6 +20,8 @@ const (
 	maxDeletes = 1000
 	// maxDeleteXML has room for the longest names with every byte escaped, as in &quot;, and for the tags around them.
 	maxDeleteXML = maxDeletes * (6*protocol.MaxNameLength + 512)
+	// maxDeleteBatches is how many batches of one request are sent at once. More would often not fit into one log entry.
+	maxDeleteBatches = 4
 )
 
 // beginDelete makes the bucket stay when its last object goes.
@@ -197,13 +202,8 @@ func (q *request) deleteObjects() error {
 	if err := q.beginDeletes(names); err != nil {
 		return err
 	}
-	outcomes, failed := q.deleteVersions(q.ctx(), deletions)
-	for i, o := range allowed {
-		done := client.Deleted{Err: failed}
-		if i < len(outcomes) {
-			done = outcomes[i]
-		}
-		if done.Err != nil && !errors.Is(done.Err, client.ErrNotFound) {
+	for i, done := range q.deleteInBatches(deletions) {
+		if o := allowed[i]; done.Err != nil && !errors.Is(done.Err, client.ErrNotFound) {
 			fail(o, done.Err)
 		} else if !wanted.Quiet {
 			out.Deleted = append(out.Deleted, describeDeleted(o, done))
@@ -214,4 +214,40 @@ func (q *request) deleteObjects() error {
 	}
 	q.writeXML(http.StatusOK, out)
 	return nil
+}
+
+// deleteInBatches returns an outcome for each deletion. Batches that are sent at once share the syncs of the log. If a
+// name comes twice, the order matters, so they go one after the other.
+func (q *request) deleteInBatches(deletions []client.Deletion) []client.Deleted {
+	names := make(map[string]bool, len(deletions))
+	for _, d := range deletions {
+		names[d.Name] = true
+	}
+	size := protocol.MaxDeleteBatch
+	if len(names) < len(deletions) {
+		size = len(deletions)
+	}
+	outcomes := make([]client.Deleted, len(deletions))
+	group, failed := errgroup.WithContext(q.ctx())
+	group.SetLimit(maxDeleteBatches)
+	for at := 0; at < len(deletions); at += size {
+		batch := deletions[at:min(at+size, len(deletions))]
+		group.Go(func() error {
+			// A failure keeps further batches from beginning. To cancel those that run would hide their outcomes.
+			var done []client.Deleted
+			err := context.Cause(failed)
+			if err == nil {
+				done, err = q.deleteVersions(q.ctx(), batch)
+			}
+			for i := copy(outcomes[at:], done); i < len(batch); i++ {
+				outcomes[at+i].Err = err
+			}
+			if errors.Is(err, client.ErrUnauthorized) { // Other names may be allowed.
+				return nil
+			}
+			return err
+		})
+	}
+	_ = group.Wait() // The outcomes have the error.
+	return outcomes
 }

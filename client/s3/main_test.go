@@ -206,6 +206,7 @@ func TestGateway(t *testing.T) {
 		"Copies": testCopies, "Multipart": testMultipart, "CompleteTwice": testCompleteTwice, "AbortTwice": testAbortTwice, "MultipartRefusals": testMultipartRefusals, "MultipartChecksums": testMultipartChecksums,
 		"PartCopies": testPartCopies, "UploadLists": testUploadLists, "AbandonedUploads": testAbandonedUploads,
 		"Owners": testOwners, "NewOwner": testNewOwner, "ControlCharacters": testControlCharacters, "IfNoneMatch": testIfNoneMatch, "ACLs": testACLs, "Tags": testTags, "CORS": testCORS, "Attributes": testAttributes, "Forms": testForms, "Requests of programs": testProgramRequests,
+		"DeleteBatches": testDeleteBatches,
 		"Listen":        testListen,
 		"Notifications": testNotifications,
 		"QuotaRace":     testQuotaRace, "QuotaAndParts": testQuotaAndParts, "QuotaBeforeBody": testQuotaBeforeBody,
