@@ -39,6 +39,20 @@ func (c *Client) Ahead() int64 {
 	return c.getBudget.used
 }
 
+// HasFetched reports whether all blocks that r has requested have arrived.
+func (r *Reader) HasFetched() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, f := range r.fetches {
+		select {
+		case <-f.done:
+		default:
+			return false
+		}
+	}
+	return true
+}
+
 // Kept returns how many blocks r keeps for ReadAt.
 func (r *Reader) Kept() int {
 	r.kept.mu.Lock()
