@@ -61,7 +61,8 @@ func TestScrubRepairsANode(t *testing.T) {
 	defer end()
 	var reads, writes atomic.Int64
 	load.Go(func() {
-		for i := scrubObjects; loaded.Err() == nil; i++ {
+		// The scrub yields to the writer, and has to verify its blocks too. One without an end could outrun it.
+		for i := scrubObjects; i < 2*scrubObjects && loaded.Err() == nil; i++ {
 			if err := putNumbered(loaded, sdk, base, i); err != nil && loaded.Err() == nil {
 				t.Error(err)
 			}
