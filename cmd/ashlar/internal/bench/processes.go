@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/sleep"
@@ -17,8 +16,6 @@ const (
 	// startTimeout limits the wait until started servers are ready, and startPause is the time between two checks.
 	startTimeout = 2 * time.Minute
 	startPause   = 100 * time.Millisecond
-	// stopTimeout limits the wait for one process to end; then it is killed.
-	stopTimeout = 15 * time.Second
 )
 
 // Processes are the servers that a run has started. The caller must call Stop.
@@ -48,7 +45,7 @@ func (p *Processes) Start(name, path string, words ...string) error {
 	cmd := exec.Command(path)
 	cmd.Args, cmd.Env, cmd.Stdout, cmd.Stderr = words, p.Env, log, log
 	// The server gets a process group of its own. So ^C in the terminal reaches only this
-	// process, which then stops the servers in order.
+	// process, which then cleans up and stops the servers.
 	cmd.SysProcAttr = inOwnGroup()
 	if err := cmd.Start(); err != nil {
 		return err
@@ -93,19 +90,13 @@ func (p *Processes) PIDs() []int {
 	return out
 }
 
-// Stop stops all servers: first with a signal, and those that do not end in time by
-// force.
+// Stop kills all servers. Nobody needs their data, and some take many seconds to shut down.
 func (p *Processes) Stop() {
 	for _, one := range p.started {
-		_ = one.cmd.Process.Signal(syscall.SIGTERM)
+		_ = one.cmd.Process.Kill() // It may have ended.
 	}
 	for _, one := range p.started {
-		select {
-		case <-one.ended:
-		case <-time.After(stopTimeout):
-			_ = one.cmd.Process.Kill()
-			<-one.ended
-		}
+		<-one.ended
 	}
 }
 

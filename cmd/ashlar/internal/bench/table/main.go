@@ -2,7 +2,7 @@
 // operations of `ashlar bench --s3`, and prints the table of docs/reference/performance.md.
 //
 // Each round gives every store new folders, and only one store runs at a time. A figure is the median of the rounds.
-// A store that fails does not end the run: its figures are left out, and the command fails at its end.
+// A store that fails does not end the run: its further figures are left out, and the command fails at its end.
 package main
 
 import (
@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -49,7 +50,10 @@ var shortForm = map[string]string{"rounds": "1", "duration": "1s", "objects": "2
 type plan struct {
 	bench.Options
 	rounds int
-	stores []store
+	// timeout bounds one round of one store.
+	timeout time.Duration
+	stores  []store
+	minioIP net.IP
 	// programs has the path of each program that a store needs.
 	programs map[string]*string
 }
@@ -74,6 +78,8 @@ func parsePlan(args []string, log io.Writer) (*plan, error) {
 	flags.IntVar(&p.Objects, "objects", 1_000_000, "`number` of objects, for list and delete, which run in the first round only")
 	flags.IntVar(&p.rounds, "rounds", 3, "`number` of rounds")
 	flags.DurationVar(&p.Duration, "duration", 3*time.Second, "`time` of each measurement")
+	flags.DurationVar(&p.timeout, "timeout", 24*time.Hour, "`time` after which a round of one store fails")
+	flags.IPVar(&p.minioIP, "minio-ip", net.IPv4(127, 0, 0, 1), "`address` of the loopback interface, for minio4")
 	flags.StringVar(&p.Dir, "dir", os.TempDir(), "`folder` on the disk to measure")
 	if err := flags.Parse(args); err != nil {
 		return nil, err
@@ -88,8 +94,8 @@ func parsePlan(args []string, log io.Writer) (*plan, error) {
 	if flags.NArg() > 0 {
 		return nil, fmt.Errorf("%q is no flag; see --help", flags.Arg(0))
 	}
-	if p.rounds < 1 || p.Objects < 1 || p.Duration <= 0 || len(*sizes) == 0 || len(p.Concurrency) == 0 || slices.Min(p.Concurrency) < 1 {
-		return nil, errors.New("--rounds, --objects, --duration, --size and --concurrency are more than 0")
+	if p.rounds < 1 || p.Objects < 1 || p.Duration <= 0 || p.timeout <= 0 || len(*sizes) == 0 || len(p.Concurrency) == 0 || slices.Min(p.Concurrency) < 1 {
+		return nil, errors.New("--rounds, --objects, --duration, --timeout, --size and --concurrency are more than 0")
 	}
 	return p, errors.Join(checkNames("--ops", p.Ops, operations), checkNames("--stores", *names, all), p.parseSizes(*sizes, *large, *set), p.findStores(*names))
 }
@@ -125,6 +131,11 @@ func (p *plan) findStores(names []string) error {
 		if err != nil {
 			return fmt.Errorf("%w; name the program with --%s, or leave %s out of --stores", err, s.program, s.name)
 		}
+		if s.name == "minio4" {
+			if err := checkMinIOIP(p.minioIP); err != nil {
+				return err
+			}
+		}
 		*p.programs[s.program], p.stores = path, append(p.stores, s)
 	}
 	return nil
@@ -139,6 +150,10 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 		return err
 	}
 	t := &table{plan: p, reports: map[string][]bench.Report{}}
+	begun := time.Now()
+	progress := func(format string, args ...any) {
+		fmt.Fprintf(log, "%4.0f s  %s\n", time.Since(begun).Seconds(), fmt.Sprintf(format, args...))
+	}
 	var failed []error
 	for round := 1; round <= p.rounds && ctx.Err() == nil; round++ {
 		o := p.Options
@@ -148,39 +163,52 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 		if len(o.Ops) == 0 {
 			break
 		}
-		fmt.Fprintf(log, "round %d has the seed %d\n", round, o.Seed)
-		failed = append(failed, t.measureRound(ctx, o, log))
+		progress("round %d of %d has the seed %d", round, p.rounds, o.Seed)
+		failed = append(failed, t.measureRound(ctx, o, progress))
 	}
 	_, err = io.WriteString(out, t.format())
 	return errors.Join(append(failed, err, ctx.Err())...)
 }
 
-func (t *table) measureRound(ctx context.Context, o bench.Options, log io.Writer) (failed error) {
+func (t *table) measureRound(ctx context.Context, o bench.Options, progress func(format string, args ...any)) (failed error) {
+	// The disk comes first, because it is still busy after a store was removed.
+	if slices.Contains(o.Ops, bench.OpPut) && slices.ContainsFunc(t.stores, store.isAshlar) {
+		blocks := &bench.Content{Seed: o.Seed, Size: protocol.DefaultBlockSize}
+		blocks.Prepare()
+		var disk bench.Result
+		disk, failed = bench.DiskLimit(ctx, o.Dir, o.Duration, diskWorkers, blocks)
+		t.disk = append(t.disk, disk.MBps)
+		progress("the disk takes three copies at %.0f MB/s", disk.MBps)
+	}
 	for _, s := range t.stores {
-		report, err := measureStore(ctx, s, *t.programs[s.program], o, func(r bench.Result) {
-			fmt.Fprintf(log, "%s: %s, %d bytes, %d at once: %.0f/s, p99 %.1f ms, %.0f us of the servers\n", s.name, r.Name, r.Size, r.Concurrency, r.PerSecond, r.P99, r.ServerCPUPerOp)
-		})
+		progress("%s: starting", s.name)
+		limited, cancel := context.WithTimeoutCause(ctx, t.timeout, fmt.Errorf("the round has taken more than %v; raise --timeout", t.timeout))
+		report, err := t.measureStore(limited, s, o, func(r bench.Result) { progress("%s: %s", s.name, describeResult(r)) })
+		cancel()
 		if ctx.Err() != nil {
 			return failed
 		}
 		if t.reports[s.name] = append(t.reports[s.name], report); err != nil {
-			fmt.Fprintf(log, "%s: %v\n", s.name, err)
+			progress("%s: %v", s.name, err)
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", s.name, err))
 		}
 	}
-	if !slices.Contains(o.Ops, bench.OpPut) {
-		return failed
+	return failed
+}
+
+func describeResult(r bench.Result) string {
+	if r.Size >= 1<<20 {
+		return fmt.Sprintf("%s %s, %d at once: %.0f MB/s, %.1f CPU s per GB", r.Name, formatSize(r.Size), r.Concurrency, r.MBps, r.ServerCPUPerGB)
 	}
-	blocks := &bench.Content{Seed: o.Seed, Size: protocol.DefaultBlockSize}
-	blocks.Prepare()
-	disk, err := bench.DiskLimit(ctx, o.Dir, o.Duration, diskWorkers, blocks)
-	t.disk = append(t.disk, disk.MBps)
-	return errors.Join(failed, err)
+	if r.Size > 0 {
+		r.Name += " " + formatSize(r.Size)
+	}
+	return fmt.Sprintf("%s, %d at once: %.0f per s, p99 %.1f ms, %.1f CPU µs each", r.Name, r.Concurrency, r.PerSecond, r.P99, r.ServerCPUPerOp)
 }
 
 // measureStore starts a store in a new folder, and measures it. If that fails, it returns the results so far and leaves
 // the logs.
-func measureStore(ctx context.Context, s store, program string, o bench.Options, each func(bench.Result)) (report bench.Report, err error) {
+func (t *table) measureStore(ctx context.Context, s store, o bench.Options, each func(bench.Result)) (report bench.Report, err error) {
 	dir, err := os.MkdirTemp(o.Dir, "table-"+s.name+"-")
 	if err != nil {
 		return report, err
@@ -189,13 +217,13 @@ func measureStore(ctx context.Context, s store, program string, o bench.Options,
 	p := &bench.Processes{Dir: dir, Env: []string{"HOME=" + filepath.Join(dir, "home")}}
 	defer func() {
 		p.Stop()
-		if err == nil || ctx.Err() != nil {
+		if err == nil || errors.Is(ctx.Err(), context.Canceled) {
 			err = errors.Join(err, os.RemoveAll(dir))
 		} else {
 			err = errors.Join(fmt.Errorf("%w (logs: %s)", err, dir), removeFolders(dir))
 		}
 	}()
-	if o.S3, err = s.open(ctx, p, program); err != nil {
+	if o.S3, err = s.open(ctx, p, *t.programs[s.program], t.minioIP.String()); err != nil {
 		return report, err
 	}
 	o.ServerPIDs, o.Keep = p.PIDs(), true

@@ -43,18 +43,22 @@ var stores = []store{
 	{"minio1", "MinIO, 1 process", "minio", nil, func(ctx context.Context, l *launch) error { return startMinIO(ctx, l, 1) }},
 }
 
+func (s store) isAshlar() bool { return s.program == "ashlar" }
+
 // launch is a store that starts.
 type launch struct {
 	*bench.Processes
 	program string
 	key     s3.OneKey
+	// minioIP is where MinIO's four processes listen.
+	minioIP string
 	// address is where the store must serve S3. Its start function sets it.
 	address string
 }
 
 // open starts the store, and returns when it takes objects.
-func (s store) open(ctx context.Context, p *bench.Processes, program string) (bench.Endpoint, error) {
-	l := &launch{Processes: p, program: program, key: s3.OneKey{ID: "table", Secret: fmt.Sprintf("%x", draw.Bytes(16))}}
+func (s store) open(ctx context.Context, p *bench.Processes, program, minioIP string) (bench.Endpoint, error) {
+	l := &launch{Processes: p, program: program, minioIP: minioIP, key: s3.OneKey{ID: "table", Secret: fmt.Sprintf("%x", draw.Bytes(16))}}
 	if err := errors.Join(os.Mkdir(l.path("home"), 0o700), os.WriteFile(l.path("key"), []byte(keyfile.Key(l.key).Format()), 0o600)); err != nil {
 		return bench.Endpoint{}, err
 	}
@@ -135,6 +139,8 @@ func startServer(ctx context.Context, l *launch) error {
 
 func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 
+func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }
+
 // findBasePort returns the first of a hundred free ports. They are above Ashlar's defaults, and below those of tests.
 func findBasePort() (int, error) {
 	const first, last, needed = 8000, 10_000, 100
@@ -165,8 +171,10 @@ func startMinIO(ctx context.Context, l *launch, processes int) error {
 	}
 	if processes > 1 {
 		for i, address := range addresses {
-			folders[i] = "http://" + address + filepath.ToSlash(folders[i])
+			addresses[i] = net.JoinHostPort(l.minioIP, portOf(address))
+			folders[i] = "http://" + addresses[i] + filepath.ToSlash(folders[i])
 		}
+		l.address = addresses[0]
 	}
 	l.Env = append(l.Env, "MINIO_ROOT_USER="+l.key.ID, "MINIO_ROOT_PASSWORD="+l.key.Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off",
 		"MINIO_STORAGE_CLASS_STANDARD=EC:2",
@@ -182,6 +190,34 @@ func startMinIO(ctx context.Context, l *launch, processes int) error {
 		}
 		return err
 	})
+}
+
+// isContainer tells a container as MinIO does.
+func isContainer() bool {
+	return slices.ContainsFunc([]string{"/.dockerenv", "/run/.containerenv"}, func(path string) bool {
+		_, err := os.Stat(path)
+		return err == nil
+	})
+}
+
+// checkMinIOIP fails unless MinIO's processes would start at ip, and it is an address of the loopback interface.
+func checkMinIOIP(ip net.IP) error {
+	if ip.IsLoopback() && isContainer() {
+		return errors.New("in a container, MinIO's four processes do not start on 127.0.0.1; leave minio4 out of --stores, or see --minio-ip in docs/internals/measure.md")
+	}
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return err
+	}
+	for _, i := range interfaces {
+		addresses, _ := i.Addrs() // Then ip is not found.
+		for _, a := range addresses {
+			if own, _, _ := net.ParseCIDR(a.String()); i.Flags&net.FlagLoopback != 0 && own.Equal(ip) {
+				return nil
+			}
+		}
+	}
+	return fmt.Errorf("--minio-ip is an address of the loopback interface, not %s", ip)
 }
 
 func expectOK(ctx context.Context, url string) error {
@@ -213,23 +249,31 @@ func startSeaweedFS(_ context.Context, l *launch) error {
 		return err
 	}
 	// Each server has a second port for gRPC. Others name it as HOST:PORT.SECOND.
-	port := func(i int) string { return strings.TrimPrefix(addresses[i], "127.0.0.1:") }
+	port := func(i int) string { return portOf(addresses[i]) }
 	addressOf := func(i int) string { return addresses[i] + "." + port(servers+i) }
 	config := fmt.Sprintf(`{"identities":[{"name":"table","credentials":[{"accessKey":%q,"secretKey":%q}],"actions":["Admin","Read","Write","List"]}]}`, l.key.ID, l.key.Secret)
-	if err := os.WriteFile(l.path("s3.json"), []byte(config), 0o600); err != nil {
-		return err
+	// Without these files, weed reads those in /etc. Its filer would then write into the database of a real cluster.
+	files := map[string]string{
+		"s3.json": config, "filer.toml": fmt.Sprintf("[leveldb2]\nenabled = true\ndir = %q\n", folders[filer]),
+		"master.toml": "", "security.toml": "", "notification.toml": "", "credential.toml": "",
+	}
+	for name, text := range files {
+		if err := os.WriteFile(l.path(name), []byte(text), 0o600); err != nil {
+			return err
+		}
 	}
 	const ip, threeCopies = "-ip=127.0.0.1", "002"
 	commands := [servers][]string{
-		gateway: {"s3", "-filer=" + addressOf(filer), "-config=" + l.path("s3.json"), "-port.iceberg=0"},
-		master:  {"master", ip, "-mdir=" + folders[master], "-defaultReplication=" + threeCopies, "-telemetry=false"},
-		filer:   {"filer", ip, "-master=" + addressOf(master), "-defaultStoreDir=" + folders[filer], "-defaultReplicaPlacement=" + threeCopies},
+		gateway: {"s3", "-filer=" + addressOf(filer), "-config=" + l.path("s3.json"), "-port.iceberg=0", "-localSocket=" + l.path("s3.sock")},
+		master:  {"master", ip, "-mdir=" + folders[master], "-defaultReplication=" + threeCopies, "-peers=none", "-telemetry=false"},
+		filer:   {"filer", ip, "-master=" + addressOf(master), "-defaultReplicaPlacement=" + threeCopies, "-localSocket=" + l.path("filer.sock")},
 	}
 	for i := firstVolume; i < servers; i++ {
 		commands[i] = []string{"volume", ip, "-master=" + addressOf(master), "-dir=" + folders[i], "-max=32", "-preStopSeconds=0"}
 	}
 	for i, args := range commands {
-		if err := l.run(args[0]+strconv.Itoa(i), append(args, "-ip.bind=127.0.0.1", "-port="+port(i), "-port.grpc="+port(servers+i))...); err != nil {
+		listen := []string{"-ip.bind=127.0.0.1", "-port=" + port(i), "-port.grpc=" + port(servers+i)}
+		if err := l.run(args[0]+strconv.Itoa(i), slices.Concat([]string{"-config_dir=" + l.Dir, "-logtostderr"}, args, listen)...); err != nil {
 			return err
 		}
 	}

@@ -146,7 +146,7 @@ func (t *table) format() string {
 		}
 		for _, r := range rows {
 			cell, ratio := "", ""
-			if !r.ofAshlar || s.rivals != nil {
+			if !r.ofAshlar || s.isAshlar() {
 				cell = formatCell(t.listMedians(r, s.name), formatFigure)
 			}
 			if r.isRate && len(rivals) > 0 {

@@ -58,10 +58,27 @@ func TestCommandLines(t *testing.T) {
 	for line, want := range map[string]string{
 		"--stores minio1": "leave minio1 out", "--stores other": "--stores has some of", "--ops commit": "--ops has some of",
 		"--size 0": "1 byte to 1 GiB", "--concurrency 0": "more than 0", "short": "no flag",
+		"--stores minio4 --minio " + program + " --minio-ip 0.0.0.0": "address of the loopback interface",
 	} {
 		if _, err := parse(line); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v", line, err)
 		}
+	}
+}
+
+// TestFailedStoreLeavesTheTable: the run goes on after a store that does not start, and names its logs.
+func TestFailedStoreLeavesTheTable(t *testing.T) {
+	program, err := exec.LookPath("false")
+	if err != nil {
+		t.Skip(err)
+	}
+	var out strings.Builder
+	args := append(strings.Fields("--short --ops list --stores seaweedfs,minio1"), "--weed", program, "--minio", program, "--dir", t.TempDir())
+	if err := run(t.Context(), args, &out, t.Output()); err == nil || strings.Count(err.Error(), "(logs: ") != 2 {
+		t.Errorf("got %v", err)
+	}
+	if !strings.Contains(out.String(), "| list 2,000 objects, per s | - | - |") {
+		t.Errorf("got\n%s", &out)
 	}
 }
 
@@ -76,7 +93,9 @@ func TestRealStores(t *testing.T) {
 	args := append(strings.Fields("--short --duration 1ms --size 64KiB --large-size 9MiB --working-set 1MiB --objects 20 --concurrency 2 --stores ashlar,server"), "--ashlar", ashlar, "--dir", dir)
 	for _, tools := range filepath.SplitList(os.Getenv("ASHLAR_S3_CLIENTS")) {
 		if minio, err := exec.LookPath(filepath.Join(tools, "minio")); err == nil {
-			args = append(args, "--stores", "minio1,minio4", "--minio", minio)
+			if args = append(args, "--stores", "minio1", "--minio", minio); !isContainer() {
+				args = append(args, "--stores", "minio4")
+			}
 		}
 	}
 	var out strings.Builder
