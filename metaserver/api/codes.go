@@ -27,7 +27,7 @@ func (a *API) chooseCode(ctx context.Context, q *pb.BucketSetRequest, present *p
 	if q.GetAutoCode() {
 		copies := cmp.Or(present.GetRedundancy(), placing.Redundancy)
 		if present.GetCode() != 0 {
-			copies = uint32(protocol.Code(present.GetCode()).Parity()) + 1
+			copies = state.CopiesLike(protocol.Code(present.GetCode()))
 		}
 		if code, err = placing.CheapestCode(copies); err != nil {
 			return 0, err

@@ -35,7 +35,7 @@ func (p *planner) explainWaitForCode(w state.DueWork, b *record.Block) (string, 
 	text := fmt.Sprintf("it is to join a stripe of the code %s", code)
 	switch {
 	case state.BlockCode(b) == 0:
-		text = fmt.Sprintf("some objects want it as copies and others in the code %s, so it is to get %d copies", code, code.Parity()+1)
+		text = fmt.Sprintf("some objects want it as copies and others in the code %s, so it is to get %d copies", code, state.CopiesLike(code))
 		if p.mustWait(w) {
 			text += " in " + p.waitText(w)
 		}

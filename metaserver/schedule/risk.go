@@ -63,11 +63,11 @@ func (p *picture) readableStrength(obs *Observation, b *record.Block) (strength,
 			return n != nil && n.Reachable && p.isMember(piece.Node) && (!n.Missing || state.IsTrustedPiece(p.cluster, piece))
 		}))
 		if s.isSealed() {
-			weakest = min(weakest, s.code.Parity()+1)
+			weakest = min(weakest, int(state.CopiesLike(s.code)))
 		}
 	}
 	if state.IsCoded(b) {
-		wanted = min(weakest, state.BlockCode(b).Parity()+1)
+		wanted = min(weakest, int(state.CopiesLike(state.BlockCode(b))))
 	}
 	return strength, wanted
 }

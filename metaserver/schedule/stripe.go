@@ -119,7 +119,7 @@ func (p *picture) whyStripeKeepsCopies(obs *Observation, b *record.Block) (why s
 			n := obs.node(piece.Node)
 			return n != nil && !n.IsUnreliable()
 		})
-		if reliable >= state.CopiesUpAfterDrop(p.cluster.Settings, uint32(s.code.Parity())+1) {
+		if reliable >= state.CopiesUpAfterDrop(p.cluster.Settings, state.CopiesLike(s.code)) {
 			return ""
 		}
 		why = "too many pieces of the stripe are on nodes that do not answer or lack a disk"

@@ -243,11 +243,11 @@ func (s *convertStep) weakens(from uint32) bool {
 	copies, code := SplitRedundancy(cmp.Or(s.asked, clusters))
 	switch {
 	case code == 0:
-		return copies < copiesLike(oldCode)
+		return copies < CopiesLike(oldCode)
 	case s.placing().CheckCode(code, false) != nil:
 		return true
 	case oldCode == 0: // Until it is coded, a block has the cluster's copies.
-		return min(clusters, copiesLike(code)) < oldCopies
+		return min(clusters, CopiesLike(code)) < oldCopies
 	}
 	return code.Parity() < oldCode.Parity()
 }

@@ -15,7 +15,7 @@ func checkCodes(w *world) error {
 	last := uint32(0)
 	for _, use := range w.cluster.Codes {
 		code := protocol.Code(use.Code)
-		if code.Check() != nil || use.Code <= last || w.cluster.AskedRedundancies>>copiesLike(code)&1 == 0 {
+		if code.Check() != nil || use.Code <= last || w.cluster.AskedRedundancies>>CopiesLike(code)&1 == 0 {
 			return brokenInvariant("codes", "the cluster has the code %s after %s, or no table for its left-over blocks", code, protocol.Code(last))
 		}
 		last = use.Code
@@ -27,7 +27,7 @@ func checkCodes(w *world) error {
 	}
 	for _, b := range w.blocks {
 		for _, l := range b.row.Levels {
-			if _, code := SplitRedundancy(l.Redundancy); code != 0 && w.cluster.AskedRedundancies>>copiesLike(code)&1 == 0 {
+			if _, code := SplitRedundancy(l.Redundancy); code != 0 && w.cluster.AskedRedundancies>>CopiesLike(code)&1 == 0 {
 				return brokenInvariant("codes", "block %x asks for the code %s, whose left-over blocks have no table", b.key, code)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/ashlar/ashlar/metaserver/state/placement"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -40,8 +41,8 @@ func SplitRedundancy(redundancy uint32) (copies uint32, code protocol.Code) {
 // askedByBucket returns the redundancy that new references from a bucket ask for.
 func askedByBucket(row *record.Bucket) uint32 { return cmp.Or(row.Code, row.Redundancy) }
 
-// copiesLike returns the number of copies that survives as much as a code.
-func copiesLike(code protocol.Code) uint32 { return uint32(code.Parity()) + 1 }
+// CopiesLike returns the number of copies that survives as much as a code.
+func CopiesLike(code protocol.Code) uint32 { return uint32(code.Parity()) + 1 }
 
 // askedCode returns the strongest code that references to a block ask for, and how many ask for any code.
 // The highest m wins, then the lowest k.
@@ -71,7 +72,7 @@ func copiesForCode(b *record.Block, clusters uint32) uint32 {
 	case isSealedIn(b):
 		return 0
 	case b.LeftOver || !hasCodableSize(b):
-		return max(clusters, copiesLike(code))
+		return max(clusters, CopiesLike(code))
 	}
 	return clusters
 }
@@ -96,31 +97,18 @@ func SplitCodeLane(lane uint32) (code protocol.Code, sizeClass uint32) {
 // CheckCode returns an error if the nodes are not enough for a code, or if its stripes would not survive the loss
 // of one of several zones.
 func (p *Placing) CheckCode(code protocol.Code, acceptZoneLoss bool) error {
-	zones := placeableZones(sitesOf(p.Nodes))
-	switch {
-	case len(zones) < code.Pieces():
-		return protocol.Errorf(protocol.PreconditionFailed, "the code %s needs %d nodes, and the layout has %d; add nodes, or choose a smaller code", code, code.Pieces(), len(zones))
-	case !acceptZoneLoss && countDistinct(zones) > 1 && !p.SurvivesZone(code):
+	switch fit := p.fitOf(code); {
+	case fit.Nodes < code.Pieces():
+		return protocol.Errorf(protocol.PreconditionFailed, "the code %s needs %d nodes, and the layout has %d; add nodes, or choose a smaller code", code, code.Pieces(), fit.Nodes)
+	case !acceptZoneLoss && fit.LosesZone():
 		return protocol.Errorf(protocol.PreconditionFailed, "the code %s would not survive the loss of a zone, because some zone would hold more than %d of its %d pieces; choose another code, or add --accept-zone-loss",
 			code, code.Parity(), code.Pieces())
 	}
 	return nil
 }
 
-// SurvivesZone reports whether the nodes can hold the pieces of a stripe with at most m in each zone.
-func (p *Placing) SurvivesZone(code protocol.Code) bool {
-	return survivesZone(placeableZones(sitesOf(p.Nodes)), code)
-}
-
-// survivesZone is SurvivesZone for nodes in these zones.
-func survivesZone(zones []string, code protocol.Code) bool {
-	room := 0
-	for i, zone := range zones {
-		if countEqual(zones[:i], zone) < code.Parity() {
-			room++
-		}
-	}
-	return room >= code.Pieces()
+func (p *Placing) fitOf(code protocol.Code) placement.Fit {
+	return placement.FitOf(code, placeableZones(sitesOf(p.Nodes)))
 }
 
 func countEqual(zones []string, zone string) (count int) {
@@ -192,7 +180,7 @@ func (a *applier) addCode(q *record.PutBucket) {
 	}
 	at, known := findCode(a.cluster, q.Code)
 	if !known {
-		a.addOwnTable(copiesLike(protocol.Code(q.Code)))
+		a.addOwnTable(CopiesLike(protocol.Code(q.Code)))
 		if len(a.cluster.Codes) >= protocol.MaxCodes {
 			a.retireIdleCode()
 			at, _ = findCode(a.cluster, q.Code)
@@ -201,5 +189,5 @@ func (a *applier) addCode(q *record.PutBucket) {
 		a.insertOwnTable(q.Code)
 	}
 	use := a.cluster.Codes[at]
-	use.AcceptsZoneLoss = q.AcceptZoneLoss || use.AcceptsZoneLoss && !a.placing().SurvivesZone(protocol.Code(q.Code))
+	use.AcceptsZoneLoss = q.AcceptZoneLoss || use.AcceptsZoneLoss && !a.placing().fitOf(protocol.Code(q.Code)).SurvivesZone
 }

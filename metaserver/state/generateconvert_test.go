@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/integration/sim/seeded"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -72,13 +73,6 @@ func TestRandomConversions(t *testing.T) {
 	t.Log(events)
 }
 
-func pickOne[T any](rng *rand.Rand, choices ...T) (choice T) {
-	if len(choices) == 0 {
-		return choice
-	}
-	return choices[rng.IntN(len(choices))]
-}
-
 // try applies a command that may be refused. No leader counts time here.
 func (b *convertingBed) try(c *record.Command) {
 	before := b.Version()
@@ -88,10 +82,10 @@ func (b *convertingBed) try(c *record.Command) {
 }
 
 func (b *convertingBed) act() {
-	bucket, name := pickOne(b.rng, "coded", "coded", "other"), pickOne(b.rng, "a", "dir/1", "dir/2", "z")
+	bucket, name := seeded.Pick(b.rng, "coded", "coded", "other"), seeded.Pick(b.rng, "a", "dir/1", "dir/2", "z")
 	switch n := b.rng.IntN(100); {
 	case n < 30:
-		b.takeStep(pickOne(b.rng, b.buckets...))
+		b.takeStep(seeded.Pick(b.rng, b.buckets...))
 	case n < 34:
 		b.changeBucket(bucket)
 	case n < 40:
@@ -109,10 +103,10 @@ func (b *convertingBed) act() {
 		other := b.buckets[1-slices.Index(b.buckets, bucket)]
 		b.try(copyPrefixCommand(&pb.CopyPrefixRequest{Bucket: bucket, Prefix: "dir/", ToBucket: other, ToPrefix: "dir/", Moves: b.rng.IntN(4) > 0}))
 	case n < 83:
-		snapshot := pickOne(b.rng, "first", "second")
-		b.try(pickOne(b.rng, createSnapshotCommand(bucket, snapshot, nil), deleteSnapshotCommand(bucket, snapshot)))
+		snapshot := seeded.Pick(b.rng, "first", "second")
+		b.try(seeded.Pick(b.rng, createSnapshotCommand(bucket, snapshot, nil), deleteSnapshotCommand(bucket, snapshot)))
 	case n < 84:
-		b.try(pickOne(b.rng, deleteBucketCommand(bucket), releaseCommand(&record.ReleaseHold{Hold: idOf("hold")})))
+		b.try(seeded.Pick(b.rng, deleteBucketCommand(bucket), releaseCommand(&record.ReleaseHold{Hold: idOf("hold")})))
 	case n < 88:
 		b.changeStripes()
 	default:
@@ -135,15 +129,15 @@ func sharedBlocks() [][]byte {
 func (b *convertingBed) anyPage() (blocks *pb.Blocks, claims []*pb.Claim) {
 	blocks = madeUpBlocks("", 1+b.rng.IntN(2))
 	for hash := range slices.Chunk(blocks.Hashes, protocol.HashSize) {
-		copy(hash, pickOne(b.rng, sharedBlocks()...))
+		copy(hash, seeded.Pick(b.rng, sharedBlocks()...))
 	}
 	return blocks, claimsOf(len(blocks.PlainSizes), b.Version(), 1, 2, 3, 4)
 }
 
 func (b *convertingBed) changeBucket(bucket string) {
-	copies, code := state.SplitRedundancy(pickOne[uint32](b.rng, 0, 0, 1, 4, 2<<8|1, 2<<8|1, 2<<8|2, 2<<8|3))
+	copies, code := state.SplitRedundancy(seeded.Pick[uint32](b.rng, 0, 0, 1, 4, 2<<8|1, 2<<8|1, 2<<8|2, 2<<8|3))
 	b.mustApply(&record.Command{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{
-		Bucket: bucket, Redundancy: copies, Code: uint32(code), Convert: true, TrashKeepMs: pickOne[uint64](b.rng, 0, 1000), IfVersion: b.bucketInfo(bucket).GetVersion(),
+		Bucket: bucket, Redundancy: copies, Code: uint32(code), Convert: true, TrashKeepMs: seeded.Pick[uint64](b.rng, 0, 1000), IfVersion: b.bucketInfo(bucket).GetVersion(),
 	}}})
 }
 
@@ -172,7 +166,7 @@ func (b *convertingBed) continueUpload(bucket, name string) {
 func (b *convertingBed) changeVersion(bucket string) {
 	var all []*state.Stored
 	b.require(state.WalkVersions(b.table, bucket, "", "", protocol.Version{}, func(v *state.Stored) bool { all = append(all, v); return true }))
-	v := pickOne(b.rng, all...)
+	v := seeded.Pick(b.rng, all...)
 	if v == nil {
 		return
 	}
@@ -189,7 +183,7 @@ func (b *convertingBed) changeVersion(bucket string) {
 func (b *convertingBed) changeTrash(bucket string) {
 	page, err := state.ListTrash(b.table, &pb.TrashListRequest{Bucket: bucket})
 	b.require(err)
-	switch t := pickOne(b.rng, page.Objects...); {
+	switch t := seeded.Pick(b.rng, page.Objects...); {
 	case t == nil:
 	case b.rng.IntN(3) == 0:
 		item := &record.TrashItem{Bucket: bucket, Name: t.Object.Name, Version: t.Object.Version, IfDueUnixMs: t.DueUnixMs}
@@ -203,7 +197,7 @@ func (b *convertingBed) changeTrash(bucket string) {
 
 // changeStripes codes two blocks if it can. Otherwise it ends or dissolves a stripe.
 func (b *convertingBed) changeStripes() {
-	code := state.BlockCode(b.block(pickOne(b.rng, sharedBlocks()...)))
+	code := state.BlockCode(b.block(seeded.Pick(b.rng, sharedBlocks()...)))
 	if fit := slices.DeleteFunc(sharedBlocks(), func(hash []byte) bool { return !state.CanJoinStripe(b.block(hash), code) }); len(fit) >= 2 {
 		b.rng.Shuffle(len(fit), func(i, j int) { fit[i], fit[j] = fit[j], fit[i] })
 		b.encode(code, slices.Concat(fit[0], fit[1]))
@@ -211,14 +205,14 @@ func (b *convertingBed) changeStripes() {
 		return
 	}
 	id := 1 + b.rng.Uint64N(b.lastStripe+1)
-	b.try(pickOne(b.rng, endStripesCommand(id), dissolveStripesCommand(id)))
+	b.try(seeded.Pick(b.rng, endStripesCommand(id), dissolveStripesCommand(id)))
 }
 
 // lead takes one short step of each other kind of background work.
 func (b *convertingBed) lead() {
 	copies, err := state.PrefixJobs(b.table, false)
 	if b.require(err); len(copies) > 0 {
-		b.try(copyStepCommand(state.VersionFromPB(copies[0].Upto), pickOne[uint32](b.rng, 1, 8)))
+		b.try(copyStepCommand(state.VersionFromPB(copies[0].Upto), seeded.Pick[uint32](b.rng, 1, 8)))
 	}
 	trim, err := state.DueSpans(b.table, 0)
 	if b.require(err); trim != nil {
@@ -263,7 +257,7 @@ func survivedLosses(redundancy uint32) int {
 
 func (b *convertingBed) takeStep(bucket string) {
 	before, usage := b.readOwners(), b.usageOf(bucket)
-	b.try(convertStepCommand(bucket, pickOne[uint32](b.rng, 1, 1, 3, 100, state.MaxBatch)))
+	b.try(convertStepCommand(bucket, seeded.Pick[uint32](b.rng, 1, 1, 3, 100, state.MaxBatch)))
 	after := b.readOwners()
 	if len(after) != len(before) || !proto.Equal(b.usageOf(bucket), usage) {
 		b.tb.Fatalf("entry %d: a step has made %d rows of %d, and the usage %v of %v", b.index, len(after), len(before), b.usageOf(bucket), usage)

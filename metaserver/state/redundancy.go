@@ -39,7 +39,7 @@ func (t thresholds) lacksCopies(b *record.Block) bool {
 // redundancy. 0 means the cluster's. t holds the cluster's R and Q.
 func (t thresholds) forReference(redundancy uint32) thresholds {
 	if _, code := SplitRedundancy(redundancy); code != 0 {
-		return thresholds{t.redundancy, min(t.quorum, copiesLike(code))}
+		return thresholds{t.redundancy, min(t.quorum, CopiesLike(code))}
 	}
 	return t.withRedundancy(cmp.Or(redundancy, t.redundancy))
 }

@@ -70,7 +70,7 @@ func codeWork(b *record.Block, copies uint32) (w work, found bool) {
 	if code == 0 {
 		return w, false
 	}
-	shared := refs < b.Refs && copies < copiesLike(code) && !isSealedIn(b)
+	shared := refs < b.Refs && copies < CopiesLike(code) && !isSealedIn(b)
 	return work{ClassCode, CodeLane(code, b.StoredSize)}, shared || awaitedCode(b) != 0
 }
 

@@ -118,7 +118,7 @@ func (p *Placing) CopiesForDrop(r Reader, c *record.Cluster, b *record.Block) (u
 func (p *Placing) isSound(c *record.Cluster, s *record.Stripe) bool {
 	code := protocol.Code(s.Code)
 	up := countPieces(s, func(piece *record.Piece) bool { return p.isUp(piece.Node) })
-	return code.Strength(up) >= CopiesUpAfterDrop(c.Settings, copiesLike(code)) && p.IsWhole(c, s)
+	return code.Strength(up) >= CopiesUpAfterDrop(c.Settings, CopiesLike(code)) && p.IsWhole(c, s)
 }
 
 func (p *Placing) isUp(node uint32) bool {

@@ -3,35 +3,24 @@ package findings
 import (
 	"fmt"
 
+	"github.com/ashlar/ashlar/metaserver/state/placement"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // Fit says how an erasure code suits the nodes of the layout.
-type Fit struct {
-	Nodes, Zones int
-	// SurvivesZone says that no zone has to hold more than m pieces of a stripe.
-	SurvivesZone bool
-}
+type Fit = placement.Fit
 
 // FitOf judges a code by the nodes of a cluster's status.
-func FitOf(code protocol.Code, nodes []*pb.BlockNode) (fit Fit) {
-	inZone, pieces := map[string]int{}, 0
+func FitOf(code protocol.Code, nodes []*pb.BlockNode) Fit {
+	var zones []string
 	for _, n := range nodes {
-		if !isPlaced(n.GetState()) || n.GetState() == pb.NodeState_NODE_STATE_REMOVED {
-			continue
-		}
-		fit.Nodes++
-		if inZone[n.GetZone()]++; inZone[n.GetZone()] <= code.Parity() {
-			pieces++
+		if isPlaced(n.GetState()) && n.GetState() != pb.NodeState_NODE_STATE_REMOVED {
+			zones = append(zones, n.GetZone())
 		}
 	}
-	fit.Zones, fit.SurvivesZone = len(inZone), pieces >= code.Pieces()
-	return fit
+	return placement.FitOf(code, zones)
 }
-
-// LosesZone reports whether the code needs an operator to accept the loss of a zone.
-func (f Fit) LosesZone() bool { return f.Zones > 1 && !f.SurvivesZone }
 
 // CountDegraded counts the stripes that lack pieces, and those of them that have too few left to compute the others.
 func CountDegraded(n *pb.Counters) (degraded, broken uint64) {

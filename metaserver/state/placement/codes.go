@@ -1,0 +1,24 @@
+package placement
+
+import "github.com/ashlar/ashlar/protocol"
+
+// Fit says how an erasure code suits the nodes of a layout.
+type Fit struct {
+	Nodes, Zones int
+	// SurvivesZone says that no zone has to hold more than m pieces of a stripe.
+	SurvivesZone bool
+}
+
+// FitOf judges a code. zones has the zone of each node.
+func FitOf(code protocol.Code, zones []string) Fit {
+	inZone, pieces := map[string]int{}, 0
+	for _, zone := range zones {
+		if inZone[zone]++; inZone[zone] <= code.Parity() {
+			pieces++
+		}
+	}
+	return Fit{Nodes: len(zones), Zones: len(inZone), SurvivesZone: pieces >= code.Pieces()}
+}
+
+// LosesZone reports whether the code needs an operator to accept the loss of a zone.
+func (f Fit) LosesZone() bool { return f.Zones > 1 && !f.SurvivesZone }
