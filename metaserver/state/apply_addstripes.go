@@ -132,8 +132,7 @@ func (a *applier) leaveOver(q *record.LeaveOver) *record.Result {
 	for i := range len(q.Hashes) / protocol.HashSize {
 		d := a.openDraft(hashAt(q.Hashes, i))
 		applies := !d.row.LeftOver && slices.ContainsFunc(d.before.works, func(w work) bool { return w.class == ClassCode })
-		// More copies may have other wanted nodes, and no sweep would come to move those that it has.
-		d.row.LeftOver, d.swept = true, true
+		d.row.LeftOver = true
 		e.countItem(applies && a.tryStoreDraft(&d))
 	}
 	return a.finishBatch(e, e.applied > 0)

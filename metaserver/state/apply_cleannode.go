@@ -94,7 +94,7 @@ func (a *applier) draftsBetween(after, upper []byte) []draft {
 	}
 	a.noteError(scanRowsBetween(a, lower, upper, func(key []byte, b *record.Block) bool {
 		key = bytes.Clone(key)
-		drafts = append(drafts, draft{hash: key[1:], key: key, row: b, before: footprintOf(b, thresholdsFor(a.cluster, key[1:]).forBlock(b))})
+		drafts = append(drafts, a.draftOf(key, b))
 		return len(drafts) < stepPage
 	}))
 	return drafts

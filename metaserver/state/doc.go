@@ -42,7 +42,8 @@
 // (sweep.go) looks at every record in hash order and marks the blocks whose copies are in
 // the wrong place. A mark is work of class [ClassMove]. Each step of a sweep uses the
 // placement of that moment, so a newer sweep replaces an older one. A sweep is done when it
-// has looked at every record and no record is marked any more.
+// has looked at every record and no record is marked any more. Each redundancy has its own
+// table, so a change of a block's redundancy marks its misplaced copies at once (draft.go).
 //
 // The cluster's redundancy and quorum can change at any time, by a command or because they
 // follow the nodes (autoredundancy.go). Such a cluster also keeps copies in different zones

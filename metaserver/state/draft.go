@@ -15,6 +15,8 @@ type draft struct {
 	// row is the record; its phase is NONE if the block has no record.
 	row    *record.Block
 	before footprint
+	// placedFor is the R of the stored record by the present settings. During a reindex, before may have another.
+	placedFor uint32
 	// swept says that a sweep is looking at the record. The sweep marks it if any copy is
 	// in the wrong place.
 	swept bool
@@ -35,10 +37,19 @@ type footprint struct {
 
 // openDraft reads the block record of a hash.
 func (a *applier) openDraft(hash []byte) draft {
-	d := draft{hash: hash, key: keyBlock(hash), row: &record.Block{}}
-	a.load(d.key, d.row)
-	d.before = footprintOf(d.row, thresholdsFor(a.cluster, hash).forBlock(d.row))
-	return d
+	key, row := keyBlock(hash), &record.Block{}
+	a.load(key, row)
+	return a.draftOf(key, row)
+}
+
+func (a *applier) draftOf(key []byte, row *record.Block) draft {
+	hash := key[1:]
+	return draft{hash: hash, key: key, row: row, before: footprintOf(row, thresholdsFor(a.cluster, hash).forBlock(row)), placedFor: a.presentRedundancy(row)}
+}
+
+// presentRedundancy returns a block's R by the present settings, which also decide its wanted nodes.
+func (a *applier) presentRedundancy(b *record.Block) uint32 {
+	return redundancyOf(b, a.cluster.Settings.GetRedundancy())
 }
 
 // footprintOf derives a record's footprint. limits are the R and Q of this block.
@@ -60,9 +71,9 @@ func (a *applier) refreshFootprint(d *draft) footprint {
 	redundancy := limits.redundancy
 	if a.level() >= 3 {
 		// The sweep of a lower R may be over before the reindex has come here.
-		redundancy = redundancyOf(d.row, a.cluster.Settings.Redundancy)
+		redundancy = a.presentRedundancy(d.row)
 	}
-	d.row.Moving = a.wantedMark(d, d.swept || a.hasNewSurplus(d, redundancy) || a.lacksZones(d))
+	d.row.Moving = a.wantedMark(d, d.swept || a.hasNewSurplus(d, redundancy) || a.hasNewStray(d, redundancy) || a.lacksZones(d))
 	return footprintOf(d.row, limits)
 }
 
@@ -73,6 +84,26 @@ func (a *applier) refreshFootprint(d *draft) footprint {
 func (a *applier) hasNewSurplus(d *draft, redundancy uint32) bool {
 	was, copies := d.before.redundancy, len(d.row.Copies)
 	return copies > int(redundancy) && (was == 0 || redundancy < was || copies > len(d.before.copies)) && a.m.enforces(SurplusMarked)
+}
+
+// hasNewStray reports whether this change gives the block other wanted nodes, and leaves a copy on
+// a node that is not one of them. Each R has its own table. Repair would only bring the number of
+// copies up to R, and no sweep would come to move the stray one.
+func (a *applier) hasNewStray(d *draft, redundancy uint32) bool {
+	return a.level() >= 3 && d.row.Phase == record.Block_LIVE && hasNewTargets(d, redundancy) && len(a.placing().StandingOf(d.hash, d.row).Elsewhere) > 0
+}
+
+// hasNewTargets reports whether a live block's copies may have been placed for another R than this.
+func hasNewTargets(d *draft, redundancy uint32) bool {
+	switch d.before.tally.phase {
+	case record.Block_LIVE:
+		return redundancy != d.placedFor
+	case record.Block_UNREFERENCED:
+		return true // it has forgotten its R, and sweeps have passed it over
+	}
+	// A writer places copies for its bucket's R, but for the cluster's if the bucket has a code.
+	code, _ := askedCode(d.row)
+	return code != 0 && redundancy != d.placedFor
 }
 
 // change lists the derived data that changes when a draft is stored: the new footprint, and
@@ -192,7 +223,7 @@ func (a *applier) storeDraft(d *draft, c change) {
 	} else {
 		a.store(d.key, d.row)
 	}
-	d.before = c.after
+	d.before, d.placedFor = c.after, a.presentRedundancy(d.row)
 }
 
 // updateDerived updates the schedule index and the counts of each node.

@@ -126,9 +126,9 @@ func (w *twin) apply(c *record.Command) string {
 		}
 		w.countTime(c)
 	}
-	before, had := map[string]string{}, map[string][2]int{}
+	before, had := map[string]string{}, map[string]formerBlock{}
 	for hash, b := range w.blocks {
-		before[hash], had[hash] = b.String(), [2]int{w.redundancyOf(b), len(b.copies)}
+		before[hash], had[hash] = b.String(), formerBlock{w.redundancyOf(b), len(b.copies), !b.condemned}
 	}
 	answer := w.runCommand(c)
 	for hash, b := range w.blocks {

@@ -78,9 +78,14 @@ func (w *twin) wantedMark(hash string) (mark int, elsewhere bool) {
 	return 1 + counting, elsewhere
 }
 
-// updateMark updates the mark of a block that a command has changed. had is the block's
-// redundancy and number of copies before.
-func (w *twin) updateMark(hash string, had [2]int) {
+// formerBlock is a block before a command. kept says that it was live or unreferenced.
+type formerBlock struct {
+	redundancy, copies int
+	kept               bool
+}
+
+// updateMark updates the mark of a block that a command has changed.
+func (w *twin) updateMark(hash string, had formerBlock) {
 	b := w.blocks[hash]
 	if b.refs == 0 {
 		b.moving = 0
@@ -94,8 +99,9 @@ func (w *twin) updateMark(hash string, had [2]int) {
 	s := w.runningSweep()
 	swept := s != nil && (s.walked || hash <= s.cursor)
 	r := w.redundancyOf(b)
-	surplus := len(b.copies) > r && (had[0] == 0 || r < had[0] || len(b.copies) > had[1])
-	if b.moving > 0 || onAway || elsewhere && swept || surplus || w.lacksZones(hash) {
+	surplus := len(b.copies) > r && (had.redundancy == 0 || r < had.redundancy || len(b.copies) > had.copies)
+	newTargets := w.level >= 3 && had.kept && r != had.redundancy
+	if b.moving > 0 || onAway || elsewhere && (swept || newTargets) || surplus || w.lacksZones(hash) {
 		b.moving = mark
 	}
 }
