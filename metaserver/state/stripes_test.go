@@ -201,6 +201,22 @@ func TestRemovalKeepsSurplusCopiesOfAWeakStripe(t *testing.T) {
 	}
 }
 
+// Without a third zone the automatic Q falls to 1, so a stripe may lose its spare piece, but no other.
+func TestRemovalThatLowersTheQuorumKeepsEnoughPieces(t *testing.T) {
+	const twoOne protocol.Code = 2<<8 | 1
+	b, blocks := newZonedBed(t, "abc", twoOne), madeUpBlocks("a", 2)
+	b.mustApply(setRedundancyCommand(b.cluster().SettingsVersion, &pb.ClusterSetRequest{AutoRedundancy: true, AutoQuorum: true}))
+	b.put("a", blocks)
+	s := b.stripe(b.encode(twoOne, blocks.Hashes))
+	if _, err := state.PlanRemoval(b.table, s.Pieces[0].Node, false); err != nil {
+		t.Fatalf("a node of a whole stripe: %v", err)
+	}
+	b.lose(s.Pieces[2])
+	if r := b.applyOne(removeNodeCommand(s.Pieces[0].Node, false)); !strings.Contains(r.Detail, "1 stripes would be worth fewer copies than writes wait for (1)") || b.cluster().Settings.Quorum != 2 {
+		t.Fatalf("a node with one of the last two pieces: %v, with %v", r, b.cluster().Settings)
+	}
+}
+
 // TestGoldenLevel3Stripe has the digests that the life of a stripe leads to.
 func TestGoldenLevel3Stripe(t *testing.T) {
 	var out strings.Builder
