@@ -228,7 +228,7 @@ func (q *request) deleteInBatches(deletions []client.Deletion) []client.Deleted 
 		size = len(deletions)
 	}
 	outcomes := make([]client.Deleted, len(deletions))
-	group, failed := errgroup.WithContext(q.ctx())
+	group, failed := errgroup.WithContext(context.WithoutCancel(q.ctx())) // If the client leaves, the SDK words the error.
 	group.SetLimit(maxDeleteBatches)
 	for at := 0; at < len(deletions); at += size {
 		batch := deletions[at:min(at+size, len(deletions))]
