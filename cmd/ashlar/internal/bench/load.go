@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -47,6 +48,8 @@ var (
 const (
 	// WorkingSet is the most objects that an operation reads in turn.
 	WorkingSet = 64
+	// DefaultRangeSet is the bytes of the objects for range, unless Options.SetSize says otherwise.
+	DefaultRangeSet = 512 << 20
 	// SmallSize is the size of an object for commit, lookup, stat, list and delete, and MixSize that for mix, in bytes.
 	SmallSize = 128
 	MixSize   = 64 << 10
@@ -134,15 +137,19 @@ func hasSize(op string) bool { return op == OpPut || op == OpGet || op == OpMult
 type operation = func(ctx context.Context, worker, n int) error
 
 // countSet returns how many objects of this size are read in turn.
-func (l *load) countSet(size int) int {
-	return int(max(1, min(l.options.SetSize/int64(size), WorkingSet)))
+func (l *load) countSet(op string, size int) int {
+	most := int64(WorkingSet * MaxSize)
+	if op == OpRange {
+		most = DefaultRangeSet
+	}
+	return int(max(1, min(cmp.Or(l.options.SetSize, most)/int64(size), WorkingSet)))
 }
 
 // pick returns the object of a working set for operation n of a worker.
 func pick(worker, n, count int) int { return (worker*7 + n) % count }
 
 func (l *load) prepareReads(ctx context.Context, op string, c *Content, workers int) (operation, error) {
-	count, read := l.countSet(c.Size), l.newReader(workers, c.Size)
+	count, read := l.countSet(op, c.Size), l.newReader(workers, c.Size)
 	set, err := l.fill(ctx, op, c, count)
 	return func(ctx context.Context, worker, n int) error {
 		name := set.at(pick(worker, n, count))
@@ -166,7 +173,7 @@ func (l *load) prepareMultipart(c *Content, workers int) (operation, error) {
 }
 
 func (l *load) prepareRanges(ctx context.Context, c *Content, workers int) (do operation, err error) {
-	size, count, read := c.Size, l.countSet(c.Size), l.newReader(workers, maxRange)
+	size, count, read := c.Size, l.countSet(OpRange, c.Size), l.newReader(workers, maxRange)
 	if l.large == nil {
 		l.large, err = l.fill(ctx, OpRange, c, count)
 	}
@@ -183,7 +190,7 @@ func (l *load) prepareRanges(ctx context.Context, c *Content, workers int) (do o
 }
 
 func (l *load) prepareMix(ctx context.Context, c *Content, workers int) (operation, error) {
-	count, read := l.countSet(c.Size), l.newReader(workers, c.Size)
+	count, read := l.countSet(OpMix, c.Size), l.newReader(workers, c.Size)
 	set, err := l.fill(ctx, OpGet, c, count)
 	own := l.newSeries(OpMix, c, workers)
 	return func(ctx context.Context, worker, n int) error {

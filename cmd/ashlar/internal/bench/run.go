@@ -25,7 +25,8 @@ type Options struct {
 	Sizes, Concurrency []int
 	// LargeSize is the bytes of an object for multipart and range, and Objects the number of those for list and delete.
 	LargeSize, Objects int
-	// SetSize bounds the bytes of the objects that an operation reads in turn. There is at least one.
+	// SetSize bounds the bytes of the objects that an operation reads in turn. There is at least one. 0 means
+	// DefaultRangeSet for range, and no bound for the others.
 	SetSize int64
 	// SmallConcurrency are the workers of commit, lookup and stat.
 	SmallConcurrency []int
@@ -54,6 +55,8 @@ type Options struct {
 	Dir string
 	// Keep leaves the objects in the store.
 	Keep bool
+	// Announce gets the bucket and the prefix of the objects before the first one is stored. It may be nil.
+	Announce func(place string)
 }
 
 // Report is what `ashlar bench -o json` prints.
@@ -111,7 +114,7 @@ func (r *runner) run(ctx context.Context) (err error) {
 	}
 	defer c.Close()
 	l := newLoad(&r.Options, sdkStore{c}, r.ServerPIDs)
-	return r.cleanUp(ctx, r.measure(ctx, l), sdkBucket+"/"+l.prefix, l.deleteObjects)
+	return r.runIn(ctx, sdkBucket+"/"+l.prefix, func() error { return r.measure(ctx, l) }, l.deleteObjects)
 }
 
 func (r *runner) runOnS3(ctx context.Context) error {
@@ -124,17 +127,20 @@ func (r *runner) runOnS3(ctx context.Context) error {
 	if ownsBucket {
 		err = s.createBucket(ctx)
 	} else {
-		err = s.refuseVersioning(ctx)
+		err = s.checkBucket(ctx)
 	}
 	if err != nil {
 		return err
 	}
 	l := newLoad(&r.Options, s, r.ServerPIDs)
-	// Some stores prepare a bucket when it gets its first object.
-	if _, err = l.fill(ctx, "first", r.newContent(MixSize), 1); err == nil {
-		err = r.measure(ctx, l)
+	measure := func() error {
+		// Some stores prepare a bucket when it gets its first object.
+		if _, err := l.fill(ctx, "first", r.newContent(MixSize), 1); err != nil {
+			return err
+		}
+		return r.measure(ctx, l)
 	}
-	return r.cleanUp(ctx, err, s.bucket+"/"+l.prefix, func(ctx context.Context) error {
+	return r.runIn(ctx, s.bucket+"/"+l.prefix, measure, func(ctx context.Context) error {
 		if err := l.deleteObjects(ctx); err != nil || !ownsBucket {
 			return err
 		}
@@ -180,8 +186,12 @@ func (r *runner) connect(ctx context.Context, endpoints []string, files trust.Fi
 	return client.Open(ctx, client.Config{Endpoints: endpoints, MemoryBudget: r.budget(), MaxSessions: 16, TLS: files, Key: r.Key})
 }
 
-// cleanUp removes what the run has stored at place, also if it has failed or was interrupted.
-func (r *runner) cleanUp(ctx context.Context, failed error, place string, remove func(context.Context) error) error {
+// runIn measures, and then removes what that has stored at place, also if it has failed or was interrupted.
+func (r *runner) runIn(ctx context.Context, place string, measure func() error, remove func(context.Context) error) error {
+	if r.Announce != nil {
+		r.Announce(place)
+	}
+	failed := measure()
 	if r.Keep {
 		r.report.KeptIn = place
 		return failed

@@ -9,11 +9,13 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"html"
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -108,12 +110,18 @@ func (s *s3Store) call(ctx context.Context, q s3test.Request) error {
 	return err
 }
 
+// refusal is an error that the endpoint has sent.
+type refusal struct{ code, text string }
+
+func (r *refusal) Error() string { return r.text }
+
 func describeRefusal(q s3test.Request, status int, text []byte) error {
-	said := cmp.Or(findElement(text, "Code"), http.StatusText(status))
+	code := findElement(text, "Code")
+	said := cmp.Or(code, http.StatusText(status))
 	if message := findElement(text, "Message"); message != "" {
 		said += ": " + message
 	}
-	return fmt.Errorf("%s %s: the endpoint answers %d %s", q.Method, q.Path, status, protocol.Quote(said))
+	return &refusal{code, fmt.Sprintf("%s %s: the endpoint answers %d %s", q.Method, q.Path, status, protocol.Quote(said))}
 }
 
 // findElement returns the text of the first XML element with this name, or "". encoding/xml would take longer
@@ -136,14 +144,17 @@ func (s *s3Store) deleteBucket(ctx context.Context) error {
 	return s.call(ctx, s3test.Request{Method: http.MethodDelete, Path: "/" + s.bucket})
 }
 
-// refuseVersioning fails if the bucket would keep what the run deletes. A key that may not ask, or a store without
-// versioning, gets through.
-func (s *s3Store) refuseVersioning(ctx context.Context) error {
+// checkBucket fails if the bucket cannot be reached, or would keep what the run deletes. A key that may not ask, or a
+// store without versioning, gets through.
+func (s *s3Store) checkBucket(ctx context.Context) error {
 	text, _, err := s.fetch(ctx, s3test.Request{Method: http.MethodGet, Path: "/" + s.bucket, Query: url.Values{"versioning": {""}}})
+	if r, isRefusal := errors.AsType[*refusal](err); isRefusal && slices.Contains([]string{"AccessDenied", "MethodNotAllowed", "NotImplemented"}, r.code) {
+		return nil
+	}
 	if err == nil && findElement(text, "Status") != "" {
 		return protocol.Errorf(protocol.InvalidArgument, "bucket %s has versioning, so it would keep the objects of this run; name another one", s.bucket)
 	}
-	return nil
+	return err
 }
 
 func (s *s3Store) put(ctx context.Context, name string, b []byte) error {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
@@ -38,6 +39,7 @@ func TestOnS3(t *testing.T) {
 	for name, test := range inorder.Of(map[string]func(bed){
 		"AllOperations": testAllOperations, "ObjectsOfOthers": testObjectsOfOthers, "Mix": testMix, "Pages": testPages,
 		"FailedUpload": testFailedUpload, "Interrupted": testInterrupted, "WrongResponses": testWrongResponses, "Versioning": testVersioning,
+		"MissingBucket": testMissingBucket, "InterruptedPut": testInterruptedPut,
 	}) {
 		t.Run(name, func(t *testing.T) { test(bed{t, c, g}) })
 	}
@@ -203,6 +205,37 @@ func testInterrupted(b bed) {
 	}
 	if left := b.list("interrupted"); len(left) > 0 {
 		b.Errorf("left %q", left)
+	}
+}
+
+// testInterruptedPut: a put that is under way ends before its name is deleted.
+func testInterruptedPut(b bed) {
+	ctx, cancel := context.WithCancel(b.Context())
+	defer cancel()
+	var stored atomic.Bool
+	o := b.options(func(w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Query().Has("delete") && !stored.Load() {
+			b.Error("the delete has overtaken the put")
+		}
+		if !strings.Contains(r.URL.Path, "-first/") {
+			return false
+		}
+		cancel()
+		b.gateway.ServeHTTP(httptest.NewRecorder(), r)
+		stored.Store(true)
+		return true
+	}, OpPut)
+	b.inBucket(&o, "under-way")
+	if _, err := Run(ctx, o, ignoreResult); !errors.Is(err, context.Canceled) || len(b.list("under-way")) > 0 {
+		b.Errorf("got %v", err)
+	}
+}
+
+func testMissingBucket(b bed) {
+	o := b.options(nil, OpPut)
+	o.S3.Bucket = "missing"
+	if _, err := Run(b.Context(), o, ignoreResult); err == nil || !strings.Contains(err.Error(), "NoSuchBucket") || strings.Contains(err.Error(), "may be left") {
+		b.Errorf("got %v", err)
 	}
 }
 

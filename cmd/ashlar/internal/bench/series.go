@@ -20,6 +20,8 @@ type series struct {
 	prefix  string
 	content Content
 	buffers [][]byte
+	// isKept: the objects are not deleted after the run.
+	isKept bool
 	// made counts the names that each worker has got. It has deleted the first gone of them.
 	made, gone []int
 }
@@ -27,7 +29,7 @@ type series struct {
 // newSeries begins a series whose bytes differ from those of all others.
 func (l *load) newSeries(label string, c *Content, workers int) *series {
 	s := &series{
-		store: l.store, prefix: fmt.Sprintf("%s%d-%s/", l.prefix, len(l.series), label), content: *c,
+		store: l.store, prefix: fmt.Sprintf("%s%d-%s/", l.prefix, len(l.series), label), content: *c, isKept: l.options.Keep || l.options.Spawn,
 		buffers: make([][]byte, workers), made: make([]int, workers), gone: make([]int, workers),
 	}
 	for i := range s.buffers {
@@ -69,6 +71,12 @@ func (s *series) next(worker int) (name string, b []byte) {
 }
 
 func (s *series) putNext(ctx context.Context, worker int) error {
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+	if !s.isKept { // A canceled put could store its object after the name was deleted.
+		ctx = context.WithoutCancel(ctx)
+	}
 	name, b := s.next(worker)
 	return s.store.put(ctx, name, b)
 }

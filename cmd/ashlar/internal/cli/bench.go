@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -66,6 +67,7 @@ func benchCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			o.Announce = func(place string) { a.Screen.Notef("the objects of this run go to %s", place) }
 			r, err := bench.Run(cmd.Context(), o, func(x bench.Result) {
 				a.Screen.Notef("%s, %d at once: %.0f/s", x.Name, x.Concurrency, x.PerSecond)
 			})
@@ -81,7 +83,7 @@ func benchCommand(a *app.App) *cobra.Command {
 	fs.StringSliceVar(&sizes.objects, "size", []string{"1MiB"}, "`sizes` of objects, for put and get")
 	fs.IntSliceVar(&o.Concurrency, "concurrency", []int{8}, "`workers`, for put, get, range and mix")
 	fs.StringVar(&sizes.large, "large-size", "128MiB", "`size` of objects, for multipart and range")
-	fs.StringVar(&sizes.set, "working-set", "512MiB", "largest total `size` of the up to 64 objects that are read in turn")
+	fs.StringVar(&sizes.set, "working-set", "", "largest total `size` of the up to 64 objects that are read in turn (default: 512MiB for range, else no limit)")
 	fs.IntVar(&o.Objects, "objects", 100_000, "`number` of objects, for list and delete")
 	fs.StringVar(&o.S3.URL, "s3", "", "`URL` of an S3 endpoint to measure instead of the cluster")
 	fs.StringVar(&o.S3.Bucket, "bucket", "", "with --s3, the `name` of a bucket that exists (default: bench creates one, and deletes it)")
@@ -136,7 +138,7 @@ func checkBench(o *bench.Options, sizes benchSizes) error {
 		}
 		o.Sizes = append(o.Sizes, n)
 	}
-	set, err := terminal.ParseBytes(sizes.set)
+	set, err := terminal.ParseBytes(cmp.Or(sizes.set, "0"))
 	if err != nil {
 		return err
 	}
