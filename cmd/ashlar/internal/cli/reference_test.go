@@ -156,29 +156,34 @@ func TestExitCodeReferenceIsFresh(t *testing.T) {
 func TestLimitsReferenceIsFresh(t *testing.T) {
 	checkPage(t, "limits.md", "# Limits\n\nThis page lists the limits of the protocol, as defined in protocol/limits.go, and of the admin port of a metaserver. A request that exceeds a limit is refused early, with an error of\n"+
 		"the kind `too-large`, `limit-exceeded`, `busy` or `invalid-argument`.\n\n"+tableOfLimits(t, "protocol/limits.go")+
+		"\n## Erasure codes\n\n[Erasure coding](../use/erasure-coding.md#limits) has the limits that are not numbers.\n\n"+tableOfLimits(t, "protocol/code.go", "protocol/limits.go")+
 		"\n## Change feeds\n\n"+tableOfLimits(t, "protocol/feed.go")+"\n## Webhooks\n\n"+tableOfLimits(t, "protocol/webhook.go")+
 		"\n## Admin port\n\n"+tableOfLimits(t, "metaserver/api/admin/limits.go"))
 }
 
-// tableOfLimits lists the constants in a file. They must need no import.
-func tableOfLimits(t *testing.T, path string) string {
+// tableOfLimits lists the constants in a file. They may use those in the files of uses, but no import.
+func tableOfLimits(t *testing.T, path string, uses ...string) string {
 	t.Helper()
 	set := token.NewFileSet()
-	file, err := parser.ParseFile(set, "../../../../"+path, nil, parser.ParseComments)
-	if err != nil {
-		t.Fatal(err)
+	var files []*ast.File
+	for _, path := range append([]string{path}, uses...) {
+		file, err := parser.ParseFile(set, "../../../../"+path, nil, parser.ParseComments)
+		if err != nil {
+			t.Fatal(err)
+		}
+		file.Decls = slices.DeleteFunc(file.Decls, func(d ast.Decl) bool {
+			group, ok := d.(*ast.GenDecl)
+			return !ok || group.Tok != token.CONST || !group.Lparen.IsValid()
+		})
+		files = append(files, file)
 	}
-	file.Decls = slices.DeleteFunc(file.Decls, func(d ast.Decl) bool {
-		group, ok := d.(*ast.GenDecl)
-		return !ok || group.Tok != token.CONST || !group.Lparen.IsValid()
-	})
-	pkg, err := new(types.Config).Check("limits", set, []*ast.File{file}, nil)
+	pkg, err := new(types.Config).Check("limits", set, files, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var b strings.Builder
 	b.WriteString("| name | value | meaning |\n| --- | --- | --- |\n")
-	for _, d := range file.Decls {
+	for _, d := range files[0].Decls {
 		for _, spec := range d.(*ast.GenDecl).Specs {
 			v := spec.(*ast.ValueSpec)
 			name, words := v.Names[0].Name, "See above."
