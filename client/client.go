@@ -29,7 +29,7 @@ const (
 	// MaxBlocksInFlight bounds the number of blocks that all puts of a client upload at
 	// once, however small they are.
 	MaxBlocksInFlight = 64
-	// DefaultReadAhead is how many small blocks a Reader fetches ahead of its caller.
+	// DefaultReadAhead is how many blocks a Reader fetches ahead of its caller, at first.
 	DefaultReadAhead = 6
 	// MinBlockSize is the smallest block size that a put may ask for.
 	MinBlockSize = 1 << 10
@@ -71,7 +71,7 @@ type Config struct {
 	// need not be fetched again. 0 means none. Every Get still asks the metaservers for the object.
 	CacheSize int64
 	// ReadAhead is how many blocks a Reader fetches ahead; a negative number means none. 0 means
-	// DefaultReadAhead for blocks below 256 KiB, and else as many as the stream needs, within MemoryBudget.
+	// DefaultReadAhead, and more if a long link needs it and blocks have 256 KiB or more, within MemoryBudget.
 	ReadAhead int
 	// MaxSessions bounds the sessions of this client; 0 means 4.
 	MaxSessions int
@@ -128,8 +128,8 @@ type Client struct {
 	// room, it fetches nothing ahead.
 	putBudget *cut.Budget
 	getBudget *readBudget
-	// leastAhead is where a readWindow begins; 0 if the caller has set cfg.ReadAhead.
-	leastAhead int
+	// hasOwnReadAhead: the caller has set cfg.ReadAhead, so the read-ahead does not adapt.
+	hasOwnReadAhead bool
 
 	// failures limits the reports of failed operations to the servers.
 	failures repeats.Limiter[protocol.Kind]
@@ -191,10 +191,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	c.learnMembers(status)
 	c.level.Store(status.GetFeatureLevel())
-	c.hasOwnBlockSize = hasOwnBlockSize
-	if !hasOwnReadAhead {
-		c.leastAhead = leastReadAhead()
-	}
+	c.hasOwnBlockSize, c.hasOwnReadAhead = hasOwnBlockSize, hasOwnReadAhead
 	c.blockSizesUsed.Store(status.GetBlockSizesUsed())
 	if c.maxInline = protocol.MaxInlineSizeLevel2; status.GetFeatureLevel() < 2 {
 		c.maxInline = protocol.MaxInlineSize

@@ -102,7 +102,7 @@ func (b *readBudget) subtract(s *readShare, n int64) {
 }
 
 // noteTaken says that the caller of s has taken a block of n bytes. It returns an equal share of the budget for each
-// Reader that uses it, in bytes.
+// Reader that uses it, in bytes. A quarter is in no share: a new Reader counts only once it has got some.
 func (b *readBudget) noteTaken(s *readShare, n int64) (equalShare int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -112,5 +112,5 @@ func (b *readBudget) noteTaken(s *readShare, n int64) (equalShare int64) {
 	if s.used > 0 {
 		b.holders.MoveToBack(s.place)
 	}
-	return b.limit / int64(max(b.holders.Len(), 1))
+	return b.limit * 3 / 4 / int64(max(b.holders.Len(), 1))
 }
