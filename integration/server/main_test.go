@@ -78,7 +78,7 @@ type status struct {
 		Role    string
 		Answers bool
 	}
-	Blockservers []struct{ Zone, State string }
+	Blockservers []struct{ Address, Zone, State string }
 }
 
 func (s status) voters() (n int) {

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -122,12 +120,7 @@ func useEveryFeature(m, source *Machine) {
 
 // checkMetricsRole tries every path of every port with the login in file, and then revokes it.
 func checkMetricsRole(t *testing.T, m *Machine, file string) {
-	pair, err := tls.LoadX509KeyPair(file, file)
-	must(t, err)
-	cfg := &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
-	cfg.RootCAs.AppendCertsFromPEM([]byte(readFile(t, file)))
-	c := &http.Client{Transport: &http.Transport{TLSClientConfig: cfg}}
-	defer c.CloseIdleConnections()
+	c := newHTTPClient(t, file)
 	isRefused := func(port, path string) bool {
 		for _, method := range []string{http.MethodGet, http.MethodPost} {
 			r, err := http.NewRequestWithContext(t.Context(), method, "https://"+m.Address+port+path, nil)
@@ -149,9 +142,7 @@ func checkMetricsRole(t *testing.T, m *Machine, file string) {
 	}
 	other := filepath.Join(m.Dir, "other.pem")
 	m.Run("login", m.Address+":7430", "--role", "metrics", "--token", strings.TrimSpace(m.Run("token", "create", "--role", "metrics")), "--save", other)
-	cfg.Certificates[0], err = tls.LoadX509KeyPair(other, other)
-	must(t, err)
-	c.CloseIdleConnections()
+	c = newHTTPClient(t, other)
 	m.Run("certificate", "revoke", other)
 	wait.Until(t, "a revoked login is refused", func() bool { return isRefused(":7420", "/metrics") && isRefused(":7430", "/metrics") })
 }

@@ -1,0 +1,79 @@
+package server
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"io"
+	"net/http"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"testing"
+
+	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/internal/draw"
+)
+
+// A direct call that is refused goes over HTTP without a word, so only the metrics show whether the short cut works.
+func TestTheGatewayReachesItsDiskWithoutASocket(t *testing.T) {
+	t.Parallel()
+	const blocks = 3
+	m := NewMachine(t, ashlar, nil)
+	started := m.Start("a")
+	var address string
+	awaitStatus(m, "the disk is up", func(s status) bool {
+		if len(s.Blockservers) == 0 {
+			return false
+		}
+		address = s.Blockservers[0].Address
+		return s.Blockservers[0].State == "up"
+	})
+	c := m.S3(started, started.Key())
+	NewLoad(t, c)
+	login := filepath.Join(m.Dir, "a", "login.pem")
+	content := draw.Bytes(blocks << 20)
+	for _, q := range []s3test.Request{{Method: http.MethodPut, Body: content}, {Method: http.MethodGet}} {
+		q.Path = "/" + loadBucket + "/large"
+		before := countDirectRequests(t, login, address)
+		got, err := send(t.Context(), c, q)
+		must(t, err)
+		if q.Method == http.MethodGet && !bytes.Equal(got, content) {
+			t.Error("the object has other bytes than were written")
+		}
+		if countDirectRequests(t, login, address) == before {
+			t.Errorf("%s: all %d blocks went through a socket", q.Method, blocks)
+		}
+	}
+}
+
+func countDirectRequests(t *testing.T, login, address string) int {
+	t.Helper()
+	c := newHTTPClient(t, login)
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address+"/metrics", nil)
+	must(t, err)
+	a, err := c.Do(r)
+	must(t, err)
+	defer a.Body.Close()
+	text, err := io.ReadAll(a.Body)
+	must(t, err)
+	found := regexp.MustCompile(`(?m)^ashlar_blockserver_direct_requests_total\S* (\d+)$`).FindSubmatch(text)
+	if found == nil {
+		t.Fatalf("the metric is not in:\n%s", text)
+	}
+	n, err := strconv.Atoi(string(found[1]))
+	must(t, err)
+	return n
+}
+
+// newHTTPClient returns a client with the certificate and the CA in the file of a login.
+func newHTTPClient(t *testing.T, login string) *http.Client {
+	t.Helper()
+	pair, err := tls.LoadX509KeyPair(login, login)
+	must(t, err)
+	cfg := &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
+	cfg.RootCAs.AppendCertsFromPEM([]byte(readFile(t, login)))
+	c := &http.Client{Transport: &http.Transport{TLSClientConfig: cfg}}
+	t.Cleanup(c.CloseIdleConnections)
+	return c
+}
