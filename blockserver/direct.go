@@ -8,6 +8,7 @@ import (
 	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
@@ -26,7 +27,7 @@ type directNode struct {
 // Put implements direct.Node.
 func (n *directNode) Put(from direct.Caller, b direct.Block) (ack *pb.Ack, err error) {
 	s := n.s
-	err = n.serve("put", from, func(ctx context.Context) error {
+	err = n.serve("put", from, b.Hash, len(b.Frames), func(ctx context.Context) error {
 		if _, err := s.requireRegistration(); err != nil {
 			return err
 		}
@@ -35,17 +36,8 @@ func (n *directNode) Put(from direct.Caller, b direct.Block) (ack *pb.Ack, err e
 				return err
 			}
 		}
-		if err := s.store.CheckRoom(b.Hash); err != nil {
-			return err
-		}
-		// The memory is the caller's, but a disk that hangs would keep it.
-		discharge, err := s.charge(len(b.Frames))
-		if err != nil {
-			return err
-		}
-		defer discharge()
 		claim, err := s.store.Put(ctx, store.PutRequest{
-			Hash: b.Hash, Version: b.Version, Body: b.Frames, Zstd: true, PlainSize: b.PlainSize, Verified: true,
+			Hash: b.Hash, Version: b.Version, Body: b.Frames, Zstd: true, PlainSize: b.PlainSize, Verified: true, Warm: b.Warm,
 		})
 		if err != nil {
 			return err
@@ -60,13 +52,7 @@ func (n *directNode) Put(from direct.Caller, b direct.Block) (ack *pb.Ack, err e
 // Get implements direct.Node.
 func (n *directNode) Get(from direct.Caller, h protocol.Hash, dst []byte) (frames []byte, err error) {
 	s := n.s
-	err = n.serve("get", from, func(ctx context.Context) error {
-		// Charged first, because a disk may hang when the file is opened.
-		discharge, err := s.charge(cap(dst))
-		if err != nil {
-			return err
-		}
-		defer discharge()
+	err = n.serve("get", from, h, cap(dst), func(ctx context.Context) error {
 		block, err := s.store.Get(ctx, h)
 		if err != nil {
 			return err
@@ -81,8 +67,9 @@ func (n *directNode) Get(from direct.Caller, h protocol.Hash, dst []byte) (frame
 	return frames, err
 }
 
-// serve checks the caller and runs fn. It counts only a success: a failure is counted when it comes again over HTTP.
-func (n *directNode) serve(name string, from direct.Caller, fn func(context.Context) error) error {
+// serve checks the caller and runs fn, which uses size bytes of the caller's memory.
+// It counts only a success: a failure is counted when it comes again over HTTP.
+func (n *directNode) serve(name string, from direct.Caller, h protocol.Hash, size int, fn func(context.Context) error) error {
 	s, roles := n.s, trusted
 	if !s.leftOut.enforces(directNeedsNoPass) {
 		roles = trust.Anybody
@@ -91,11 +78,18 @@ func (n *directNode) serve(name string, from direct.Caller, fn func(context.Cont
 		return err
 	}
 	s.users.NoteRequest()
-	return s.rpc.ServeDirect(protocol.PathBlocks+"/", from.Cluster, func(ctx context.Context) error {
+	r := rpc.DirectRequest{Route: protocol.PathBlocks + "/", Rest: h, ID: from.Request, Cluster: from.Cluster}
+	return s.rpc.ServeDirect(r, func(ctx context.Context) error {
 		if !s.work.TryRLock() {
 			return protocol.Errorf(protocol.Unavailable, "the server is closing")
 		}
 		defer s.work.RUnlock()
+		// A caller that gives up leaves its memory to this call, which may hang in a disk or wait for the metaservers.
+		discharge, err := s.charge(size)
+		if err != nil {
+			return err
+		}
+		defer discharge()
 		begun := time.Now()
 		if err := fn(ctx); err != nil {
 			return err

@@ -96,7 +96,7 @@ func (s *Server) postBlock(ctx *fasthttp.RequestCtx) error {
 
 // readPutHeaders reads the headers of a PUT or POST.
 func (s *Server) readPutHeaders(ctx *fasthttp.RequestCtx) (store.PutRequest, error) {
-	r := store.PutRequest{Version: s.highestSeen(), PlainSize: -1}
+	r := store.PutRequest{Version: s.highestSeen(), PlainSize: -1, Warm: len(ctx.Request.Header.Peek(protocol.HeaderWarm)) > 0}
 	var err error
 	if v := ctx.Request.Header.Peek(protocol.HeaderVersion); len(v) > 0 {
 		if r.Version, err = protocol.ParseVersion(string(v)); err != nil {

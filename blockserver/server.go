@@ -292,7 +292,7 @@ func (s *Server) Wait() error {
 	}
 }
 
-// Close accepts no more requests, and waits for those in progress until ctx ends. It cuts
+// Close accepts no more requests, and waits for those over HTTP until ctx ends. It cuts
 // off the others, waits for the disks, and closes the store. It returns ctx's error if it
 // has cut off any request. Later calls wait for the first one.
 func (s *Server) Close(ctx context.Context) error {

@@ -24,6 +24,8 @@ type PutRequest struct {
 	// Verified says that the caller, which is in this process, has checked the frames against Hash. Put then hashes them only if it
 	// has to compress them again.
 	Verified bool
+	// Warm says that readers prefer this copy. Other large blocks leave the page cache as soon as they are synced.
+	Warm bool
 	// PlainSize is the declared length of the plain bytes. If it is unknown, it is -1, and
 	// the limit is protocol.MaxBlockSize.
 	PlainSize int
@@ -41,6 +43,7 @@ type parcel struct {
 	hash      protocol.Hash
 	plainSize uint32
 	stored    []byte
+	warm      bool
 	// written gives back the bytes. It is nil if another disk may need them.
 	written func()
 }
@@ -65,6 +68,7 @@ func (s *Store) Put(ctx context.Context, r PutRequest) (protocol.Claim, error) {
 	if err != nil {
 		return protocol.Claim{}, err
 	}
+	p.warm = r.Warm
 	if len(s.disks) == 1 {
 		p.written = func() {
 			giveBack()
@@ -174,7 +178,9 @@ func (s *Store) storeOnDisk(d *disk, adm *admission, p parcel, v protocol.Versio
 		return nil, err
 	}
 	s.sound.add(p.hash, d)
-	d.keepFresh(p.hash, size)
+	if p.warm {
+		d.keepFresh(p.hash, size)
+	}
 	return &held{disk: d, info: (&copyOf{disk: d, head: head}).info(p.hash), job: job}, nil
 }
 
@@ -256,6 +262,7 @@ func (d *disk) writeBlockFile(p parcel, head blockfile.Header) (*job, error) {
 	if err != nil {
 		return nil, errors.Join(err, d.removeTmp(tmp))
 	}
+	file.warm = p.warm
 	finish := sync.OnceValue(file.finish)
 	if journaled {
 		if err := finish(); err != nil {
@@ -311,6 +318,8 @@ type tmpFile struct {
 	file durable.File
 	// sync is true if finish has to make the file durable.
 	sync bool
+	// warm is true if the file stays in the page cache after its sync.
+	warm bool
 }
 
 // writeTmpFile writes a new file, and syncs it if sync is true.
@@ -347,7 +356,7 @@ func (d *disk) createTmpFile(name string, sync bool, parts ...[]byte) (*tmpFile,
 		}
 		off += int64(len(part))
 	}
-	return &tmpFile{d, file, sync}, nil
+	return &tmpFile{disk: d, file: file, sync: sync}, nil
 }
 
 // finish syncs the file, if that was asked for, and closes it. A failed sync is never repeated:
@@ -356,6 +365,11 @@ func (t *tmpFile) finish() error {
 	if t.sync {
 		if err := t.file.Sync(); err != nil {
 			return errors.Join(t.disk.wrapWriteError("sync", err), t.file.Close())
+		}
+		if !t.warm {
+			// Copies that nobody reads would push folders and often read blocks out of the cache, and every
+			// write would need new memory. The header stays for touches and the inventory.
+			t.file.ForgetCache(blockfile.HeaderSize)
 		}
 	} else {
 		// Otherwise all these bytes would wait for the sync of the file system, and that would

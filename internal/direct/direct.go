@@ -23,6 +23,8 @@ type Caller struct {
 	Cluster protocol.ID
 	// Trust has the client's certificate; nil means no TLS.
 	Trust *trust.Source
+	// Request is the id of the client's operation, for the log; it may be empty.
+	Request string
 }
 
 // Block is a block to store.
@@ -32,6 +34,8 @@ type Block struct {
 	PlainSize int
 	// Frames is the zstd form. The caller must know that it decodes to bytes with this hash.
 	Frames []byte
+	// Warm is protocol.HeaderWarm.
+	Warm bool
 	// Pass is the client's pass; empty if it has none.
 	Pass string
 }

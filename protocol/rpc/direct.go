@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"runtime/debug"
 	"time"
@@ -9,15 +10,24 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// ServeDirect runs fn like a request to a registered path, for a server or operator in this process whose certificate the
-// caller has checked. cluster is the one that this client is pinned to. The request counts for ServerConfig.Concurrency,
-// has the same time limit, and ends with Shutdown. Its error is not logged.
-func (s *Server) ServeDirect(path string, cluster protocol.ID, fn func(context.Context) error) (err error) {
+// DirectRequest is a request from within the server's process.
+type DirectRequest struct {
+	// Route is a registered path. Rest is what follows it, and ID the request id; both are for the log.
+	Route string
+	Rest  fmt.Stringer
+	ID    string
+	// Cluster is the one that the client is pinned to.
+	Cluster protocol.ID
+}
+
+// ServeDirect runs fn like a request of a server or operator whose certificate the caller has checked. The request counts for
+// ServerConfig.Concurrency and has the same time limit. Shutdown does not wait for it, but ends its context. Its error is not logged.
+func (s *Server) ServeDirect(r DirectRequest, fn func(context.Context) error) (err error) {
 	if s.conns.Stopping() {
 		return protocol.Errorf(protocol.Unavailable, "the server is closing")
 	}
-	if own := s.cfg.Cluster(); own != cluster {
-		return protocol.Errorf(protocol.WrongCluster, "this server belongs to cluster %s, but the request is for cluster %s", own, cluster)
+	if own := s.cfg.Cluster(); own != r.Cluster {
+		return protocol.Errorf(protocol.WrongCluster, "this server belongs to cluster %s, but the request is for cluster %s", own, r.Cluster)
 	}
 	if err := s.open.Take(Sender{}, 1); err != nil {
 		return err
@@ -29,12 +39,12 @@ func (s *Server) ServeDirect(path string, cluster protocol.ID, fn func(context.C
 	defer func() {
 		if cause := recover(); cause != nil {
 			s.panics.Add(1)
-			s.cfg.Logger.Error("handler panicked", "path", path, "cause", cause, "stack", string(debug.Stack()))
+			s.cfg.Logger.Error("handler panicked", "request", r.ID, "path", r.Route+r.Rest.String(), "cause", cause, "stack", string(debug.Stack()))
 			err = protocol.Errorf(protocol.Internal, "the request handler crashed; see the server's log")
 		}
 		if took := time.Since(begun); took >= s.slow {
-			s.repeats.Log(s.cfg.Logger, incident{route: s.routes.getRegistered(path)}, slog.LevelWarn, "slow request",
-				"path", path, "from", "this process", "took", took.Round(time.Millisecond))
+			s.repeats.Log(s.cfg.Logger, incident{route: s.routes.getRegistered(r.Route)}, slog.LevelWarn, "slow request",
+				"request", r.ID, "path", r.Route+r.Rest.String(), "from", "this process", "took", took.Round(time.Millisecond))
 		}
 	}()
 	return fn(ctx)

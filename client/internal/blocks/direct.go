@@ -6,6 +6,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/internal/direct"
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -22,19 +23,24 @@ func (f *Fleet) tryShortcut(ctx context.Context, address string, take shortcut) 
 	return take(ctx, node)
 }
 
-func (f *Fleet) directCaller() direct.Caller {
-	return direct.Caller{Cluster: f.cfg.Cluster, Trust: f.cfg.Trust}
+func (f *Fleet) directCaller(ctx context.Context) direct.Caller {
+	from := direct.Caller{Cluster: f.cfg.Cluster, Trust: f.cfg.Trust}
+	if t := trace.Of(ctx); t != nil {
+		from.Request = t.ID()
+	}
+	return from
 }
 
 // putDirectly is the shortcut of a PUT.
-func (f *Fleet) putDirectly(l *layout, p *Parcel, u protocol.Version, resp *fasthttp.Response) shortcut {
+func (f *Fleet) putDirectly(l *layout, p *Parcel, u protocol.Version, warm bool, resp *fasthttp.Response) shortcut {
 	return func(ctx context.Context, node direct.Node) (bool, error) {
 		if !f.isSound(p) {
 			return false, nil
 		}
-		b := direct.Block{Hash: p.Hash, Version: u, PlainSize: p.Plain, Frames: p.Body, Pass: string(l.answer.GetPass())}
+		b := direct.Block{Hash: p.Hash, Version: u, PlainSize: p.Plain, Frames: p.Body, Warm: warm, Pass: string(l.answer.GetPass())}
+		from := f.directCaller(ctx)
 		ack, done, err := awaitDirect(ctx, func() ([]byte, error) {
-			ack, err := node.Put(f.directCaller(), b)
+			ack, err := node.Put(from, b)
 			if err != nil {
 				return nil, err
 			}
@@ -52,8 +58,8 @@ func (f *Fleet) putDirectly(l *layout, p *Parcel, u protocol.Version, resp *fast
 // getDirectly is the shortcut of a GET. It reads into the buffer that resp has.
 func (f *Fleet) getDirectly(h protocol.Hash, resp *fasthttp.Response) shortcut {
 	return func(ctx context.Context, node direct.Node) (bool, error) {
-		buf := resp.SwapBody(nil)
-		frames, done, err := awaitDirect(ctx, func() ([]byte, error) { return node.Get(f.directCaller(), h, buf[:0]) })
+		from, buf := f.directCaller(ctx), resp.SwapBody(nil)
+		frames, done, err := awaitDirect(ctx, func() ([]byte, error) { return node.Get(from, h, buf[:0]) })
 		if done {
 			resp.SwapBody(frames)
 			resp.Header.SetContentEncoding("zstd")
@@ -83,8 +89,8 @@ func awaitDirect(ctx context.Context, call func() ([]byte, error)) (body []byte,
 }
 
 // isSound reports whether p's body has the bytes that p.Hash names. A node does not check that in a direct call. Raw
-// frames are a copy of what was hashed. Others are decoded, once for all nodes, so that a fault of the compressor cannot
-// spoil every copy.
+// frames only copy what was hashed, and the node checks their length. Others are decoded, once for all nodes, so that a fault
+// of the compressor cannot spoil every copy.
 func (f *Fleet) isSound(p *Parcel) bool {
 	p.check.Do(func() {
 		if _, p.sound = scanRaw(p.Body); p.sound {

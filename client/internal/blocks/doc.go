@@ -12,6 +12,8 @@
 //   - [Fleet.IsLive] asks which blocks need no upload. Many callers share one request.
 //   - [Fleet.ClaimStored] does the same for blocks that nodes have, and no object.
 //
+// One copy of a large block is warm: it stays in the page cache, and reads prefer it (warm.go).
+//
 // Blocks go to and from the nodes of this process without a socket (package direct).
 //
 // A background queue sends reports to the leader: claims (acknowledgements of stored

@@ -191,12 +191,17 @@ type rankedCopy struct {
 }
 
 // rankCopies sorts r's nodes, best first: healthy nodes, trusted copies, nodes that are not slow, this host, this
-// zone, nodes that are not about to be removed, then the fastest expected answer.
+// zone, nodes that are not about to be removed, then the fastest expected answer, with a bonus for the warm copy.
 func (f *Fleet) rankCopies(l *layout, r Ref) []protocol.NodeID {
 	list, slow := make([]rankedCopy, 0, len(r.Copies)), f.slowAbove(r.Copies)
+	warm := r.warmNode()
 	for _, c := range r.Copies {
 		n, state := l.nodes[c.Node], l.nodeState(c.Node)
-		list = append(list, rankedCopy{node: c.Node, cost: f.roster.expectedTime(c.Node), demerits: [...]bool{
+		cost := f.roster.expectedTime(c.Node)
+		if c.Node == warm {
+			cost = cost/warmBonus - 1 // It also wins if no node was asked yet.
+		}
+		list = append(list, rankedCopy{node: c.Node, cost: cost, demerits: [...]bool{
 			state == pb.NodeState_NODE_STATE_DOWN || !f.roster.isHealthy(c.Node) || f.roster.isOvertaken(c.Node),
 			!c.Trusted,
 			f.roster.isSlow(c.Node, slow),

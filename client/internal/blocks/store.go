@@ -65,6 +65,8 @@ type delivery struct {
 	version protocol.Version
 	need    Need
 	layout  *layout
+	// warm is the node that gets the warm copy.
+	warm protocol.NodeID
 	// queue holds the nodes to try next, best first. healthy is how many of them, counted
 	// from the front, are in good health.
 	queue   []protocol.NodeID
@@ -165,7 +167,11 @@ func (d *delivery) runRound(ctx context.Context, refresh bool) (done bool, err e
 	if !d.layout.isQuorum(slices.Concat(d.asked, d.queue), quorum) {
 		return false, nil
 	}
-	for range max(min(redundancy, len(healthy)), quorum) - len(d.claims) {
+	copies := max(min(redundancy, len(healthy)), quorum)
+	if len(d.claims) == 0 {
+		d.warm = chooseWarm(d.parcel.Hash, d.parcel.Plain, d.queue[:min(copies, len(d.queue))])
+	}
+	for range copies - len(d.claims) {
 		d.sendToNext(quorum)
 	}
 	if !d.layout.isQuorum(d.asked, quorum) { // an earlier round has reached only one zone
@@ -221,9 +227,9 @@ func (d *delivery) sendToNext(quorum int) {
 	d.asked = append(d.asked, n)
 	d.pending++
 	d.parcel.Hold()
-	l := d.layout
+	l, warm := d.layout, n == d.warm
 	go func() {
-		claim, err := d.fleet.putBlock(d.ctx, l, n, d.parcel, d.version)
+		claim, err := d.fleet.putBlock(d.ctx, l, n, d.parcel, d.version, warm)
 		d.parcel.Release()
 		d.results <- sendResult{n, claim, err}
 	}()
@@ -345,7 +351,7 @@ func withoutRequest(err error) string {
 
 // putBlock sends one PUT and checks that the acknowledgement names this block and this
 // node.
-func (f *Fleet) putBlock(ctx context.Context, l *layout, n protocol.NodeID, p *Parcel, u protocol.Version) (protocol.Claim, error) {
+func (f *Fleet) putBlock(ctx context.Context, l *layout, n protocol.NodeID, p *Parcel, u protocol.Version, warm bool) (protocol.Claim, error) {
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	req.Header.SetMethod(fasthttp.MethodPut)
 	req.Header.Set(protocol.HeaderVersion, u.String())
@@ -353,9 +359,12 @@ func (f *Fleet) putBlock(ctx context.Context, l *layout, n protocol.NodeID, p *P
 	req.Header.Set(fasthttp.HeaderContentEncoding, "zstd")
 	req.Header.Set(fasthttp.HeaderAccept, protocol.TypeProtobuf)
 	req.Header.SetContentType(protocol.TypeBytes)
+	if warm {
+		req.Header.Set(protocol.HeaderWarm, "1")
+	}
 	setPass(req, l.answer.GetPass())
 	req.SetBodyRaw(p.Body)
-	err := f.sendWithShortcut(ctx, l, n, blockPath(p.Hash), len(p.Body), req, resp, f.putDirectly(l, p, u, resp))
+	err := f.sendWithShortcut(ctx, l, n, blockPath(p.Hash), len(p.Body), req, resp, f.putDirectly(l, p, u, warm, resp))
 	var ack pb.Ack
 	if err == nil && len(resp.Body()) <= maxAnswer {
 		err = ack.UnmarshalVT(resp.Body())

@@ -1,0 +1,39 @@
+package blocks
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// Of the copies of a large block, one is the warm one: it stays in the page cache after the put, and readers prefer it. So
+// the memory of the blockservers holds each block once. Writers and readers choose it by the same rank. If they disagree,
+// the block is read from a disk.
+const (
+	// maxWithoutWarm is the size of the largest block without a warm copy, in bytes. All copies of such a block stay in the
+	// page cache, because nodes sync them through their journal.
+	maxWithoutWarm = 64 << 10
+	// warmBonus is how many times as long as another node that of the warm copy may be expected to take. Beyond that, the
+	// reads of a popular block spread over its copies.
+	warmBonus = 4
+)
+
+// chooseWarm returns which of these nodes has the warm copy of a block of size plain bytes, or 0 if none has.
+func chooseWarm(h protocol.Hash, size int, nodes []protocol.NodeID) protocol.NodeID {
+	if size <= maxWithoutWarm || len(nodes) == 0 {
+		return 0
+	}
+	return slices.MaxFunc(nodes, func(a, b protocol.NodeID) int {
+		return cmp.Or(cmp.Compare(rankNode(h, a), rankNode(h, b)), cmp.Compare(b, a))
+	})
+}
+
+// warmNode returns the node of the warm copy of r, or 0.
+func (r Ref) warmNode() protocol.NodeID {
+	nodes := make([]protocol.NodeID, 0, protocol.MaxRedundancy)
+	for _, c := range r.Copies {
+		nodes = append(nodes, c.Node)
+	}
+	return chooseWarm(r.Hash, r.Size, nodes)
+}
