@@ -81,27 +81,45 @@ func (w *Worker) CarryOut(ctx context.Context, q *pb.OrdersRequest) (*pb.OrdersA
 	return &pb.OrdersAnswer{Answers: answers, FreeSlots: w.FreeSlots()}, nil
 }
 
-// sliceEnd returns when the time slice of q ends, if it begins now.
-func sliceEnd(q *pb.OrdersRequest) time.Time {
-	slice := defaultSlice
+// sliceOf returns the length of q's time slice.
+func sliceOf(q *pb.OrdersRequest) time.Duration {
 	if ms := q.GetSliceMs(); ms > 0 {
-		slice = min(time.Duration(ms)*time.Millisecond, maxSlice)
+		return min(time.Duration(ms)*time.Millisecond, maxSlice)
 	}
-	return time.Now().Add(slice)
+	return defaultSlice
 }
+
+// sliceEnd returns when the time slice of q ends, if it begins now.
+func sliceEnd(q *pb.OrdersRequest) time.Time { return time.Now().Add(sliceOf(q)) }
 
 // FreeSlots returns how many orders the node can take in another batch now.
 func (w *Worker) FreeSlots() uint32 {
 	return uint32((cap(w.batches) - len(w.batches)) * MaxBatch / cap(w.batches))
 }
 
-// carryOutAll runs up to workers orders at once, until end, or until an order of a higher
-// generation or term arrives.
+// carryOutAll answers all orders of q. Those that wait for turns come last and have time of their own, so that neither
+// kind keeps the other from running.
 func (w *Worker) carryOutAll(ctx context.Context, q *pb.OrdersRequest, end time.Time) []*pb.OrderAnswer {
 	answers := make([]*pb.OrderAnswer, len(q.GetOrders()))
-	next := w.queueOrders(q)
+	atOnce, inTurns := w.splitOrders(q)
+	if len(atOnce) > 0 {
+		w.carryOutUntil(ctx, q, atOnce, end, answers)
+		end = time.Now().Add(sliceOf(q) / turnsShare)
+	}
+	w.carryOutUntil(ctx, q, inTurns, end, answers)
+	return answers
+}
+
+// carryOutUntil sets the answers with these indexes. It runs up to workers orders at once, until end, or until an order
+// of a higher generation or term arrives.
+func (w *Worker) carryOutUntil(ctx context.Context, q *pb.OrdersRequest, indexes []int, end time.Time, answers []*pb.OrderAnswer) {
+	next := make(chan int, len(indexes))
+	for _, i := range indexes {
+		next <- i
+	}
+	close(next)
 	var group sync.WaitGroup
-	for range min(workers, len(answers)) {
+	for range min(workers, len(indexes)) {
 		group.Go(func() {
 			for i := range next {
 				o := q.GetOrders()[i]
@@ -114,7 +132,6 @@ func (w *Worker) carryOutAll(ctx context.Context, q *pb.OrdersRequest, end time.
 		})
 	}
 	group.Wait()
-	return answers
 }
 
 func answerHandedBack(o *pb.Order) *pb.OrderAnswer {

@@ -6,25 +6,27 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
+// turnsShare is the part of a time slice that orders in turns get after other orders of their batch. A node has one
+// batch at a time, so the next deletes and verifications wait for them.
+const turnsShare = 8
+
 // yields reports whether an order of q gives way to users. Deletes do not, because they must keep up with the garbage
 // that users make. Verifications do not, because they find out whether a block is at risk.
 func yields(q *pb.OrdersRequest, o *pb.Order) bool {
 	return q.GetMayYield() && o.GetKind() != pb.OrderKind_ORDER_KIND_DELETE && o.GetKind() != pb.OrderKind_ORDER_KIND_VERIFY
 }
 
-// queueOrders returns the indexes of q's orders. Those that have to wait for turns come last, so that they do not use up
-// the time slice of the others.
-func (w *Worker) queueOrders(q *pb.OrdersRequest) <-chan int {
-	next, isBusy := make(chan int, len(q.GetOrders())), w.cfg.Users.IsBusy()
-	for _, waits := range []bool{false, true} {
-		for i, o := range q.GetOrders() {
-			if waits == (isBusy && yields(q, o)) {
-				next <- i
-			}
+// splitOrders returns the indexes of q's orders: those that can run at once, and those that have to wait for turns.
+func (w *Worker) splitOrders(q *pb.OrdersRequest) (atOnce, inTurns []int) {
+	isBusy := w.cfg.Users.IsBusy()
+	for i, o := range q.GetOrders() {
+		if isBusy && yields(q, o) {
+			inTurns = append(inTurns, i)
+		} else {
+			atOnce = append(atOnce, i)
 		}
 	}
-	close(next)
-	return next
+	return atOnce, inTurns
 }
 
 // carryOutInTurn is carryOutOne after the order has given way to users, if it has to.
