@@ -27,7 +27,8 @@ type health struct {
 	// hungUntil is set by a request that got no answer.
 	hungUntil time.Time
 	latency   time.Duration
-	// answered is when the node gave the last sample of its latency.
+	// recent are the last samples of the latency, newest first. answered is the time of the newest.
+	recent   [slowInARow]time.Duration
 	answered time.Time
 	inflight int
 	// lagsUntil is set by a put that had to wait long for this node alone.
@@ -72,10 +73,11 @@ func (r *roster) endExchange(n protocol.NodeID, took time.Duration, err error) {
 	switch {
 	case err == nil:
 		h.failures, h.until, h.hungUntil = 0, time.Time{}, time.Time{}
-		if h.latency == 0 || time.Since(h.answered) >= retrySlow {
+		if h.latency == 0 {
 			h.latency = took
 		}
-		h.answered = time.Now()
+		copy(h.recent[1:], h.recent[:])
+		h.recent[0], h.answered = took, time.Now()
 		h.latency += time.Duration(ewmaWeight * float64(took-h.latency))
 	case protocol.KindOf(err) == protocol.Full:
 		h.full++

@@ -14,6 +14,8 @@ const (
 	slowFactor = 4
 	// slowRead comes on top for reads. It is more than a read from a nearby zone costs.
 	slowRead = 25 * time.Millisecond
+	// slowInARow is how many requests in a row a node must answer slowly. One stall must not send reads to other zones.
+	slowInARow = 3
 	// retrySlow is after how long one read finds out whether the node is still slow.
 	retrySlow = 5 * time.Second
 	// slowWrite comes on top for writes. It is more than the pauses of a healthy disk.
@@ -22,30 +24,31 @@ const (
 	avoidLagging = 10 * time.Second
 )
 
-// slowAbove returns the latency above which a node is much slower than the best of the copies. A node that was never
-// asked may be fast.
+// slowAbove returns the latency above which a node is much slower than the best of the copies.
 func (f *Fleet) slowAbove(copies []Copy) time.Duration {
 	best := f.cfg.ExchangeTimeout
 	for _, c := range copies {
-		if c.Trusted && f.roster.isHealthy(c.Node) {
-			best = min(best, f.roster.latencyOf(c.Node))
+		if latency, counts := f.roster.latencyOf(c.Node); counts && c.Trusted && f.roster.isHealthy(c.Node) {
+			best = min(best, latency)
 		}
 	}
 	return slowFactor*best + slowRead
 }
 
-func (r *roster) latencyOf(n protocol.NodeID) time.Duration {
+// latencyOf returns the mean latency of n. A node that has never answered counts as fast, but only for one request at a time.
+func (r *roster) latencyOf(n protocol.NodeID) (latency time.Duration, counts bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.healthOf(n).latency
+	h := r.healthOf(n)
+	return h.latency, h.latency > 0 || h.inflight == 0
 }
 
-// isSlow reports whether n has lately taken longer than limit. After retrySlow, it gets one request at a time.
+// isSlow reports whether n has lately taken longer than limit each time. After retrySlow, it gets one request at a time.
 func (r *roster) isSlow(n protocol.NodeID, limit time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	h := r.healthOf(n)
-	return h.latency > limit && (h.inflight > 0 || time.Since(h.answered) < retrySlow)
+	return slices.Min(h.recent[:]) > limit && (h.inflight > 0 || time.Since(h.answered) < retrySlow)
 }
 
 // awaitLast waits for the uploads that are left after a quorum, which has taken toQuorum. A node that takes much longer

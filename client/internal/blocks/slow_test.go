@@ -37,10 +37,13 @@ func TestSlowDiskOfOwnZone(t *testing.T) {
 			answerAfter(n, 2*time.Millisecond)
 		}
 		answerAfter(near, 100*time.Millisecond)
-		check("slow", 1)
+		check("slow", slowInARow)
 		check("still slow", 1)
 		answerAfter(near, 3*time.Millisecond)
 		check("well again", 50)
+		w.fleet.roster.beginExchange(1)
+		w.fleet.roster.endExchange(1, time.Second, nil)
+		check("after one stall", 50)
 	})
 }
 
