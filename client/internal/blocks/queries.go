@@ -8,11 +8,11 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// maxAsk bounds the hashes of one shared request. Hashes that arrive while a request is
-// running go into the next one.
+// maxAsk bounds the hashes of one shared request.
 const maxAsk = 256
 
-// queries lets callers that each ask about one block share requests. A bucket has one request at a time.
+// queries lets callers that each ask about one block share requests. Those that arrive while a request about
+// their bucket runs go into the next one.
 type queries[A any] struct {
 	// patience, unless it is 0, is how long a request keeps the next one waiting. On a long link, each caller would
 	// otherwise wait for two round trips.
@@ -68,21 +68,22 @@ func (s *queries[A]) sendAll(f *Fleet, bucket string, send sendBatch[A]) {
 		}
 		s.waiting[bucket] = list[n:]
 		s.mu.Unlock()
-		var overdue <-chan time.Time
-		if s.patience > 0 {
-			overdue = time.After(s.patience)
-		}
-		f.work.Go(func() {
+		request := func() {
 			ctx, cancel := context.WithTimeout(f.ctx, f.cfg.ExchangeTimeout)
 			defer cancel()
 			send(f, ctx, bucket, list[:n:n])
 			for _, q := range list[:n] {
 				close(q.done)
 			}
-		})
+		}
+		if s.patience == 0 {
+			request()
+			continue
+		}
+		f.work.Go(request)
 		select {
 		case <-list[n-1].done:
-		case <-overdue:
+		case <-time.After(s.patience):
 		}
 	}
 }
