@@ -10,7 +10,7 @@ const (
 	// MaxComposeSources bounds the sources of one Compose.
 	MaxComposeSources = 10_000
 	// maxLookAhead bounds the sources whose blocks Compose asks for at once.
-	maxLookAhead = 64
+	maxLookAhead = 16
 )
 
 // Source is the part of an object that Copy, Move or Compose takes.

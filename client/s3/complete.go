@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/statebucket"
 )
@@ -109,8 +111,18 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 	if err != nil {
 		return o, err
 	}
-	stored, _, err := q.gateway.listParts(q.ctx(), id, 0, maxParts)
-	if err != nil {
+	var stored []client.Object
+	var at attributes
+	var reads errgroup.Group
+	reads.Go(func() (err error) {
+		stored, _, err = q.gateway.listParts(q.ctx(), id, 0, maxParts)
+		return err
+	})
+	reads.Go(func() (err error) {
+		at, err = q.readUploadAttributes(upload)
+		return err
+	})
+	if err := reads.Wait(); err != nil {
 		return o, err
 	}
 	parts, err := selectParts(stored, wanted)
@@ -142,11 +154,7 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 	if sum != nil {
 		metadata[sum.algorithm.key] = sum.value
 	}
-	at, err := q.readUploadAttributes(upload)
-	if err == nil {
-		err = takeLock(&at, metadata)
-	}
-	if err != nil {
+	if err := takeLock(&at, metadata); err != nil {
 		return o, err
 	}
 	if err := q.checkAbsentEarly(table.size()); err != nil {
