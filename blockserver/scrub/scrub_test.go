@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -31,6 +32,7 @@ type bed struct {
 	scrub *scrub.Scrub
 	// clock is the wall clock that the scrub sees.
 	clock time.Time
+	users *yield.Gate
 
 	mu       sync.Mutex
 	reported map[protocol.Hash]int
@@ -51,7 +53,7 @@ func (b *bed) open() error {
 	if err := s.SetRegistration(storetest.Cluster, storetest.Node, 1, []uint32{0}); err != nil {
 		return err
 	}
-	b.scrub = scrub.New(scrub.Config{Store: s, Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return b.clock }, Report: b.report})
+	b.scrub = scrub.New(scrub.Config{Store: s, Users: b.users, Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return b.clock }, Report: b.report})
 	return nil
 }
 
@@ -389,6 +391,44 @@ func TestFileThatCannotBeChecked(t *testing.T) {
 					t.Errorf("after a whole pass: %+v", s)
 				}
 			})
+		})
+	}
+}
+
+// TestStartedScrubYields: a scrub that an operator has started takes half of the disk's time, or a quarter on a busy node.
+func TestStartedScrubYields(t *testing.T) {
+	const read = 100 * time.Millisecond
+	for requests, want := range map[int]time.Duration{0: 2 * read, yield.BusyRequests: 4 * read} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBed(t)
+			b.users = yield.NewGate(1)
+			b.must(b.open())
+			defer func() { b.must(b.store.Close()) }()
+			files := map[string]bool{}
+			for i := range uint64(3) {
+				files[blockName(b.put(storetest.Random(i, 300)))] = true
+			}
+			reads := make(chan time.Time, len(files))
+			b.disk.SetHook(func(op crashfs.Op) *crashfs.Fault {
+				if op.Verb == crashfs.VerbRead && files[op.Name] {
+					delete(files, op.Name)
+					reads <- time.Now()
+					time.Sleep(read)
+				}
+				return nil
+			})
+			for range requests {
+				b.users.NoteRequest()
+			}
+			b.must(b.scrub.Start())
+			ctx, cancel := context.WithCancel(t.Context())
+			var running sync.WaitGroup
+			running.Go(func() { b.scrub.Run(ctx) })
+			_, second, third := <-reads, <-reads, <-reads
+			if cancel(); third.Sub(second) != want {
+				t.Errorf("after %d requests it reads a file every %v, want %v", requests, third.Sub(second), want)
+			}
+			running.Wait()
 		})
 	}
 }

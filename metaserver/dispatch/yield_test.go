@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/yield"
+	"github.com/ashlar/ashlar/protocol/lifecycle"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -50,6 +52,30 @@ func TestRepairOfALastCopyDoesNotYield(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			if !lastOrderYields(c.mayYield)() {
 				t.Errorf("%s: want an order with may_yield %v", c.name, c.mayYield)
+			}
+		})
+	}
+}
+
+// TestLifecycleYields: a walk takes half of the leader's time, or a quarter while users keep it busy.
+func TestLifecycleYields(t *testing.T) {
+	const step = 50 * time.Millisecond
+	for requests, want := range map[int]time.Duration{0: 2 * step, yield.BusyRequests: 4 * step} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newExpiryBedWith(newBed(t, 0), step)
+			b.fill("bucket", 1001, lifecycle.Rule{Days: 1})
+			for range requests {
+				b.d.Users().NoteRequest()
+			}
+			b.runDispatcher(b.d, 1)
+			awaitExamined := func(rows float64) time.Time {
+				for end := time.Now().Add(time.Minute); b.examined() < rows && time.Now().Before(end); synctest.Wait() {
+					time.Sleep(step / 2)
+				}
+				return time.Now()
+			}
+			if first := awaitExamined(1000); awaitExamined(1001).Sub(first) != want {
+				t.Errorf("after %d requests two steps are %v apart, want %v", requests, time.Since(first), want)
 			}
 		})
 	}
