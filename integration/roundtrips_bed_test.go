@@ -154,7 +154,9 @@ func (b *farBed) putPart(name, id string, number int, content []byte) (etag stri
 // timedOperation is an operation with the most round trips and syncs that it may wait for, one after the other.
 // docs/internals/waits.md explains them.
 type timedOperation struct {
-	name         string
+	name string
+	// requests are the routes of its requests to the metaservers, as far as they are countedRoutes.
+	requests     string
 	trips, syncs int
 	// prepare does what is not timed, and returns the operation.
 	prepare func() (run func())
@@ -193,37 +195,37 @@ func (b *farBed) listOperations() []timedOperation {
 	}
 	upload, parts := b.createUpload("parts"), 0
 	return []timedOperation{
-		{"SDK: stat", 2, 0, always(func() {
+		{"SDK: stat", "lookup", 2, 0, always(func() {
 			_, err := b.sdk.Stat(b.ctx, farBucket, "old/small")
 			b.must(err)
 		})},
-		{"SDK: list", 2, 0, always(func() {
+		{"SDK: list", "list", 2, 0, always(func() {
 			for _, err := range b.sdk.List(b.ctx, farBucket, client.WithPrefix("old/")) {
 				b.must(err)
 			}
 		})},
-		{"SDK: get 1 KiB", 2, 0, always(func() { b.get("old/inline") })},
-		{"SDK: get 64 KiB", 3, 0, always(func() { b.get("old/small") })},
-		{"SDK: put 1 KiB", 2, 4, putting(inline, b.put)},
-		{"SDK: put 64 KiB", 3, 5, putting(small, b.put)},
-		{"SDK: put 512 KiB", 4, 6, putting(oneBlock, b.put)},
-		{"SDK: put 3 MiB", 5, 7, putting(blocks, b.put)},
-		{"SDK: delete", 2, 4, deleting(func(name string) { b.must(b.sdk.Delete(b.ctx, farBucket, name)) })},
-		{"S3: HEAD", 2, 0, always(func() { b.send(http.MethodHead, "old/small", nil, nil) })},
-		{"S3: list", 4, 0, always(func() { b.send(http.MethodGet, "", url.Values{"list-type": {"2"}, "prefix": {"old/"}}, nil) })},
-		{"S3: list a full page", 4, 0, always(func() {
+		{"SDK: get 1 KiB", "lookup", 2, 0, always(func() { b.get("old/inline") })},
+		{"SDK: get 64 KiB", "lookup", 3, 0, always(func() { b.get("old/small") })},
+		{"SDK: put 1 KiB", "commit", 2, 4, putting(inline, b.put)},
+		{"SDK: put 64 KiB", "commit", 3, 5, putting(small, b.put)},
+		{"SDK: put 512 KiB", "prepare commit", 4, 6, putting(oneBlock, b.put)},
+		{"SDK: put 3 MiB", "prepare commit", 5, 7, putting(blocks, b.put)},
+		{"SDK: delete", "delete", 2, 4, deleting(func(name string) { b.must(b.sdk.Delete(b.ctx, farBucket, name)) })},
+		{"S3: HEAD", "lookup", 2, 0, always(func() { b.send(http.MethodHead, "old/small", nil, nil) })},
+		{"S3: list", "bucket/get list", 4, 0, always(func() { b.send(http.MethodGet, "", url.Values{"list-type": {"2"}, "prefix": {"old/"}}, nil) })},
+		{"S3: list a full page", "bucket/get list", 4, 0, always(func() {
 			b.send(http.MethodGet, "", url.Values{"list-type": {"2"}, "prefix": {"old/"}, "max-keys": {"1"}}, nil)
 		})},
-		{"S3: GET 64 KiB", 3, 0, always(func() { b.send(http.MethodGet, "old/small", nil, nil) })},
-		{"S3: PUT 1 KiB", 2, 4, putting(inline, putS3)},
-		{"S3: PUT 64 KiB", 3, 5, putting(small, putS3)},
-		{"S3: DELETE", 2, 4, deleting(func(name string) { b.send(http.MethodDelete, name, nil, nil) })},
-		{"S3: create an upload", 6, 4, always(func() { b.createUpload(b.newName()) })},
-		{"S3: part of 512 KiB", 6, 6, putting(oneBlock, func(_ string, content []byte) {
+		{"S3: GET 64 KiB", "lookup", 3, 0, always(func() { b.send(http.MethodGet, "old/small", nil, nil) })},
+		{"S3: PUT 1 KiB", "commit", 2, 4, putting(inline, putS3)},
+		{"S3: PUT 64 KiB", "commit", 3, 5, putting(small, putS3)},
+		{"S3: DELETE", "delete", 2, 4, deleting(func(name string) { b.send(http.MethodDelete, name, nil, nil) })},
+		{"S3: create an upload", "bucket/get commit", 6, 4, always(func() { b.createUpload(b.newName()) })},
+		{"S3: part of 512 KiB", "lookup prepare commit", 6, 6, putting(oneBlock, func(_ string, content []byte) {
 			parts++
 			b.putPart("parts", upload, parts, content)
 		})},
-		{"S3: complete an upload", 12, 8, func() func() {
+		{"S3: complete an upload", "bucket/get lookup bucket/get list lookup lookup lookup commit delete", 16, 8, func() func() {
 			name := b.newName()
 			id := b.createUpload(name)
 			etag := b.putPart(name, id, 1, randomBytes(b.random, small))

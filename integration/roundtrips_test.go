@@ -4,14 +4,55 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
+// countedRoutes are those that servers and clients do not use in the background.
+var countedRoutes = []string{"bucket/get", "commit", "delete", "list", "lookup", "prepare"}
+
+// TestRequestsOfOperations counts requests to the metaservers, so it does not depend on the speed of the machine. Now
+// and then a client renews what it recalls, or repeats a request. So one of several tries must have no other requests.
+func TestRequestsOfOperations(t *testing.T) {
+	tier.Need(t, tier.Full)
+	const tries = 20
+	b := newFarBed(t)
+	for _, op := range b.listOperations() {
+		want := slices.Sorted(strings.FieldsSeq(op.requests))
+		got := b.recordRequests(op.prepare())
+		for try := 1; try < tries && len(got) > len(want); try++ {
+			got = b.recordRequests(op.prepare())
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s sends %v, want %v", op.name, got, want)
+		}
+	}
+}
+
+// recordRequests returns the sorted routes that run asks the metaservers for. Prepare counts once, because chance decides
+// how many blocks share such a request.
+func (b *farBed) recordRequests(run func()) (routes []string) {
+	for _, m := range b.c.Meta {
+		m.Proxies[0].KeepRequests(1000)
+	}
+	run()
+	for _, m := range b.c.Meta {
+		for _, path := range m.Proxies[0].KeptPaths() {
+			if route := strings.TrimPrefix(path, "/v1/"); slices.Contains(countedRoutes, route) {
+				routes = append(routes, route)
+			}
+		}
+	}
+	slices.Sort(routes)
+	return slices.CompactFunc(routes, func(a, b string) bool { return a == "prepare" && a == b })
+}
+
 // checkWaits counts how often an operation waits for a delay that is much longer than its work. A busy machine, a
-// cache that has expired or another log entry can only add to the time. So the fastest try counts.
+// cache that has expired or another log entry can only add to the time. So the fastest try counts. Its tests need a
+// quiet machine all the same.
 func checkWaits(t *testing.T, op timedOperation, delay time.Duration, most, tries int) {
 	t.Helper()
 	var took []time.Duration
@@ -24,23 +65,23 @@ func checkWaits(t *testing.T, op timedOperation, delay time.Duration, most, trie
 	case count == 0 && most > 0:
 		t.Errorf("%s took %v, so the delay of %v has no effect", op.name, took, delay)
 	default:
-		t.Logf("%s: %d", op.name, count)
+		t.Logf("%s: %d (%v)", op.name, count, slices.Min(took).Round(time.Millisecond))
 	}
 }
 
 func TestRoundTrips(t *testing.T) {
-	tier.Need(t, tier.Full)
+	tier.Need(t, tier.Release)
 	const roundTrip = 100 * time.Millisecond
 	b := newFarBed(t)
 	operations := b.listOperations()
 	delayLinks(b.c.Members(), roundTrip)
 	for _, op := range operations {
-		checkWaits(t, op, roundTrip, op.trips, 30)
+		checkWaits(t, op, roundTrip, op.trips, 15)
 	}
 }
 
 func TestSyncsInARow(t *testing.T) {
-	tier.Need(t, tier.Full)
+	tier.Need(t, tier.Release)
 	const eachSync = 150 * time.Millisecond // From 250 ms on, a leader may hand over.
 	b := newFarBed(t)
 	if _, err := os.Stat(filepath.Join(b.c.Block[0].Data, "data", "ashlar-journal-0")); err != nil {
@@ -60,7 +101,7 @@ func TestSyncsInARow(t *testing.T) {
 
 // TestStreamFillsALongLink: one stream has enough bytes in flight. The delay is so long that the CPU hardly counts.
 func TestStreamFillsALongLink(t *testing.T) {
-	tier.Need(t, tier.Full)
+	tier.Need(t, tier.Release)
 	const roundTrip = 500 * time.Millisecond
 	b := newFarBed(t)
 	delayLinks(b.c.Block, roundTrip)

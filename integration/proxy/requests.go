@@ -30,6 +30,16 @@ func (p *Proxy) CountKept() int {
 	return len(p.kept)
 }
 
+// KeptPaths returns the paths of the stored requests.
+func (p *Proxy) KeptPaths() (paths []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, raw := range p.kept {
+		paths = append(paths, string(bytes.SplitN(raw, []byte(" "), 3)[1]))
+	}
+	return paths
+}
+
 // Replay sends the stored requests again, in order, like copies that the network had
 // delayed. It returns the bodies of the answers.
 func (p *Proxy) Replay() ([][]byte, error) {
