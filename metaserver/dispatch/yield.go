@@ -36,7 +36,11 @@ func (d *Dispatcher) yieldingPace(pace int) int {
 	return pace
 }
 
-// Yielding returns a writer to w that slows a backup down while users keep this server busy.
+// Yielding returns a writer to w that slows a backup down while users keep this server busy. It returns w itself if
+// the backup is urgent: on a full cluster, the retries of users would delay the deletes that they wait for.
 func (b *Backups) Yielding(ctx context.Context, w io.Writer) io.Writer {
+	if need, _ := b.Need(); need == schedule.BackupNow {
+		return w
+	}
 	return b.d.users.Writer(ctx, w)
 }
