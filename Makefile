@@ -81,6 +81,7 @@ full: ## what must pass before an issue is resolved: the full tier, mutants, fau
 release-check: ## what must pass before figures in the docs are renewed; takes hours (root, TLA2TOOLS)
 	$(MAKE) spec
 	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(MAKE) long sim scale codes
+	$(RELEASE) -run 'TestRoundTrips|TestSyncsInARow|TestStreamFillsALongLink' ./integration
 	$(MAKE) powercut CUTS=20
 	$(MAKE) campaign
 	$(MAKE) campaign RUNS=40 CODES=true KEEP=$(KEEP)-codes

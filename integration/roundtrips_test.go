@@ -1,6 +1,7 @@
 package integration_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -110,33 +111,33 @@ func TestStreamFillsALongLink(t *testing.T) {
 	}
 }
 
-// TestDistanceReport prints the median latency of each operation with real distances and disks. It checks no time.
+// TestDistanceReport prints the latency of each operation with real distances and disks. Of several tries the fastest
+// counts, because other work on the machine only adds time. It checks no time.
 func TestDistanceReport(t *testing.T) {
 	tier.Need(t, tier.Release)
-	for _, c := range []struct {
-		name                string
-		roundTrip, eachSync time.Duration
-	}{
-		{"loopback", 0, 0}, {"link-2ms", 2 * time.Millisecond, 0}, {"link-50ms", 50 * time.Millisecond, 0}, {"sync-8ms", 0, 8 * time.Millisecond},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			b := newFarBed(t)
-			report := func(operations []timedOperation, tries int) {
-				for _, op := range operations {
-					var took []time.Duration
-					for range tries {
-						took = append(took, op.time())
-					}
-					slices.Sort(took)
-					t.Logf("%-24s %8.1f ms", op.name, quantile(took, 0.5).Seconds()*1000)
-				}
+	b := newFarBed(t)
+	operations, streams := b.listOperations(), b.listStreams()
+	rows := map[string]string{}
+	measure := func(operations []timedOperation, tries int) {
+		for _, op := range operations {
+			fastest := op.time()
+			for range tries - 1 {
+				fastest = min(fastest, op.time())
 			}
-			operations := b.listOperations()
-			if delayLinks(b.c.Members(), c.roundTrip); c.eachSync > 0 {
-				b.delaySyncs(c.eachSync)
-			}
-			report(operations, 9)
-			report(b.listStreams(), 3)
-		})
+			rows[op.name] += fmt.Sprintf("%12.1f", fastest.Seconds()*1000)
+		}
+	}
+	for _, roundTrip := range []time.Duration{0, 2 * time.Millisecond, 50 * time.Millisecond} {
+		delayLinks(b.c.Members(), roundTrip)
+		measure(operations, 5)
+		measure(streams, 2)
+	}
+	delayLinks(b.c.Members(), 0)
+	b.delaySyncs(8 * time.Millisecond)
+	measure(operations, 5)
+	measure(streams, 2)
+	t.Logf("%-24s%12s%12s%12s%12s", "MILLISECONDS", "LOOPBACK", "LINK 2 MS", "LINK 50 MS", "SYNC 8 MS")
+	for _, op := range slices.Concat(operations, streams) {
+		t.Logf("%-24s%s", op.name, rows[op.name])
 	}
 }
