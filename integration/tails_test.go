@@ -43,7 +43,7 @@ type disturbance struct {
 var disturbances = []disturbance{
 	{"nothing", false, func(*bed) func() bool { return nil }},
 	{"slow-disk", false, func(b *bed) func() bool {
-		delayCalls(b.t, b.ctx, b.c.Block[1], "fsync,fdatasync,pread64,sendfile", 100*time.Millisecond)
+		delayCalls(b.t, b.ctx, b.c.Block[1], "fsync,fdatasync,pread64,sendfile", 500*time.Millisecond)
 		return nil
 	}},
 	{"scrub", false, func(b *bed) func() bool {
