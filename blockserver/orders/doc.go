@@ -9,7 +9,7 @@
 // and its answer has the kind of the error.
 //
 // While users keep the node busy, copies, surveys and pieces take turns (package yield), if the
-// leader allows that.
+// leader allows that. They run after the other orders of their batch.
 //
 // Invariants, by name:
 //   - Lower is refused: the node remembers the highest generation and term of any batch. A
