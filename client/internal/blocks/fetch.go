@@ -194,7 +194,7 @@ type rankedCopy struct {
 // zone, nodes that are not about to be removed, then the fastest expected answer, with a bonus for the warm copy.
 func (f *Fleet) rankCopies(l *layout, r Ref) []protocol.NodeID {
 	list, slow := make([]rankedCopy, 0, len(r.Copies)), f.slowAbove(r.Copies)
-	warm := r.warmNode()
+	warm := f.findWarm(l, r)
 	for _, c := range r.Copies {
 		n, state := l.nodes[c.Node], l.nodeState(c.Node)
 		cost := f.roster.expectedTime(c.Node)
@@ -205,8 +205,8 @@ func (f *Fleet) rankCopies(l *layout, r Ref) []protocol.NodeID {
 			state == pb.NodeState_NODE_STATE_DOWN || !f.roster.isHealthy(c.Node) || f.roster.isOvertaken(c.Node),
 			!c.Trusted,
 			f.roster.isSlow(c.Node, slow),
-			n == nil || !f.isSameHost(n.GetAddress()),
-			n == nil || n.GetZone() != f.cfg.Zone && f.cfg.Zone != "",
+			f.isOnOtherHost(n),
+			f.isInOtherZone(n),
 			!takesNewBlocks(state) && state != pb.NodeState_NODE_STATE_JOINING,
 		}})
 	}
@@ -226,6 +226,13 @@ func (f *Fleet) rankCopies(l *layout, r Ref) []protocol.NodeID {
 		out[i] = k.node
 	}
 	return out
+}
+
+// isOnOtherHost and isInOtherZone are true for a node that is not in the layout (nil).
+func (f *Fleet) isOnOtherHost(n *pb.BlockNode) bool { return n == nil || !f.isSameHost(n.GetAddress()) }
+
+func (f *Fleet) isInOtherZone(n *pb.BlockNode) bool {
+	return n == nil || n.GetZone() != f.cfg.Zone && f.cfg.Zone != ""
 }
 
 // getBlock sends one GET and returns verified plain bytes.

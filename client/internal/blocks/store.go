@@ -169,7 +169,7 @@ func (d *delivery) runRound(ctx context.Context, refresh bool) (done bool, err e
 	}
 	copies := max(min(redundancy, len(healthy)), quorum)
 	if len(d.claims) == 0 {
-		d.warm = chooseWarm(d.parcel.Hash, d.parcel.Plain, d.queue[:min(copies, len(d.queue))])
+		d.warm = d.fleet.chooseWarm(d.layout, d.parcel.Hash, d.parcel.Plain, d.queue[:min(copies, len(d.queue))])
 	}
 	for range copies - len(d.claims) {
 		d.sendToNext(quorum)

@@ -19,21 +19,33 @@ const (
 	warmBonus = 4
 )
 
-// chooseWarm returns which of these nodes has the warm copy of a block of size plain bytes, or 0 if none has.
-func chooseWarm(h protocol.Hash, size int, nodes []protocol.NodeID) protocol.NodeID {
+// chooseWarm returns which of these nodes has the warm copy of a block of size plain bytes, or 0 if none has. It is one of the
+// nearest, because this client would not read from the others.
+func (f *Fleet) chooseWarm(l *layout, h protocol.Hash, size int, nodes []protocol.NodeID) protocol.NodeID {
 	if size <= maxWithoutWarm || len(nodes) == 0 {
 		return 0
 	}
-	return slices.MaxFunc(nodes, func(a, b protocol.NodeID) int {
-		return cmp.Or(cmp.Compare(rankNode(h, a), rankNode(h, b)), cmp.Compare(b, a))
+	return slices.MinFunc(nodes, func(a, b protocol.NodeID) int {
+		return cmp.Or(cmp.Compare(f.distanceTo(l, a), f.distanceTo(l, b)), cmp.Compare(rankNode(h, b), rankNode(h, a)), cmp.Compare(a, b))
 	})
 }
 
-// warmNode returns the node of the warm copy of r, or 0.
-func (r Ref) warmNode() protocol.NodeID {
+// distanceTo orders nodes as rankCopies does: another host counts more than another zone.
+func (f *Fleet) distanceTo(l *layout, n protocol.NodeID) (distance int) {
+	if f.isOnOtherHost(l.nodes[n]) {
+		distance += 2
+	}
+	if f.isInOtherZone(l.nodes[n]) {
+		distance++
+	}
+	return distance
+}
+
+// findWarm returns the node that has the warm copy of r if this client has written it, or 0.
+func (f *Fleet) findWarm(l *layout, r Ref) protocol.NodeID {
 	nodes := make([]protocol.NodeID, 0, protocol.MaxRedundancy)
 	for _, c := range r.Copies {
 		nodes = append(nodes, c.Node)
 	}
-	return chooseWarm(r.Hash, r.Size, nodes)
+	return f.chooseWarm(l, r.Hash, r.Size, nodes)
 }

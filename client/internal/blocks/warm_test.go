@@ -14,10 +14,11 @@ import (
 )
 
 // TestWarmCopy: one copy of a large block is warm, and readers ask for that one unless its node is much busier. Each node
-// has the warm copy of some blocks.
+// has the warm copy of some blocks, unless one is nearer to the writer.
 func TestWarmCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
+		w.layout.Nodes[1].Zone = "own"
 		var mu sync.Mutex
 		var warm []protocol.NodeID
 		for _, n := range w.nodes {
@@ -68,6 +69,12 @@ func TestWarmCopy(t *testing.T) {
 		}
 		if slices.Sort(all); len(slices.Compact(all)) != len(w.nodes) {
 			t.Errorf("a node has no warm copy: %v", all)
+		}
+		w.fleet.cfg.Zone = "own"
+		for i := range byte(10) {
+			if _, got := store(bytes.Repeat([]byte{i}, maxWithoutWarm+2)); !slices.Equal(got, []protocol.NodeID{2}) {
+				t.Errorf("block %d is warm on %v, not in the writer's zone", i, got)
+			}
 		}
 	})
 }
