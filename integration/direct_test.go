@@ -1,4 +1,4 @@
-package client_test
+package integration_test
 
 import (
 	"bytes"
@@ -13,13 +13,13 @@ import (
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/direct"
+	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/metaserver"
 )
 
-// TestDirect: blocks that compress, and blocks that do not, reach a node in the same process without a socket. Another client
+// TestDirectCalls: blocks that compress, and blocks that do not, reach a node in the same process without a socket. Another client
 // reads them over HTTP.
-func TestDirect(t *testing.T) {
-	t.Parallel()
+func TestDirectCalls(t *testing.T) {
 	meta := servers.StartMeta(t, metaserver.Config{Dir: t.TempDir(), Bootstrap: true, Redundancy: 1, Quorum: 1})
 	defer servers.Close(t, meta)
 	endpoints, table := []string{meta.ClientAddr()}, &direct.Table{}
@@ -46,9 +46,12 @@ func TestDirect(t *testing.T) {
 		return err == nil
 	})
 	var used sync.Map
-	near := open(client.Config{Direct: table, WrapConn: func(conn net.Conn) net.Conn { return notingConn{conn.(*net.TCPConn), &used} }})
+	near := open(client.Config{Direct: table, WrapConn: func(conn net.Conn) net.Conn {
+		used.Store(conn.RemoteAddr().String(), true)
+		return conn
+	}})
 	defer near.Close()
-	content := append(randomBytes(newRandom(t), 1<<20), bytes.Repeat([]byte("text "), 100_000)...)
+	content := append(draw.Bytes(1<<20), bytes.Repeat([]byte("text "), 100_000)...)
 	if _, err := near.Put(t.Context(), "bucket", "name", bytes.NewReader(content)); err != nil {
 		t.Fatal(err)
 	}
