@@ -81,7 +81,7 @@ type BucketChange struct {
 	// QuotaBytes and QuotaObjects limit Usage.Total; 0 means no limit. They may be below the present usage, and
 	// stay when the bucket is deleted. Only operators can change them.
 	QuotaBytes, QuotaObjects *int64
-	// BlockSize is the size of the blocks of new objects, from protocol.DefaultBlockSize to protocol.MaxBucketBlockSize;
+	// BlockSize is the size of the blocks of new objects, from protocol.MinBucketBlockSize to protocol.MaxBucketBlockSize;
 	// 0 means the default. Config.BlockSize and WithBlockSize go first. A client that is already open learns the size
 	// with its next put into the bucket. Only operators can change it.
 	BlockSize *int

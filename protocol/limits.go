@@ -6,7 +6,8 @@ const (
 	MaxBlockSize = 16 << 20
 	// DefaultBlockSize is the size of the blocks that the SDK cuts streams into.
 	DefaultBlockSize = 1 << 20
-	// MaxBucketBlockSize bounds the block size that a bucket may ask for.
+	// MinBucketBlockSize and MaxBucketBlockSize bound the block size that a bucket may ask for.
+	MinBucketBlockSize = 128 << 10
 	MaxBucketBlockSize = 8 << 20
 	// MaxStoredSize bounds the compressed form of one block. If the content does not
 	// shrink, zstd adds a small frame header and at most 3 bytes per 128 KiB.

@@ -42,6 +42,7 @@ func TestLimitsRelate(t *testing.T) {
 		{"a page of keys with all their grants fits in an answer", MaxKeyPage*(MaxGrants*(MaxNameLength+MaxBucketLength+16)+MaxKeyNameLength+256) < MaxMetaAnswer},
 		{"a layout of the widest table fits in an answer, with all revoked certificates", Partitions*MaxRedundancy*3+MaxNodes*(MaxAddressLength+MaxZoneLength+64)+MaxRevokedLevel3*len(ID{}) < MaxMetaAnswer},
 		{"partitions are a power of two, to be a hash's first bits", Partitions&(Partitions-1) == 0},
+		{"an object of a bucket's smallest blocks may have 1 TiB", uint64(MaxPagesPerUpload)*MaxBlocksPerPage*MinBucketBlockSize >= 1<<40},
 		{"an object of default blocks may have 8 TiB", uint64(MaxPagesPerUpload)*MaxBlocksPerPage*DefaultBlockSize >= 8<<40},
 		{"the longest object's size fits in 63 bits", uint64(MaxPagesPerUpload)*MaxBlocksPerPage < (1<<63)/MaxBlockSize},
 		{"a block's claims cover the redundancy", MaxClaimsPerBlock >= MaxRedundancy},

@@ -1,6 +1,7 @@
 package s3_test
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -58,4 +59,15 @@ func TestBlockSizeOfBucket(t *testing.T) {
 	part := strings.Repeat("p", size/2)
 	w.must(200, "PUT", "/films/parts?partNumber=1&uploadId="+id, part)
 	wantBlock(part)
+
+	const small = protocol.MinBucketBlockSize
+	if _, err := w.c.CreateBucket(t.Context(), "tables", client.BucketChange{BlockSize: new(small)}); err != nil {
+		t.Fatal(err)
+	}
+	table := strings.Repeat("a", small) + strings.Repeat("b", small) + "c"
+	w.must(200, "PUT", "/tables/whole", table)
+	wantBlock(table[small : 2*small])
+	if got := w.must(206, "GET", "/tables/whole", "", "Range", fmt.Sprintf("bytes=%d-%d", small-1, small)).body; got != "ab" {
+		t.Errorf("the range has %q", got)
+	}
 }

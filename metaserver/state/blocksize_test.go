@@ -26,10 +26,10 @@ func TestBlockSizeOfBucket(t *testing.T) {
 		}
 	}
 	b.mustApply(createBucketCommand("films", nil))
-	b.refuses(protocol.InvalidArgument, blockSizeCommand("films", protocol.DefaultBlockSize-1))
+	b.refuses(protocol.InvalidArgument, blockSizeCommand("films", protocol.MinBucketBlockSize-1))
 	b.refuses(protocol.InvalidArgument, blockSizeCommand("films", protocol.MaxBucketBlockSize+1))
 	want(0, false)
-	for _, size := range []uint32{protocol.DefaultBlockSize, 0, protocol.MaxBucketBlockSize} {
+	for _, size := range []uint32{protocol.MinBucketBlockSize, 0, protocol.MaxBucketBlockSize} {
 		b.mustApply(blockSizeCommand("films", size))
 		want(size, true)
 	}

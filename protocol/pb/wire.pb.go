@@ -15465,7 +15465,7 @@ type BucketChange struct {
 	Shows *SnapshotRef `protobuf:"bytes,85,opt,name=shows,proto3" json:"shows,omitempty"`
 	// An empty one ends the schedule.
 	SnapshotSchedule *SnapshotSchedule `protobuf:"bytes,86,opt,name=snapshot_schedule,json=snapshotSchedule,proto3" json:"snapshot_schedule,omitempty"`
-	// 1 to 8 MiB, or 0 for the default.
+	// 128 KiB to 8 MiB, or 0 for the default.
 	BlockSize     *uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3,oneof" json:"block_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -25,7 +25,7 @@ var bucketFlags = []struct{ name, usage string }{
 	{"versioning", "keep old versions of objects: the `state` enabled, or suspended"},
 	{"quota", "refuse writes that would make the bucket larger than this `limit`, a size as in 500GiB, or off"},
 	{"quota-objects", "refuse writes that would give the bucket more than this `number` of objects, or off"},
-	{"block-size", "cut new objects into blocks of this `length`, 1MiB to 8MiB, or default"},
+	{"block-size", "cut new objects into blocks of this `length`, 128KiB to 8MiB, or default"},
 	{"feed", "record the changes of objects for ashlar watch, and keep them for this `time`, as in 7d, or off"},
 	{"snapshots", "take and prune snapshots by these `rules`, as in hourly=24,daily=7,weekly=4 or every=15m,last=8, or off"},
 	{"owner", "`name` of the owner of the bucket"},
@@ -90,7 +90,8 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"--quota and --quota-objects limit the total that `ashlar du` shows, with noncurrent versions, the\n" +
 			"trash and multipart uploads. Only growth is refused, so a quota may be below the present total.\n\n" +
 			"--block-size 8MiB needs an eighth of the metadata for large objects that are stored from now on. But\n" +
-			"a read of a small range then fetches up to that much, and transfers need more memory.\n\n" +
+			"a read of a small range then fetches up to that much, and transfers need more memory. 128KiB makes\n" +
+			"small ranges faster, as Parquet readers ask for them, and needs eight times the metadata.\n\n" +
 			"--lock lets object versions be locked; see `ashlar lock`. --retention locks every new version for\n" +
 			"that time. In compliance mode nobody can delete it earlier, so try governance first.\n\n" +
 			"--snapshots takes a snapshot now, and then at an interval. It keeps the newest ones (last), and the\n" +

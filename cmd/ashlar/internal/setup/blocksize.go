@@ -15,8 +15,8 @@ func ParseBlockSize(text string) (int, error) {
 		return 0, nil
 	}
 	n, err := terminal.ParseBytes(text)
-	if err != nil || n < protocol.DefaultBlockSize || n > protocol.MaxBucketBlockSize {
-		return 0, fmt.Errorf("a size from %s to %s, or default; not %s", BlockSizeText(protocol.DefaultBlockSize), BlockSizeText(protocol.MaxBucketBlockSize), protocol.Quote(text))
+	if err != nil || n < protocol.MinBucketBlockSize || n > protocol.MaxBucketBlockSize {
+		return 0, fmt.Errorf("a size from %s to %s, or default; not %s", BlockSizeText(protocol.MinBucketBlockSize), BlockSizeText(protocol.MaxBucketBlockSize), protocol.Quote(text))
 	}
 	return int(n), nil
 }

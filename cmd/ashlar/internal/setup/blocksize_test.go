@@ -7,12 +7,12 @@ import (
 )
 
 func TestParseBlockSize(t *testing.T) {
-	for _, size := range []int{0, 1 << 20, 5_000_000, 8 << 20} {
+	for _, size := range []int{0, 128 << 10, 1 << 20, 5_000_000, 8 << 20} {
 		if back, err := setup.ParseBlockSize(setup.BlockSizeText(size)); err != nil || back != size {
 			t.Errorf("%d is written as %q, and read as %d, %v", size, setup.BlockSizeText(size), back, err)
 		}
 	}
-	for _, bad := range []string{"", "0", "1MB", "8388609", "large"} {
+	for _, bad := range []string{"", "0", "128KB", "8388609", "large"} {
 		if size, err := setup.ParseBlockSize(bad); err == nil {
 			t.Errorf("%q is read as %d", bad, size)
 		}

@@ -151,7 +151,7 @@ func testCode(s site) {
 	}
 	s.Post(s.url("/code"), "value", "off").Expect(200).ExpectNo("times the size")
 	s.Post(s.url("/copies"), "value", "2").Expect(200, "2 copies")
-	s.Post(s.url("/block-size"), "value", "9MiB").Expect(400, "1 MiB to 8 MiB")
+	s.Post(s.url("/block-size"), "value", "9MiB").Expect(400, "128 KiB to 8 MiB")
 	s.Post(s.url("/block-size"), "value", "4MiB").Expect(200, "whole block. 4 MiB")
 }
 
