@@ -4,7 +4,8 @@ import "time"
 
 const (
 	// adaptFrom is the mean size of blocks from which the read-ahead adapts. Many smaller ones would be too many requests.
-	adaptFrom = 256 << 10
+	// It is below 256 KiB, because a short last block lowers the mean.
+	adaptFrom = 192 << 10
 	// longWait is longer than a busy CPU needs for a block. A caller that waits so long waits for a network or a disk.
 	longWait = 10 * time.Millisecond
 	// longFetch is longer than a round trip. If a fetch takes so long, the link is full.

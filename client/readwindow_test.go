@@ -30,6 +30,8 @@ func TestReadWindow(t *testing.T) {
 	take("with a slow caller", 1000, 0, time.Second, budget, DefaultReadAhead)
 	w = c.newReadWindow(Object{Size: 1 << 20, Blocks: 1 << 10})
 	take("with small blocks", 10, roundTrip, roundTrip, budget, DefaultReadAhead)
+	w = c.newReadWindow(Object{Size: 2<<20 + 1, Blocks: 9})
+	take("with blocks of 256 KiB and a short one", 1, roundTrip, roundTrip, budget, 2*DefaultReadAhead)
 	w = (&Client{cfg: Config{ReadAhead: 3}, hasOwnReadAhead: true}).newReadWindow(large)
 	take("with Config.ReadAhead", 10, roundTrip, roundTrip, budget, 3)
 }
