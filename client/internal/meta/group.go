@@ -105,7 +105,9 @@ type Group struct {
 	// silent holds the endpoints that let an attempt time out and have not answered since
 	// (walk.go).
 	silent map[string]struct{}
-	seen   protocol.Version
+	// roundTrip estimates that to the metaservers. It is 0 until a follower has answered.
+	roundTrip time.Duration
+	seen      protocol.Version
 	// fresh is the version for new uploads: the highest one seen at the time freshAt.
 	fresh   protocol.Version
 	freshAt time.Time
@@ -300,10 +302,10 @@ func (g *Group) callOnce(ctx context.Context, timeout time.Duration, addr, path 
 	if err != nil {
 		g.cfg.Logger.Debug("metaserver call failed", "addr", addr, "path", path, "err", err)
 	}
-	switch kind := protocol.KindOf(err); {
+	switch kind, took := protocol.KindOf(err), time.Since(begun); {
 	case err == nil || kind != protocol.Unavailable && !mayHaveRun(err):
-		g.markAnswering(addr)
-	case time.Since(begun) >= timeout || errors.Is(ctx.Err(), context.DeadlineExceeded):
+		g.markAnswering(addr, took, kind == protocol.NotLeader)
+	case took >= timeout || errors.Is(ctx.Err(), context.DeadlineExceeded):
 		g.markSilent(addr)
 	}
 	return err

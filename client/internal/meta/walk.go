@@ -41,13 +41,13 @@ func (w *walk) moveTo(addr string) {
 // timeout returns the time limit of the next attempt. A silent server gets little time at
 // first and more with each attempt, because it may only be slow.
 func (w *walk) timeout(attempts int) time.Duration {
-	full := w.group.cfg.AttemptTimeout
+	full, least := w.group.cfg.AttemptTimeout, w.group.timeForLink()
 	if w.group.isSilent(w.addr) {
 		w.probes++
-		return min(full, probeTimeout<<min(w.probes-1, maxProbeDoublings))
+		return min(full, max(least, probeTimeout<<min(w.probes-1, maxProbeDoublings)))
 	}
 	if attempts == 0 && w.group.hasAlternative() {
-		return min(full, firstTimeout)
+		return min(full, max(least, firstTimeout))
 	}
 	return full
 }
@@ -118,6 +118,9 @@ const (
 	probeTimeout = 250 * time.Millisecond
 	// maxProbeDoublings keeps the doubling within the range of a Duration.
 	maxProbeDoublings = 10
+	// roundTripsOfAttempt is how many round trips a healthy leader may need for an answer: that of the request, its own
+	// to a follower, and the wait for one before it.
+	roundTripsOfAttempt = 4
 )
 
 // markSilent records that an attempt at addr timed out.
@@ -137,11 +140,22 @@ func (g *Group) markSilent(addr string) {
 // briefly: its machine may be gone too. It stays known, because the news may come from a member that lags.
 func (g *Group) NoteDeparture(addr string) { g.markSilent(addr) }
 
-// markAnswering records that addr answered, even with an error.
-func (g *Group) markAnswering(addr string) {
+// markAnswering records that addr answered after took, even with an error. A follower refuses at once, so its
+// answer measures the link. Any other answer can only show that the link has become shorter.
+func (g *Group) markAnswering(addr string, took time.Duration, isFollower bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.silent, addr)
+	if isFollower || took < g.roundTrip {
+		g.roundTrip = took
+	}
+}
+
+// timeForLink returns the time below which an attempt could end although the leader is healthy.
+func (g *Group) timeForLink() time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return roundTripsOfAttempt * g.roundTrip
 }
 
 // hasAlternative reports whether there is another endpoint to fail over to.

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -24,6 +25,8 @@ type servers struct {
 	calls  []*pb.Call
 	// each, if set, is called with the number of each attempt.
 	each func(n int)
+	// roundTrip is how long a follower takes to answer. The leader takes three times as long.
+	roundTrip time.Duration
 }
 
 func (s *servers) Call(ctx context.Context, addr, path string, req, ans rpc.Message) error {
@@ -35,8 +38,15 @@ func (s *servers) Call(ctx context.Context, addr, path string, req, ans rpc.Mess
 			s.each(len(s.asked))
 		}
 	}
-	silent, leads, hint := slices.Contains(s.silent, addr), addr == s.leader, s.hint
+	silent, leads, hint, takes := slices.Contains(s.silent, addr), addr == s.leader, s.hint, s.roundTrip
 	s.mu.Unlock()
+	if leads {
+		takes *= 3
+	}
+	if takes > 0 {
+		sleep.For(ctx, takes)
+		silent = silent || ctx.Err() != nil
+	}
 	switch {
 	case silent:
 		<-ctx.Done()
@@ -155,6 +165,33 @@ func TestFirstAttempt(t *testing.T) {
 	if got := g.newWalk().timeout(0); got != firstTimeout {
 		t.Errorf("with two endpoints, it may take %v", got)
 	}
+}
+
+// TestLongLink: a leader that is only far away is taken for silent once, and not in each request.
+func TestLongLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, g := newServers(t)
+		g.cfg.AttemptTimeout = DefaultAttemptTimeout
+		wantAsked := func(want ...string) {
+			t.Helper()
+			if err := g.testDelete(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if got := s.takeAsked(); !slices.Equal(got, want) {
+				t.Errorf("with a round trip of %v, the attempts went to %v, want %v", s.roundTrip, got, want)
+			}
+		}
+		s.roundTrip = time.Second
+		wantAsked("a", "b", "c", "b", "c", "a")
+		wantAsked("a")
+		wantAsked("a")
+
+		s.roundTrip = time.Millisecond
+		wantAsked("a")
+		if got := g.newWalk().timeout(0); got != firstTimeout {
+			t.Errorf("on a link that is short again, the first attempt may take %v", got)
+		}
+	})
 }
 
 // TestAllSilent: all servers are tried in turn, each time with a longer limit, until the
