@@ -36,7 +36,7 @@ func TestGrowth(t *testing.T) {
 	madeup.WantLinear(t, "the rows that all inventories read for each block", sizes, rows)
 	madeup.WantLinear(t, "the log entries of a sweep for each block", sizes, entries)
 	// A record is read once, for its section. The rest is the rows of nodes, for each page.
-	if most := 4 * sizes[1]; rows[1] > most {
+	if most := 3 * sizes[1]; rows[1] > most {
 		t.Errorf("the inventories of %d nodes have read %d rows, not at most %d", madeup.Nodes, rows[1], most)
 	}
 }
