@@ -1,5 +1,7 @@
 package integration_test
 
+//lint:file-ignore SA1019 Only WrapConn lets a test see which sockets a client opens.
+
 import (
 	"bytes"
 	"io"
