@@ -25,8 +25,8 @@ type servers struct {
 	calls  []*pb.Call
 	// each, if set, is called with the number of each attempt.
 	each func(n int)
-	// roundTrip is how long a follower takes to answer. The leader takes three times as long.
-	roundTrip time.Duration
+	// travel, if set, takes the time of a request and its answer.
+	travel func(ctx context.Context, toLeader bool)
 }
 
 func (s *servers) Call(ctx context.Context, addr, path string, req, ans rpc.Message) error {
@@ -38,13 +38,10 @@ func (s *servers) Call(ctx context.Context, addr, path string, req, ans rpc.Mess
 			s.each(len(s.asked))
 		}
 	}
-	silent, leads, hint, takes := slices.Contains(s.silent, addr), addr == s.leader, s.hint, s.roundTrip
+	silent, leads, hint := slices.Contains(s.silent, addr), addr == s.leader, s.hint
 	s.mu.Unlock()
-	if leads {
-		takes *= 3
-	}
-	if takes > 0 {
-		sleep.For(ctx, takes)
+	if s.travel != nil {
+		s.travel(ctx, leads)
 		silent = silent || ctx.Err() != nil
 	}
 	switch {
@@ -172,21 +169,28 @@ func TestLongLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, g := newServers(t)
 		g.cfg.AttemptTimeout = DefaultAttemptTimeout
+		roundTrip := time.Second
+		s.travel = func(ctx context.Context, toLeader bool) {
+			takes := roundTrip
+			if toLeader {
+				takes *= 3
+			}
+			sleep.For(ctx, takes)
+		}
 		wantAsked := func(want ...string) {
 			t.Helper()
 			if err := g.testDelete(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			if got := s.takeAsked(); !slices.Equal(got, want) {
-				t.Errorf("with a round trip of %v, the attempts went to %v, want %v", s.roundTrip, got, want)
+				t.Errorf("with a round trip of %v, the attempts went to %v, want %v", roundTrip, got, want)
 			}
 		}
-		s.roundTrip = time.Second
 		wantAsked("a", "b", "c", "b", "c", "a")
 		wantAsked("a")
 		wantAsked("a")
 
-		s.roundTrip = time.Millisecond
+		roundTrip = time.Millisecond
 		wantAsked("a")
 		if got := g.newWalk().timeout(0); got != firstTimeout {
 			t.Errorf("on a link that is short again, the first attempt may take %v", got)
