@@ -9,7 +9,6 @@
 // each block to several blockservers at once: as many as the bucket wants copies
 // ([Client.SetBucket]). When a quorum has acknowledged every block, Put commits the name.
 // These steps overlap, and Config.MemoryBudget limits their memory.
-// While a bucket gets only new objects of up to 128 KiB, Put sends most of them without asking.
 //
 // [Client.Get] returns a [Reader] that reads ahead. It reads each block from the best
 // copy, sends a second request when the first is slow, and tries the next copy after any

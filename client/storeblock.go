@@ -14,7 +14,7 @@ import (
 // in p.singlePiece or p.singleParcel, and can be stored again if the commit is refused.
 func (p *put) storeBlock(ctx context.Context, pg *page, b *block, pc *cut.Piece, keep bool) {
 	c := p.client
-	if !pg.setHash(b, protocol.HashOf(pc.Plain)) || p.isLive(ctx, b, keep) && (keep || p.source.canReread() || pg.reused.add(ctx, p, b)) {
+	if !pg.setHash(b, protocol.HashOf(pc.Plain)) || c.fleet.IsLive(ctx, p.request.GetBucket(), b.hash) && (keep || p.source.canReread() || pg.reused.add(ctx, p, b)) {
 		if keep {
 			p.singlePiece = pc
 		} else {
@@ -25,14 +25,6 @@ func (p *put) storeBlock(ctx context.Context, pg *page, b *block, pc *cut.Piece,
 		return
 	}
 	p.sendBlock(ctx, pg, b, pc, keep)
-}
-
-// isLive reports whether b needs no upload. isLone says that it is the only block of its object.
-func (p *put) isLive(ctx context.Context, b *block, isLone bool) bool {
-	if isLone {
-		return p.client.fleet.IsLoneBlockLive(ctx, p.request.GetBucket(), b.hash, b.size)
-	}
-	return p.client.fleet.IsLive(ctx, p.request.GetBucket(), b.hash)
 }
 
 // sendBlock is storeBlock for a block that has its hash, and is not live.

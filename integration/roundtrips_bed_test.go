@@ -207,7 +207,7 @@ func (b *farBed) listOperations() []timedOperation {
 		{"SDK: get 1 KiB", "lookup", 2, 0, always(func() { b.get("old/inline") })},
 		{"SDK: get 64 KiB", "lookup", 3, 0, always(func() { b.get("old/small") })},
 		{"SDK: put 1 KiB", "commit", 2, 4, putting(inline, b.put)},
-		{"SDK: put 64 KiB", "commit", 3, 5, putting(small, b.put)},
+		{"SDK: put 64 KiB", "prepare commit", 4, 5, putting(small, b.put)},
 		{"SDK: put 512 KiB", "prepare commit", 4, 6, putting(oneBlock, b.put)},
 		{"SDK: put 3 MiB", "prepare commit", 5, 7, putting(blocks, b.put)},
 		{"SDK: delete", "delete", 2, 4, deleting(func(name string) { b.must(b.sdk.Delete(b.ctx, farBucket, name)) })},
@@ -218,7 +218,7 @@ func (b *farBed) listOperations() []timedOperation {
 		})},
 		{"S3: GET 64 KiB", "lookup", 3, 0, always(func() { b.send(http.MethodGet, "old/small", nil, nil) })},
 		{"S3: PUT 1 KiB", "commit", 2, 4, putting(inline, putS3)},
-		{"S3: PUT 64 KiB", "commit", 3, 5, putting(small, putS3)},
+		{"S3: PUT 64 KiB", "prepare commit", 4, 5, putting(small, putS3)},
 		{"S3: DELETE", "delete", 2, 4, deleting(func(name string) { b.send(http.MethodDelete, name, nil, nil) })},
 		{"S3: create an upload", "bucket/get commit", 6, 4, always(func() { b.createUpload(b.newName()) })},
 		{"S3: part of 512 KiB", "lookup prepare commit", 6, 6, putting(oneBlock, func(_ string, content []byte) {

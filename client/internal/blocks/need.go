@@ -42,7 +42,6 @@ type knownNeed struct {
 	hasQuota  bool
 	blockSize int
 	version   protocol.Version
-	streak    streak
 }
 
 // noteAnswer stores the need of bucket from a, unless a later answer is known. If MaxNeeds
@@ -67,7 +66,7 @@ func (k *needs) noteAnswer(bucket string, a *pb.PrepareAnswer) {
 	case k.known == nil:
 		k.known = map[string]knownNeed{}
 	}
-	k.known[bucket] = knownNeed{n, a.GetHasQuota(), int(min(a.GetBlockSize(), protocol.MaxBlockSize)), v, old.streak}
+	k.known[bucket] = knownNeed{n, a.GetHasQuota(), int(min(a.GetBlockSize(), protocol.MaxBlockSize)), v}
 }
 
 func (k *needs) get(bucket string) (Need, bool) {
