@@ -189,10 +189,7 @@ func (b *farBed) listOperations() []timedOperation {
 	putS3 := func(name string, content []byte) { b.send(http.MethodPut, name, nil, content) }
 	b.put("old/inline", randomBytes(b.random, inline))
 	b.put("old/small", randomBytes(b.random, small))
-	for range 50 { // Both clients learn that the bucket gets new content.
-		putting(small, b.put)()()
-		putting(small, putS3)()()
-	}
+	putting(small, putS3)()()
 	upload, parts := b.createUpload("parts"), 0
 	return []timedOperation{
 		{"SDK: stat", "lookup", 2, 0, always(func() {
