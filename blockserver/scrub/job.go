@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -237,19 +238,20 @@ func (j *job) skipFile(pass uint64, h protocol.Hash, err error) {
 }
 
 // pace returns the limits of the job's speed: rate is the most bytes per second. share is
-// the least pause after a read, as a multiple of the time that the read took.
+// the least pause after a read, as a multiple of the time that the read took. A hurried job
+// pauses as long as it reads, unless users keep the node busy.
 func (j *job) pace() (rate int64, share time.Duration) {
 	disk := j.diskState()
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
 	case j.notes.Hurried && j.cfg.Users.IsBusy():
-		return maxRate, restShare
+		return maxRate, yield.RestShare
 	case j.notes.Hurried:
 		return maxRate, 1
 	}
 	work := int64(disk.Used) + int64(disk.Blocks)*fileCost
-	return min(max(work/int64(j.passTime()/time.Second), minRate), maxRate), restShare
+	return min(max(work/int64(j.passTime()/time.Second), minRate), maxRate), yield.RestShare
 }
 
 func (j *job) countFile(size int64) {

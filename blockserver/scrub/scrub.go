@@ -23,9 +23,6 @@ const (
 	minRate  = 1 << 20
 	maxRate  = 64 << 20
 	fileCost = 256 << 10
-	// restShare is the least pause after a read, as a multiple of the time that the read
-	// took. A hurried job pauses as long as it reads, unless users keep the node busy.
-	restShare = 3
 
 	// maxAside and maxAsideBytes bound the quarantine of a disk. Above them its job stops.
 	maxAside      = 4096

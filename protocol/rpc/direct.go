@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
 	"time"
 
 	"github.com/ashlar/ashlar/protocol"
@@ -38,9 +37,7 @@ func (s *Server) ServeDirect(r DirectRequest, fn func(context.Context) error) (e
 	begun := time.Now()
 	defer func() {
 		if cause := recover(); cause != nil {
-			s.panics.Add(1)
-			s.cfg.Logger.Error("handler panicked", "request", r.ID, "path", r.Route+r.Rest.String(), "cause", cause, "stack", string(debug.Stack()))
-			err = protocol.Errorf(protocol.Internal, "the request handler crashed; see the server's log")
+			err = s.reportPanic(r.ID, r.Route+r.Rest.String(), cause)
 		}
 		if took := time.Since(begun); took >= s.slow {
 			s.repeats.Log(s.cfg.Logger, incident{route: s.routes.getRegistered(r.Route)}, slog.LevelWarn, "slow request",

@@ -278,12 +278,17 @@ func (x *exchange) recoverPanic() {
 		return
 	}
 	s := x.server
-	s.panics.Add(1)
-	s.cfg.Logger.Error("handler panicked", "request", x.id, "path", string(x.path), "cause", cause, "stack", string(debug.Stack()))
+	e := s.reportPanic(x.id, string(x.path), cause)
 	x.http.Response.Reset()
 	s.setCommonHeaders(x.http, []byte(x.id))
 	x.http.SetConnectionClose()
-	e := &protocol.Error{Kind: protocol.Internal, Detail: "the request handler crashed; look for this request id in the server's log"}
 	writeProblem(x.http, e, e.Kind.HTTPStatus(), x.id)
 	x.refused = true
+}
+
+// reportPanic counts and logs a handler's panic, and returns the error for its client.
+func (s *Server) reportPanic(id, path string, cause any) *protocol.Error {
+	s.panics.Add(1)
+	s.cfg.Logger.Error("handler panicked", "request", id, "path", path, "cause", cause, "stack", string(debug.Stack()))
+	return &protocol.Error{Kind: protocol.Internal, Detail: "the request handler crashed; look for this request id in the server's log"}
 }
