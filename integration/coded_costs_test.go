@@ -169,6 +169,12 @@ func (b *codedBed) measureRepair() (reads, rate float64) {
 	return (b.sumSentBytes() - sent) / codedSize / files, files / time.Since(begun).Seconds()
 }
 
+func (b *codedBed) drain(m *cluster.Member) {
+	b.t.Helper()
+	b.changeLayout("drain", &pb.NodeChange{Node: b.nodeID(m), Kind: pb.NodeChange_DRAIN})
+	b.awaitState(m, pb.NodeState_NODE_STATE_DRAINED)
+}
+
 func TestCodeCostsTraffic(t *testing.T) {
 	tier.Need(t, tier.Release)
 	const stripes = 200
@@ -178,8 +184,7 @@ func TestCodeCostsTraffic(t *testing.T) {
 
 	drained := b.c.Block[len(b.c.Block)-1]
 	pieces, sent := float64(countMemberFiles(t, drained)), b.sumSentBytes()
-	b.changeLayout("drain", &pb.NodeChange{Node: b.nodeID(drained), Kind: pb.NodeChange_DRAIN})
-	b.awaitState(drained, pb.NodeState_NODE_STATE_DRAINED)
+	b.drain(drained)
 	b.awaitCoded()
 	checkLimit(t, "reads per drained piece", (b.sumSentBytes()-sent)/codedSize/pieces, 1.1)
 
@@ -187,10 +192,12 @@ func TestCodeCostsTraffic(t *testing.T) {
 	checkLimit(t, "reads per lost piece", reads, 6.6)
 	b.checkReads()
 
-	copies := newCodedBed(t, 11)
+	copies := newCodedBed(t, 12)
 	for i := range stripes * 3 {
 		copies.put(copiesBucket, fmt.Sprint(i), randomBytes(copies.random, codedSize))
 	}
+	// The leader leaves new blocks to their writers for a while. After a drain they are as old as the coded ones.
+	copies.drain(copies.c.Block[len(copies.c.Block)-1])
 	copies.awaitAllPlaced()
 	_, copyRate := copies.measureRepair()
 	t.Logf("repair: %.0f files/s, %.0f %% of the rate of copying; the aim is 25 %%", rate, 100*rate/copyRate)
