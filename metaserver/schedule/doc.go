@@ -14,6 +14,7 @@
 //
 //   - redundancy: a live block has fewer counted copies than its redundancy. A node without
 //     a copy gets an order to copy the block. Blocks with the fewest copies come first.
+//     Those with three or more take turns with the class move.
 //   - move: a sweep has found copies that are not where they belong. The nodes that lack a
 //     copy get orders to copy the block. When all of them have trusted copies, the copies
 //     elsewhere are dropped. The running sweep also takes its next step, unless too many

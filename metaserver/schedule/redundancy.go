@@ -11,14 +11,36 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// planRepairs orders more copies of live blocks that have too few, and the pieces that stripes
-// lack. The lanes of both say how many nodes must be lost before data is, and the lowest come first.
-func (p *planner) planRepairs() error {
+// safeLane is the first lane of blocks that survive the loss of two nodes, although they lack copies.
+const safeLane = 3
+
+// planRepairsAndMoves gives the nodes' slots to repairs first. But in every other plan, safe blocks come after the moves.
+// Each small put into a coded bucket makes such a block, so they could keep a drain from ever ending.
+func (p *planner) planRepairsAndMoves() error {
 	blocks, err := state.ListLanes(p.r, state.ClassRedundancy)
-	var stripes []uint32
+	var stripes, later []uint32
 	if err == nil && len(p.cluster.GetCodes()) > 0 {
 		stripes, err = state.ListLanes(p.r, state.ClassRebuild)
 	}
+	if err != nil {
+		return err
+	}
+	if p.obs.Chance&2 == 0 { // copySlots uses the lowest bit.
+		safe, _ := slices.BinarySearch(blocks, safeLane)
+		blocks, later = blocks[:safe], blocks[safe:]
+	}
+	if err := p.planRepairs(blocks, stripes); err != nil {
+		return err
+	}
+	if err := p.planMoves(); err != nil {
+		return err
+	}
+	return p.planRepairs(later, nil)
+}
+
+// planRepairs orders more copies of live blocks that have too few, and the pieces that stripes
+// lack. The lanes of both say how many nodes must be lost before data is, and the lowest come first.
+func (p *planner) planRepairs(blocks, stripes []uint32) (err error) {
 	for err == nil && len(blocks)+len(stripes) > 0 {
 		class, lanes, repair := state.ClassRedundancy, &blocks, p.repairBlock
 		if len(blocks) == 0 || len(stripes) > 0 && stripes[0] <= blocks[0] {
