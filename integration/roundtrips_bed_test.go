@@ -189,7 +189,7 @@ func (b *farBed) listOperations() []timedOperation {
 	putS3 := func(name string, content []byte) { b.send(http.MethodPut, name, nil, content) }
 	b.put("old/inline", randomBytes(b.random, inline))
 	b.put("old/small", randomBytes(b.random, small))
-	putting(small, putS3)()()
+	putting(small, putS3)()() // The gateway opens its session and its connections.
 	upload, parts := b.createUpload("parts"), 0
 	return []timedOperation{
 		{"SDK: stat", "lookup", 2, 0, always(func() {
