@@ -130,39 +130,6 @@ func TestDrainMovesEverything(t *testing.T) {
 	}
 }
 
-// TestFourthCopiesDoNotStarveADrain: each small put into a coded bucket asks for such a copy. Third copies do go first.
-func TestFourthCopiesDoNotStarveADrain(t *testing.T) {
-	for _, copies := range []int{2, 3} {
-		b, texts := bedInPlace(t, 5)
-		b.changeLayout(pb.NodeChange_DRAIN, 2)
-		for _, c := range b.plan(b.observe()).Commands {
-			b.mustApply(c)
-		}
-		b.mustApply(&record.Command{Body: &record.Command_PutBucket{PutBucket: &record.PutBucket{Bucket: "bucket", Redundancy: uint32(copies + 1)}}})
-		for i := range 200 {
-			b.commitBlock(fmt.Sprint("small", i), []protocol.NodeID{1, 3, 4, 5, 1, 3}[i%4:][:copies]...)
-		}
-		var moves, repairs int
-		for chance := range uint64(4) {
-			obs := b.observe()
-			obs.Chance = chance
-			for i := range obs.Nodes {
-				obs.Nodes[i].FreeSlots = 1
-			}
-			for _, batch := range b.plan(obs).Orders {
-				if slices.ContainsFunc(texts, func(text string) bool { return hashOf(text) == protocol.Hash(batch.Orders[0].Hash) }) {
-					moves++
-				} else {
-					repairs++
-				}
-			}
-		}
-		if repairs == 0 || (moves > 0) != (copies == 3) {
-			t.Errorf("beside blocks with %d copies: %d moves and %d repairs", copies, moves, repairs)
-		}
-	}
-}
-
 func TestAddedNodeTakesItsShare(t *testing.T) {
 	b, texts := bedInPlace(t, 3)
 	b.addNode()

@@ -11,11 +11,12 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// safeLane is the first lane of blocks that survive the loss of two nodes, although they lack copies.
+// safeLane is the first lane of blocks that have the usual three counted copies, although they lack more.
 const safeLane = 3
 
 // planRepairsAndMoves gives the nodes' slots to repairs first. But in every other plan, safe blocks come after the moves.
 // Each small put into a coded bucket makes such a block, so they could keep a drain from ever ending.
+// The turns go on while nodes are silent: moves replace the copies of away nodes, the fewest first.
 func (p *planner) planRepairsAndMoves() error {
 	blocks, err := state.ListLanes(p.r, state.ClassRedundancy)
 	var stripes, later []uint32
