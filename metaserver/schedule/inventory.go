@@ -26,8 +26,7 @@ type Walk struct {
 	// Waits is the highest version of a file that can be deleted only once the reap
 	// watermark W is above it. Zero means that there is none.
 	Waits protocol.Version
-	// Strays is how many files on the page have neither a counted copy nor an outstanding
-	// delete in the records.
+	// Strays is how many files on the page are neither counted nor left to an outstanding delete.
 	Strays int
 }
 
@@ -210,7 +209,7 @@ func (w *walker) planFile(h protocol.Hash, item *pb.InventoryItem) error {
 		w.checkCountedCopy(h, b, c, item)
 		return nil
 	}
-	if _, due := owedDelete(b, w.node); due {
+	if t, due := owedDelete(b, w.node); due && !w.mayBeNeeded(b, v, t) {
 		return nil // the schedule index has this delete
 	}
 	w.out.Strays++
@@ -227,6 +226,12 @@ func (w *walker) planFile(h protocol.Hash, item *pb.InventoryItem) error {
 		w.out.Waits = w.out.Waits.Max(v)
 	}
 	return nil
+}
+
+// mayBeNeeded reports whether a file at version v must be handled as a stray, although its node owes a delete below t.
+// That delete can wait for long. After a restore, it waits for the very repair that needs the file.
+func (w *walker) mayBeNeeded(b *record.Block, v, t protocol.Version) bool {
+	return b.Phase == record.Block_LIVE && (!v.Less(t) || w.countPlacedCopies(b) < w.redundancy(b))
 }
 
 // checkCountedCopy checks whether a file on the page confirms the counted copy. A page
