@@ -209,7 +209,7 @@ func (w *walker) planFile(h protocol.Hash, item *pb.InventoryItem) error {
 		w.checkCountedCopy(h, b, c, item)
 		return nil
 	}
-	if t, due := owedDelete(b, w.node); due && !w.mayBeNeeded(b, v, t) {
+	if _, due := owedDelete(b, w.node); due && !w.mayNeedFile(b) {
 		return nil // the schedule index has this delete
 	}
 	w.out.Strays++
@@ -228,10 +228,10 @@ func (w *walker) planFile(h protocol.Hash, item *pb.InventoryItem) error {
 	return nil
 }
 
-// mayBeNeeded reports whether a file at version v must be handled as a stray, although its node owes a delete below t.
-// That delete can wait for long. After a restore, it waits for the very repair that needs the file.
-func (w *walker) mayBeNeeded(b *record.Block, v, t protocol.Version) bool {
-	return b.Phase == record.Block_LIVE && (!v.Less(t) || w.countPlacedCopies(b) < w.redundancy(b))
+// mayNeedFile reports whether a file of the block is a stray although its node owes a delete. That delete can wait for
+// long: after a restore, for the very repair that needs the file. A coded block asks for no copies, but needs its piece.
+func (w *walker) mayNeedFile(b *record.Block) bool {
+	return b.Phase == record.Block_LIVE && w.countTrustedCopies(b) < max(w.redundancy(b), 1)
 }
 
 // checkCountedCopy checks whether a file on the page confirms the counted copy. A page

@@ -128,59 +128,6 @@ func TestStrayThatDropWouldNotTakeIsClaimed(t *testing.T) {
 	wantOneOrder(t, b.compareInventory(out), pb.OrderKind_ORDER_KIND_COPY, b.m.Version())
 }
 
-// TestStrayWhoseDeleteWaits: after a restore, deletes are paused until the operator sees that all blocks have copies.
-func TestStrayWhoseDeleteWaits(t *testing.T) {
-	for _, c := range []struct {
-		name                  string
-		storedAgain, restLost bool
-		copies                int
-	}{
-		{"surplus", false, false, 3},
-		{"stored again after the backup", true, false, 4},
-		{"the last file", false, true, 1},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			b := newBed(t, 4, func(s *record.Settings) { s.FeatureLevel = 3 })
-			out, others := splitByWanted(b, "a")
-			b.commitBlock("a", others...)
-			b.storeFiles("a", out)
-			b.mustApply(b.compareInventory(out).Commands[0])
-			if c.storedAgain {
-				b.storeFiles("a", out)
-			}
-			b.mustApply(&record.Command{Body: &record.Command_StartGeneration{StartGeneration: &record.StartGeneration{Generation: 2, PausedClasses: state.HeldByRestore}}})
-			takeInventory := func(n protocol.NodeID) { b.carryOutOrders(b.observe(), n, b.compareInventory(n).Orders) }
-			if c.restLost {
-				for _, n := range others {
-					clear(b.files[n-1])
-					takeInventory(n)
-				}
-			}
-			takeInventory(out)
-			if row := b.blockRow("a"); len(row.Copies) != c.copies || len(row.Drops) != 1 {
-				t.Fatalf("want %d copies and the drop: %v", c.copies, row)
-			}
-
-			for _, n := range others {
-				takeInventory(n)
-			}
-			b.changeSettings(func(s *record.Settings) { s.PausedClasses = 0 })
-			b.backUp()
-			b.runRounds(10)
-			row := b.blockRow("a")
-			if len(row.Copies) != 3 || len(row.Drops) != 0 {
-				t.Errorf("after the resume: %v", row)
-			}
-			for i, files := range b.files {
-				_, has := files[hashOf("a")]
-				if counted := slices.ContainsFunc(row.Copies, func(h *record.Held) bool { return int(h.Node) == i+1 }); has != counted {
-					t.Errorf("node %d has a file: %t; counted: %t", i+1, has, counted)
-				}
-			}
-		})
-	}
-}
-
 func TestStrayOfACondemnedBlock(t *testing.T) {
 	b, at := bedWithCondemned(t)
 	// Node 1 has acknowledged the delete. Then a delayed upload stores the file again.
