@@ -310,7 +310,13 @@ func takesReferences(p proposal) bool { return p.cmd.GetUnreference() != nil }
 // checkDrop checks that a live block still has R trusted copies after a drop, on nodes that
 // count for placement. Its R may have risen since the drop was proposed.
 func (f *facts) checkDrop(i int, before, after *record.Block) {
-	if before.GetPhase() != record.Block_LIVE || after.GetPhase() != record.Block_LIVE || len(after.Drops) <= len(before.Drops) {
+	// A second drop on a node only raises the version of the first.
+	isNew := func(d *record.Held) bool {
+		return !slices.ContainsFunc(before.Drops, func(old *record.Held) bool {
+			return old.Node == d.Node && state.HeldVersion(old) == state.HeldVersion(d)
+		})
+	}
+	if before.GetPhase() != record.Block_LIVE || after.GetPhase() != record.Block_LIVE || !slices.ContainsFunc(after.Drops, isNew) {
 		return
 	}
 	left, up := 0, 0
