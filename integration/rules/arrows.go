@@ -22,6 +22,7 @@ var rooms = []room{
 	{"client/embedded", []string{"protocol", "protocol/trust", "blockserver/...", "metaserver/..."}},
 	{"client/ashlartest", []string{"protocol", "client", "client/embedded", "metaserver/replica"}},
 
+	{"internal/carry", []string{"client", "protocol", "protocol/lifecycle", "protocol/pb"}},
 	{"internal/direct", []string{"protocol", "protocol/pb", "protocol/trust"}},
 	{"internal/parity", []string{"protocol", "protocol/pb"}},
 	{"internal/s3event", []string{"protocol", "protocol/pb"}},

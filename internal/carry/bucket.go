@@ -1,0 +1,145 @@
+package carry
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/lifecycle"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+type (
+	// BucketProperty needs a bucket that was read with AllSettings.
+	BucketProperty = Property[client.Bucket]
+	// BucketVerdicts has a verdict for each of BucketProperties.
+	BucketVerdicts = Verdicts[client.Bucket]
+)
+
+// BucketProperties describes a bucket. Settings that limit access come before those that give it.
+var BucketProperties = []*BucketProperty{
+	BucketOwner, Versioning, ObjectLock, DefaultRetention, PublicAccessBlock, Ownership, Policy, BucketACL, CORS, BucketTags,
+	Lifecycle, Notifications, Quota, Trash, SnapshotSchedule, Feed, BucketRedundancy, BlockSize, Published,
+}
+
+// The properties of a bucket.
+var (
+	BucketOwner = plainField("owner", ownerOfBucket, func(c *client.BucketChange, owner string) { c.Owner = &owner })
+	Versioning  = plainField("versioning", func(b client.Bucket) client.Versioning { return b.Versioning },
+		func(c *client.BucketChange, v client.Versioning) { c.Versioning = v })
+	ObjectLock = plainField("object lock", func(b client.Bucket) bool { return b.ObjectLock },
+		func(c *client.BucketChange, on bool) { c.ObjectLock = on })
+	DefaultRetention = plainField("default retention", func(b client.Bucket) client.DefaultRetention { return b.DefaultRetention },
+		func(c *client.BucketChange, d client.DefaultRetention) { c.DefaultRetention = &d })
+	Quota = plainField("quota", func(b client.Bucket) client.Amount { return b.Quota },
+		func(c *client.BucketChange, q client.Amount) { c.QuotaBytes, c.QuotaObjects = &q.Bytes, &q.Objects })
+	Trash = plainField("trash period", func(b client.Bucket) time.Duration { return b.TrashKeep },
+		func(c *client.BucketChange, keep time.Duration) { c.TrashKeep = &keep })
+	SnapshotSchedule = plainField("snapshot schedule", func(b client.Bucket) client.SnapshotSchedule { return b.SnapshotSchedule },
+		func(c *client.BucketChange, s client.SnapshotSchedule) { c.SnapshotSchedule = &s })
+	Feed = plainField("change feed", func(b client.Bucket) time.Duration { return b.FeedKeep },
+		func(c *client.BucketChange, keep time.Duration) { c.FeedKeep = &keep })
+	BucketRedundancy = plainField("replication factor or erasure code", func(b client.Bucket) redundancy { return redundancy{b.Redundancy, b.Code} },
+		func(c *client.BucketChange, r redundancy) {
+			if r.code != 0 {
+				c.Code = &r.code
+			} else {
+				c.Redundancy = &r.copies
+			}
+		})
+	BlockSize = plainField("block size", func(b client.Bucket) int { return b.BlockSize },
+		func(c *client.BucketChange, size int) { c.BlockSize = &size })
+	Published = plainField("published snapshot", func(b client.Bucket) client.SnapshotRef { return b.Shows },
+		func(c *client.BucketChange, ref client.SnapshotRef) { c.Shows = ref })
+
+	PublicAccessBlock = setting("public access block", pb.SettingKind_SETTING_KIND_PUBLIC_ACCESS_BLOCK)
+	Ownership         = setting("object ownership", pb.SettingKind_SETTING_KIND_OWNERSHIP)
+	Policy            = setting("policy", pb.SettingKind_SETTING_KIND_POLICY)
+	BucketACL         = setting("ACL", pb.SettingKind_SETTING_KIND_ACL)
+	CORS              = setting("CORS rules", pb.SettingKind_SETTING_KIND_CORS)
+	BucketTags        = setting("tags", pb.SettingKind_SETTING_KIND_TAGS)
+	Lifecycle         = setting("lifecycle rules", pb.SettingKind_SETTING_KIND_LIFECYCLE)
+	Notifications     = setting("notification rules", pb.SettingKind_SETTING_KIND_NOTIFICATIONS)
+)
+
+func ownerOfBucket(b client.Bucket) string {
+	if b.Owner == protocol.DefaultOwner {
+		return ""
+	}
+	return b.Owner
+}
+
+type redundancy struct {
+	copies int
+	code   client.Code
+}
+
+// AllSettings makes Client.Bucket return all that the properties look at.
+func AllSettings() client.Option {
+	var kinds []pb.SettingKind
+	for _, p := range BucketProperties {
+		if kind := KindOf(p); kind != pb.SettingKind_SETTING_KIND_UNKNOWN {
+			kinds = append(kinds, kind)
+		}
+	}
+	return client.WithSettings(kinds...)
+}
+
+// KindOf returns the kind of setting that holds a property. It is zero for a field of the bucket.
+func KindOf(p *BucketProperty) pb.SettingKind { return p.kind }
+
+// Change returns the change that gives a bucket these properties as source has them, and removes those that source
+// lacks. Versioning and object lock cannot be turned off. Lifecycle rules count their days from the change.
+func Change(source client.Bucket, properties ...*BucketProperty) (change client.BucketChange) {
+	for _, p := range properties {
+		p.set(&change, source)
+	}
+	return change
+}
+
+// plainField describes a field whose zero value means that the bucket does not have it.
+func plainField[V comparable](name string, get func(client.Bucket) V, set func(*client.BucketChange, V)) *BucketProperty {
+	p := &BucketProperty{Name: name, value: func(b client.Bucket) string { return textOf(get(b)) }}
+	p.set = func(c *client.BucketChange, b client.Bucket) { set(c, get(b)) }
+	return p
+}
+
+func textOf[V comparable](v V) string {
+	if v == *new(V) {
+		return ""
+	}
+	return fmt.Sprintf("%#v", v)
+}
+
+func setting(name string, kind pb.SettingKind) *BucketProperty {
+	p := &BucketProperty{Name: name, kind: kind, value: func(b client.Bucket) string {
+		if s, found := b.Setting(kind); found {
+			return "=" + string(sentAt(s, time.Time{}))
+		}
+		return ""
+	}}
+	p.set = func(c *client.BucketChange, b client.Bucket) {
+		s, found := b.Setting(kind)
+		c.Settings = cmp.Or(c.Settings, &client.Settings{})
+		*c.Settings = append(*c.Settings, client.Setting{Kind: kind, Value: sentAt(s, time.Now()), Remove: !found})
+	}
+	return p
+}
+
+// sentAt returns the value of a setting. Lifecycle rules contain the time at which they were sent, which it replaces.
+func sentAt(s client.Setting, sent time.Time) []byte {
+	if s.Kind != pb.SettingKind_SETTING_KIND_LIFECYCLE {
+		return s.Value
+	}
+	rules, _, err := lifecycle.Decode(s.Value)
+	if err != nil {
+		return s.Value // The cluster refuses it, and says why.
+	}
+	value, err := lifecycle.Encode(rules, sent)
+	if err != nil {
+		return s.Value
+	}
+	return value
+}

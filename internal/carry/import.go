@@ -1,0 +1,47 @@
+package carry
+
+var (
+	notInS3     = leftOut("S3's API does not tell it", "set it with `ashlar bucket set`")
+	foreignACLs = leftOut("the ids of another store mean nothing here", "allow the same with a bucket policy")
+)
+
+// Import is `ashlar import`.
+var Import = &Path{
+	Name: "import",
+	Bucket: BucketVerdicts{
+		BucketOwner:       foreignACLs,
+		Versioning:        carried,
+		ObjectLock:        carried,
+		DefaultRetention:  carried,
+		PublicAccessBlock: carried,
+		Ownership:         carried,
+		Policy:            carried,
+		BucketACL:         foreignACLs,
+		CORS:              carried,
+		BucketTags:        carried,
+		Lifecycle:         carried,
+		Notifications:     carriedOnly("if their webhook is registered here", "run `ashlar webhook set` before the last import"),
+		Quota:             notInS3,
+		Trash:             notInS3,
+		SnapshotSchedule:  notInS3,
+		Feed:              notInS3,
+		BucketRedundancy:  notInS3,
+		BlockSize:         notInS3,
+		Published:         own("it arrives as an ordinary bucket"),
+	},
+	Version: VersionVerdicts{
+		Content:     carried,
+		ContentType: carried,
+		Metadata:    carried,
+		Checksums:   carried,
+		Parts:       carried,
+		Tags:        carried,
+		ACL:         foreignACLs,
+		Owner:       foreignACLs,
+		Retention:   carried,
+		LegalHold:   carried,
+		VersionID:   carried,
+		Date:        carried,
+		Redundancy:  ofTargetBucket,
+	},
+}

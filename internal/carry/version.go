@@ -1,0 +1,103 @@
+package carry
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+type (
+	// VersionProperty needs an object as Stat returns it. Listings lack the tags, the ACL and the lock.
+	VersionProperty = Property[client.Object]
+	// VersionVerdicts has a verdict for each of VersionProperties.
+	VersionVerdicts = Verdicts[client.Object]
+)
+
+// VersionProperties describes an object version.
+var VersionProperties = []*VersionProperty{
+	Content, ContentType, Metadata, Checksums, Parts, Tags, ACL, Owner, Retention, LegalHold, VersionID, Date, Redundancy,
+}
+
+// The properties of an object version.
+var (
+	// Content goes by the size and the digest. An object that was made of parts has no digest, but checksums.
+	Content     = versionField("content", func(o client.Object) string { return fmt.Sprint(o.Size, o.Digest) })
+	ContentType = versionField("content type", func(o client.Object) string { return o.ContentType })
+	// Metadata includes headers such as Cache-Control, and the modes and times of files.
+	Metadata  = metadataKeys("metadata", func(key string) bool { return !protocol.IsContentKey(key) })
+	Checksums = metadataKeys("ETag and checksums", func(key string) bool { return protocol.IsContentKey(key) && !isPartsKey(key) })
+	// Parts compares what the version says about its parts. A long table is an object of its own, which that only names.
+	Parts = metadataKeys("table of parts", isPartsKey)
+	Tags  = versionField("tags", func(o client.Object) string {
+		if o.TagsHidden {
+			return "hidden"
+		}
+		return pairsOf(o.Tags)
+	})
+	ACL = versionField("ACL", func(o client.Object) string {
+		if o.ACL == nil {
+			return ""
+		}
+		return fmt.Sprintf("%q", o.ACL)
+	})
+	Owner     = versionField("owner", func(o client.Object) string { return o.Owner })
+	Retention = versionField("retention", func(o client.Object) string {
+		if o.Lock.Mode == client.NoRetention {
+			return ""
+		}
+		return fmt.Sprint(o.Lock.Mode, o.Lock.Until.UnixMilli())
+	})
+	LegalHold = versionField("legal hold", func(o client.Object) string { return textOf(o.Lock.LegalHold) })
+	VersionID = versionField("version id", func(o client.Object) string {
+		if o.VersionID == protocol.NullVersionID {
+			return ""
+		}
+		return o.VersionID
+	})
+	Date       = versionField("date", func(o client.Object) string { return fmt.Sprint(o.Modified.UnixMilli()) })
+	Redundancy = versionField("replication factor or erasure code", func(o client.Object) string { return textOf(redundancy{o.Redundancy, o.Code}) })
+)
+
+// Options returns what gives a new version those of these properties that source has, as far as they are attributes or
+// locks. The content, its type and the metadata come with Copy and Pull, and the id and the date with Importing.
+func Options(source client.Object, properties ...*VersionProperty) (opts []client.Option) {
+	wanted := func(p *VersionProperty) bool { return p.Has(source) && slices.Contains(properties, p) }
+	if wanted(Tags) {
+		opts = append(opts, client.WithTags(source.Tags))
+	}
+	if wanted(ACL) {
+		opts = append(opts, client.WithACL(source.ACL))
+	}
+	if wanted(Owner) {
+		opts = append(opts, client.WithOwner(source.Owner))
+	}
+	lock := client.Lock{LegalHold: wanted(LegalHold)}
+	if wanted(Retention) {
+		lock.Mode, lock.Until = source.Lock.Mode, source.Lock.Until
+	}
+	return append(opts, client.WithLock(lock.ToChange()))
+}
+
+func versionField(name string, value func(client.Object) string) *VersionProperty {
+	return &VersionProperty{Name: name, value: value}
+}
+
+func metadataKeys(name string, belongs func(key string) bool) *VersionProperty {
+	return versionField(name, func(o client.Object) string {
+		pairs := maps.Clone(o.UserMetadata)
+		maps.DeleteFunc(pairs, func(key, _ string) bool { return !belongs(key) })
+		return pairsOf(pairs)
+	})
+}
+
+func isPartsKey(key string) bool { return key == "s3:parts" || key == "s3:part-table" }
+
+func pairsOf(pairs map[string]string) string {
+	if len(pairs) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%q", pairs) // sorted by key
+}

@@ -1,0 +1,66 @@
+package carry
+
+// These paths stay within one cluster. Package metaserver/state does their work.
+
+var (
+	ofTargetBucket = own("the target's bucket decides")
+	newVersion     = own("the result is a new version")
+	lockStays      = leftOut("a lock stays with its version, and a new version gets the bucket's default retention", "lock the new version with `ashlar lock`")
+)
+
+const (
+	setACL     = "set it with PutObjectAcl, or use a bucket policy"
+	allowOwner = "allow the former owner with a bucket policy"
+	sameBucket = "if the bucket was not deleted or adopted since"
+	notPublic  = ", and without public grants under BlockPublicAcls"
+)
+
+// Undelete is `ashlar undelete` from the trash. Of a noncurrent version, that command makes a Copy.
+var Undelete = within("undelete", VersionVerdicts{
+	ACL:       carriedOnly(sameBucket+notPublic, setACL),
+	Owner:     carriedOnly(sameBucket, allowOwner),
+	Retention: own("the trash has no locked versions"),
+	LegalHold: own("the trash has no locked versions"),
+	VersionID: carriedOnly("with `--version-id`", "the old id is still free"),
+	Date:      carried,
+})
+
+// Restore is `ashlar snapshot restore`.
+var Restore = within("snapshot restore", VersionVerdicts{
+	ACL:   carriedOnly(sameBucket+notPublic, setACL),
+	Owner: carriedOnly(sameBucket, allowOwner),
+})
+
+// Copy is `ashlar cp` within the cluster.
+var Copy = within("cp", VersionVerdicts{
+	ACL:   carriedOnly("within a bucket, by the object's owner, without `--at`"+notPublic, setACL),
+	Owner: carriedOnly("within a bucket, by the object's owner, without `--at`", allowOwner),
+})
+
+// Move is `ashlar mv`.
+var Move = within("mv", VersionVerdicts{
+	ACL:   carriedOnly("within a bucket"+notPublic, setACL),
+	Owner: carriedOnly("within a bucket", allowOwner),
+})
+
+// within returns a path with the verdicts that these paths share, unless it has its own.
+func within(name string, verdicts VersionVerdicts) *Path {
+	for p, v := range (VersionVerdicts{
+		Content:     carried,
+		ContentType: carried,
+		Metadata:    carried,
+		Checksums:   carried,
+		Parts:       carried,
+		Tags:        carried,
+		Retention:   lockStays,
+		LegalHold:   lockStays,
+		VersionID:   newVersion,
+		Date:        newVersion,
+		Redundancy:  ofTargetBucket,
+	}) {
+		if _, has := verdicts[p]; !has {
+			verdicts[p] = v
+		}
+	}
+	return &Path{Name: name, Version: verdicts}
+}
