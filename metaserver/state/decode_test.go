@@ -45,12 +45,36 @@ func readReleasedFields(t *testing.T, level uint32) releasedFields {
 	return out
 }
 
-func (r releasedFields) has(m protoreflect.Message, n protowire.Number) bool {
-	return slices.Contains(r[m.Descriptor().Name()], n)
+// of returns the numbers of a message. The list has its full name where two messages share a name.
+func (r releasedFields) of(m protoreflect.Message) []protowire.Number {
+	if numbers, ok := r[protoreflect.Name(m.Descriptor().FullName())]; ok {
+		return numbers
+	}
+	return r[m.Descriptor().Name()]
 }
 
-// storedWhole lists the fields that level 2 copies into rows, with all that is unknown in them.
-var storedWhole = []protoreflect.FullName{"ashlar.record.v1.PutKey.grants", "ashlar.record.v1.EmptyTrash.next_version"}
+func (r releasedFields) has(m protoreflect.Message, n protowire.Number) bool {
+	return slices.Contains(r.of(m), n)
+}
+
+// storedWhole lists the fields that a release copies into rows, with all that is unknown in them.
+var storedWhole = []protoreflect.FullName{
+	"ashlar.record.v1.PutKey.grants", "ashlar.record.v1.EmptyTrash.next_version", "ashlar.record.v1.ImportKey.grants", "ashlar.record.v1.Expire.cursor",
+}
+
+// TestLevel3StoresUnknownFields is TestLevel2StoresUnknownFields for what level 3 adds.
+func TestLevel3StoresUnknownFields(t *testing.T) {
+	cursor := &pb.LifecycleCursor{}
+	if d := cursor.ProtoReflect().Descriptor(); d.Fields().Len() != len(readReleasedFields(t, 3)[d.Name()]) {
+		t.Errorf("%s has a new field", d.Name())
+	}
+	cursor.ProtoReflect().SetUnknown([]byte("\x78\x01"))
+	entry := encodeEntry(t, expireCommand(&record.Expire{Cursor: cursor}))
+	var got record.Entry
+	if err := got.UnmarshalAtLevel(entry, 3); err != nil || !bytes.Equal(marshal(t, &got), entry) {
+		t.Errorf("decoded %v, %v", &got, err)
+	}
+}
 
 // TestLevel2StoresUnknownFields: what the release of level 2 stores, this build must store too, in the
 // same order. So it must not know more fields of these messages.
@@ -131,6 +155,7 @@ func TestLevelsIgnoreLaterFields(t *testing.T) {
 	t.Run("level 1", func(t *testing.T) { testIgnoresLaterFields(t, 1, allSamples()) })
 	t.Run("level 2", func(t *testing.T) { testIgnoresLaterFields(t, 2, samplesAt(2, sampleLevel2())) })
 	t.Run("level 1 under a leader that knows level 2", func(t *testing.T) { testIgnoresLaterFields(t, 2, samplesAt(1, sampleLevel2())) })
+	t.Run("level 3", func(t *testing.T) { testIgnoresLaterFields(t, 3, samplesAt(3, sampleLevel2(), sampleLevel3())) })
 }
 
 // testIgnoresLaterFields adds fields that the release of a level does not know to the samples.
@@ -143,7 +168,7 @@ func testIgnoresLaterFields(t *testing.T, level uint32, samples []*record.Comman
 				return
 			}
 			var raw []byte
-			for n := protowire.Number(1); n < 200; n++ {
+			for n := protowire.Number(1); n < 400; n++ {
 				if !released.has(m, n) {
 					raw = append(protowire.AppendVarint(raw, protowire.EncodeTag(n, kind)+extra), value...)
 				}
@@ -207,7 +232,7 @@ func testDecodesReleasedFields(t *testing.T, level uint32) {
 			t.Fatal(err)
 		}
 		released.visit(want.ProtoReflect(), func(m protoreflect.Message) {
-			for _, n := range released[m.Descriptor().Name()] {
+			for _, n := range released.of(m) {
 				if m.Descriptor().Fields().ByNumber(n) == nil {
 					t.Errorf("%s has lost field %d", m.Descriptor().Name(), n)
 				}

@@ -42,15 +42,16 @@ import (
 //	   redundancy and quorum can be changed, or follow the nodes and their zones (apply_setredundancy.go);
 //	   a drop leaves copies on nodes that are up (apply_drop.go)
 //	   buckets can have a code, and blocks stripes (codes.go, apply_addstripes.go)
-const FeatureLevel = 3
+//	4  a member that does not support it is refused, as at every level
+const FeatureLevel = 4
 
 // Level returns the present feature level; 0 before Bootstrap.
 func (m *Machine) Level() uint32 { return m.cluster.Settings.GetFeatureLevel() }
 
-// level returns the present feature level. A command that changed with level 3 has this
+// level returns the present feature level. A command that changed with level 4 has this
 // form:
 //
-//	if a.level() >= 3 { ... }
+//	if a.level() >= 4 { ... }
 //
 // Otherwise it does exactly what the builds of the lower level do. There, a command does not even
 // see the later fields of its message (decodeCommands), so a new field of a message needs no such

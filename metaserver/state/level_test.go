@@ -80,6 +80,13 @@ func TestRaiseLevel(t *testing.T) {
 	if r := m.applyOne(announceCommand("d", 2)); protocol.Kind(r.Kind) != protocol.Unsupported {
 		t.Errorf("a member that knows only level 2 was accepted at level 3: %v", r)
 	}
+	for _, id := range []string{"a", "b", "c"} {
+		m.mustApply(announceCommand(id, state.FeatureLevel))
+	}
+	c, _ = raise("a", "b", "c")
+	if m.mustApply(c); m.Level() != state.FeatureLevel {
+		t.Fatalf("level %d although everybody runs this build", m.Level())
+	}
 	if c, behind := raise("a", "b"); c != nil || behind != "" {
 		t.Errorf("raised again: %v, %q", c, behind)
 	}

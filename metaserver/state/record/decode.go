@@ -20,15 +20,18 @@ func (e *Entry) UnmarshalAtLevel(data []byte, level uint32) error {
 		data, _ = removeFields(data, entry1, 2)
 	case level == 2:
 		data, _ = removeFields(data, entry2, 2)
+	case level == 3:
+		data, _ = removeFields(data, entry3, 2)
 	}
 	return e.UnmarshalVT(data)
 }
 
 var (
-	// The release of level 2 may lead at level 1, and propose its own commands. They are refused,
+	// A release may lead at a lower level than its own, and propose its own commands. They are refused,
 	// but a later field in them must not make the whole entry unreadable.
-	entry1 = fields{1: overlay(bodies2, bodies1)}
-	entry2 = fields{1: bodies2}
+	entry1 = fields{1: overlay(entry2[1], bodies1)}
+	entry2 = fields{1: overlay(bodies3, bodies2)}
+	entry3 = fields{1: bodies3}
 )
 
 // overlay returns the fields of both, and those of top where both have a number.

@@ -1,0 +1,25 @@
+package state_test
+
+import (
+	"testing"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+)
+
+// sampleLevel4 returns every command that is new in feature level 4, or has a new field. Each feature has its
+// samples beside its tests.
+func sampleLevel4() []*record.Command {
+	var all []*record.Command
+	return all
+}
+
+// sampleRowsLevel4 returns every row with fields that are new in feature level 4. Only these fields are set.
+func sampleRowsLevel4() []sample {
+	var all []sample
+	return all
+}
+
+// TestGoldenLevel4 is TestGoldenLevel2 for feature level 4.
+func TestGoldenLevel4(t *testing.T) {
+	compareGoldenLevel(t, 4, sampleRowsLevel4(), samplesAt(4, sampleLevel2(), sampleLevel3(), sampleLevel4()))
+}
