@@ -148,6 +148,8 @@ const (
 	PathJobCancel        = "/v1/job/cancel"
 	// PathScrub changes how blockservers verify their files.
 	PathScrub = "/v1/scrub"
+	// PathContents lists the blocks of all objects, for `ashlar heal`.
+	PathContents = "/v1/contents"
 	// PathDamaged lists the objects that cannot be read whole.
 	PathDamaged = "/v1/damaged"
 	// PathFindings lists what an operator should know about the cluster.

@@ -88,6 +88,7 @@ var endpoints = []endpoint{
 	// These show names, hashes and sessions of all clients.
 	forOperators(protocol.PathBlockInfo, (*API).blockInfo),
 	forOperators(protocol.PathBlockList, (*API).blockList),
+	forOperators(protocol.PathContents, (*API).contents),
 	forOperators(protocol.PathAudit, (*API).audit, checkAuditKinds),
 	forOperators(protocol.PathExplain, (*API).explainBlock),
 	forOperators(protocol.PathDamaged, (*API).damaged),

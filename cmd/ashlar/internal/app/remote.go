@@ -28,6 +28,11 @@ func (r *Remote) BindFlags(f *pflag.FlagSet) {
 	f.StringVar(&r.tls.CA, "from-tls-ca", "", "`file` with the certificates of the source's CAs")
 }
 
+// IsSet reports whether any flag of r was given.
+func (r Remote) IsSet() bool {
+	return len(r.endpoints) > 0 || r.login != "" || r.key != "" || r.tls.IsSet()
+}
+
 // RemoteConfig checks the flags of r, and reads their files.
 func (a *App) RemoteConfig(r Remote) (cfg client.Config, err error) {
 	cfg = client.Config{Endpoints: r.endpoints, TLS: r.tls, Logger: a.ClientLogger}

@@ -108,7 +108,7 @@ func Root(a *app.App) *cobra.Command {
 	addGroup(root, "objects", "Objects:", putCommand(a), getCommand(a), lsCommand(a), searchCommand(a), statCommand(a), watchCommand(a), tagCommand(a), lockCommand(a), rmCommand(a), undeleteCommand(a), cpCommand(a), syncCommand(a), mvCommand(a), shareCommand(a), blockCommand(a))
 	addGroup(root, "keep", "What buckets keep:", bucketCommand(a), duCommand(a), trashCommand(a), snapshotCommand(a), lifecycleCommand(a), replicateCommand(a), feedCommand(a), webhookCommand(a), importCommand(a), applyCommand(a))
 	addGroup(root, "access", "Who may do what:", certificateCommand(a), keyCommand(a), loginCommand(a), logoutCommand(a), tokenCommand(a))
-	addGroup(root, "servers", "Servers:", serverCommand(a), devCommand(a), consoleCommand(a), demoCommand(a), metaserverCommand(a), blockserverCommand(a), s3Command(a), memberCommand(a), clusterCommand(a), rebuildCommand(a), salvageCommand(a))
+	addGroup(root, "servers", "Servers:", serverCommand(a), devCommand(a), consoleCommand(a), demoCommand(a), metaserverCommand(a), blockserverCommand(a), s3Command(a), memberCommand(a), clusterCommand(a), rebuildCommand(a), salvageCommand(a), healCommand(a))
 	addGroup(root, "fleet", "Nodes and layout:", nodeCommand(a), diskCommand(a), layoutCommand(a), jobCommand(a))
 	addGroup(root, "background", "Background work:", explainCommand(a), gcCommand(a), resyncCommand(a), scrubCommand(a))
 	addGroup(root, "look", "Looking around:", statusCommand(a), doctorCommand(a), healthCommand(a), verifyCommand(a), auditCommand(a), benchCommand(a), configCommand(a), versionCommand(a))

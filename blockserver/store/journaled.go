@@ -1,0 +1,30 @@
+package store
+
+import "github.com/ashlar/ashlar/protocol"
+
+// JournaledFile says where a half of a journal has a block's file.
+type JournaledFile struct {
+	Hash           protocol.Hash
+	Offset, Length int64
+}
+
+// ListJournaled lists the block files in the content of one half of a journal, also those of old batches. After a
+// crash, a small block may be only there. It is for reading a disk without opening it, which would change it.
+func ListJournaled(content []byte) (files []JournaledFile) {
+	for at := int64(0); at+batchAlign <= int64(len(content)); {
+		t, good := decodeBatch(content, at, protocol.ID(content[at+48:at+64]))
+		if !good {
+			at += batchAlign
+			continue
+		}
+		offset := at + batchHeadSize
+		for _, e := range t.entries {
+			if e.event == stored {
+				files = append(files, JournaledFile{e.hash, offset + entryHeadSize, e.length})
+			}
+			offset += e.size()
+		}
+		at += batchSize(t.entriesSize())
+	}
+	return files
+}

@@ -1,0 +1,44 @@
+package heal
+
+import (
+	"context"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// content is a block as a source has it. frames is nil if the source has only plain bytes.
+type content struct{ plain, frames []byte }
+
+// reader reads bytes that may be a lost block. It returns no bytes if it has none, and notes errors that the user should
+// know. It can be called again.
+type reader func(ctx context.Context) content
+
+func newDecoder(concurrency int) (*zstd.Decoder, error) {
+	return zstd.NewReader(nil, zstd.IgnoreChecksum(true), zstd.WithDecoderConcurrency(concurrency),
+		zstd.WithDecoderMaxMemory(protocol.MaxBlockSize), zstd.WithDecoderMaxWindow(protocol.MaxBlockSize))
+}
+
+// decode returns no bytes unless the frames are those of the block.
+func (h *healer) decode(hash protocol.Hash, frames []byte) content {
+	plain, err := h.decoder.DecodeAll(frames, nil)
+	if err != nil || hash.Verify(plain) != nil {
+		return content{}
+	}
+	return content{plain, frames}
+}
+
+// framesInForm returns frames of the block to which parity with this form fits, or nil.
+func (h *healer) framesInForm(c content, form protocol.Form) []byte {
+	if len(c.plain) == 0 {
+		return nil
+	}
+	if c.frames != nil && protocol.FormOf(c.frames) == form {
+		return c.frames
+	}
+	if frames := h.Cluster.CompressBlock(c.plain); protocol.FormOf(frames) == form {
+		return frames
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+package heal
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"iter"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/blockserver/store/blockfile"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// maxJournal bounds what is read of each half of a journal.
+const maxJournal = 8 * store.DefaultJournal
+
+// disk reads the folder of a blockserver, whose layout docs/internals/formats.md describes. Opening it as a store would
+// replay its journal, and refuse a disk that is damaged or lacks its siblings.
+type disk struct {
+	// data is the folder of the block files.
+	data string
+	// elsewhere has the files in the journal and in quarantine. A file that could not be read once may be good.
+	elsewhere map[protocol.Hash][]section
+}
+
+// section is where a block file is: in a file of its own, or in the journal.
+type section struct {
+	path           string
+	offset, length int64
+}
+
+func wholeFile(path string) section {
+	return section{path, 0, blockfile.HeaderSize + protocol.MaxStoredSize}
+}
+
+func (h *healer) openDisk(path string) (*disk, error) {
+	folder, err := findBlockFolder(path)
+	if err != nil {
+		return nil, err
+	}
+	d := &disk{data: filepath.Join(folder, "data"), elsewhere: map[protocol.Hash][]section{}}
+	for _, name := range []string{"ashlar-journal-0", "ashlar-journal-1"} {
+		journal := section{filepath.Join(d.data, name), 0, maxJournal}
+		for _, f := range store.ListJournaled(h.readSection(journal)) {
+			d.elsewhere[f.Hash] = append(d.elsewhere[f.Hash], section{journal.path, f.Offset, f.Length})
+		}
+	}
+	for _, e := range h.readFolder(filepath.Join(folder, "quarantine")) {
+		name, _, _ := strings.Cut(e.Name(), "-")
+		if hash, err := protocol.ParseHash(name); err == nil {
+			d.elsewhere[hash] = append(d.elsewhere[hash], wholeFile(filepath.Join(folder, "quarantine", e.Name())))
+		}
+	}
+	return d, nil
+}
+
+// findBlockFolder accepts the folder of a blockserver, and that of `ashlar server`, which has one.
+func findBlockFolder(path string) (string, error) {
+	if _, err := os.ReadDir(path); err != nil {
+		return "", protocol.Errorf(protocol.InvalidArgument, "--from-disk: %w", err)
+	}
+	for _, folder := range []string{path, filepath.Join(path, "blocks")} {
+		for _, sign := range []string{"ashlar-disk.json", "ashlar-acks", "00", "ff"} {
+			_, err := os.Stat(filepath.Join(folder, "data", sign))
+			if err == nil {
+				return folder, nil
+			}
+			if errors.Is(err, fs.ErrPermission) {
+				return "", protocol.Errorf(protocol.InvalidArgument, "--from-disk: %w; run as the user who ran the server", err)
+			}
+		}
+	}
+	return "", protocol.Errorf(protocol.InvalidArgument, "--from-disk: %s is no folder of `ashlar server` or of a blockserver; mount the disk, and name the folder that the server was started with", protocol.Quote(path))
+}
+
+// sectionsOf returns the places where the disk may have a block.
+func (d *disk) sectionsOf(hash protocol.Hash) []section {
+	name := hash.String()
+	return append([]section{wholeFile(filepath.Join(d.data, name[:2], name[2:4], name))}, d.elsewhere[hash]...)
+}
+
+// listDisk yields all block files of a disk.
+func (h *healer) listDisk(d *disk) iter.Seq2[protocol.Hash, section] {
+	return func(yield func(protocol.Hash, section) bool) {
+		more := true
+		h.walk(d.data, func(path string, e fs.DirEntry) bool {
+			hash, err := protocol.ParseHash(e.Name())
+			more = err != nil || yield(hash, wholeFile(path))
+			return more
+		})
+		for hash, sections := range d.elsewhere {
+			more = more && yield(hash, sections[0])
+		}
+	}
+}
+
+// diskReaders returns a reader for each place where the disks may have a block.
+func (h *healer) diskReaders(hash protocol.Hash) (readers []reader) {
+	for _, d := range h.disks {
+		for _, s := range d.sectionsOf(hash) {
+			readers = append(readers, func(context.Context) content {
+				// The header is not needed, so it may be damaged.
+				file := h.readSection(s)
+				return h.decode(hash, file[min(len(file), blockfile.HeaderSize):])
+			})
+		}
+	}
+	return readers
+}
+
+func (r *round) searchDisks(ctx context.Context) error {
+	return forEach(ctx, r.missing(), func(ctx context.Context, b *block) error {
+		for _, read := range r.diskReaders(b.hash) {
+			if err := r.offer(ctx, "disk", read); err != nil || b.found.Load() {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// readSection returns as much of a section as a regular file has, and can be read.
+func (h *healer) readSection(s section) []byte {
+	info, err := os.Stat(s.path)
+	if err != nil || !info.Mode().IsRegular() || info.Size() <= s.offset {
+		h.noteFileError(err)
+		return nil
+	}
+	file, err := os.Open(s.path)
+	if err != nil {
+		h.noteFileError(err)
+		return nil
+	}
+	defer file.Close()
+	bytes := make([]byte, min(s.length, info.Size()-s.offset))
+	n, err := file.ReadAt(bytes, s.offset)
+	if !errors.Is(err, io.EOF) {
+		h.noteFileError(err)
+	}
+	return bytes[:n]
+}

@@ -1,0 +1,168 @@
+package heal
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// DefaultWait is Config.Wait if that is 0.
+const DefaultWait = time.Minute
+
+const (
+	// maxRound bounds the references to lost blocks that are in memory.
+	maxRound = 50_000
+	// maxVerdicts bounds the blocks that are remembered, so that objects which share one do not each read it.
+	maxVerdicts = 1 << 19
+	// atOnce bounds the blocks that are under way.
+	atOnce = 8
+	// maxNamed bounds Result.Damaged, and maxNotes Result.Notes.
+	maxNamed = 10_000
+	maxNotes = 20
+)
+
+// Config says what to heal, and from where. Without a source, Run uses only what the cluster's own nodes have.
+type Config struct {
+	// Cluster is an operator's client of the cluster that is healed.
+	Cluster *client.Client
+	// Buckets limits the run to these buckets and their tables of parts.
+	Buckets []string
+	// Site is a client of another cluster. A key that may list and read is enough.
+	Site *client.Client
+	// Disks are folders of `ashlar server` or of blockservers. Files are folders of original files.
+	Disks, Files []string
+	// DryRun finds and verifies the blocks, but stores none.
+	DryRun bool
+	// Quick reads only the blocks for which the metadata has neither a trusted copy nor enough trusted pieces.
+	Quick bool
+	// Wait is how long Run waits for the cluster while no further block gets its protection.
+	Wait time.Duration
+	// Progress, unless it is nil, is called after each block. The calls do not overlap.
+	Progress func(Progress)
+
+	// roundSize replaces maxRound in tests.
+	roundSize int
+}
+
+// Progress counts blocks.
+type Progress struct{ Checked, Unreadable, Mended uint64 }
+
+// Result says what a run has done, or with DryRun what it would do.
+type Result struct {
+	DryRun bool `json:"dry_run"`
+	// CheckedBlocks were read from the cluster.
+	CheckedBlocks uint64 `json:"checked_blocks"`
+	MendedBlocks  uint64 `json:"mended_blocks"`
+	MendedBytes   uint64 `json:"mended_bytes"`
+	// MendedFrom counts the mended blocks by their source: "site", "disk", "files", "stripes" or "cluster".
+	MendedFrom map[string]uint64 `json:"mended_from"`
+	// MendedObjects had lost blocks, and are whole again.
+	MendedObjects uint64 `json:"mended_objects"`
+	// UnprotectedBlocks are mended, but did not get all their copies within Config.Wait.
+	UnprotectedBlocks uint64 `json:"unprotected_blocks"`
+	// ShortOfNodes counts the mended blocks that are on every node, and ask for more nodes than the cluster has.
+	ShortOfNodes uint64 `json:"blocks_short_of_nodes"`
+	// LostBlocks are still unreadable. DamagedObjects use them, and Damaged has the first 10,000 of those.
+	LostBlocks     uint64   `json:"lost_blocks"`
+	DamagedObjects uint64   `json:"damaged_objects"`
+	Damaged        []Object `json:"damaged"`
+	// Notes say what could not be read at the sources.
+	Notes []string `json:"notes"`
+}
+
+// Object is an object with lost blocks. The fields are those of `ashlar scrub damaged`.
+type Object struct {
+	Kind          string `json:"kind"`
+	Bucket        string `json:"bucket"`
+	Name          string `json:"name"`
+	Version       string `json:"version"`
+	VersionID     string `json:"version_id,omitempty"`
+	MissingBlocks uint64 `json:"missing_blocks"`
+}
+
+// Err returns DataLost if objects stay damaged, and Unavailable if mended blocks lack copies.
+func (r Result) Err() error {
+	switch {
+	case r.DamagedObjects > 0:
+		return protocol.Errorf(protocol.DataLost, "objects that stay damaged: %d; run `ashlar heal` with another source: --from-login, --from-disk or --from-files", r.DamagedObjects)
+	case r.UnprotectedBlocks > 0:
+		return protocol.Errorf(protocol.Unavailable, "every object can be read, but mended blocks lack copies: %d; the cluster goes on making them, and `ashlar status` says what it waits for", r.UnprotectedBlocks)
+	}
+	return nil
+}
+
+// healer is one Run.
+type healer struct {
+	Config
+	disks   []*disk
+	decoder *zstd.Decoder
+	// mayDecodeMore says that a block stayed lost whose stripe a later round may complete.
+	mayDecodeMore bool
+
+	mu         sync.Mutex
+	result     Result
+	progress   Progress
+	isReadable map[protocol.Hash]bool
+}
+
+// Run heals the cluster. Objects that stay damaged are no error of Run: see Result.Err.
+func Run(ctx context.Context, cfg Config) (Result, error) {
+	cfg.Wait, cfg.roundSize = cmp.Or(cfg.Wait, DefaultWait), cmp.Or(cfg.roundSize, maxRound)
+	h := &healer{Config: cfg, result: Result{DryRun: cfg.DryRun, MendedFrom: map[string]uint64{}, Notes: []string{}}}
+	err := h.openSources()
+	if err != nil {
+		return h.result, err
+	}
+	defer h.decoder.Close()
+	for again := true; again && err == nil; {
+		h.result.LostBlocks, h.result.DamagedObjects, h.result.Damaged = 0, 0, []Object{}
+		h.isReadable, h.mayDecodeMore = map[protocol.Hash]bool{}, false
+		before := h.result.MendedBlocks
+		err = h.scan(ctx)
+		again = h.mayDecodeMore && h.result.MendedBlocks > before && !h.DryRun
+	}
+	return h.result, err
+}
+
+func (h *healer) openSources() (err error) {
+	for _, path := range h.Files {
+		if err := checkFiles(path); err != nil {
+			return err
+		}
+	}
+	for _, path := range h.Disks {
+		d, err := h.openDisk(path)
+		if err != nil {
+			return err
+		}
+		h.disks = append(h.disks, d)
+	}
+	h.decoder, err = newDecoder(atOnce)
+	return err
+}
+
+// notef tells the user of a problem that does not end the run.
+func (h *healer) notef(format string, args ...any) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if note := fmt.Sprintf(format, args...); len(h.result.Notes) < maxNotes && !slices.Contains(h.result.Notes, note) {
+		h.result.Notes = append(h.result.Notes, note)
+	}
+}
+
+// count changes the counters, and shows the progress.
+func (h *healer) count(change func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if change(); h.Progress != nil {
+		h.Progress(h.progress)
+	}
+}

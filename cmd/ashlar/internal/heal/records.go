@@ -1,0 +1,219 @@
+package heal
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// The pauses between two looks at the metadata grow from firstPause to lastPause.
+	firstPause = 20 * time.Millisecond
+	lastPause  = time.Second
+	// reportPatience is how long the leader may take to believe one more report.
+	reportPatience = 30 * time.Second
+)
+
+// copyAt is a node's file of a block.
+type copyAt struct {
+	hash protocol.Hash
+	node protocol.NodeID
+}
+
+func (h *healer) readRecord(ctx context.Context, hash protocol.Hash) (*pb.BlockInfoAnswer, error) {
+	var info pb.BlockInfoAnswer
+	return &info, h.Cluster.Ask(ctx, protocol.PathBlockInfo, &pb.BlockInfoRequest{Hash: hash[:]}, &info)
+}
+
+// inspectBlocks reads the records of the blocks, and corrects those that count files which are gone.
+func (r *round) inspectBlocks(ctx context.Context) error {
+	counted := map[copyAt][]*block{}
+	err := forEach(ctx, r.blocks, func(ctx context.Context, b *block) error {
+		// The first read may have met a busy node, or copies that have moved since.
+		lost, err := r.isLost(ctx, b.hash)
+		if err != nil || !lost {
+			r.take(b)
+			return err
+		}
+		info, err := r.readRecord(ctx, b.hash)
+		r.count(func() {
+			r.progress.Unreadable++
+			b.copies = max(int(info.GetRedundancy()), copiesLikeCode(info))
+			r.addStripes(b, info)
+			for _, c := range trustedFiles(info) {
+				counted[c] = append(counted[c], b)
+			}
+		})
+		return err
+	})
+	if err != nil || r.DryRun {
+		return err
+	}
+	left, err := await(ctx, slices.Collect(maps.Keys(counted)), reportPatience, r.reportIfGone)
+	for _, c := range left {
+		for _, b := range counted[c] {
+			b.isMiscounted = true
+		}
+	}
+	return err
+}
+
+// trustedFiles returns the copies and pieces that could make a new copy of the block look surplus.
+func trustedFiles(info *pb.BlockInfoAnswer) (files []copyAt) {
+	add := func(hash []byte, c *pb.BlockCopy) {
+		if c.GetTrusted() {
+			files = append(files, copyAt{protocol.Hash(hash), protocol.NodeID(c.GetNode())})
+		}
+	}
+	for _, c := range info.GetCopies() {
+		add(info.GetHash(), c)
+	}
+	for _, s := range info.GetStripes() {
+		for _, p := range s.GetPieces() {
+			add(p.GetHash(), p.GetCopy())
+		}
+	}
+	return files
+}
+
+// reportIfGone tells the leader of a counted file that is gone or rotten. done says that there is nothing to tell any more.
+func (h *healer) reportIfGone(ctx context.Context, c copyAt) (done bool, err error) {
+	info, err := h.readRecord(ctx, c.hash)
+	if err != nil || !slices.Contains(trustedFiles(info), c) {
+		return true, err
+	}
+	frames, err := h.Cluster.ReadFrames(ctx, c.hash, c.node)
+	cause := protocol.KindOf(err)
+	switch {
+	case err == nil && h.decode(c.hash, frames).plain == nil:
+		cause = protocol.HashMismatch
+	case cause != protocol.NotFound && cause != protocol.Quarantined && cause != protocol.Corrupt && cause != protocol.Disk:
+		return true, nil // the file is good, or its node is away, and then the leader does not rely on it
+	}
+	return false, h.Cluster.Ask(ctx, protocol.PathReport, &pb.ReportRequest{Hash: c.hash[:], Node: uint32(c.node), Cause: uint32(cause)}, &pb.ReportAnswer{})
+}
+
+// awaitProtection waits until the mended blocks have their copies, or a whole stripe.
+func (r *round) awaitProtection(ctx context.Context) error {
+	f, err := r.readFleet(ctx)
+	if err != nil {
+		return err
+	}
+	mended := slices.DeleteFunc(slices.Clone(r.blocks), func(b *block) bool { return b.source == "" })
+	left, err := await(ctx, mended, r.Wait, func(ctx context.Context, b *block) (bool, error) {
+		info, err := r.readRecord(ctx, b.hash)
+		if err != nil || info.GetReferences() == 0 {
+			return true, err
+		}
+		has, wanted := f.strength(info), wantedStrength(info)
+		if has < min(wanted, f.members) {
+			return false, nil
+		}
+		r.count(func() {
+			if b.isMiscounted {
+				r.result.UnprotectedBlocks++
+			} else if has < wanted {
+				r.result.ShortOfNodes++
+			}
+		})
+		return true, nil
+	})
+	r.result.UnprotectedBlocks += uint64(len(left))
+	return err
+}
+
+// copiesLikeCode returns how many copies survive as much as the block's code, or 0 if it has none.
+func copiesLikeCode(info *pb.BlockInfoAnswer) int {
+	if info.GetCode() == 0 {
+		return 0
+	}
+	return protocol.Code(info.GetCode()).Parity() + 1
+}
+
+// wantedStrength returns how many nodes must be lost before the block may be.
+func wantedStrength(info *pb.BlockInfoAnswer) int {
+	if slices.ContainsFunc(info.GetStripes(), func(s *pb.StripeInfo) bool { return s.GetState() == pb.StripeState_STRIPE_STATE_SEALED }) {
+		return max(int(info.GetRedundancy()), copiesLikeCode(info))
+	}
+	return int(info.GetRedundancy())
+}
+
+// fleet describes the nodes of the cluster.
+type fleet struct {
+	// members counts the nodes on which blocks belong.
+	members   int
+	answering []protocol.NodeID
+}
+
+func (h *healer) readFleet(ctx context.Context) (f fleet, err error) {
+	status, err := h.Cluster.Status(ctx)
+	for _, n := range status.GetNodes() {
+		switch n.GetState() {
+		case pb.NodeState_NODE_STATE_REMOVED:
+			continue
+		case pb.NodeState_NODE_STATE_UP, pb.NodeState_NODE_STATE_DOWN, pb.NodeState_NODE_STATE_MAINTENANCE:
+			f.members++
+		}
+		if n.GetReachable() {
+			f.answering = append(f.answering, protocol.NodeID(n.GetNode()))
+		}
+	}
+	return f, err
+}
+
+// strength is the block's strength by the trusted files on nodes that answer.
+func (f fleet) strength(info *pb.BlockInfoAnswer) (strength int) {
+	counts := func(c *pb.BlockCopy) bool {
+		return c.GetTrusted() && slices.Contains(f.answering, protocol.NodeID(c.GetNode()))
+	}
+	for _, c := range info.GetCopies() {
+		if counts(c) {
+			strength++
+		}
+	}
+	for _, s := range info.GetStripes() {
+		pieces := 0
+		for _, p := range s.GetPieces() {
+			if counts(p.GetCopy()) {
+				pieces++
+			}
+		}
+		if s.GetState() != pb.StripeState_STRIPE_STATE_FORMING {
+			strength = max(strength, protocol.Code(s.GetCode()).Strength(pieces))
+		}
+	}
+	return strength
+}
+
+// await asks again and again whether items are done. It returns those that are left when none has become done for the time of patience.
+func await[T any](ctx context.Context, items []T, patience time.Duration, isDone func(context.Context, T) (bool, error)) ([]T, error) {
+	advanced := time.Now()
+	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+		var mu sync.Mutex
+		var left []T
+		err := forEach(ctx, items, func(ctx context.Context, item T) error {
+			done, err := isDone(ctx, item)
+			if !done {
+				mu.Lock()
+				defer mu.Unlock()
+				left = append(left, item)
+			}
+			return err
+		})
+		if len(left) < len(items) {
+			advanced = time.Now()
+		}
+		if items = left; err != nil || len(left) == 0 || time.Since(advanced) >= patience {
+			return left, err
+		}
+		if !sleep.For(ctx, pause) {
+			return left, canceled(ctx)
+		}
+	}
+}

@@ -1,0 +1,219 @@
+package heal
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// round is a set of lost blocks that are mended together, so that a source is searched once for all of them.
+type round struct {
+	*healer
+	objects []*object
+	blocks  []*block
+	byHash  map[protocol.Hash]*block
+	uses    int
+	// stripes has the stripes of the blocks, by their ids.
+	stripes map[uint64]*stripe
+	// open counts the blocks that are not found yet.
+	open atomic.Int64
+}
+
+// block is a lost block.
+type block struct {
+	hash protocol.Hash
+	size int
+	uses []use
+	// copies is on how many nodes it is stored.
+	copies  int
+	stripes []*stripe
+	// found is set by the first that has its bytes, which then sets source and read.
+	found  atomic.Bool
+	source string
+	read   reader
+	// isLost says that it cannot be read at the end of the round.
+	isLost bool
+	// isMiscounted says that the metadata still counts a copy or a piece that is gone.
+	isMiscounted bool
+}
+
+// use is the place of a block in an object.
+type use struct {
+	*object
+	offset int64
+}
+
+func (h *healer) newRound(objects ...*object) *round {
+	return &round{healer: h, objects: objects, byHash: map[protocol.Hash]*block{}, stripes: map[uint64]*stripe{}}
+}
+
+func (r *round) addUse(ref client.BlockRef, o *object) {
+	b := r.byHash[ref.Hash]
+	if b == nil {
+		b = &block{hash: ref.Hash, size: ref.Size}
+		r.byHash[b.hash], r.blocks = b, append(r.blocks, b)
+		r.open.Add(1)
+	}
+	b.uses = append(b.uses, use{o, ref.Offset})
+	r.uses++
+}
+
+// missing returns the blocks that are not found yet.
+func (r *round) missing() []*block {
+	return slices.DeleteFunc(slices.Clone(r.blocks), func(b *block) bool { return b.found.Load() })
+}
+
+// wants reports whether a block is lost, and not found yet.
+func (r *round) wants(h protocol.Hash) bool {
+	b := r.byHash[h]
+	return b != nil && !b.found.Load()
+}
+
+// take reports whether the caller is the first to find the block.
+func (r *round) take(b *block) bool {
+	if b.found.Swap(true) {
+		return false
+	}
+	r.open.Add(-1)
+	return true
+}
+
+func (r *round) mend(ctx context.Context) error {
+	if len(r.blocks) == 0 {
+		return nil
+	}
+	steps := []func(context.Context) error{r.inspectBlocks, r.searchDisks, r.searchFiles, r.searchSite, r.searchNodes, r.decodeStripes}
+	for _, step := range steps {
+		if r.open.Load() == 0 {
+			break
+		}
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	if !r.DryRun {
+		if err := r.awaitProtection(ctx); err != nil {
+			return err
+		}
+	}
+	if err := forEach(ctx, r.blocks, r.readBack); err != nil {
+		return err
+	}
+	r.countBlocks()
+	return nil
+}
+
+// offer stores what read returns, if that is a lost block.
+func (r *round) offer(ctx context.Context, source string, read reader) error {
+	c := read(ctx)
+	if len(c.plain) == 0 {
+		return canceled(ctx)
+	}
+	b := r.byHash[protocol.HashOf(c.plain)]
+	if b == nil || !r.take(b) {
+		return nil
+	}
+	if !r.DryRun {
+		err := r.Cluster.MendBlock(ctx, b.hash, r.framesToStore(b, c), b.copies)
+		if protocol.KindOf(err) == protocol.NotFound {
+			return nil // its objects were deleted meanwhile
+		}
+		if err != nil {
+			return err
+		}
+	}
+	r.count(func() {
+		b.source, b.read = source, read
+		r.progress.Mended++
+	})
+	return nil
+}
+
+// framesToStore prefers frames that can be a piece of the block's stripe again.
+func (r *round) framesToStore(b *block, c content) []byte {
+	for _, s := range b.stripes {
+		if frames := r.framesInForm(c, s.Data[slices.Index(s.hashes, b.hash)].Form); frames != nil {
+			return frames
+		}
+	}
+	return r.Cluster.CompressBlock(c.plain)
+}
+
+// readBack decides whether a block is still lost.
+func (r *round) readBack(ctx context.Context, b *block) (err error) {
+	if r.DryRun && b.found.Load() {
+		return nil
+	}
+	b.isLost, err = r.isLost(ctx, b.hash)
+	return err
+}
+
+// isLost reports whether objects use a block that cannot be read through the copies and stripes that the metadata counts.
+func (h *healer) isLost(ctx context.Context, hash protocol.Hash) (bool, error) {
+	info, err := h.readRecord(ctx, hash)
+	if err != nil || info.GetReferences() == 0 {
+		return false, err
+	}
+	if len(info.GetCopies())+len(info.GetStandIns()) == 0 {
+		return true, nil // GetBlock would take a file that is not counted
+	}
+	if _, err = h.Cluster.GetBlock(ctx, hash); isUnreadable(err) {
+		return true, nil
+	}
+	return false, err
+}
+
+func (r *round) countBlocks() {
+	for _, b := range r.blocks {
+		wasReadable, known := r.isReadable[b.hash]
+		switch r.isReadable[b.hash] = !b.isLost; {
+		case b.isLost && !known:
+			r.result.LostBlocks++
+		case !b.isLost && b.source != "" && !wasReadable:
+			if known {
+				r.result.LostBlocks-- // an earlier round has counted it
+			}
+			r.result.MendedBlocks++
+			r.result.MendedBytes += uint64(b.size)
+			r.result.MendedFrom[b.source]++
+		}
+		for _, u := range b.uses {
+			if u.hasMended = u.hasMended || b.source != ""; b.isLost {
+				u.MissingBlocks++
+			}
+		}
+	}
+}
+
+// forEach calls fn for several items at once, until it fails.
+func forEach[T any](ctx context.Context, items []T, fn func(context.Context, T) error) error {
+	return inParallel(ctx, func(ctx context.Context, start func(func() error)) {
+		for i := 0; i < len(items) && ctx.Err() == nil; i++ {
+			start(func() error { return fn(ctx, items[i]) })
+		}
+	})
+}
+
+// inParallel waits for the work that produce starts. start blocks while atOnce pieces of work run. The first error ends
+// the context of produce.
+func inParallel(ctx context.Context, produce func(ctx context.Context, start func(func() error))) error {
+	group, inner := errgroup.WithContext(ctx)
+	group.SetLimit(atOnce)
+	produce(inner, group.Go)
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return canceled(ctx)
+}
+
+func canceled(ctx context.Context) error {
+	if ctx.Err() == nil {
+		return nil
+	}
+	return protocol.Errorf(protocol.Canceled, "healing was stopped, and the next run goes on with what is left: %w", context.Cause(ctx))
+}

@@ -1,0 +1,251 @@
+package heal
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"iter"
+	"sync/atomic"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// maxSiteFailures is after how many failures in a row a round gives up the other site.
+const maxSiteFailures = 2 * atOnce
+
+// siteSearch is one round's search of the other site.
+type siteSearch struct {
+	*round
+	failures atomic.Int32
+	// refusesHashes says that the key may not read a block by its hash.
+	refusesHashes atomic.Bool
+}
+
+// searchSite reads the blocks from the objects with the same names. For the rest, it looks through all that the key may read.
+func (r *round) searchSite(ctx context.Context) error {
+	if r.Site == nil {
+		return nil
+	}
+	s := &siteSearch{round: r}
+	if err := forEach(ctx, r.missing(), s.readByName); err != nil || !s.goesOn(ctx) {
+		return err
+	}
+	spans := r.spansBySize()
+	return inParallel(ctx, func(ctx context.Context, start func(func() error)) {
+		for source := range s.listSources(ctx) {
+			if !s.goesOn(ctx) {
+				return
+			}
+			start(func() error { return s.searchObject(ctx, source, spans) })
+		}
+	})
+}
+
+func (s *siteSearch) goesOn(ctx context.Context) bool {
+	return s.open.Load() > 0 && s.failures.Load() < maxSiteFailures && ctx.Err() == nil
+}
+
+// succeeded notes the errors that say more than that the site lacks something.
+func (s *siteSearch) succeeded(err error) bool {
+	if err == nil {
+		s.failures.Store(0)
+		return true
+	}
+	switch protocol.KindOf(err) {
+	case protocol.NotFound, protocol.NoSuchBucket, protocol.RangeInvalid, protocol.Changed, protocol.BeyondHorizon, protocol.DataLost, protocol.Canceled:
+	case protocol.Unauthorized:
+		s.notef("the key may not read everything at the other site; one with more rights may find more")
+	default:
+		if s.notef("the other site: %v", err); s.failures.Add(1) == maxSiteFailures {
+			s.notef("the other site has failed %d times in a row, and was not searched to its end", maxSiteFailures)
+		}
+	}
+	return false
+}
+
+func (s *siteSearch) readByName(ctx context.Context, b *block) error {
+	var readers []reader
+	for _, u := range b.uses {
+		if u.VersionID != "" {
+			readers = append(readers, s.rangeReader(client.Source{Bucket: u.Bucket, Name: u.Name, VersionID: u.VersionID}, span{u.offset, b.size}))
+		}
+		readers = append(readers, s.rangeReader(client.Source{Bucket: u.Bucket, Name: u.Name}, span{u.offset, b.size}))
+	}
+	for _, read := range append(readers, s.hashReader(b.hash)) {
+		if b.found.Load() || !s.goesOn(ctx) {
+			break
+		}
+		if err := s.offer(ctx, "site", read); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rangeReader works however the other site has cut the object.
+func (s *siteSearch) rangeReader(source client.Source, at span) reader {
+	return func(ctx context.Context) content {
+		r, err := s.Site.Get(ctx, source.Bucket, source.Name, client.WithRange(at.offset, int64(at.size)), client.WithVersionID(source.VersionID), client.At(source.At))
+		if !s.succeeded(err) {
+			return content{}
+		}
+		defer r.Close()
+		plain := make([]byte, at.size)
+		if _, err := io.ReadFull(r, plain); err == io.EOF || err == io.ErrUnexpectedEOF || !s.succeeded(err) {
+			return content{}
+		}
+		return content{plain: plain}
+	}
+}
+
+// hashReader works only for an operator of the other site.
+func (s *siteSearch) hashReader(hash protocol.Hash) reader {
+	return func(ctx context.Context) content {
+		if s.refusesHashes.Load() {
+			return content{}
+		}
+		plain, err := s.Site.GetBlock(ctx, hash)
+		if protocol.KindOf(err) == protocol.Unauthorized {
+			s.refusesHashes.Store(true)
+		}
+		return content{plain: plain}
+	}
+}
+
+// searchObject takes the missing blocks that an object has. If it has the size of a damaged object but is cut in another
+// way, it is also read at the offsets of that one.
+func (s *siteSearch) searchObject(ctx context.Context, source client.Source, spans map[int64]map[span][]*block) error {
+	q := &pb.LookupRequest{Bucket: source.Bucket, Name: source.Name, VersionId: source.VersionID}
+	if !source.At.IsZero() {
+		q.At = &pb.Version{Generation: source.At.Generation, Counter: source.At.Counter}
+	}
+	var likely map[span][]*block
+	isCut := map[span]bool{}
+	for more := true; more && s.goesOn(ctx); {
+		var ans pb.LookupAnswer
+		if !s.succeeded(s.Site.Ask(ctx, protocol.PathLookup, q, &ans)) {
+			return nil
+		}
+		refs, err := client.BlockRefsFromWire(&ans)
+		if !s.succeeded(err) {
+			return nil
+		}
+		likely, more = spans[int64(ans.GetObject().GetSize())], ans.GetMore() && len(refs) > 0
+		for _, ref := range refs {
+			if at := (span{ref.Offset, ref.Size}); likely[at] != nil {
+				isCut[at] = true
+			}
+			if q.Offset = uint64(ref.Offset) + uint64(ref.Size); !s.wants(ref.Hash) {
+				continue
+			}
+			if err := s.offer(ctx, "site", s.blockReader(ref)); err != nil {
+				return err
+			}
+		}
+	}
+	for at, blocks := range likely {
+		if isCut[at] || !isAnyMissing(blocks) || !s.goesOn(ctx) {
+			continue
+		}
+		if err := s.offer(ctx, "site", s.rangeReader(source, at)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *siteSearch) blockReader(ref client.BlockRef) reader {
+	return func(ctx context.Context) (c content) {
+		s.succeeded(s.Site.ReadBlock(ctx, ref, func(plain []byte) { c.plain = bytes.Clone(plain) }))
+		return c
+	}
+}
+
+// listSources yields what may have blocks at the other site: versions, the trash, and what only snapshots keep.
+func (s *siteSearch) listSources(ctx context.Context) iter.Seq[client.Source] {
+	return func(yield func(client.Source) bool) {
+		buckets := s.listBuckets(ctx)
+		for _, list := range []func(context.Context, string, func(client.Source) bool) bool{s.listVersions, s.listTrash, s.listSnapshots} {
+			for _, bucket := range buckets {
+				if !s.goesOn(ctx) || !list(ctx, bucket, yield) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// listBuckets begins with the buckets of the damaged objects.
+func (s *siteSearch) listBuckets(ctx context.Context) (buckets []string) {
+	has := map[string]bool{}
+	add := func(bucket string) {
+		if !has[bucket] {
+			has[bucket], buckets = true, append(buckets, bucket)
+		}
+	}
+	for _, b := range s.missing() {
+		for _, u := range b.uses {
+			add(u.Bucket)
+		}
+	}
+	for b, err := range s.Site.ListBuckets(ctx) {
+		if s.succeeded(err) {
+			add(b.Name)
+		}
+	}
+	return buckets
+}
+
+// listVersions falls back to the current objects for a key that may not list versions.
+func (s *siteSearch) listVersions(ctx context.Context, bucket string, yield func(client.Source) bool) bool {
+	for v, err := range s.Site.ListVersions(ctx, bucket) {
+		if !s.succeeded(err) {
+			return s.listAt(ctx, bucket, client.Version{}, client.Version{}, yield)
+		}
+		source := client.Source{Bucket: bucket, Name: v.Name}
+		if !v.Latest {
+			source.VersionID = v.VersionID
+		}
+		if !v.DeleteMarker && !v.Inline && !yield(source) {
+			return false
+		}
+	}
+	return true
+}
+
+// listTrash reads an object of the trash in the past, when it was current.
+func (s *siteSearch) listTrash(ctx context.Context, bucket string, yield func(client.Source) bool) bool {
+	for d, err := range s.Site.ListDeleted(ctx, bucket) {
+		if s.succeeded(err) && !d.Inline && !yield(client.Source{Bucket: bucket, Name: d.Name, At: d.Version}) {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *siteSearch) listSnapshots(ctx context.Context, bucket string, yield func(client.Source) bool) bool {
+	past, err := s.Site.Past(ctx, bucket)
+	if !s.succeeded(err) {
+		return true
+	}
+	var before client.Version
+	for _, snapshot := range past.Snapshots {
+		if !s.goesOn(ctx) || !s.listAt(ctx, bucket, snapshot.At, before, yield) {
+			return false
+		}
+		before = snapshot.At
+	}
+	return true
+}
+
+// listAt yields the objects that were current at a version, and were written after another.
+func (s *siteSearch) listAt(ctx context.Context, bucket string, at, after client.Version, yield func(client.Source) bool) bool {
+	for e, err := range s.Site.List(ctx, bucket, client.At(at)) {
+		if s.succeeded(err) && !e.Inline && after.Less(e.Version) && !yield(client.Source{Bucket: bucket, Name: e.Name, At: at}) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,180 @@
+package heal
+
+import (
+	"context"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/ashlar/ashlar/blockserver/store/blockfile"
+	"github.com/ashlar/ashlar/internal/parity"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// stripe is a stripe with a lost block.
+type stripe struct {
+	parity.Stripe
+	// hashes has all pieces by their positions. It is zero for parity that was not found.
+	hashes []protocol.Hash
+}
+
+// addStripes adds the stripes that the metadata knows for a block.
+func (r *round) addStripes(b *block, info *pb.BlockInfoAnswer) {
+	for _, known := range info.GetStripes() {
+		recipe, hashes := &pb.Recipe{Stripe: known.GetStripe(), Code: known.GetCode()}, []protocol.Hash(nil)
+		for _, p := range known.GetPieces() {
+			recipe.Pieces = append(recipe.Pieces, &pb.RecipePiece{Hash: p.GetHash(), Form: p.GetForm(), Size: p.GetSize()})
+			hashes = append(hashes, protocol.Hash(p.GetHash()))
+		}
+		if described, err := parity.FromRecipe(recipe); err == nil {
+			r.joinStripe(b, described).hashes = hashes
+		}
+	}
+}
+
+// joinStripe returns the stripe with this description, and adds it to those of the block.
+func (r *round) joinStripe(b *block, described parity.Stripe) *stripe {
+	s := r.stripes[described.ID]
+	// The id is not enough, because any block can look like parity.
+	if s == nil || !s.Equal(described) {
+		s = &stripe{Stripe: described, hashes: make([]protocol.Hash, described.Code.Pieces())}
+		for position, data := range described.Data {
+			s.hashes[position] = data.Hash
+		}
+		if r.stripes[described.ID] == nil {
+			r.stripes[described.ID] = s
+		}
+	}
+	if !slices.Contains(b.stripes, s) {
+		b.stripes = append(b.stripes, s)
+	}
+	return s
+}
+
+// decodeStripes computes blocks from the pieces that the disks and the cluster have together.
+func (r *round) decodeStripes(ctx context.Context) error {
+	f, err := r.readFleet(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.decodeMissing(ctx, f); err != nil || r.open.Load() == 0 {
+		return err
+	}
+	if found, err := r.findParity(ctx); err != nil || !found {
+		return err
+	}
+	return r.decodeMissing(ctx, f)
+}
+
+// decodeMissing goes on while it finds blocks, because a block can be in two stripes. It decodes one block at a time,
+// which needs memory for several pieces.
+func (r *round) decodeMissing(ctx context.Context, f fleet) error {
+	for before := int64(-1); before != r.open.Load(); {
+		before = r.open.Load()
+		failed := map[*stripe]bool{}
+		for _, b := range r.missing() {
+			for _, s := range b.stripes {
+				if b.found.Load() || failed[s] {
+					continue
+				}
+				if err := r.offer(ctx, "stripes", r.stripeReader(f, s, b.hash)); err != nil {
+					return err
+				}
+				failed[s] = !b.found.Load()
+			}
+		}
+	}
+	return nil
+}
+
+func (r *round) stripeReader(f fleet, s *stripe, hash protocol.Hash) reader {
+	return func(ctx context.Context) content {
+		d, err := parity.NewDecoder(s.Stripe)
+		if err != nil {
+			return content{}
+		}
+		wanted := slices.Index(s.hashes, hash)
+		for position := 0; position < len(s.hashes) && d.Lacks() > 0; position++ {
+			if position != wanted && !s.hashes[position].IsZero() {
+				r.addPiece(ctx, f, d, s, position)
+			}
+		}
+		frames, err := d.Piece(wanted)
+		if err != nil {
+			return content{}
+		}
+		return r.decode(hash, frames)
+	}
+}
+
+// addPiece adds the first file of a piece that fits the stripe, if there is one.
+func (r *round) addPiece(ctx context.Context, f fleet, d *parity.Decoder, s *stripe, position int) {
+	hash := s.hashes[position]
+	if r.wants(hash) {
+		return
+	}
+	readers := r.diskReaders(hash)
+	if b := r.byHash[hash]; b != nil && b.read != nil && b.source != "stripes" {
+		readers = append(readers, b.read) // a dry run has not stored it
+	}
+	for _, node := range f.answering {
+		readers = append(readers, r.nodeReader(hash, node))
+	}
+	for _, read := range readers {
+		c := read(ctx)
+		piece := c.plain
+		if position < len(s.Data) {
+			piece = r.framesInForm(c, s.Data[position].Form)
+		}
+		if len(piece) > 0 && d.Add(position, piece) == nil {
+			return
+		}
+	}
+}
+
+// findParity looks on the disks for parity of the missing blocks that the metadata does not know, as after a restore.
+func (r *round) findParity(ctx context.Context) (found bool, err error) {
+	stream, err := newDecoder(1)
+	if err != nil {
+		return false, err
+	}
+	defer stream.Close()
+	for _, d := range r.disks {
+		for hash, file := range r.listDisk(d) {
+			if err := canceled(ctx); err != nil {
+				return false, err
+			}
+			described, position, err := parity.ParseHeader(readStart(stream, file))
+			if err != nil {
+				continue
+			}
+			for _, data := range described.Data {
+				if !r.wants(data.Hash) {
+					continue
+				}
+				if s := r.joinStripe(r.byHash[data.Hash], described); s.hashes[position].IsZero() {
+					s.hashes[position], found = hash, true
+				}
+			}
+		}
+	}
+	return found, nil
+}
+
+// readStart returns the first plain bytes of a block file, unverified.
+func readStart(stream *zstd.Decoder, s section) []byte {
+	file, err := os.Open(s.path)
+	if err != nil {
+		return nil
+	}
+	defer file.Close()
+	if stream.Reset(io.NewSectionReader(file, s.offset+blockfile.HeaderSize, s.length-blockfile.HeaderSize)) != nil {
+		return nil
+	}
+	start := make([]byte, parity.MaxHeaderSize)
+	n, _ := io.ReadFull(stream, start)
+	return start[:n]
+}
