@@ -8,9 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/damage"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/replica"
+	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -54,6 +56,18 @@ type loss struct {
 	highest       uint32
 	met           protocol.Version
 	heard, silent int
+	// silentNodes are the numbers of the silent blockservers, and cost has the objects that need them.
+	silentNodes []uint32
+	cost        damage.Count
+}
+
+// costPage is how many objects countCost reads at a time.
+const costPage = 10_000
+
+func countCost(r state.Reader, without []uint32) (damage.Count, error) {
+	return damage.CountAll(damage.Pages(func(after []byte) (*pb.DamagedAnswer, error) {
+		return state.FindDamage(r, &pb.DamagedRequest{After: after, Without: without}, state.Outage{}, costPage)
+	}).Objects())
 }
 
 func (l *loss) askMetaservers(ctx context.Context, cfg Config, own port, rows []*record.MetaMember) {
@@ -90,13 +104,18 @@ func (l *loss) askMetaservers(ctx context.Context, cfg Config, own port, rows []
 	})
 }
 
-func (l *loss) askBlockservers(ctx context.Context, cfg Config, nodes []*record.Node) {
-	c := rpc.NewClient(rpc.ClientConfig{Cluster: l.survivor.Cluster, MaxConnsPerHost: 1, MaxAnswer: 64 << 10, Timeout: dispatch.DefaultPingTimeout, Trust: cfg.trust, Servers: trust.Block})
+func (l *loss) askBlockservers(ctx context.Context, cfg Config, cluster protocol.ID, nodes []*record.Node) {
+	c := rpc.NewClient(rpc.ClientConfig{Cluster: cluster, MaxConnsPerHost: 1, MaxAnswer: 64 << 10, Timeout: dispatch.DefaultPingTimeout, Trust: cfg.trust, Servers: trust.Block})
 	defer c.Close()
 	ask := func(ctx context.Context, addr string) (*pb.BlockserverStatus, error) { return askStatus(ctx, c, addr) }
-	askAll(ctx, addressesOf(nodes), ask, func(_ string, st *pb.BlockserverStatus, err error) bool {
+	askAll(ctx, addressesOf(nodes), ask, func(addr string, st *pb.BlockserverStatus, err error) bool {
 		if err != nil {
 			l.silent++
+			for i, n := range nodes {
+				if state.IsMember(n) && n.GetAddress() == addr {
+					l.silentNodes = append(l.silentNodes, uint32(i+1))
+				}
+			}
 			return false
 		}
 		l.heard++
@@ -177,6 +196,9 @@ func (l *loss) String() string {
 	}
 	if l.silent > 0 {
 		fmt.Fprintf(b, "Of the blockservers, %d do not answer; they may have met later versions.\n", l.silent)
+	}
+	if l.cost.Damaged.Total() > 0 {
+		fmt.Fprintf(b, "%s\n\n", l.cost.Cost("If they are gone too, that"))
 	}
 	if len(l.answering) > 0 {
 		fmt.Fprintf(b, "Other metaservers that are left: %s. Stop each, run this command there too, and recover only from the one that has come furthest: the one with the highest term, and of several the one with the highest entry.\n", l.left())

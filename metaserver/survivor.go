@@ -32,6 +32,7 @@ import (
 const (
 	replicaFolder   = "replica"
 	successorFolder = "successor"
+	inspectedFolder = "inspected"
 )
 
 // mostSkipped bounds how many generations a recovery may skip. The number is random. So if
@@ -91,13 +92,19 @@ func (id identity) buildSuccessor(ctx context.Context, cfg Config, own ports) (l
 		if err == nil {
 			nodes, err = state.Nodes(r)
 		}
+		if err != nil {
+			return err
+		}
+		l.askBlockservers(ctx, cfg, id.Cluster, nodes)
+		if len(l.silentNodes) > 0 && !cfg.RecoverAgain { // that caller knows what is lost
+			l.cost, err = countCost(r, l.silentNodes)
+		}
 		return err
 	})
 	if err != nil {
 		return l, err
 	}
 	l.askMetaservers(ctx, cfg, own.admin, metaservers)
-	l.askBlockservers(ctx, cfg, nodes)
 	if ctx.Err() != nil {
 		return l, protocol.Errorf(protocol.Canceled, "nothing was done: the start was asked to end before the other servers could answer: %w", context.Cause(ctx))
 	}
@@ -138,4 +145,16 @@ func ReadGroup(dir string) (Group, error) {
 	}
 	s, err := replica.Describe(replica.Config{Dir: filepath.Join(dir, replicaFolder), Cluster: id.Cluster})
 	return Group{Self: id.Server.String(), Members: s.Members}, err
+}
+
+// Inspect calls look with the metadata in the folder of a server that does not run, as a recovery would find it.
+func Inspect(dir string, look func(state.Reader) error) error {
+	id, err := loadIdentity(dir)
+	if err != nil {
+		return err
+	}
+	if !id.Formed {
+		return protocol.Errorf(protocol.PreconditionFailed, "the metaserver in %s is still joining or recovering", dir)
+	}
+	return replica.Inspect(replica.Config{Dir: filepath.Join(dir, replicaFolder), Cluster: id.Cluster}, filepath.Join(dir, inspectedFolder), look)
 }

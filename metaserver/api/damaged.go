@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -15,38 +16,48 @@ const (
 	// maxDamagedAfter bounds the size of a request's field after, which is a key of the
 	// state.
 	maxDamagedAfter = 8 << 10
+	// maxDamagedWithout bounds the nodes of a request's field without.
+	maxDamagedWithout = 4096
 )
 
-// damaged lists the objects with blocks that have no copy left. There is no index for them,
-// so each request examines a limited number of objects. In a cluster without such blocks
-// the answer is empty at once.
+// damaged lists the objects or blocks that cannot be read. There is no index for them, so each request examines a
+// limited number of rows. In a cluster without such blocks the answer is empty at once.
 func (a *API) damaged(ctx context.Context, q *pb.DamagedRequest) (*pb.DamagedAnswer, error) {
 	if len(q.GetAfter()) > maxDamagedAfter {
 		return nil, invalidArgument("after is what the page before gave as next, not %d bytes", len(q.GetAfter()))
 	}
-	answer, after := &pb.DamagedAnswer{}, q.GetAfter()
-	for answer.RowsScanned < damagedScan && len(answer.Objects) < maxHolders {
-		page, err := read(ctx, a, pb.Level_LEVEL_STALE, nil, after, damagedObjects)
+	if len(q.GetWithout()) > maxDamagedWithout {
+		return nil, invalidArgument("without has %d nodes, and the limit is %d", len(q.GetWithout()), maxDamagedWithout)
+	}
+	level := pb.Level_LEVEL_STALE
+	if q.GetBlocks() || q.GetUnreachable() || len(q.GetWithout()) > 0 {
+		level = pb.Level_LEVEL_LINEARIZABLE
+	}
+	var outage state.Outage
+	if q.GetUnreachable() {
+		a.awaitFirstPings(ctx)
+		nodes, err := read(ctx, a, level, nil, struct{}{}, readStatus)
 		if err != nil {
 			return nil, err
 		}
-		answer.Objects = append(answer.Objects, page.Holders...)
-		answer.RowsScanned += uint64(page.Scanned)
-		if answer.Next, after = page.Next, page.Next; after == nil {
+		for _, n := range nodes.GetNodes() {
+			seen := a.cfg.Observed(protocol.NodeID(n.GetNode()))
+			outage.Note(n.GetNode(), seen.Reachable, seen.BadDisks > 0)
+		}
+	}
+	answer := &pb.DamagedAnswer{Next: q.GetAfter(), KnowsOptions: true}
+	for answer.RowsScanned < damagedScan && len(answer.Objects)+len(answer.Blocks) < maxHolders {
+		page, err := read(ctx, a, level, nil, answer.Next, func(r state.Reader, after []byte) (*pb.DamagedAnswer, error) {
+			return state.FindDamage(r, &pb.DamagedRequest{After: after, Blocks: q.GetBlocks(), Without: q.GetWithout()}, outage, damagedPage)
+		})
+		if err != nil {
+			return nil, err
+		}
+		answer.Objects, answer.Blocks = append(answer.Objects, page.Objects...), append(answer.Blocks, page.Blocks...)
+		answer.RowsScanned += page.RowsScanned
+		if answer.Next = page.Next; page.Next == nil {
 			break
 		}
 	}
 	return answer, nil
-}
-
-func damagedObjects(r state.Reader, after []byte) (state.HolderPage, error) {
-	cluster, err := state.ClusterRow(r)
-	if err != nil {
-		return state.HolderPage{}, err
-	}
-	noneAtZero := func(counts []uint64) bool { return len(counts) == 0 || counts[0] == 0 }
-	if c := cluster.GetCounters(); noneAtZero(c.GetReferencedByCopies()) && noneAtZero(c.GetStripesByStrength()) {
-		return state.HolderPage{}, nil
-	}
-	return state.FindDamagedObjects(r, after, damagedPage)
 }

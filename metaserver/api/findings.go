@@ -63,11 +63,12 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest) (*pb.Find
 	}
 	facts.MakesCertificates, facts.RecoveryKey, facts.BackupKey = a.cfg.Authority != nil, backup.present, backup.newest
 	facts.RefusedJoins = a.joins.list(a.cfg.Now())
+	cluster, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, func(r state.Reader, _ struct{}) (*record.Cluster, error) { return state.ClusterRow(r) })
+	if err != nil {
+		return nil, err
+	}
+	facts.AutoLayout = cluster.GetSettings().GetAutoLayout()
 	if !a.cfg.Open && !a.cfg.RequireKeys { // an open cluster has no logins, and cannot require keys
-		cluster, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, func(r state.Reader, _ struct{}) (*record.Cluster, error) { return state.ClusterRow(r) })
-		if err != nil {
-			return nil, err
-		}
 		facts.OptionalKeys = cluster.GetKeys()
 	}
 	if facts.Adopting, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, func(r state.Reader, _ struct{}) ([]string, error) { return state.FrozenBuckets(r) }); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/schedule"
 	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -37,15 +38,51 @@ type doubt struct {
 	node        protocol.NodeID
 	incarnation protocol.Incarnation
 	silent      bool
+	// removed says that the node was removed, which may have cost blocks. Node 0 stands for the pieces and
+	// copies that are missing on no particular node.
+	removed bool
 }
 
 func doubtsOf(obs *schedule.Observation) (out []doubt) {
 	for _, n := range obs.Nodes {
 		if n.IsUnreliable() {
-			out = append(out, doubt{n.ID, n.Incarnation, !n.Reachable})
+			out = append(out, doubt{node: n.ID, incarnation: n.Incarnation, silent: !n.Reachable})
 		}
 	}
 	return out
+}
+
+// reasonsToCount returns why the counters of the state do not tell the blocks at risk; nothing if they do. They count
+// stripes, not their blocks, and the copies of a removed node until its records are cleaned.
+func reasonsToCount(r state.Reader, obs *schedule.Observation) ([]doubt, error) {
+	cluster, err := state.ClusterRow(r)
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := state.Nodes(r)
+	doubts, c := doubtsOf(obs), cluster.GetCounters()
+	isUsed := func(n uint64) bool { return n > 0 }
+	lack := c.GetStripesByLack()
+	if len(doubts) == 0 && !slices.ContainsFunc(lack[min(1, len(lack)):], isUsed) && !state.MayHaveDamage(c, 0) && len(listUncleaned(nodes)) == 0 {
+		return nil, err
+	}
+	doubts = append(doubts, doubt{})
+	for i, n := range nodes {
+		if !state.IsMember(n) {
+			doubts = append(doubts, doubt{node: protocol.NodeID(i + 1), removed: true})
+		}
+	}
+	return doubts, err
+}
+
+// listUncleaned returns the removed nodes whose copies the counters still have.
+func listUncleaned(nodes []*record.Node) (ids []protocol.NodeID) {
+	for i, n := range nodes {
+		if !state.IsMember(n) && !n.GetCleaned() && n.GetCopies() > 0 {
+			ids = append(ids, protocol.NodeID(i+1))
+		}
+	}
+	return ids
 }
 
 // countLosses returns how many commands that remove lost copies were proposed.
@@ -89,8 +126,7 @@ func (k *risk) countedWhile(doubts []doubt) (schedule.Risk, bool) {
 	return k.counted, k.losing == 0 && len(doubts) > 0 && slices.Equal(k.doubts, doubts)
 }
 
-// watchRisk counts the blocks at risk again and again while some node does not answer or
-// lacks a disk. Otherwise the counters of the state are enough.
+// watchRisk counts the blocks at risk again and again while there are reasonsToCount.
 func (l *leading) watchRisk(ctx context.Context) {
 	for {
 		begun := time.Now()
@@ -112,7 +148,10 @@ func (l *leading) countRisk(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			doubts := doubtsOf(&obs)
+			doubts, err := reasonsToCount(r, &obs)
+			if err != nil {
+				return err
+			}
 			if !begun {
 				first = doubts
 			}
@@ -137,21 +176,32 @@ func (l *leading) countRisk(ctx context.Context) error {
 	})
 }
 
-// currentRisk returns the last count, or an upper bound if there is none.
+// currentRisk counts a cluster of one page anew. For a larger one it returns the last count, or an upper bound if there is none.
 func (l *leading) currentRisk(r state.Reader) (schedule.Risk, error) {
 	obs, err := l.observe(r)
 	if err != nil {
 		return schedule.Risk{}, err
 	}
-	if counted, ok := l.risk.countedWhile(doubtsOf(&obs)); ok {
-		return counted, nil
+	doubts, err := reasonsToCount(r, &obs)
+	if err != nil {
+		return schedule.Risk{}, err
 	}
 	cluster, err := state.ClusterRow(r)
 	if err != nil {
 		return schedule.Risk{}, err
 	}
+	c := cluster.GetCounters()
+	if len(doubts) > 0 && c.GetLiveBlocks()+c.GetUnreferencedBlocks()+c.GetCondemnedBlocks() < riskPage {
+		var counted schedule.Risk
+		if _, more, err := counted.AddBlocks(r, &obs, protocol.Hash{}, riskPage); err != nil || !more {
+			return counted, err
+		}
+	}
+	if counted, ok := l.risk.countedWhile(doubts); ok {
+		return counted, nil
+	}
 	nodes, err := state.Nodes(r)
-	return schedule.BoundRisk(cluster.GetCounters(), nodes, obs.UnreliableNodes()), err
+	return schedule.BoundRisk(c, nodes, append(obs.UnreliableNodes(), listUncleaned(nodes)...)), err
 }
 
 // DescribeCluster adds to s what this leader has observed: which nodes answer, and the number
@@ -175,6 +225,9 @@ func (d *Dispatcher) DescribeCluster(ctx context.Context, level pb.Level, s *pb.
 	return d.readState(ctx, func(r state.Reader) error {
 		now, err := l.currentRisk(r)
 		s.AtRiskBlocks, s.UnreadableBlocks, s.AtRiskAtMost = now.Blocks, now.Unreadable, now.AtMost
+		if !now.AtMost {
+			s.LostBlocks = &now.Lost
+		}
 		return err
 	})
 }

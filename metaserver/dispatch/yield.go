@@ -19,9 +19,12 @@ func (l *leading) mayOrdersYield(r state.Reader, obs *schedule.Observation) bool
 		}
 	}
 	// The lanes count copies on silent nodes and missing disks too.
-	doubts := doubtsOf(obs)
+	if len(doubtsOf(obs)) == 0 {
+		return true
+	}
+	doubts, err := reasonsToCount(r, obs)
 	counted, isValid := l.risk.countedWhile(doubts)
-	return len(doubts) == 0 || isValid && counted.OnLastCopy == 0
+	return err == nil && isValid && counted.OnLastCopy == 0
 }
 
 // Users returns the gate that must count the requests of users.

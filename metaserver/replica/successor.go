@@ -119,39 +119,62 @@ func (r *Replica) describeLog() (s Survivor, err error) {
 	return s, nil
 }
 
+// Inspect calls look with the state after all entries of the log in cfg.Dir, on which no replica may run. cfg needs Dir
+// and Cluster. The state is built in the folder scratch, on the same file system, which is then deleted.
+func Inspect(cfg Config, scratch string, look func(state.Reader) error) (err error) {
+	r := &Replica{cfg: cfg.withDefaultLimits(), progress: &progress{}, ended: make(chan struct{})}
+	defer func() { err = errors.Join(err, r.closeDisk(nil)) }()
+	if err = errors.Join(os.RemoveAll(scratch), r.openDisk()); err != nil {
+		return err
+	}
+	s, err := r.describeLog()
+	if err != nil {
+		return err
+	}
+	return r.replayCopy(scratch, s.Index, look, func(*generation) error { return nil })
+}
+
 // replay applies the log up to entry last to a copy of the state. It makes a checkpoint of
 // the result in the folder of the next replica.
 func (r *Replica) replay(next *Replica, last uint64, look func(state.Reader) error) (c snapshots.Checkpoint, at protocol.Version, err error) {
-	copied := filepath.Join(next.cfg.Dir, "replay")
+	err = r.replayCopy(filepath.Join(next.cfg.Dir, "replay"), last, look, func(g *generation) error {
+		c.Dir, c.Level, at = next.snapshots.ScratchPath(), g.machine.Level(), g.machine.Version()
+		c.Index, c.Term = g.machine.Applied()
+		return errors.Join(g.table.Checkpoint(c.Dir), durablefile.SyncDir(next.cfg.Dir))
+	})
+	return c, at, err
+}
+
+// replayCopy applies the log up to entry last to a copy of the state in the folder copied. It calls look and keep with the
+// result, and deletes the folder.
+func (r *Replica) replayCopy(copied string, last uint64, look func(state.Reader) error, keep func(*generation) error) (err error) {
 	if err = r.states.current.table.Checkpoint(copied); err != nil {
-		return c, at, err
+		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(copied)) }()
-	g, err := (&folder{dir: next.cfg.Dir, options: next.folder.options}).openState(filepath.Base(copied))
+	g, err := (&folder{dir: filepath.Dir(copied), options: r.folder.options}).openState(filepath.Base(copied))
 	if err != nil {
-		return c, at, err
+		return err
 	}
 	defer func() { err = errors.Join(err, g.close()) }()
 	applied, _ := g.machine.Applied()
 	for i := applied + 1; i <= last; i++ {
 		var l raft.Log
 		if err = r.logs.GetLog(i, &l); err != nil {
-			return c, at, err
+			return err
 		}
 		if l.Type != raft.LogCommand {
 			continue
 		}
 		if _, err = g.machine.Apply(l.Index, l.Term, l.Data); err != nil {
-			return c, at, err
+			return err
 		}
 	}
 	v := g.table.View()
 	if err = errors.Join(look(v), v.Close()); err != nil {
-		return c, at, err
+		return err
 	}
-	c.Dir, c.Level = next.snapshots.ScratchPath(), g.machine.Level()
-	c.Index, c.Term = g.machine.Applied()
-	return c, g.machine.Version(), errors.Join(g.table.Checkpoint(c.Dir), durablefile.SyncDir(next.cfg.Dir))
+	return keep(g)
 }
 
 // addFirstSnapshot makes a state the first snapshot of an empty folder. index is the last

@@ -11,10 +11,12 @@ import (
 )
 
 // Risk counts the referenced blocks with fewer readable copies than wanted, and how many of
-// them have no readable copy. A copy is readable if its node answers and it cannot be on a
+// them cannot be read (state.Outage). A copy is readable if its node answers and it cannot be on a
 // missing disk.
 type Risk struct {
 	Blocks, Unreadable uint64
+	// Lost counts those of Unreadable that stay so when all nodes and disks answer. It means nothing with AtMost.
+	Lost uint64
 	// OnLastCopy counts those of Blocks that one more loss would make unreadable. BoundRisk does not set it.
 	OnLastCopy uint64
 	// AtMost says that the numbers are upper bounds.
@@ -28,26 +30,46 @@ func (k *Risk) AddBlocks(r state.Reader, obs *Observation, after protocol.Hash, 
 	if err != nil {
 		return after, false, err
 	}
-	seen := 0
+	seen, outage := 0, obs.outage()
 	last = after
+	var failed error
 	err = state.ScanBlocks(r, after, scan, func(h protocol.Hash, b *record.Block) bool {
 		seen, last = seen+1, h
 		if b.Phase != record.Block_LIVE || b.Refs == 0 {
 			return true
 		}
-		switch answering, wanted := p.readableStrength(obs, b); {
-		case answering == 0:
-			k.Unreadable++
-			k.Blocks++
-		case answering < wanted:
-			k.Blocks++
-			if answering == 1 {
-				k.OnLastCopy++
-			}
+		answering, wanted := p.readableStrength(obs, b)
+		fate := state.Readable
+		if answering == 0 {
+			fate, failed = outage.Judge(r, p.cluster, b)
 		}
-		return true
+		k.add(fate, answering, wanted)
+		return failed == nil
 	})
-	return last, seen == scan, cmp.Or(err, p.failed)
+	return last, seen == scan, cmp.Or(err, failed, p.failed)
+}
+
+func (k *Risk) add(fate state.Fate, answering, wanted int) {
+	switch {
+	case fate != state.Readable:
+		k.Blocks++
+		k.Unreadable++
+		if fate == state.Lost {
+			k.Lost++
+		}
+	case answering < wanted:
+		k.Blocks++
+		if answering <= 1 {
+			k.OnLastCopy++
+		}
+	}
+}
+
+func (o *Observation) outage() (out state.Outage) {
+	for _, n := range o.Nodes {
+		out.Note(uint32(n.ID), n.Reachable, n.Missing)
+	}
+	return out
 }
 
 // readableStrength returns how many copies the readable copies or pieces of a block are worth, and how many they should be.
@@ -133,7 +155,7 @@ func boundRiskOfCopies(c *pb.Counters, nodes []*record.Node, doubtful []protocol
 	if len(doubtful) == 0 {
 		k := Risk{Blocks: short}
 		if len(byCopies) > 0 {
-			k.Unreadable = byCopies[0]
+			k.Unreadable, k.Lost = byCopies[0], byCopies[0]
 		}
 		return k
 	}

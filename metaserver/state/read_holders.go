@@ -38,25 +38,22 @@ func FindHolders(r Reader, h protocol.Hash, after []byte, limit int) (HolderPage
 // References of an object count only such blocks. The pages of a large object do not count
 // as rows.
 func FindObjectsWith(r Reader, after []byte, limit int, wanted func(protocol.Hash) (bool, error)) (HolderPage, error) {
-	s := &holderScan{r: r, limit: limit, wanted: wanted, withPages: true}
+	return (&holderScan{r: r, limit: limit, wanted: wanted}).scanObjects(after)
+}
+
+func (s *holderScan) scanObjects(after []byte) (HolderPage, error) {
+	s.withPages = true
 	return s.scanTables(after, holderTable{tableHistory, s.addNoncurrent}, holderTable{tableSpans, s.addSpan}, holderTable{tableObjects, s.addObject}, holderTable{tableTrash, s.addTrashed})
 }
 
 // FindDamagedObjects does the same as FindObjectsWith for blocks of which no member has a
 // counted copy, and no stripe enough pieces. Nobody can read them unless their bytes are stored again.
 func FindDamagedObjects(r Reader, after []byte, limit int) (HolderPage, error) {
-	nodes, err := readNodes(r)
+	j, err := newDamageJudge(r, Outage{}, nil)
 	if err != nil {
 		return HolderPage{}, err
 	}
-	return FindObjectsWith(r, after, limit, func(h protocol.Hash) (bool, error) {
-		b, found, err := BlockRow(r, h)
-		if err != nil || !found {
-			return !found, err
-		}
-		exists, err := isRecoverable(r, b, func(node uint32) bool { return IsMember(findNode(nodes, node)) })
-		return !exists, err
-	})
+	return j.findObjects(after, limit)
 }
 
 // holderTable is a table to search, and the function that looks at its rows.
@@ -93,6 +90,8 @@ type holderScan struct {
 	failed error
 	// withPages says that the pages of a large object count as part of the object.
 	withPages bool
+	// unreachable is counted up by wanted, and belongs to the next holder.
+	unreachable uint64
 }
 
 func (s *holderScan) scanTable(lower, upper []byte, judge func(key, value []byte) error) error {
@@ -142,7 +141,7 @@ func (s *holderScan) countInObject(o *record.Object) uint64 {
 }
 
 func (s *holderScan) addHolder(h *pb.Holder) {
-	if h.References > 0 {
+	if h.UnreachableReferences, s.unreachable = s.unreachable, 0; h.References > 0 {
 		s.out.Holders = append(s.out.Holders, h)
 	}
 }

@@ -1346,7 +1346,7 @@ func (x BucketAdoptRequest_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BucketAdoptRequest_Step.Descriptor instead.
 func (BucketAdoptRequest_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{181, 0}
+	return file_wire_proto_rawDescGZIP(), []int{182, 0}
 }
 
 type FeedReaderRequest_Step int32
@@ -1398,7 +1398,7 @@ func (x FeedReaderRequest_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FeedReaderRequest_Step.Descriptor instead.
 func (FeedReaderRequest_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{194, 0}
+	return file_wire_proto_rawDescGZIP(), []int{195, 0}
 }
 
 type KeyTicketAnswer_Outcome int32
@@ -1460,7 +1460,7 @@ func (x KeyTicketAnswer_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use KeyTicketAnswer_Outcome.Descriptor instead.
 func (KeyTicketAnswer_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{244, 0}
+	return file_wire_proto_rawDescGZIP(), []int{245, 0}
 }
 
 type NodeChange_Kind int32
@@ -1523,7 +1523,7 @@ func (x NodeChange_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeChange_Kind.Descriptor instead.
 func (NodeChange_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{253, 0}
+	return file_wire_proto_rawDescGZIP(), []int{254, 0}
 }
 
 type LossOutcome_Data int32
@@ -1574,7 +1574,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{285, 0}
+	return file_wire_proto_rawDescGZIP(), []int{286, 0}
 }
 
 type Finding_Severity int32
@@ -1628,7 +1628,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{286, 0}
+	return file_wire_proto_rawDescGZIP(), []int{287, 0}
 }
 
 // Version is protocol.Version.
@@ -8576,7 +8576,14 @@ func (x *BlockListAnswer) GetFloor() *Version {
 type DamagedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The next of the page before.
-	After         []byte `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	After []byte `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	// Lists the blocks in place of the objects.
+	Blocks bool `protobuf:"varint,250,opt,name=blocks,proto3" json:"blocks,omitempty"`
+	// Also counts the blocks that only nodes and disks have which do not answer.
+	Unreachable bool `protobuf:"varint,251,opt,name=unreachable,proto3" json:"unreachable,omitempty"`
+	// Asks what the loss of these nodes would cost. Blocks that are lost already are left out.
+	// A request with this field, or one of the two above, is for the leader.
+	Without       []uint32 `protobuf:"varint,252,rep,packed,name=without,proto3" json:"without,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8618,20 +8625,107 @@ func (x *DamagedRequest) GetAfter() []byte {
 	return nil
 }
 
+func (x *DamagedRequest) GetBlocks() bool {
+	if x != nil {
+		return x.Blocks
+	}
+	return false
+}
+
+func (x *DamagedRequest) GetUnreachable() bool {
+	if x != nil {
+		return x.Unreachable
+	}
+	return false
+}
+
+func (x *DamagedRequest) GetWithout() []uint32 {
+	if x != nil {
+		return x.Without
+	}
+	return nil
+}
+
+// DamagedBlock is a referenced block that cannot be read.
+type DamagedBlock struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Hash  []byte                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
+	// Its plain size.
+	Size uint32 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	// False: it can be read again when the nodes and disks are back that do not answer.
+	Lost          bool `protobuf:"varint,3,opt,name=lost,proto3" json:"lost,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DamagedBlock) Reset() {
+	*x = DamagedBlock{}
+	mi := &file_wire_proto_msgTypes[93]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DamagedBlock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DamagedBlock) ProtoMessage() {}
+
+func (x *DamagedBlock) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[93]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DamagedBlock.ProtoReflect.Descriptor instead.
+func (*DamagedBlock) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{93}
+}
+
+func (x *DamagedBlock) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *DamagedBlock) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *DamagedBlock) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
+}
+
 type DamagedAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// References counts the blocks without a copy, as often as the object has them.
 	Objects []*Holder `protobuf:"bytes,1,rep,name=objects,proto3" json:"objects,omitempty"`
 	// Not empty: more follows.
-	Next          []byte `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
-	RowsScanned   uint64 `protobuf:"varint,3,opt,name=rows_scanned,json=rowsScanned,proto3" json:"rows_scanned,omitempty"`
+	Next        []byte          `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	RowsScanned uint64          `protobuf:"varint,3,opt,name=rows_scanned,json=rowsScanned,proto3" json:"rows_scanned,omitempty"`
+	Blocks      []*DamagedBlock `protobuf:"bytes,250,rep,name=blocks,proto3" json:"blocks,omitempty"`
+	// The server knows the fields blocks, unreachable and without of the request. Older ones ignore them.
+	KnowsOptions  bool `protobuf:"varint,251,opt,name=knows_options,json=knowsOptions,proto3" json:"knows_options,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DamagedAnswer) Reset() {
 	*x = DamagedAnswer{}
-	mi := &file_wire_proto_msgTypes[93]
+	mi := &file_wire_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8643,7 +8737,7 @@ func (x *DamagedAnswer) String() string {
 func (*DamagedAnswer) ProtoMessage() {}
 
 func (x *DamagedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[93]
+	mi := &file_wire_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8656,7 +8750,7 @@ func (x *DamagedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DamagedAnswer.ProtoReflect.Descriptor instead.
 func (*DamagedAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{93}
+	return file_wire_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DamagedAnswer) GetObjects() []*Holder {
@@ -8680,6 +8774,20 @@ func (x *DamagedAnswer) GetRowsScanned() uint64 {
 	return 0
 }
 
+func (x *DamagedAnswer) GetBlocks() []*DamagedBlock {
+	if x != nil {
+		return x.Blocks
+	}
+	return nil
+}
+
+func (x *DamagedAnswer) GetKnowsOptions() bool {
+	if x != nil {
+		return x.KnowsOptions
+	}
+	return false
+}
+
 type BlockInfoRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Hash          []byte                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
@@ -8690,7 +8798,7 @@ type BlockInfoRequest struct {
 
 func (x *BlockInfoRequest) Reset() {
 	*x = BlockInfoRequest{}
-	mi := &file_wire_proto_msgTypes[94]
+	mi := &file_wire_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8702,7 +8810,7 @@ func (x *BlockInfoRequest) String() string {
 func (*BlockInfoRequest) ProtoMessage() {}
 
 func (x *BlockInfoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[94]
+	mi := &file_wire_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8715,7 +8823,7 @@ func (x *BlockInfoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockInfoRequest.ProtoReflect.Descriptor instead.
 func (*BlockInfoRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{94}
+	return file_wire_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *BlockInfoRequest) GetHash() []byte {
@@ -8766,7 +8874,7 @@ type BlockInfoAnswer struct {
 
 func (x *BlockInfoAnswer) Reset() {
 	*x = BlockInfoAnswer{}
-	mi := &file_wire_proto_msgTypes[95]
+	mi := &file_wire_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8778,7 +8886,7 @@ func (x *BlockInfoAnswer) String() string {
 func (*BlockInfoAnswer) ProtoMessage() {}
 
 func (x *BlockInfoAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[95]
+	mi := &file_wire_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8791,7 +8899,7 @@ func (x *BlockInfoAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockInfoAnswer.ProtoReflect.Descriptor instead.
 func (*BlockInfoAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{95}
+	return file_wire_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *BlockInfoAnswer) GetHash() []byte {
@@ -8924,7 +9032,7 @@ type BlockCopy struct {
 
 func (x *BlockCopy) Reset() {
 	*x = BlockCopy{}
-	mi := &file_wire_proto_msgTypes[96]
+	mi := &file_wire_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8936,7 +9044,7 @@ func (x *BlockCopy) String() string {
 func (*BlockCopy) ProtoMessage() {}
 
 func (x *BlockCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[96]
+	mi := &file_wire_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8949,7 +9057,7 @@ func (x *BlockCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockCopy.ProtoReflect.Descriptor instead.
 func (*BlockCopy) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{96}
+	return file_wire_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *BlockCopy) GetNode() uint32 {
@@ -8986,7 +9094,7 @@ type DiskInfo struct {
 
 func (x *DiskInfo) Reset() {
 	*x = DiskInfo{}
-	mi := &file_wire_proto_msgTypes[97]
+	mi := &file_wire_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8998,7 +9106,7 @@ func (x *DiskInfo) String() string {
 func (*DiskInfo) ProtoMessage() {}
 
 func (x *DiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[97]
+	mi := &file_wire_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9011,7 +9119,7 @@ func (x *DiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskInfo.ProtoReflect.Descriptor instead.
 func (*DiskInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{97}
+	return file_wire_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DiskInfo) GetDisk() []byte {
@@ -9063,7 +9171,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_wire_proto_msgTypes[98]
+	mi := &file_wire_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9075,7 +9183,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[98]
+	mi := &file_wire_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9088,7 +9196,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{98}
+	return file_wire_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *RegisterRequest) GetIdentity() []byte {
@@ -9159,7 +9267,7 @@ type RegisterAnswer struct {
 
 func (x *RegisterAnswer) Reset() {
 	*x = RegisterAnswer{}
-	mi := &file_wire_proto_msgTypes[99]
+	mi := &file_wire_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9171,7 +9279,7 @@ func (x *RegisterAnswer) String() string {
 func (*RegisterAnswer) ProtoMessage() {}
 
 func (x *RegisterAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[99]
+	mi := &file_wire_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9184,7 +9292,7 @@ func (x *RegisterAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterAnswer.ProtoReflect.Descriptor instead.
 func (*RegisterAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{99}
+	return file_wire_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *RegisterAnswer) GetNode() uint32 {
@@ -9248,7 +9356,7 @@ type NodeKeysRequest struct {
 
 func (x *NodeKeysRequest) Reset() {
 	*x = NodeKeysRequest{}
-	mi := &file_wire_proto_msgTypes[100]
+	mi := &file_wire_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9260,7 +9368,7 @@ func (x *NodeKeysRequest) String() string {
 func (*NodeKeysRequest) ProtoMessage() {}
 
 func (x *NodeKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[100]
+	mi := &file_wire_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9273,7 +9381,7 @@ func (x *NodeKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeKeysRequest.ProtoReflect.Descriptor instead.
 func (*NodeKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{100}
+	return file_wire_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *NodeKeysRequest) GetNode() uint32 {
@@ -9309,7 +9417,7 @@ type NodeKeysAnswer struct {
 
 func (x *NodeKeysAnswer) Reset() {
 	*x = NodeKeysAnswer{}
-	mi := &file_wire_proto_msgTypes[101]
+	mi := &file_wire_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9321,7 +9429,7 @@ func (x *NodeKeysAnswer) String() string {
 func (*NodeKeysAnswer) ProtoMessage() {}
 
 func (x *NodeKeysAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[101]
+	mi := &file_wire_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9334,7 +9442,7 @@ func (x *NodeKeysAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeKeysAnswer.ProtoReflect.Descriptor instead.
 func (*NodeKeysAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{101}
+	return file_wire_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *NodeKeysAnswer) GetFirst() uint32 {
@@ -9389,7 +9497,7 @@ type CertificateRevokeRequest struct {
 
 func (x *CertificateRevokeRequest) Reset() {
 	*x = CertificateRevokeRequest{}
-	mi := &file_wire_proto_msgTypes[102]
+	mi := &file_wire_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9401,7 +9509,7 @@ func (x *CertificateRevokeRequest) String() string {
 func (*CertificateRevokeRequest) ProtoMessage() {}
 
 func (x *CertificateRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[102]
+	mi := &file_wire_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9414,7 +9522,7 @@ func (x *CertificateRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRevokeRequest.ProtoReflect.Descriptor instead.
 func (*CertificateRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{102}
+	return file_wire_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *CertificateRevokeRequest) GetId() []byte {
@@ -9433,7 +9541,7 @@ type CertificateRevokeAnswer struct {
 
 func (x *CertificateRevokeAnswer) Reset() {
 	*x = CertificateRevokeAnswer{}
-	mi := &file_wire_proto_msgTypes[103]
+	mi := &file_wire_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9445,7 +9553,7 @@ func (x *CertificateRevokeAnswer) String() string {
 func (*CertificateRevokeAnswer) ProtoMessage() {}
 
 func (x *CertificateRevokeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[103]
+	mi := &file_wire_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9458,7 +9566,7 @@ func (x *CertificateRevokeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRevokeAnswer.ProtoReflect.Descriptor instead.
 func (*CertificateRevokeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{103}
+	return file_wire_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *CertificateRevokeAnswer) GetVersion() *Version {
@@ -9483,7 +9591,7 @@ type AuthorityReplaceRequest struct {
 
 func (x *AuthorityReplaceRequest) Reset() {
 	*x = AuthorityReplaceRequest{}
-	mi := &file_wire_proto_msgTypes[104]
+	mi := &file_wire_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9495,7 +9603,7 @@ func (x *AuthorityReplaceRequest) String() string {
 func (*AuthorityReplaceRequest) ProtoMessage() {}
 
 func (x *AuthorityReplaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[104]
+	mi := &file_wire_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9508,7 +9616,7 @@ func (x *AuthorityReplaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityReplaceRequest.ProtoReflect.Descriptor instead.
 func (*AuthorityReplaceRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{104}
+	return file_wire_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *AuthorityReplaceRequest) GetKeepOld() bool {
@@ -9534,7 +9642,7 @@ type AuthorityReplaceAnswer struct {
 
 func (x *AuthorityReplaceAnswer) Reset() {
 	*x = AuthorityReplaceAnswer{}
-	mi := &file_wire_proto_msgTypes[105]
+	mi := &file_wire_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9546,7 +9654,7 @@ func (x *AuthorityReplaceAnswer) String() string {
 func (*AuthorityReplaceAnswer) ProtoMessage() {}
 
 func (x *AuthorityReplaceAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[105]
+	mi := &file_wire_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9559,7 +9667,7 @@ func (x *AuthorityReplaceAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityReplaceAnswer.ProtoReflect.Descriptor instead.
 func (*AuthorityReplaceAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{105}
+	return file_wire_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *AuthorityReplaceAnswer) GetVersion() *Version {
@@ -9579,7 +9687,7 @@ type CertificateUpdateRequest struct {
 
 func (x *CertificateUpdateRequest) Reset() {
 	*x = CertificateUpdateRequest{}
-	mi := &file_wire_proto_msgTypes[106]
+	mi := &file_wire_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9591,7 +9699,7 @@ func (x *CertificateUpdateRequest) String() string {
 func (*CertificateUpdateRequest) ProtoMessage() {}
 
 func (x *CertificateUpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[106]
+	mi := &file_wire_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9604,7 +9712,7 @@ func (x *CertificateUpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateUpdateRequest.ProtoReflect.Descriptor instead.
 func (*CertificateUpdateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{106}
+	return file_wire_proto_rawDescGZIP(), []int{107}
 }
 
 type CertificateUpdateAnswer struct {
@@ -9617,7 +9725,7 @@ type CertificateUpdateAnswer struct {
 
 func (x *CertificateUpdateAnswer) Reset() {
 	*x = CertificateUpdateAnswer{}
-	mi := &file_wire_proto_msgTypes[107]
+	mi := &file_wire_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9629,7 +9737,7 @@ func (x *CertificateUpdateAnswer) String() string {
 func (*CertificateUpdateAnswer) ProtoMessage() {}
 
 func (x *CertificateUpdateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[107]
+	mi := &file_wire_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9642,7 +9750,7 @@ func (x *CertificateUpdateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateUpdateAnswer.ProtoReflect.Descriptor instead.
 func (*CertificateUpdateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{107}
+	return file_wire_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *CertificateUpdateAnswer) GetCertificate() string {
@@ -9666,7 +9774,7 @@ type CertificateHttpsRequest struct {
 
 func (x *CertificateHttpsRequest) Reset() {
 	*x = CertificateHttpsRequest{}
-	mi := &file_wire_proto_msgTypes[108]
+	mi := &file_wire_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9678,7 +9786,7 @@ func (x *CertificateHttpsRequest) String() string {
 func (*CertificateHttpsRequest) ProtoMessage() {}
 
 func (x *CertificateHttpsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[108]
+	mi := &file_wire_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9691,7 +9799,7 @@ func (x *CertificateHttpsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateHttpsRequest.ProtoReflect.Descriptor instead.
 func (*CertificateHttpsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{108}
+	return file_wire_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *CertificateHttpsRequest) GetKey() []byte {
@@ -9721,7 +9829,7 @@ type CertificateHttpsAnswer struct {
 
 func (x *CertificateHttpsAnswer) Reset() {
 	*x = CertificateHttpsAnswer{}
-	mi := &file_wire_proto_msgTypes[109]
+	mi := &file_wire_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9733,7 +9841,7 @@ func (x *CertificateHttpsAnswer) String() string {
 func (*CertificateHttpsAnswer) ProtoMessage() {}
 
 func (x *CertificateHttpsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[109]
+	mi := &file_wire_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9746,7 +9854,7 @@ func (x *CertificateHttpsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateHttpsAnswer.ProtoReflect.Descriptor instead.
 func (*CertificateHttpsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{109}
+	return file_wire_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *CertificateHttpsAnswer) GetCertificate() []byte {
@@ -9777,7 +9885,7 @@ type AuthorityChange struct {
 
 func (x *AuthorityChange) Reset() {
 	*x = AuthorityChange{}
-	mi := &file_wire_proto_msgTypes[110]
+	mi := &file_wire_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9789,7 +9897,7 @@ func (x *AuthorityChange) String() string {
 func (*AuthorityChange) ProtoMessage() {}
 
 func (x *AuthorityChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[110]
+	mi := &file_wire_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9802,7 +9910,7 @@ func (x *AuthorityChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityChange.ProtoReflect.Descriptor instead.
 func (*AuthorityChange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{110}
+	return file_wire_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *AuthorityChange) GetKeepOld() bool {
@@ -9835,7 +9943,7 @@ type ClusterStatusRequest struct {
 
 func (x *ClusterStatusRequest) Reset() {
 	*x = ClusterStatusRequest{}
-	mi := &file_wire_proto_msgTypes[111]
+	mi := &file_wire_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9847,7 +9955,7 @@ func (x *ClusterStatusRequest) String() string {
 func (*ClusterStatusRequest) ProtoMessage() {}
 
 func (x *ClusterStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[111]
+	mi := &file_wire_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9860,7 +9968,7 @@ func (x *ClusterStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusRequest.ProtoReflect.Descriptor instead.
 func (*ClusterStatusRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{111}
+	return file_wire_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ClusterStatusRequest) GetLevel() Level {
@@ -9950,7 +10058,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_wire_proto_msgTypes[112]
+	mi := &file_wire_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9962,7 +10070,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[112]
+	mi := &file_wire_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9975,7 +10083,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{112}
+	return file_wire_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Counters) GetObjects() uint64 {
@@ -10351,7 +10459,7 @@ type MetaMember struct {
 
 func (x *MetaMember) Reset() {
 	*x = MetaMember{}
-	mi := &file_wire_proto_msgTypes[113]
+	mi := &file_wire_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10363,7 +10471,7 @@ func (x *MetaMember) String() string {
 func (*MetaMember) ProtoMessage() {}
 
 func (x *MetaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[113]
+	mi := &file_wire_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10376,7 +10484,7 @@ func (x *MetaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetaMember.ProtoReflect.Descriptor instead.
 func (*MetaMember) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{113}
+	return file_wire_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *MetaMember) GetId() string {
@@ -10477,6 +10585,8 @@ type ClusterStatus struct {
 	UnreadableBlocks uint64 `protobuf:"varint,43,opt,name=unreadable_blocks,json=unreadableBlocks,proto3" json:"unreadable_blocks,omitempty"`
 	// The two numbers are upper bounds, because counting has not finished.
 	AtRiskAtMost bool `protobuf:"varint,44,opt,name=at_risk_at_most,json=atRiskAtMost,proto3" json:"at_risk_at_most,omitempty"`
+	// Those of unreadable_blocks that stay so when all nodes and disks answer. Absent unless the leader has counted them.
+	LostBlocks *uint64 `protobuf:"varint,250,opt,name=lost_blocks,json=lostBlocks,proto3,oneof" json:"lost_blocks,omitempty"`
 	// When the metadata was last backed up into the cluster's own blocks, by a
 	// metaserver's clock, and its version then; absent if it never was.
 	LastBackupUnixMs  int64    `protobuf:"varint,46,opt,name=last_backup_unix_ms,json=lastBackupUnixMs,proto3" json:"last_backup_unix_ms,omitempty"`
@@ -10502,7 +10612,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_wire_proto_msgTypes[114]
+	mi := &file_wire_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10514,7 +10624,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[114]
+	mi := &file_wire_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10527,7 +10637,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{114}
+	return file_wire_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ClusterStatus) GetCluster() []byte {
@@ -10670,6 +10780,13 @@ func (x *ClusterStatus) GetAtRiskAtMost() bool {
 	return false
 }
 
+func (x *ClusterStatus) GetLostBlocks() uint64 {
+	if x != nil && x.LostBlocks != nil {
+		return *x.LostBlocks
+	}
+	return 0
+}
+
 func (x *ClusterStatus) GetLastBackupUnixMs() int64 {
 	if x != nil {
 		return x.LastBackupUnixMs
@@ -10763,7 +10880,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_wire_proto_msgTypes[115]
+	mi := &file_wire_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10775,7 +10892,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[115]
+	mi := &file_wire_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10788,7 +10905,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{115}
+	return file_wire_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Ack) GetHash() []byte {
@@ -10880,7 +10997,7 @@ type TouchRequest struct {
 
 func (x *TouchRequest) Reset() {
 	*x = TouchRequest{}
-	mi := &file_wire_proto_msgTypes[116]
+	mi := &file_wire_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10892,7 +11009,7 @@ func (x *TouchRequest) String() string {
 func (*TouchRequest) ProtoMessage() {}
 
 func (x *TouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[116]
+	mi := &file_wire_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10905,7 +11022,7 @@ func (x *TouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TouchRequest.ProtoReflect.Descriptor instead.
 func (*TouchRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{116}
+	return file_wire_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *TouchRequest) GetHashes() []byte {
@@ -10943,7 +11060,7 @@ type TouchAnswer struct {
 
 func (x *TouchAnswer) Reset() {
 	*x = TouchAnswer{}
-	mi := &file_wire_proto_msgTypes[117]
+	mi := &file_wire_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10955,7 +11072,7 @@ func (x *TouchAnswer) String() string {
 func (*TouchAnswer) ProtoMessage() {}
 
 func (x *TouchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[117]
+	mi := &file_wire_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10968,7 +11085,7 @@ func (x *TouchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TouchAnswer.ProtoReflect.Descriptor instead.
 func (*TouchAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{117}
+	return file_wire_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *TouchAnswer) GetAcks() []*Ack {
@@ -11014,7 +11131,7 @@ type InventoryItem struct {
 
 func (x *InventoryItem) Reset() {
 	*x = InventoryItem{}
-	mi := &file_wire_proto_msgTypes[118]
+	mi := &file_wire_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11026,7 +11143,7 @@ func (x *InventoryItem) String() string {
 func (*InventoryItem) ProtoMessage() {}
 
 func (x *InventoryItem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[118]
+	mi := &file_wire_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11039,7 +11156,7 @@ func (x *InventoryItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryItem.ProtoReflect.Descriptor instead.
 func (*InventoryItem) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{118}
+	return file_wire_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *InventoryItem) GetHash() []byte {
@@ -11098,7 +11215,7 @@ type InventoryPage struct {
 
 func (x *InventoryPage) Reset() {
 	*x = InventoryPage{}
-	mi := &file_wire_proto_msgTypes[119]
+	mi := &file_wire_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11110,7 +11227,7 @@ func (x *InventoryPage) String() string {
 func (*InventoryPage) ProtoMessage() {}
 
 func (x *InventoryPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[119]
+	mi := &file_wire_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11123,7 +11240,7 @@ func (x *InventoryPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryPage.ProtoReflect.Descriptor instead.
 func (*InventoryPage) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{119}
+	return file_wire_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *InventoryPage) GetItems() []*InventoryItem {
@@ -11186,7 +11303,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_wire_proto_msgTypes[120]
+	mi := &file_wire_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11198,7 +11315,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[120]
+	mi := &file_wire_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11211,7 +11328,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{120}
+	return file_wire_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *DiskStatus) GetNumber() uint32 {
@@ -11347,7 +11464,7 @@ type ForgetDiskRequest struct {
 
 func (x *ForgetDiskRequest) Reset() {
 	*x = ForgetDiskRequest{}
-	mi := &file_wire_proto_msgTypes[121]
+	mi := &file_wire_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11359,7 +11476,7 @@ func (x *ForgetDiskRequest) String() string {
 func (*ForgetDiskRequest) ProtoMessage() {}
 
 func (x *ForgetDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[121]
+	mi := &file_wire_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11372,7 +11489,7 @@ func (x *ForgetDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDiskRequest.ProtoReflect.Descriptor instead.
 func (*ForgetDiskRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{121}
+	return file_wire_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ForgetDiskRequest) GetDisk() []byte {
@@ -11397,7 +11514,7 @@ type ForgetDiskAnswer struct {
 
 func (x *ForgetDiskAnswer) Reset() {
 	*x = ForgetDiskAnswer{}
-	mi := &file_wire_proto_msgTypes[122]
+	mi := &file_wire_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11409,7 +11526,7 @@ func (x *ForgetDiskAnswer) String() string {
 func (*ForgetDiskAnswer) ProtoMessage() {}
 
 func (x *ForgetDiskAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[122]
+	mi := &file_wire_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11422,7 +11539,7 @@ func (x *ForgetDiskAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDiskAnswer.ProtoReflect.Descriptor instead.
 func (*ForgetDiskAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{122}
+	return file_wire_proto_rawDescGZIP(), []int{123}
 }
 
 type BlockserverStatus struct {
@@ -11447,7 +11564,7 @@ type BlockserverStatus struct {
 
 func (x *BlockserverStatus) Reset() {
 	*x = BlockserverStatus{}
-	mi := &file_wire_proto_msgTypes[123]
+	mi := &file_wire_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11459,7 +11576,7 @@ func (x *BlockserverStatus) String() string {
 func (*BlockserverStatus) ProtoMessage() {}
 
 func (x *BlockserverStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[123]
+	mi := &file_wire_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11472,7 +11589,7 @@ func (x *BlockserverStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockserverStatus.ProtoReflect.Descriptor instead.
 func (*BlockserverStatus) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{123}
+	return file_wire_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *BlockserverStatus) GetCluster() []byte {
@@ -11583,7 +11700,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_wire_proto_msgTypes[124]
+	mi := &file_wire_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11595,7 +11712,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[124]
+	mi := &file_wire_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11608,7 +11725,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{124}
+	return file_wire_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Order) GetId() uint64 {
@@ -11705,7 +11822,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_wire_proto_msgTypes[125]
+	mi := &file_wire_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11717,7 +11834,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[125]
+	mi := &file_wire_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11730,7 +11847,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{125}
+	return file_wire_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *OrdersRequest) GetGeneration() uint32 {
@@ -11800,7 +11917,7 @@ type OrderAnswer struct {
 
 func (x *OrderAnswer) Reset() {
 	*x = OrderAnswer{}
-	mi := &file_wire_proto_msgTypes[126]
+	mi := &file_wire_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11812,7 +11929,7 @@ func (x *OrderAnswer) String() string {
 func (*OrderAnswer) ProtoMessage() {}
 
 func (x *OrderAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[126]
+	mi := &file_wire_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11825,7 +11942,7 @@ func (x *OrderAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderAnswer.ProtoReflect.Descriptor instead.
 func (*OrderAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{126}
+	return file_wire_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *OrderAnswer) GetId() uint64 {
@@ -11891,7 +12008,7 @@ type OrdersAnswer struct {
 
 func (x *OrdersAnswer) Reset() {
 	*x = OrdersAnswer{}
-	mi := &file_wire_proto_msgTypes[127]
+	mi := &file_wire_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11903,7 +12020,7 @@ func (x *OrdersAnswer) String() string {
 func (*OrdersAnswer) ProtoMessage() {}
 
 func (x *OrdersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[127]
+	mi := &file_wire_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11916,7 +12033,7 @@ func (x *OrdersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersAnswer.ProtoReflect.Descriptor instead.
 func (*OrdersAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{127}
+	return file_wire_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *OrdersAnswer) GetAnswers() []*OrderAnswer {
@@ -11960,7 +12077,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_wire_proto_msgTypes[128]
+	mi := &file_wire_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11972,7 +12089,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[128]
+	mi := &file_wire_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11985,7 +12102,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{128}
+	return file_wire_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ExplainRequest) GetHash() []byte {
@@ -12024,7 +12141,7 @@ type ExplainAnswer struct {
 
 func (x *ExplainAnswer) Reset() {
 	*x = ExplainAnswer{}
-	mi := &file_wire_proto_msgTypes[129]
+	mi := &file_wire_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12036,7 +12153,7 @@ func (x *ExplainAnswer) String() string {
 func (*ExplainAnswer) ProtoMessage() {}
 
 func (x *ExplainAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[129]
+	mi := &file_wire_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12049,7 +12166,7 @@ func (x *ExplainAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAnswer.ProtoReflect.Descriptor instead.
 func (*ExplainAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{129}
+	return file_wire_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ExplainAnswer) GetBlock() *BlockInfoAnswer {
@@ -12119,14 +12236,16 @@ type Holder struct {
 	Kind       string `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`
 	References uint64 `protobuf:"varint,5,opt,name=references,proto3" json:"references,omitempty"`
 	// Of an object version that has an id, or is noncurrent.
-	VersionId     string `protobuf:"bytes,30,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	VersionId string `protobuf:"bytes,30,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
+	// In a DamagedAnswer: those of references whose blocks are not lost, but on nodes and disks that do not answer.
+	UnreachableReferences uint64 `protobuf:"varint,250,opt,name=unreachable_references,json=unreachableReferences,proto3" json:"unreachable_references,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_wire_proto_msgTypes[130]
+	mi := &file_wire_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12138,7 +12257,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[130]
+	mi := &file_wire_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12151,7 +12270,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{130}
+	return file_wire_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *Holder) GetBucket() string {
@@ -12196,6 +12315,13 @@ func (x *Holder) GetVersionId() string {
 	return ""
 }
 
+func (x *Holder) GetUnreachableReferences() uint64 {
+	if x != nil {
+		return x.UnreachableReferences
+	}
+	return 0
+}
+
 // WorkRow is one row of the schedule of background work. Classes: 1 redundancy, 2 move, 3
 // delete (lane is the node), 4 condemn, 5 reap, 6 scrub, 9 code, 10 rebuild, 11 recode, 12 seal. In the
 // last three, hash begins with the id of a stripe.
@@ -12215,7 +12341,7 @@ type WorkRow struct {
 
 func (x *WorkRow) Reset() {
 	*x = WorkRow{}
-	mi := &file_wire_proto_msgTypes[131]
+	mi := &file_wire_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12227,7 +12353,7 @@ func (x *WorkRow) String() string {
 func (*WorkRow) ProtoMessage() {}
 
 func (x *WorkRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[131]
+	mi := &file_wire_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12240,7 +12366,7 @@ func (x *WorkRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRow.ProtoReflect.Descriptor instead.
 func (*WorkRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{131}
+	return file_wire_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *WorkRow) GetClass() uint32 {
@@ -12305,7 +12431,7 @@ type WorkListRequest struct {
 
 func (x *WorkListRequest) Reset() {
 	*x = WorkListRequest{}
-	mi := &file_wire_proto_msgTypes[132]
+	mi := &file_wire_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12317,7 +12443,7 @@ func (x *WorkListRequest) String() string {
 func (*WorkListRequest) ProtoMessage() {}
 
 func (x *WorkListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[132]
+	mi := &file_wire_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12330,7 +12456,7 @@ func (x *WorkListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkListRequest.ProtoReflect.Descriptor instead.
 func (*WorkListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{132}
+	return file_wire_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *WorkListRequest) GetClass() uint32 {
@@ -12371,7 +12497,7 @@ type WorkListAnswer struct {
 
 func (x *WorkListAnswer) Reset() {
 	*x = WorkListAnswer{}
-	mi := &file_wire_proto_msgTypes[133]
+	mi := &file_wire_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12383,7 +12509,7 @@ func (x *WorkListAnswer) String() string {
 func (*WorkListAnswer) ProtoMessage() {}
 
 func (x *WorkListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[133]
+	mi := &file_wire_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12396,7 +12522,7 @@ func (x *WorkListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkListAnswer.ProtoReflect.Descriptor instead.
 func (*WorkListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{133}
+	return file_wire_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *WorkListAnswer) GetRows() []*WorkRow {
@@ -12453,7 +12579,7 @@ type WorkBackupRequest struct {
 
 func (x *WorkBackupRequest) Reset() {
 	*x = WorkBackupRequest{}
-	mi := &file_wire_proto_msgTypes[134]
+	mi := &file_wire_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12465,7 +12591,7 @@ func (x *WorkBackupRequest) String() string {
 func (*WorkBackupRequest) ProtoMessage() {}
 
 func (x *WorkBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[134]
+	mi := &file_wire_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12478,7 +12604,7 @@ func (x *WorkBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkBackupRequest.ProtoReflect.Descriptor instead.
 func (*WorkBackupRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{134}
+	return file_wire_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *WorkBackupRequest) GetAsked() *Version {
@@ -12501,7 +12627,7 @@ type WorkBackupAnswer struct {
 
 func (x *WorkBackupAnswer) Reset() {
 	*x = WorkBackupAnswer{}
-	mi := &file_wire_proto_msgTypes[135]
+	mi := &file_wire_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12513,7 +12639,7 @@ func (x *WorkBackupAnswer) String() string {
 func (*WorkBackupAnswer) ProtoMessage() {}
 
 func (x *WorkBackupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[135]
+	mi := &file_wire_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12526,7 +12652,7 @@ func (x *WorkBackupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkBackupAnswer.ProtoReflect.Descriptor instead.
 func (*WorkBackupAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{135}
+	return file_wire_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *WorkBackupAnswer) GetAsked() *Version {
@@ -12575,7 +12701,7 @@ type WorkSettings struct {
 
 func (x *WorkSettings) Reset() {
 	*x = WorkSettings{}
-	mi := &file_wire_proto_msgTypes[136]
+	mi := &file_wire_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12587,7 +12713,7 @@ func (x *WorkSettings) String() string {
 func (*WorkSettings) ProtoMessage() {}
 
 func (x *WorkSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[136]
+	mi := &file_wire_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12600,7 +12726,7 @@ func (x *WorkSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkSettings.ProtoReflect.Descriptor instead.
 func (*WorkSettings) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{136}
+	return file_wire_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *WorkSettings) GetPausedClasses() uint32 {
@@ -12685,7 +12811,7 @@ type WorkRetryRequest struct {
 
 func (x *WorkRetryRequest) Reset() {
 	*x = WorkRetryRequest{}
-	mi := &file_wire_proto_msgTypes[137]
+	mi := &file_wire_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12697,7 +12823,7 @@ func (x *WorkRetryRequest) String() string {
 func (*WorkRetryRequest) ProtoMessage() {}
 
 func (x *WorkRetryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[137]
+	mi := &file_wire_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12710,7 +12836,7 @@ func (x *WorkRetryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRetryRequest.ProtoReflect.Descriptor instead.
 func (*WorkRetryRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{137}
+	return file_wire_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *WorkRetryRequest) GetClass() uint32 {
@@ -12743,7 +12869,7 @@ type WorkRetryAnswer struct {
 
 func (x *WorkRetryAnswer) Reset() {
 	*x = WorkRetryAnswer{}
-	mi := &file_wire_proto_msgTypes[138]
+	mi := &file_wire_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12755,7 +12881,7 @@ func (x *WorkRetryAnswer) String() string {
 func (*WorkRetryAnswer) ProtoMessage() {}
 
 func (x *WorkRetryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[138]
+	mi := &file_wire_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12768,7 +12894,7 @@ func (x *WorkRetryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRetryAnswer.ProtoReflect.Descriptor instead.
 func (*WorkRetryAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{138}
+	return file_wire_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *WorkRetryAnswer) GetVersion() *Version {
@@ -12800,7 +12926,7 @@ type WorkSetRequest struct {
 
 func (x *WorkSetRequest) Reset() {
 	*x = WorkSetRequest{}
-	mi := &file_wire_proto_msgTypes[139]
+	mi := &file_wire_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12812,7 +12938,7 @@ func (x *WorkSetRequest) String() string {
 func (*WorkSetRequest) ProtoMessage() {}
 
 func (x *WorkSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[139]
+	mi := &file_wire_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12825,7 +12951,7 @@ func (x *WorkSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkSetRequest.ProtoReflect.Descriptor instead.
 func (*WorkSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{139}
+	return file_wire_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *WorkSetRequest) GetPause() uint32 {
@@ -12915,7 +13041,7 @@ type WorkSetAnswer struct {
 
 func (x *WorkSetAnswer) Reset() {
 	*x = WorkSetAnswer{}
-	mi := &file_wire_proto_msgTypes[140]
+	mi := &file_wire_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12927,7 +13053,7 @@ func (x *WorkSetAnswer) String() string {
 func (*WorkSetAnswer) ProtoMessage() {}
 
 func (x *WorkSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[140]
+	mi := &file_wire_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12940,7 +13066,7 @@ func (x *WorkSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkSetAnswer.ProtoReflect.Descriptor instead.
 func (*WorkSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{140}
+	return file_wire_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *WorkSetAnswer) GetSettings() *WorkSettings {
@@ -12971,7 +13097,7 @@ type ClusterSetRequest struct {
 
 func (x *ClusterSetRequest) Reset() {
 	*x = ClusterSetRequest{}
-	mi := &file_wire_proto_msgTypes[141]
+	mi := &file_wire_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12983,7 +13109,7 @@ func (x *ClusterSetRequest) String() string {
 func (*ClusterSetRequest) ProtoMessage() {}
 
 func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[141]
+	mi := &file_wire_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12996,7 +13122,7 @@ func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{141}
+	return file_wire_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ClusterSetRequest) GetRedundancy() uint32 {
@@ -13040,7 +13166,7 @@ type ClusterSetAnswer struct {
 
 func (x *ClusterSetAnswer) Reset() {
 	*x = ClusterSetAnswer{}
-	mi := &file_wire_proto_msgTypes[142]
+	mi := &file_wire_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13052,7 +13178,7 @@ func (x *ClusterSetAnswer) String() string {
 func (*ClusterSetAnswer) ProtoMessage() {}
 
 func (x *ClusterSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[142]
+	mi := &file_wire_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13065,7 +13191,7 @@ func (x *ClusterSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetAnswer.ProtoReflect.Descriptor instead.
 func (*ClusterSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{142}
+	return file_wire_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ClusterSetAnswer) GetBefore() *RedundancySettings {
@@ -13110,7 +13236,7 @@ type RedundancySettings struct {
 
 func (x *RedundancySettings) Reset() {
 	*x = RedundancySettings{}
-	mi := &file_wire_proto_msgTypes[143]
+	mi := &file_wire_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13122,7 +13248,7 @@ func (x *RedundancySettings) String() string {
 func (*RedundancySettings) ProtoMessage() {}
 
 func (x *RedundancySettings) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[143]
+	mi := &file_wire_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13135,7 +13261,7 @@ func (x *RedundancySettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedundancySettings.ProtoReflect.Descriptor instead.
 func (*RedundancySettings) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{143}
+	return file_wire_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *RedundancySettings) GetRedundancy() uint32 {
@@ -13186,7 +13312,7 @@ type WorkPlanRequest struct {
 
 func (x *WorkPlanRequest) Reset() {
 	*x = WorkPlanRequest{}
-	mi := &file_wire_proto_msgTypes[144]
+	mi := &file_wire_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13198,7 +13324,7 @@ func (x *WorkPlanRequest) String() string {
 func (*WorkPlanRequest) ProtoMessage() {}
 
 func (x *WorkPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[144]
+	mi := &file_wire_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13211,7 +13337,7 @@ func (x *WorkPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkPlanRequest.ProtoReflect.Descriptor instead.
 func (*WorkPlanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{144}
+	return file_wire_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *WorkPlanRequest) GetCount() uint32 {
@@ -13243,7 +13369,7 @@ type WorkPlanAnswer struct {
 
 func (x *WorkPlanAnswer) Reset() {
 	*x = WorkPlanAnswer{}
-	mi := &file_wire_proto_msgTypes[145]
+	mi := &file_wire_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13255,7 +13381,7 @@ func (x *WorkPlanAnswer) String() string {
 func (*WorkPlanAnswer) ProtoMessage() {}
 
 func (x *WorkPlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[145]
+	mi := &file_wire_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13268,7 +13394,7 @@ func (x *WorkPlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkPlanAnswer.ProtoReflect.Descriptor instead.
 func (*WorkPlanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{145}
+	return file_wire_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *WorkPlanAnswer) GetSteps() []string {
@@ -13314,7 +13440,7 @@ type WorkWaiting struct {
 
 func (x *WorkWaiting) Reset() {
 	*x = WorkWaiting{}
-	mi := &file_wire_proto_msgTypes[146]
+	mi := &file_wire_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13326,7 +13452,7 @@ func (x *WorkWaiting) String() string {
 func (*WorkWaiting) ProtoMessage() {}
 
 func (x *WorkWaiting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[146]
+	mi := &file_wire_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13339,7 +13465,7 @@ func (x *WorkWaiting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkWaiting.ProtoReflect.Descriptor instead.
 func (*WorkWaiting) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{146}
+	return file_wire_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *WorkWaiting) GetClass() uint32 {
@@ -13392,7 +13518,7 @@ type Recipe struct {
 
 func (x *Recipe) Reset() {
 	*x = Recipe{}
-	mi := &file_wire_proto_msgTypes[147]
+	mi := &file_wire_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13404,7 +13530,7 @@ func (x *Recipe) String() string {
 func (*Recipe) ProtoMessage() {}
 
 func (x *Recipe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[147]
+	mi := &file_wire_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13417,7 +13543,7 @@ func (x *Recipe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recipe.ProtoReflect.Descriptor instead.
 func (*Recipe) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{147}
+	return file_wire_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *Recipe) GetStripe() uint64 {
@@ -13458,7 +13584,7 @@ type RecipePiece struct {
 
 func (x *RecipePiece) Reset() {
 	*x = RecipePiece{}
-	mi := &file_wire_proto_msgTypes[148]
+	mi := &file_wire_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13470,7 +13596,7 @@ func (x *RecipePiece) String() string {
 func (*RecipePiece) ProtoMessage() {}
 
 func (x *RecipePiece) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[148]
+	mi := &file_wire_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13483,7 +13609,7 @@ func (x *RecipePiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipePiece.ProtoReflect.Descriptor instead.
 func (*RecipePiece) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{148}
+	return file_wire_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *RecipePiece) GetHash() []byte {
@@ -13532,7 +13658,7 @@ type RecipeRequest struct {
 
 func (x *RecipeRequest) Reset() {
 	*x = RecipeRequest{}
-	mi := &file_wire_proto_msgTypes[149]
+	mi := &file_wire_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13544,7 +13670,7 @@ func (x *RecipeRequest) String() string {
 func (*RecipeRequest) ProtoMessage() {}
 
 func (x *RecipeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[149]
+	mi := &file_wire_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13557,7 +13683,7 @@ func (x *RecipeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipeRequest.ProtoReflect.Descriptor instead.
 func (*RecipeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{149}
+	return file_wire_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *RecipeRequest) GetHash() []byte {
@@ -13588,7 +13714,7 @@ type RecipeAnswer struct {
 
 func (x *RecipeAnswer) Reset() {
 	*x = RecipeAnswer{}
-	mi := &file_wire_proto_msgTypes[150]
+	mi := &file_wire_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13600,7 +13726,7 @@ func (x *RecipeAnswer) String() string {
 func (*RecipeAnswer) ProtoMessage() {}
 
 func (x *RecipeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[150]
+	mi := &file_wire_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13613,7 +13739,7 @@ func (x *RecipeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipeAnswer.ProtoReflect.Descriptor instead.
 func (*RecipeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{150}
+	return file_wire_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *RecipeAnswer) GetSources() []string {
@@ -13663,7 +13789,7 @@ type StripeInfo struct {
 
 func (x *StripeInfo) Reset() {
 	*x = StripeInfo{}
-	mi := &file_wire_proto_msgTypes[151]
+	mi := &file_wire_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13675,7 +13801,7 @@ func (x *StripeInfo) String() string {
 func (*StripeInfo) ProtoMessage() {}
 
 func (x *StripeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[151]
+	mi := &file_wire_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13688,7 +13814,7 @@ func (x *StripeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripeInfo.ProtoReflect.Descriptor instead.
 func (*StripeInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{151}
+	return file_wire_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *StripeInfo) GetStripe() uint64 {
@@ -13762,7 +13888,7 @@ type PieceInfo struct {
 
 func (x *PieceInfo) Reset() {
 	*x = PieceInfo{}
-	mi := &file_wire_proto_msgTypes[152]
+	mi := &file_wire_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13774,7 +13900,7 @@ func (x *PieceInfo) String() string {
 func (*PieceInfo) ProtoMessage() {}
 
 func (x *PieceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[152]
+	mi := &file_wire_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13787,7 +13913,7 @@ func (x *PieceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PieceInfo.ProtoReflect.Descriptor instead.
 func (*PieceInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{152}
+	return file_wire_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *PieceInfo) GetHash() []byte {
@@ -13839,7 +13965,7 @@ type CodeUse struct {
 
 func (x *CodeUse) Reset() {
 	*x = CodeUse{}
-	mi := &file_wire_proto_msgTypes[153]
+	mi := &file_wire_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13851,7 +13977,7 @@ func (x *CodeUse) String() string {
 func (*CodeUse) ProtoMessage() {}
 
 func (x *CodeUse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[153]
+	mi := &file_wire_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13864,7 +13990,7 @@ func (x *CodeUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CodeUse.ProtoReflect.Descriptor instead.
 func (*CodeUse) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{153}
+	return file_wire_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CodeUse) GetCode() uint32 {
@@ -13904,7 +14030,7 @@ type TrashedObject struct {
 
 func (x *TrashedObject) Reset() {
 	*x = TrashedObject{}
-	mi := &file_wire_proto_msgTypes[154]
+	mi := &file_wire_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13916,7 +14042,7 @@ func (x *TrashedObject) String() string {
 func (*TrashedObject) ProtoMessage() {}
 
 func (x *TrashedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[154]
+	mi := &file_wire_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13929,7 +14055,7 @@ func (x *TrashedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashedObject.ProtoReflect.Descriptor instead.
 func (*TrashedObject) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{154}
+	return file_wire_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *TrashedObject) GetObject() *ObjectInfo {
@@ -13979,7 +14105,7 @@ type UndeleteRequest struct {
 
 func (x *UndeleteRequest) Reset() {
 	*x = UndeleteRequest{}
-	mi := &file_wire_proto_msgTypes[155]
+	mi := &file_wire_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13991,7 +14117,7 @@ func (x *UndeleteRequest) String() string {
 func (*UndeleteRequest) ProtoMessage() {}
 
 func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[155]
+	mi := &file_wire_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14004,7 +14130,7 @@ func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteRequest.ProtoReflect.Descriptor instead.
 func (*UndeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{155}
+	return file_wire_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *UndeleteRequest) GetCall() *Call {
@@ -14065,7 +14191,7 @@ type UndeleteAnswer struct {
 
 func (x *UndeleteAnswer) Reset() {
 	*x = UndeleteAnswer{}
-	mi := &file_wire_proto_msgTypes[156]
+	mi := &file_wire_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14077,7 +14203,7 @@ func (x *UndeleteAnswer) String() string {
 func (*UndeleteAnswer) ProtoMessage() {}
 
 func (x *UndeleteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[156]
+	mi := &file_wire_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14090,7 +14216,7 @@ func (x *UndeleteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteAnswer.ProtoReflect.Descriptor instead.
 func (*UndeleteAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{156}
+	return file_wire_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *UndeleteAnswer) GetVersion() *Version {
@@ -14145,7 +14271,7 @@ type TrashListRequest struct {
 
 func (x *TrashListRequest) Reset() {
 	*x = TrashListRequest{}
-	mi := &file_wire_proto_msgTypes[157]
+	mi := &file_wire_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14157,7 +14283,7 @@ func (x *TrashListRequest) String() string {
 func (*TrashListRequest) ProtoMessage() {}
 
 func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[157]
+	mi := &file_wire_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14170,7 +14296,7 @@ func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListRequest.ProtoReflect.Descriptor instead.
 func (*TrashListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{157}
+	return file_wire_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *TrashListRequest) GetBucket() string {
@@ -14237,7 +14363,7 @@ type TrashListAnswer struct {
 
 func (x *TrashListAnswer) Reset() {
 	*x = TrashListAnswer{}
-	mi := &file_wire_proto_msgTypes[158]
+	mi := &file_wire_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14249,7 +14375,7 @@ func (x *TrashListAnswer) String() string {
 func (*TrashListAnswer) ProtoMessage() {}
 
 func (x *TrashListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[158]
+	mi := &file_wire_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14262,7 +14388,7 @@ func (x *TrashListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListAnswer.ProtoReflect.Descriptor instead.
 func (*TrashListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{158}
+	return file_wire_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *TrashListAnswer) GetObjects() []*TrashedObject {
@@ -14317,7 +14443,7 @@ type TrashEmptyRequest struct {
 
 func (x *TrashEmptyRequest) Reset() {
 	*x = TrashEmptyRequest{}
-	mi := &file_wire_proto_msgTypes[159]
+	mi := &file_wire_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14329,7 +14455,7 @@ func (x *TrashEmptyRequest) String() string {
 func (*TrashEmptyRequest) ProtoMessage() {}
 
 func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[159]
+	mi := &file_wire_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14342,7 +14468,7 @@ func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyRequest.ProtoReflect.Descriptor instead.
 func (*TrashEmptyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{159}
+	return file_wire_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *TrashEmptyRequest) GetBucket() string {
@@ -14395,7 +14521,7 @@ type TrashEmptyAnswer struct {
 
 func (x *TrashEmptyAnswer) Reset() {
 	*x = TrashEmptyAnswer{}
-	mi := &file_wire_proto_msgTypes[160]
+	mi := &file_wire_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14407,7 +14533,7 @@ func (x *TrashEmptyAnswer) String() string {
 func (*TrashEmptyAnswer) ProtoMessage() {}
 
 func (x *TrashEmptyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[160]
+	mi := &file_wire_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14420,7 +14546,7 @@ func (x *TrashEmptyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyAnswer.ProtoReflect.Descriptor instead.
 func (*TrashEmptyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{160}
+	return file_wire_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *TrashEmptyAnswer) GetEmptied() uint32 {
@@ -14475,7 +14601,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_wire_proto_msgTypes[161]
+	mi := &file_wire_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14487,7 +14613,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[161]
+	mi := &file_wire_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14500,7 +14626,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{161}
+	return file_wire_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Snapshot) GetName() string {
@@ -14551,7 +14677,7 @@ type SnapshotRef struct {
 
 func (x *SnapshotRef) Reset() {
 	*x = SnapshotRef{}
-	mi := &file_wire_proto_msgTypes[162]
+	mi := &file_wire_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14563,7 +14689,7 @@ func (x *SnapshotRef) String() string {
 func (*SnapshotRef) ProtoMessage() {}
 
 func (x *SnapshotRef) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[162]
+	mi := &file_wire_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14576,7 +14702,7 @@ func (x *SnapshotRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRef.ProtoReflect.Descriptor instead.
 func (*SnapshotRef) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{162}
+	return file_wire_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *SnapshotRef) GetBucket() string {
@@ -14615,7 +14741,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_wire_proto_msgTypes[163]
+	mi := &file_wire_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14627,7 +14753,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[163]
+	mi := &file_wire_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14640,7 +14766,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{163}
+	return file_wire_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *SnapshotSchedule) GetEveryMs() uint64 {
@@ -14696,7 +14822,7 @@ type CopyPastRequest struct {
 
 func (x *CopyPastRequest) Reset() {
 	*x = CopyPastRequest{}
-	mi := &file_wire_proto_msgTypes[164]
+	mi := &file_wire_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14708,7 +14834,7 @@ func (x *CopyPastRequest) String() string {
 func (*CopyPastRequest) ProtoMessage() {}
 
 func (x *CopyPastRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[164]
+	mi := &file_wire_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14721,7 +14847,7 @@ func (x *CopyPastRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPastRequest.ProtoReflect.Descriptor instead.
 func (*CopyPastRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{164}
+	return file_wire_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *CopyPastRequest) GetCall() *Call {
@@ -14785,7 +14911,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_wire_proto_msgTypes[165]
+	mi := &file_wire_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14797,7 +14923,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[165]
+	mi := &file_wire_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14810,7 +14936,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{165}
+	return file_wire_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Restore) GetKeepsNew() bool {
@@ -14840,7 +14966,7 @@ type SnapshotCreateRequest struct {
 
 func (x *SnapshotCreateRequest) Reset() {
 	*x = SnapshotCreateRequest{}
-	mi := &file_wire_proto_msgTypes[166]
+	mi := &file_wire_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14852,7 +14978,7 @@ func (x *SnapshotCreateRequest) String() string {
 func (*SnapshotCreateRequest) ProtoMessage() {}
 
 func (x *SnapshotCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[166]
+	mi := &file_wire_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14865,7 +14991,7 @@ func (x *SnapshotCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotCreateRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{166}
+	return file_wire_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *SnapshotCreateRequest) GetCall() *Call {
@@ -14907,7 +15033,7 @@ type SnapshotDeleteRequest struct {
 
 func (x *SnapshotDeleteRequest) Reset() {
 	*x = SnapshotDeleteRequest{}
-	mi := &file_wire_proto_msgTypes[167]
+	mi := &file_wire_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14919,7 +15045,7 @@ func (x *SnapshotDeleteRequest) String() string {
 func (*SnapshotDeleteRequest) ProtoMessage() {}
 
 func (x *SnapshotDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[167]
+	mi := &file_wire_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14932,7 +15058,7 @@ func (x *SnapshotDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotDeleteRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{167}
+	return file_wire_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *SnapshotDeleteRequest) GetCall() *Call {
@@ -14967,7 +15093,7 @@ type SnapshotAnswer struct {
 
 func (x *SnapshotAnswer) Reset() {
 	*x = SnapshotAnswer{}
-	mi := &file_wire_proto_msgTypes[168]
+	mi := &file_wire_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14979,7 +15105,7 @@ func (x *SnapshotAnswer) String() string {
 func (*SnapshotAnswer) ProtoMessage() {}
 
 func (x *SnapshotAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[168]
+	mi := &file_wire_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14992,7 +15118,7 @@ func (x *SnapshotAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAnswer.ProtoReflect.Descriptor instead.
 func (*SnapshotAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{168}
+	return file_wire_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *SnapshotAnswer) GetSnapshot() *Snapshot {
@@ -15022,7 +15148,7 @@ type SnapshotListRequest struct {
 
 func (x *SnapshotListRequest) Reset() {
 	*x = SnapshotListRequest{}
-	mi := &file_wire_proto_msgTypes[169]
+	mi := &file_wire_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15034,7 +15160,7 @@ func (x *SnapshotListRequest) String() string {
 func (*SnapshotListRequest) ProtoMessage() {}
 
 func (x *SnapshotListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[169]
+	mi := &file_wire_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15047,7 +15173,7 @@ func (x *SnapshotListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotListRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{169}
+	return file_wire_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *SnapshotListRequest) GetBucket() string {
@@ -15093,7 +15219,7 @@ type SnapshotListAnswer struct {
 
 func (x *SnapshotListAnswer) Reset() {
 	*x = SnapshotListAnswer{}
-	mi := &file_wire_proto_msgTypes[170]
+	mi := &file_wire_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15105,7 +15231,7 @@ func (x *SnapshotListAnswer) String() string {
 func (*SnapshotListAnswer) ProtoMessage() {}
 
 func (x *SnapshotListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[170]
+	mi := &file_wire_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15118,7 +15244,7 @@ func (x *SnapshotListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotListAnswer.ProtoReflect.Descriptor instead.
 func (*SnapshotListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{170}
+	return file_wire_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *SnapshotListAnswer) GetSnapshots() []*Snapshot {
@@ -15162,7 +15288,7 @@ type PastVersionRequest struct {
 
 func (x *PastVersionRequest) Reset() {
 	*x = PastVersionRequest{}
-	mi := &file_wire_proto_msgTypes[171]
+	mi := &file_wire_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15174,7 +15300,7 @@ func (x *PastVersionRequest) String() string {
 func (*PastVersionRequest) ProtoMessage() {}
 
 func (x *PastVersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[171]
+	mi := &file_wire_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15187,7 +15313,7 @@ func (x *PastVersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastVersionRequest.ProtoReflect.Descriptor instead.
 func (*PastVersionRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{171}
+	return file_wire_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *PastVersionRequest) GetBucket() string {
@@ -15231,7 +15357,7 @@ type PastVersionAnswer struct {
 
 func (x *PastVersionAnswer) Reset() {
 	*x = PastVersionAnswer{}
-	mi := &file_wire_proto_msgTypes[172]
+	mi := &file_wire_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15243,7 +15369,7 @@ func (x *PastVersionAnswer) String() string {
 func (*PastVersionAnswer) ProtoMessage() {}
 
 func (x *PastVersionAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[172]
+	mi := &file_wire_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15256,7 +15382,7 @@ func (x *PastVersionAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastVersionAnswer.ProtoReflect.Descriptor instead.
 func (*PastVersionAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{172}
+	return file_wire_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *PastVersionAnswer) GetAt() *Version {
@@ -15325,7 +15451,7 @@ type BucketInfo struct {
 
 func (x *BucketInfo) Reset() {
 	*x = BucketInfo{}
-	mi := &file_wire_proto_msgTypes[173]
+	mi := &file_wire_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15337,7 +15463,7 @@ func (x *BucketInfo) String() string {
 func (*BucketInfo) ProtoMessage() {}
 
 func (x *BucketInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[173]
+	mi := &file_wire_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15350,7 +15476,7 @@ func (x *BucketInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketInfo.ProtoReflect.Descriptor instead.
 func (*BucketInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{173}
+	return file_wire_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *BucketInfo) GetBucket() string {
@@ -15506,7 +15632,7 @@ type PublicAccessBlock struct {
 
 func (x *PublicAccessBlock) Reset() {
 	*x = PublicAccessBlock{}
-	mi := &file_wire_proto_msgTypes[174]
+	mi := &file_wire_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15518,7 +15644,7 @@ func (x *PublicAccessBlock) String() string {
 func (*PublicAccessBlock) ProtoMessage() {}
 
 func (x *PublicAccessBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[174]
+	mi := &file_wire_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15531,7 +15657,7 @@ func (x *PublicAccessBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublicAccessBlock.ProtoReflect.Descriptor instead.
 func (*PublicAccessBlock) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{174}
+	return file_wire_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *PublicAccessBlock) GetBlockPublicAcls() bool {
@@ -15578,7 +15704,7 @@ type BucketSetting struct {
 
 func (x *BucketSetting) Reset() {
 	*x = BucketSetting{}
-	mi := &file_wire_proto_msgTypes[175]
+	mi := &file_wire_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15590,7 +15716,7 @@ func (x *BucketSetting) String() string {
 func (*BucketSetting) ProtoMessage() {}
 
 func (x *BucketSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[175]
+	mi := &file_wire_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15603,7 +15729,7 @@ func (x *BucketSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetting.ProtoReflect.Descriptor instead.
 func (*BucketSetting) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{175}
+	return file_wire_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *BucketSetting) GetKind() SettingKind {
@@ -15671,7 +15797,7 @@ type BucketChange struct {
 
 func (x *BucketChange) Reset() {
 	*x = BucketChange{}
-	mi := &file_wire_proto_msgTypes[176]
+	mi := &file_wire_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15683,7 +15809,7 @@ func (x *BucketChange) String() string {
 func (*BucketChange) ProtoMessage() {}
 
 func (x *BucketChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[176]
+	mi := &file_wire_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15696,7 +15822,7 @@ func (x *BucketChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChange.ProtoReflect.Descriptor instead.
 func (*BucketChange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{176}
+	return file_wire_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *BucketChange) GetOwner() string {
@@ -15789,7 +15915,7 @@ type BucketCreateRequest struct {
 
 func (x *BucketCreateRequest) Reset() {
 	*x = BucketCreateRequest{}
-	mi := &file_wire_proto_msgTypes[177]
+	mi := &file_wire_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15801,7 +15927,7 @@ func (x *BucketCreateRequest) String() string {
 func (*BucketCreateRequest) ProtoMessage() {}
 
 func (x *BucketCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[177]
+	mi := &file_wire_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15814,7 +15940,7 @@ func (x *BucketCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketCreateRequest.ProtoReflect.Descriptor instead.
 func (*BucketCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{177}
+	return file_wire_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *BucketCreateRequest) GetCall() *Call {
@@ -15853,7 +15979,7 @@ type BucketUpdateRequest struct {
 
 func (x *BucketUpdateRequest) Reset() {
 	*x = BucketUpdateRequest{}
-	mi := &file_wire_proto_msgTypes[178]
+	mi := &file_wire_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15865,7 +15991,7 @@ func (x *BucketUpdateRequest) String() string {
 func (*BucketUpdateRequest) ProtoMessage() {}
 
 func (x *BucketUpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[178]
+	mi := &file_wire_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15878,7 +16004,7 @@ func (x *BucketUpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketUpdateRequest.ProtoReflect.Descriptor instead.
 func (*BucketUpdateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{178}
+	return file_wire_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *BucketUpdateRequest) GetCall() *Call {
@@ -15923,7 +16049,7 @@ type BucketDeleteRequest struct {
 
 func (x *BucketDeleteRequest) Reset() {
 	*x = BucketDeleteRequest{}
-	mi := &file_wire_proto_msgTypes[179]
+	mi := &file_wire_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15935,7 +16061,7 @@ func (x *BucketDeleteRequest) String() string {
 func (*BucketDeleteRequest) ProtoMessage() {}
 
 func (x *BucketDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[179]
+	mi := &file_wire_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15948,7 +16074,7 @@ func (x *BucketDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketDeleteRequest.ProtoReflect.Descriptor instead.
 func (*BucketDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{179}
+	return file_wire_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *BucketDeleteRequest) GetCall() *Call {
@@ -15985,7 +16111,7 @@ type BucketChangeAnswer struct {
 
 func (x *BucketChangeAnswer) Reset() {
 	*x = BucketChangeAnswer{}
-	mi := &file_wire_proto_msgTypes[180]
+	mi := &file_wire_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15997,7 +16123,7 @@ func (x *BucketChangeAnswer) String() string {
 func (*BucketChangeAnswer) ProtoMessage() {}
 
 func (x *BucketChangeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[180]
+	mi := &file_wire_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16010,7 +16136,7 @@ func (x *BucketChangeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChangeAnswer.ProtoReflect.Descriptor instead.
 func (*BucketChangeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{180}
+	return file_wire_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *BucketChangeAnswer) GetBucket() *BucketInfo {
@@ -16048,7 +16174,7 @@ type BucketAdoptRequest struct {
 
 func (x *BucketAdoptRequest) Reset() {
 	*x = BucketAdoptRequest{}
-	mi := &file_wire_proto_msgTypes[181]
+	mi := &file_wire_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16060,7 +16186,7 @@ func (x *BucketAdoptRequest) String() string {
 func (*BucketAdoptRequest) ProtoMessage() {}
 
 func (x *BucketAdoptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[181]
+	mi := &file_wire_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16073,7 +16199,7 @@ func (x *BucketAdoptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketAdoptRequest.ProtoReflect.Descriptor instead.
 func (*BucketAdoptRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{181}
+	return file_wire_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *BucketAdoptRequest) GetBucket() string {
@@ -16113,7 +16239,7 @@ type AdoptItem struct {
 
 func (x *AdoptItem) Reset() {
 	*x = AdoptItem{}
-	mi := &file_wire_proto_msgTypes[182]
+	mi := &file_wire_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16125,7 +16251,7 @@ func (x *AdoptItem) String() string {
 func (*AdoptItem) ProtoMessage() {}
 
 func (x *AdoptItem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[182]
+	mi := &file_wire_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16138,7 +16264,7 @@ func (x *AdoptItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptItem.ProtoReflect.Descriptor instead.
 func (*AdoptItem) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{182}
+	return file_wire_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *AdoptItem) GetSource() string {
@@ -16197,7 +16323,7 @@ type BucketListRequest struct {
 
 func (x *BucketListRequest) Reset() {
 	*x = BucketListRequest{}
-	mi := &file_wire_proto_msgTypes[183]
+	mi := &file_wire_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16209,7 +16335,7 @@ func (x *BucketListRequest) String() string {
 func (*BucketListRequest) ProtoMessage() {}
 
 func (x *BucketListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[183]
+	mi := &file_wire_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16222,7 +16348,7 @@ func (x *BucketListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketListRequest.ProtoReflect.Descriptor instead.
 func (*BucketListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{183}
+	return file_wire_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *BucketListRequest) GetPrefix() string {
@@ -16273,7 +16399,7 @@ type BucketListAnswer struct {
 
 func (x *BucketListAnswer) Reset() {
 	*x = BucketListAnswer{}
-	mi := &file_wire_proto_msgTypes[184]
+	mi := &file_wire_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16285,7 +16411,7 @@ func (x *BucketListAnswer) String() string {
 func (*BucketListAnswer) ProtoMessage() {}
 
 func (x *BucketListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[184]
+	mi := &file_wire_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16298,7 +16424,7 @@ func (x *BucketListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketListAnswer.ProtoReflect.Descriptor instead.
 func (*BucketListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{184}
+	return file_wire_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *BucketListAnswer) GetBuckets() []*BucketInfo {
@@ -16333,7 +16459,7 @@ type Amount struct {
 
 func (x *Amount) Reset() {
 	*x = Amount{}
-	mi := &file_wire_proto_msgTypes[185]
+	mi := &file_wire_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16345,7 +16471,7 @@ func (x *Amount) String() string {
 func (*Amount) ProtoMessage() {}
 
 func (x *Amount) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[185]
+	mi := &file_wire_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16358,7 +16484,7 @@ func (x *Amount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Amount.ProtoReflect.Descriptor instead.
 func (*Amount) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{185}
+	return file_wire_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *Amount) GetObjects() uint64 {
@@ -16399,7 +16525,7 @@ type BucketUsage struct {
 
 func (x *BucketUsage) Reset() {
 	*x = BucketUsage{}
-	mi := &file_wire_proto_msgTypes[186]
+	mi := &file_wire_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16411,7 +16537,7 @@ func (x *BucketUsage) String() string {
 func (*BucketUsage) ProtoMessage() {}
 
 func (x *BucketUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[186]
+	mi := &file_wire_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16424,7 +16550,7 @@ func (x *BucketUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketUsage.ProtoReflect.Descriptor instead.
 func (*BucketUsage) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{186}
+	return file_wire_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *BucketUsage) GetBucket() string {
@@ -16532,7 +16658,7 @@ type FeedEvent struct {
 
 func (x *FeedEvent) Reset() {
 	*x = FeedEvent{}
-	mi := &file_wire_proto_msgTypes[187]
+	mi := &file_wire_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16544,7 +16670,7 @@ func (x *FeedEvent) String() string {
 func (*FeedEvent) ProtoMessage() {}
 
 func (x *FeedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[187]
+	mi := &file_wire_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16557,7 +16683,7 @@ func (x *FeedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedEvent.ProtoReflect.Descriptor instead.
 func (*FeedEvent) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{187}
+	return file_wire_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *FeedEvent) GetVersion() *Version {
@@ -16702,7 +16828,7 @@ type FeedRequest struct {
 
 func (x *FeedRequest) Reset() {
 	*x = FeedRequest{}
-	mi := &file_wire_proto_msgTypes[188]
+	mi := &file_wire_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16714,7 +16840,7 @@ func (x *FeedRequest) String() string {
 func (*FeedRequest) ProtoMessage() {}
 
 func (x *FeedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[188]
+	mi := &file_wire_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16727,7 +16853,7 @@ func (x *FeedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRequest.ProtoReflect.Descriptor instead.
 func (*FeedRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{188}
+	return file_wire_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *FeedRequest) GetBucket() string {
@@ -16778,7 +16904,7 @@ type FeedAnswer struct {
 
 func (x *FeedAnswer) Reset() {
 	*x = FeedAnswer{}
-	mi := &file_wire_proto_msgTypes[189]
+	mi := &file_wire_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16790,7 +16916,7 @@ func (x *FeedAnswer) String() string {
 func (*FeedAnswer) ProtoMessage() {}
 
 func (x *FeedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[189]
+	mi := &file_wire_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16803,7 +16929,7 @@ func (x *FeedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedAnswer.ProtoReflect.Descriptor instead.
 func (*FeedAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{189}
+	return file_wire_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *FeedAnswer) GetEvents() []*FeedEvent {
@@ -16838,7 +16964,7 @@ type FeedGetRequest struct {
 
 func (x *FeedGetRequest) Reset() {
 	*x = FeedGetRequest{}
-	mi := &file_wire_proto_msgTypes[190]
+	mi := &file_wire_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16850,7 +16976,7 @@ func (x *FeedGetRequest) String() string {
 func (*FeedGetRequest) ProtoMessage() {}
 
 func (x *FeedGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[190]
+	mi := &file_wire_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16863,7 +16989,7 @@ func (x *FeedGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedGetRequest.ProtoReflect.Descriptor instead.
 func (*FeedGetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{190}
+	return file_wire_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *FeedGetRequest) GetBucket() string {
@@ -16898,7 +17024,7 @@ type FeedInfo struct {
 
 func (x *FeedInfo) Reset() {
 	*x = FeedInfo{}
-	mi := &file_wire_proto_msgTypes[191]
+	mi := &file_wire_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16910,7 +17036,7 @@ func (x *FeedInfo) String() string {
 func (*FeedInfo) ProtoMessage() {}
 
 func (x *FeedInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[191]
+	mi := &file_wire_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16923,7 +17049,7 @@ func (x *FeedInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedInfo.ProtoReflect.Descriptor instead.
 func (*FeedInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{191}
+	return file_wire_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *FeedInfo) GetBucket() string {
@@ -16998,7 +17124,7 @@ type FeedReader struct {
 
 func (x *FeedReader) Reset() {
 	*x = FeedReader{}
-	mi := &file_wire_proto_msgTypes[192]
+	mi := &file_wire_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17010,7 +17136,7 @@ func (x *FeedReader) String() string {
 func (*FeedReader) ProtoMessage() {}
 
 func (x *FeedReader) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[192]
+	mi := &file_wire_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17023,7 +17149,7 @@ func (x *FeedReader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedReader.ProtoReflect.Descriptor instead.
 func (*FeedReader) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{192}
+	return file_wire_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *FeedReader) GetName() string {
@@ -17070,7 +17196,7 @@ type FeedLag struct {
 
 func (x *FeedLag) Reset() {
 	*x = FeedLag{}
-	mi := &file_wire_proto_msgTypes[193]
+	mi := &file_wire_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17082,7 +17208,7 @@ func (x *FeedLag) String() string {
 func (*FeedLag) ProtoMessage() {}
 
 func (x *FeedLag) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[193]
+	mi := &file_wire_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17095,7 +17221,7 @@ func (x *FeedLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedLag.ProtoReflect.Descriptor instead.
 func (*FeedLag) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{193}
+	return file_wire_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *FeedLag) GetEvents() uint64 {
@@ -17141,7 +17267,7 @@ type FeedReaderRequest struct {
 
 func (x *FeedReaderRequest) Reset() {
 	*x = FeedReaderRequest{}
-	mi := &file_wire_proto_msgTypes[194]
+	mi := &file_wire_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17153,7 +17279,7 @@ func (x *FeedReaderRequest) String() string {
 func (*FeedReaderRequest) ProtoMessage() {}
 
 func (x *FeedReaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[194]
+	mi := &file_wire_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17166,7 +17292,7 @@ func (x *FeedReaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedReaderRequest.ProtoReflect.Descriptor instead.
 func (*FeedReaderRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{194}
+	return file_wire_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *FeedReaderRequest) GetBucket() string {
@@ -17213,7 +17339,7 @@ type FeedReaderAnswer struct {
 
 func (x *FeedReaderAnswer) Reset() {
 	*x = FeedReaderAnswer{}
-	mi := &file_wire_proto_msgTypes[195]
+	mi := &file_wire_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17225,7 +17351,7 @@ func (x *FeedReaderAnswer) String() string {
 func (*FeedReaderAnswer) ProtoMessage() {}
 
 func (x *FeedReaderAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[195]
+	mi := &file_wire_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17238,7 +17364,7 @@ func (x *FeedReaderAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedReaderAnswer.ProtoReflect.Descriptor instead.
 func (*FeedReaderAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{195}
+	return file_wire_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *FeedReaderAnswer) GetVersion() *Version {
@@ -17265,7 +17391,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_wire_proto_msgTypes[196]
+	mi := &file_wire_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17277,7 +17403,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[196]
+	mi := &file_wire_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17290,7 +17416,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{196}
+	return file_wire_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *Webhook) GetName() string {
@@ -17338,7 +17464,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_wire_proto_msgTypes[197]
+	mi := &file_wire_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17350,7 +17476,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[197]
+	mi := &file_wire_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17363,7 +17489,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{197}
+	return file_wire_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *Notifications) GetRules() []*NotificationRule {
@@ -17390,7 +17516,7 @@ type NotificationRule struct {
 
 func (x *NotificationRule) Reset() {
 	*x = NotificationRule{}
-	mi := &file_wire_proto_msgTypes[198]
+	mi := &file_wire_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17402,7 +17528,7 @@ func (x *NotificationRule) String() string {
 func (*NotificationRule) ProtoMessage() {}
 
 func (x *NotificationRule) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[198]
+	mi := &file_wire_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17415,7 +17541,7 @@ func (x *NotificationRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotificationRule.ProtoReflect.Descriptor instead.
 func (*NotificationRule) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{198}
+	return file_wire_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *NotificationRule) GetId() string {
@@ -17473,7 +17599,7 @@ type WebhookSetRequest struct {
 
 func (x *WebhookSetRequest) Reset() {
 	*x = WebhookSetRequest{}
-	mi := &file_wire_proto_msgTypes[199]
+	mi := &file_wire_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17485,7 +17611,7 @@ func (x *WebhookSetRequest) String() string {
 func (*WebhookSetRequest) ProtoMessage() {}
 
 func (x *WebhookSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[199]
+	mi := &file_wire_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17498,7 +17624,7 @@ func (x *WebhookSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSetRequest.ProtoReflect.Descriptor instead.
 func (*WebhookSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{199}
+	return file_wire_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *WebhookSetRequest) GetWebhook() *Webhook {
@@ -17531,7 +17657,7 @@ type WebhookRemoveRequest struct {
 
 func (x *WebhookRemoveRequest) Reset() {
 	*x = WebhookRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[200]
+	mi := &file_wire_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17543,7 +17669,7 @@ func (x *WebhookRemoveRequest) String() string {
 func (*WebhookRemoveRequest) ProtoMessage() {}
 
 func (x *WebhookRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[200]
+	mi := &file_wire_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17556,7 +17682,7 @@ func (x *WebhookRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRemoveRequest.ProtoReflect.Descriptor instead.
 func (*WebhookRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{200}
+	return file_wire_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *WebhookRemoveRequest) GetName() string {
@@ -17578,7 +17704,7 @@ type WebhookSkipRequest struct {
 
 func (x *WebhookSkipRequest) Reset() {
 	*x = WebhookSkipRequest{}
-	mi := &file_wire_proto_msgTypes[201]
+	mi := &file_wire_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17590,7 +17716,7 @@ func (x *WebhookSkipRequest) String() string {
 func (*WebhookSkipRequest) ProtoMessage() {}
 
 func (x *WebhookSkipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[201]
+	mi := &file_wire_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17603,7 +17729,7 @@ func (x *WebhookSkipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSkipRequest.ProtoReflect.Descriptor instead.
 func (*WebhookSkipRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{201}
+	return file_wire_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *WebhookSkipRequest) GetName() string {
@@ -17639,7 +17765,7 @@ type WebhookChangeAnswer struct {
 
 func (x *WebhookChangeAnswer) Reset() {
 	*x = WebhookChangeAnswer{}
-	mi := &file_wire_proto_msgTypes[202]
+	mi := &file_wire_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17651,7 +17777,7 @@ func (x *WebhookChangeAnswer) String() string {
 func (*WebhookChangeAnswer) ProtoMessage() {}
 
 func (x *WebhookChangeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[202]
+	mi := &file_wire_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17664,7 +17790,7 @@ func (x *WebhookChangeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookChangeAnswer.ProtoReflect.Descriptor instead.
 func (*WebhookChangeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{202}
+	return file_wire_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *WebhookChangeAnswer) GetChanged() bool {
@@ -17696,7 +17822,7 @@ type WebhookListRequest struct {
 
 func (x *WebhookListRequest) Reset() {
 	*x = WebhookListRequest{}
-	mi := &file_wire_proto_msgTypes[203]
+	mi := &file_wire_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17708,7 +17834,7 @@ func (x *WebhookListRequest) String() string {
 func (*WebhookListRequest) ProtoMessage() {}
 
 func (x *WebhookListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[203]
+	mi := &file_wire_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17721,7 +17847,7 @@ func (x *WebhookListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookListRequest.ProtoReflect.Descriptor instead.
 func (*WebhookListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{203}
+	return file_wire_proto_rawDescGZIP(), []int{204}
 }
 
 type WebhookListAnswer struct {
@@ -17734,7 +17860,7 @@ type WebhookListAnswer struct {
 
 func (x *WebhookListAnswer) Reset() {
 	*x = WebhookListAnswer{}
-	mi := &file_wire_proto_msgTypes[204]
+	mi := &file_wire_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17746,7 +17872,7 @@ func (x *WebhookListAnswer) String() string {
 func (*WebhookListAnswer) ProtoMessage() {}
 
 func (x *WebhookListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[204]
+	mi := &file_wire_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17759,7 +17885,7 @@ func (x *WebhookListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookListAnswer.ProtoReflect.Descriptor instead.
 func (*WebhookListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{204}
+	return file_wire_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *WebhookListAnswer) GetWebhooks() []*WebhookInfo {
@@ -17787,7 +17913,7 @@ type WebhookInfo struct {
 
 func (x *WebhookInfo) Reset() {
 	*x = WebhookInfo{}
-	mi := &file_wire_proto_msgTypes[205]
+	mi := &file_wire_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17799,7 +17925,7 @@ func (x *WebhookInfo) String() string {
 func (*WebhookInfo) ProtoMessage() {}
 
 func (x *WebhookInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[205]
+	mi := &file_wire_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17812,7 +17938,7 @@ func (x *WebhookInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookInfo.ProtoReflect.Descriptor instead.
 func (*WebhookInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{205}
+	return file_wire_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *WebhookInfo) GetWebhook() *Webhook {
@@ -17856,7 +17982,7 @@ type DeliveryInfo struct {
 
 func (x *DeliveryInfo) Reset() {
 	*x = DeliveryInfo{}
-	mi := &file_wire_proto_msgTypes[206]
+	mi := &file_wire_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17868,7 +17994,7 @@ func (x *DeliveryInfo) String() string {
 func (*DeliveryInfo) ProtoMessage() {}
 
 func (x *DeliveryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[206]
+	mi := &file_wire_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17881,7 +18007,7 @@ func (x *DeliveryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliveryInfo.ProtoReflect.Descriptor instead.
 func (*DeliveryInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{206}
+	return file_wire_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *DeliveryInfo) GetBucket() string {
@@ -17944,7 +18070,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_wire_proto_msgTypes[207]
+	mi := &file_wire_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17956,7 +18082,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[207]
+	mi := &file_wire_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17969,7 +18095,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{207}
+	return file_wire_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *UsageRequest) GetBucket() string {
@@ -18008,7 +18134,7 @@ type UsageAnswer struct {
 
 func (x *UsageAnswer) Reset() {
 	*x = UsageAnswer{}
-	mi := &file_wire_proto_msgTypes[208]
+	mi := &file_wire_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18020,7 +18146,7 @@ func (x *UsageAnswer) String() string {
 func (*UsageAnswer) ProtoMessage() {}
 
 func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[208]
+	mi := &file_wire_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18033,7 +18159,7 @@ func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageAnswer.ProtoReflect.Descriptor instead.
 func (*UsageAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{208}
+	return file_wire_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *UsageAnswer) GetBuckets() []*BucketUsage {
@@ -18076,7 +18202,7 @@ type QuotaCheckRequest struct {
 
 func (x *QuotaCheckRequest) Reset() {
 	*x = QuotaCheckRequest{}
-	mi := &file_wire_proto_msgTypes[209]
+	mi := &file_wire_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18088,7 +18214,7 @@ func (x *QuotaCheckRequest) String() string {
 func (*QuotaCheckRequest) ProtoMessage() {}
 
 func (x *QuotaCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[209]
+	mi := &file_wire_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18101,7 +18227,7 @@ func (x *QuotaCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaCheckRequest.ProtoReflect.Descriptor instead.
 func (*QuotaCheckRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{209}
+	return file_wire_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *QuotaCheckRequest) GetBucket() string {
@@ -18134,7 +18260,7 @@ type QuotaCheckAnswer struct {
 
 func (x *QuotaCheckAnswer) Reset() {
 	*x = QuotaCheckAnswer{}
-	mi := &file_wire_proto_msgTypes[210]
+	mi := &file_wire_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18146,7 +18272,7 @@ func (x *QuotaCheckAnswer) String() string {
 func (*QuotaCheckAnswer) ProtoMessage() {}
 
 func (x *QuotaCheckAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[210]
+	mi := &file_wire_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18159,7 +18285,7 @@ func (x *QuotaCheckAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaCheckAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaCheckAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{210}
+	return file_wire_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *QuotaCheckAnswer) GetVersion() *Version {
@@ -18189,7 +18315,7 @@ type BucketSetRequest struct {
 
 func (x *BucketSetRequest) Reset() {
 	*x = BucketSetRequest{}
-	mi := &file_wire_proto_msgTypes[211]
+	mi := &file_wire_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18201,7 +18327,7 @@ func (x *BucketSetRequest) String() string {
 func (*BucketSetRequest) ProtoMessage() {}
 
 func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[211]
+	mi := &file_wire_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18214,7 +18340,7 @@ func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetRequest.ProtoReflect.Descriptor instead.
 func (*BucketSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{211}
+	return file_wire_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *BucketSetRequest) GetBucket() string {
@@ -18276,7 +18402,7 @@ type BucketSetAnswer struct {
 
 func (x *BucketSetAnswer) Reset() {
 	*x = BucketSetAnswer{}
-	mi := &file_wire_proto_msgTypes[212]
+	mi := &file_wire_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18288,7 +18414,7 @@ func (x *BucketSetAnswer) String() string {
 func (*BucketSetAnswer) ProtoMessage() {}
 
 func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[212]
+	mi := &file_wire_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18301,7 +18427,7 @@ func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{212}
+	return file_wire_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *BucketSetAnswer) GetBucket() *BucketInfo {
@@ -18331,7 +18457,7 @@ type BucketGetRequest struct {
 
 func (x *BucketGetRequest) Reset() {
 	*x = BucketGetRequest{}
-	mi := &file_wire_proto_msgTypes[213]
+	mi := &file_wire_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18343,7 +18469,7 @@ func (x *BucketGetRequest) String() string {
 func (*BucketGetRequest) ProtoMessage() {}
 
 func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[213]
+	mi := &file_wire_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18356,7 +18482,7 @@ func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetRequest.ProtoReflect.Descriptor instead.
 func (*BucketGetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{213}
+	return file_wire_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *BucketGetRequest) GetBucket() string {
@@ -18399,7 +18525,7 @@ type BucketGetAnswer struct {
 
 func (x *BucketGetAnswer) Reset() {
 	*x = BucketGetAnswer{}
-	mi := &file_wire_proto_msgTypes[214]
+	mi := &file_wire_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18411,7 +18537,7 @@ func (x *BucketGetAnswer) String() string {
 func (*BucketGetAnswer) ProtoMessage() {}
 
 func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[214]
+	mi := &file_wire_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18424,7 +18550,7 @@ func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketGetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{214}
+	return file_wire_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *BucketGetAnswer) GetBucket() *BucketInfo {
@@ -18461,7 +18587,7 @@ type DeletePrefixRequest struct {
 
 func (x *DeletePrefixRequest) Reset() {
 	*x = DeletePrefixRequest{}
-	mi := &file_wire_proto_msgTypes[215]
+	mi := &file_wire_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18473,7 +18599,7 @@ func (x *DeletePrefixRequest) String() string {
 func (*DeletePrefixRequest) ProtoMessage() {}
 
 func (x *DeletePrefixRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[215]
+	mi := &file_wire_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18486,7 +18612,7 @@ func (x *DeletePrefixRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePrefixRequest.ProtoReflect.Descriptor instead.
 func (*DeletePrefixRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{215}
+	return file_wire_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *DeletePrefixRequest) GetCall() *Call {
@@ -18520,7 +18646,7 @@ type DeletePrefixAnswer struct {
 
 func (x *DeletePrefixAnswer) Reset() {
 	*x = DeletePrefixAnswer{}
-	mi := &file_wire_proto_msgTypes[216]
+	mi := &file_wire_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18532,7 +18658,7 @@ func (x *DeletePrefixAnswer) String() string {
 func (*DeletePrefixAnswer) ProtoMessage() {}
 
 func (x *DeletePrefixAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[216]
+	mi := &file_wire_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18545,7 +18671,7 @@ func (x *DeletePrefixAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePrefixAnswer.ProtoReflect.Descriptor instead.
 func (*DeletePrefixAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{216}
+	return file_wire_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *DeletePrefixAnswer) GetJob() *Version {
@@ -18571,7 +18697,7 @@ type CopyPrefixRequest struct {
 
 func (x *CopyPrefixRequest) Reset() {
 	*x = CopyPrefixRequest{}
-	mi := &file_wire_proto_msgTypes[217]
+	mi := &file_wire_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18583,7 +18709,7 @@ func (x *CopyPrefixRequest) String() string {
 func (*CopyPrefixRequest) ProtoMessage() {}
 
 func (x *CopyPrefixRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[217]
+	mi := &file_wire_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18596,7 +18722,7 @@ func (x *CopyPrefixRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPrefixRequest.ProtoReflect.Descriptor instead.
 func (*CopyPrefixRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{217}
+	return file_wire_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *CopyPrefixRequest) GetCall() *Call {
@@ -18651,7 +18777,7 @@ type CopyPrefixAnswer struct {
 
 func (x *CopyPrefixAnswer) Reset() {
 	*x = CopyPrefixAnswer{}
-	mi := &file_wire_proto_msgTypes[218]
+	mi := &file_wire_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18663,7 +18789,7 @@ func (x *CopyPrefixAnswer) String() string {
 func (*CopyPrefixAnswer) ProtoMessage() {}
 
 func (x *CopyPrefixAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[218]
+	mi := &file_wire_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18676,7 +18802,7 @@ func (x *CopyPrefixAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPrefixAnswer.ProtoReflect.Descriptor instead.
 func (*CopyPrefixAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{218}
+	return file_wire_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *CopyPrefixAnswer) GetJob() *Version {
@@ -18716,7 +18842,7 @@ type PrefixCopy struct {
 
 func (x *PrefixCopy) Reset() {
 	*x = PrefixCopy{}
-	mi := &file_wire_proto_msgTypes[219]
+	mi := &file_wire_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18728,7 +18854,7 @@ func (x *PrefixCopy) String() string {
 func (*PrefixCopy) ProtoMessage() {}
 
 func (x *PrefixCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[219]
+	mi := &file_wire_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18741,7 +18867,7 @@ func (x *PrefixCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCopy.ProtoReflect.Descriptor instead.
 func (*PrefixCopy) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{219}
+	return file_wire_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *PrefixCopy) GetToBucket() string {
@@ -18849,7 +18975,7 @@ type CopyFailure struct {
 
 func (x *CopyFailure) Reset() {
 	*x = CopyFailure{}
-	mi := &file_wire_proto_msgTypes[220]
+	mi := &file_wire_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18861,7 +18987,7 @@ func (x *CopyFailure) String() string {
 func (*CopyFailure) ProtoMessage() {}
 
 func (x *CopyFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[220]
+	mi := &file_wire_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18874,7 +19000,7 @@ func (x *CopyFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFailure.ProtoReflect.Descriptor instead.
 func (*CopyFailure) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{220}
+	return file_wire_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *CopyFailure) GetName() string {
@@ -18905,7 +19031,7 @@ type PrefixListRequest struct {
 
 func (x *PrefixListRequest) Reset() {
 	*x = PrefixListRequest{}
-	mi := &file_wire_proto_msgTypes[221]
+	mi := &file_wire_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18917,7 +19043,7 @@ func (x *PrefixListRequest) String() string {
 func (*PrefixListRequest) ProtoMessage() {}
 
 func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[221]
+	mi := &file_wire_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18930,7 +19056,7 @@ func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListRequest.ProtoReflect.Descriptor instead.
 func (*PrefixListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{221}
+	return file_wire_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *PrefixListRequest) GetEnded() bool {
@@ -18984,7 +19110,7 @@ type PrefixJobInfo struct {
 
 func (x *PrefixJobInfo) Reset() {
 	*x = PrefixJobInfo{}
-	mi := &file_wire_proto_msgTypes[222]
+	mi := &file_wire_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18996,7 +19122,7 @@ func (x *PrefixJobInfo) String() string {
 func (*PrefixJobInfo) ProtoMessage() {}
 
 func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[222]
+	mi := &file_wire_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19009,7 +19135,7 @@ func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJobInfo.ProtoReflect.Descriptor instead.
 func (*PrefixJobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{222}
+	return file_wire_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *PrefixJobInfo) GetJob() *Version {
@@ -19121,7 +19247,7 @@ type PrefixListAnswer struct {
 
 func (x *PrefixListAnswer) Reset() {
 	*x = PrefixListAnswer{}
-	mi := &file_wire_proto_msgTypes[223]
+	mi := &file_wire_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19133,7 +19259,7 @@ func (x *PrefixListAnswer) String() string {
 func (*PrefixListAnswer) ProtoMessage() {}
 
 func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[223]
+	mi := &file_wire_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19146,7 +19272,7 @@ func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{223}
+	return file_wire_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *PrefixListAnswer) GetJobs() []*PrefixJobInfo {
@@ -19172,7 +19298,7 @@ type PrefixCancelRequest struct {
 
 func (x *PrefixCancelRequest) Reset() {
 	*x = PrefixCancelRequest{}
-	mi := &file_wire_proto_msgTypes[224]
+	mi := &file_wire_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19184,7 +19310,7 @@ func (x *PrefixCancelRequest) String() string {
 func (*PrefixCancelRequest) ProtoMessage() {}
 
 func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[224]
+	mi := &file_wire_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19197,7 +19323,7 @@ func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelRequest.ProtoReflect.Descriptor instead.
 func (*PrefixCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{224}
+	return file_wire_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *PrefixCancelRequest) GetJob() *Version {
@@ -19216,7 +19342,7 @@ type PrefixCancelAnswer struct {
 
 func (x *PrefixCancelAnswer) Reset() {
 	*x = PrefixCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[225]
+	mi := &file_wire_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19228,7 +19354,7 @@ func (x *PrefixCancelAnswer) String() string {
 func (*PrefixCancelAnswer) ProtoMessage() {}
 
 func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[225]
+	mi := &file_wire_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19241,7 +19367,7 @@ func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{225}
+	return file_wire_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *PrefixCancelAnswer) GetVersion() *Version {
@@ -19317,7 +19443,7 @@ type AuditRow struct {
 
 func (x *AuditRow) Reset() {
 	*x = AuditRow{}
-	mi := &file_wire_proto_msgTypes[226]
+	mi := &file_wire_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19329,7 +19455,7 @@ func (x *AuditRow) String() string {
 func (*AuditRow) ProtoMessage() {}
 
 func (x *AuditRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[226]
+	mi := &file_wire_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19342,7 +19468,7 @@ func (x *AuditRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRow.ProtoReflect.Descriptor instead.
 func (*AuditRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{226}
+	return file_wire_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *AuditRow) GetVersion() *Version {
@@ -19567,7 +19693,7 @@ type AuditSetting struct {
 
 func (x *AuditSetting) Reset() {
 	*x = AuditSetting{}
-	mi := &file_wire_proto_msgTypes[227]
+	mi := &file_wire_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19579,7 +19705,7 @@ func (x *AuditSetting) String() string {
 func (*AuditSetting) ProtoMessage() {}
 
 func (x *AuditSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[227]
+	mi := &file_wire_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19592,7 +19718,7 @@ func (x *AuditSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditSetting.ProtoReflect.Descriptor instead.
 func (*AuditSetting) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{227}
+	return file_wire_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *AuditSetting) GetName() string {
@@ -19635,7 +19761,7 @@ type AuditObject struct {
 
 func (x *AuditObject) Reset() {
 	*x = AuditObject{}
-	mi := &file_wire_proto_msgTypes[228]
+	mi := &file_wire_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19647,7 +19773,7 @@ func (x *AuditObject) String() string {
 func (*AuditObject) ProtoMessage() {}
 
 func (x *AuditObject) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[228]
+	mi := &file_wire_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19660,7 +19786,7 @@ func (x *AuditObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditObject.ProtoReflect.Descriptor instead.
 func (*AuditObject) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{228}
+	return file_wire_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *AuditObject) GetName() string {
@@ -19723,7 +19849,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_wire_proto_msgTypes[229]
+	mi := &file_wire_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19735,7 +19861,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[229]
+	mi := &file_wire_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19748,7 +19874,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{229}
+	return file_wire_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *AuditRequest) GetAfter() *Version {
@@ -19823,7 +19949,7 @@ type AuditAnswer struct {
 
 func (x *AuditAnswer) Reset() {
 	*x = AuditAnswer{}
-	mi := &file_wire_proto_msgTypes[230]
+	mi := &file_wire_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19835,7 +19961,7 @@ func (x *AuditAnswer) String() string {
 func (*AuditAnswer) ProtoMessage() {}
 
 func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[230]
+	mi := &file_wire_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19848,7 +19974,7 @@ func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditAnswer.ProtoReflect.Descriptor instead.
 func (*AuditAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{230}
+	return file_wire_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *AuditAnswer) GetRows() []*AuditRow {
@@ -19908,7 +20034,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_wire_proto_msgTypes[231]
+	mi := &file_wire_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19920,7 +20046,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[231]
+	mi := &file_wire_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19933,7 +20059,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{231}
+	return file_wire_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *Grant) GetVerbs() uint32 {
@@ -19984,7 +20110,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_wire_proto_msgTypes[232]
+	mi := &file_wire_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19996,7 +20122,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[232]
+	mi := &file_wire_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20009,7 +20135,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{232}
+	return file_wire_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *KeyInfo) GetId() string {
@@ -20116,7 +20242,7 @@ type KeyCreateRequest struct {
 
 func (x *KeyCreateRequest) Reset() {
 	*x = KeyCreateRequest{}
-	mi := &file_wire_proto_msgTypes[233]
+	mi := &file_wire_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20128,7 +20254,7 @@ func (x *KeyCreateRequest) String() string {
 func (*KeyCreateRequest) ProtoMessage() {}
 
 func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[233]
+	mi := &file_wire_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20141,7 +20267,7 @@ func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateRequest.ProtoReflect.Descriptor instead.
 func (*KeyCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{233}
+	return file_wire_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *KeyCreateRequest) GetName() string {
@@ -20205,7 +20331,7 @@ type KeyCreateAnswer struct {
 
 func (x *KeyCreateAnswer) Reset() {
 	*x = KeyCreateAnswer{}
-	mi := &file_wire_proto_msgTypes[234]
+	mi := &file_wire_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20217,7 +20343,7 @@ func (x *KeyCreateAnswer) String() string {
 func (*KeyCreateAnswer) ProtoMessage() {}
 
 func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[234]
+	mi := &file_wire_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20230,7 +20356,7 @@ func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCreateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{234}
+	return file_wire_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *KeyCreateAnswer) GetKey() *KeyInfo {
@@ -20284,7 +20410,7 @@ type KeyImportRequest struct {
 
 func (x *KeyImportRequest) Reset() {
 	*x = KeyImportRequest{}
-	mi := &file_wire_proto_msgTypes[235]
+	mi := &file_wire_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20296,7 +20422,7 @@ func (x *KeyImportRequest) String() string {
 func (*KeyImportRequest) ProtoMessage() {}
 
 func (x *KeyImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[235]
+	mi := &file_wire_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20309,7 +20435,7 @@ func (x *KeyImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyImportRequest.ProtoReflect.Descriptor instead.
 func (*KeyImportRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{235}
+	return file_wire_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *KeyImportRequest) GetId() string {
@@ -20410,7 +20536,7 @@ type KeyImportAnswer struct {
 
 func (x *KeyImportAnswer) Reset() {
 	*x = KeyImportAnswer{}
-	mi := &file_wire_proto_msgTypes[236]
+	mi := &file_wire_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20422,7 +20548,7 @@ func (x *KeyImportAnswer) String() string {
 func (*KeyImportAnswer) ProtoMessage() {}
 
 func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[236]
+	mi := &file_wire_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20435,7 +20561,7 @@ func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyImportAnswer.ProtoReflect.Descriptor instead.
 func (*KeyImportAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{236}
+	return file_wire_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *KeyImportAnswer) GetKey() *KeyInfo {
@@ -20480,7 +20606,7 @@ type KeyListRequest struct {
 
 func (x *KeyListRequest) Reset() {
 	*x = KeyListRequest{}
-	mi := &file_wire_proto_msgTypes[237]
+	mi := &file_wire_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20492,7 +20618,7 @@ func (x *KeyListRequest) String() string {
 func (*KeyListRequest) ProtoMessage() {}
 
 func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[237]
+	mi := &file_wire_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20505,7 +20631,7 @@ func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{237}
+	return file_wire_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *KeyListRequest) GetId() string {
@@ -20540,7 +20666,7 @@ type KeyListAnswer struct {
 
 func (x *KeyListAnswer) Reset() {
 	*x = KeyListAnswer{}
-	mi := &file_wire_proto_msgTypes[238]
+	mi := &file_wire_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20552,7 +20678,7 @@ func (x *KeyListAnswer) String() string {
 func (*KeyListAnswer) ProtoMessage() {}
 
 func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[238]
+	mi := &file_wire_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20565,7 +20691,7 @@ func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListAnswer.ProtoReflect.Descriptor instead.
 func (*KeyListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{238}
+	return file_wire_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *KeyListAnswer) GetKeys() []*KeyInfo {
@@ -20606,7 +20732,7 @@ type KeyRotateRequest struct {
 
 func (x *KeyRotateRequest) Reset() {
 	*x = KeyRotateRequest{}
-	mi := &file_wire_proto_msgTypes[239]
+	mi := &file_wire_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20618,7 +20744,7 @@ func (x *KeyRotateRequest) String() string {
 func (*KeyRotateRequest) ProtoMessage() {}
 
 func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[239]
+	mi := &file_wire_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20631,7 +20757,7 @@ func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateRequest.ProtoReflect.Descriptor instead.
 func (*KeyRotateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{239}
+	return file_wire_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *KeyRotateRequest) GetId() string {
@@ -20673,7 +20799,7 @@ type KeyRotateAnswer struct {
 
 func (x *KeyRotateAnswer) Reset() {
 	*x = KeyRotateAnswer{}
-	mi := &file_wire_proto_msgTypes[240]
+	mi := &file_wire_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20685,7 +20811,7 @@ func (x *KeyRotateAnswer) String() string {
 func (*KeyRotateAnswer) ProtoMessage() {}
 
 func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[240]
+	mi := &file_wire_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20698,7 +20824,7 @@ func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRotateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{240}
+	return file_wire_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *KeyRotateAnswer) GetKey() *KeyInfo {
@@ -20737,7 +20863,7 @@ type KeySigningRequest struct {
 
 func (x *KeySigningRequest) Reset() {
 	*x = KeySigningRequest{}
-	mi := &file_wire_proto_msgTypes[241]
+	mi := &file_wire_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20749,7 +20875,7 @@ func (x *KeySigningRequest) String() string {
 func (*KeySigningRequest) ProtoMessage() {}
 
 func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[241]
+	mi := &file_wire_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20762,7 +20888,7 @@ func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningRequest.ProtoReflect.Descriptor instead.
 func (*KeySigningRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{241}
+	return file_wire_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *KeySigningRequest) GetId() string {
@@ -20805,7 +20931,7 @@ type KeySigningAnswer struct {
 
 func (x *KeySigningAnswer) Reset() {
 	*x = KeySigningAnswer{}
-	mi := &file_wire_proto_msgTypes[242]
+	mi := &file_wire_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20817,7 +20943,7 @@ func (x *KeySigningAnswer) String() string {
 func (*KeySigningAnswer) ProtoMessage() {}
 
 func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[242]
+	mi := &file_wire_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20830,7 +20956,7 @@ func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningAnswer.ProtoReflect.Descriptor instead.
 func (*KeySigningAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{242}
+	return file_wire_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *KeySigningAnswer) GetKey() *KeyInfo {
@@ -20872,7 +20998,7 @@ type KeyTicketRequest struct {
 
 func (x *KeyTicketRequest) Reset() {
 	*x = KeyTicketRequest{}
-	mi := &file_wire_proto_msgTypes[243]
+	mi := &file_wire_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20884,7 +21010,7 @@ func (x *KeyTicketRequest) String() string {
 func (*KeyTicketRequest) ProtoMessage() {}
 
 func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[243]
+	mi := &file_wire_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20897,7 +21023,7 @@ func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketRequest.ProtoReflect.Descriptor instead.
 func (*KeyTicketRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{243}
+	return file_wire_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *KeyTicketRequest) GetId() string {
@@ -20953,7 +21079,7 @@ type KeyTicketAnswer struct {
 
 func (x *KeyTicketAnswer) Reset() {
 	*x = KeyTicketAnswer{}
-	mi := &file_wire_proto_msgTypes[244]
+	mi := &file_wire_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20965,7 +21091,7 @@ func (x *KeyTicketAnswer) String() string {
 func (*KeyTicketAnswer) ProtoMessage() {}
 
 func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[244]
+	mi := &file_wire_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20978,7 +21104,7 @@ func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketAnswer.ProtoReflect.Descriptor instead.
 func (*KeyTicketAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{244}
+	return file_wire_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *KeyTicketAnswer) GetOutcome() KeyTicketAnswer_Outcome {
@@ -21040,7 +21166,7 @@ type KeyOwnersRequest struct {
 
 func (x *KeyOwnersRequest) Reset() {
 	*x = KeyOwnersRequest{}
-	mi := &file_wire_proto_msgTypes[245]
+	mi := &file_wire_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21052,7 +21178,7 @@ func (x *KeyOwnersRequest) String() string {
 func (*KeyOwnersRequest) ProtoMessage() {}
 
 func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[245]
+	mi := &file_wire_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21065,7 +21191,7 @@ func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersRequest.ProtoReflect.Descriptor instead.
 func (*KeyOwnersRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{245}
+	return file_wire_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *KeyOwnersRequest) GetOwners() []string {
@@ -21085,7 +21211,7 @@ type KeyOwnersAnswer struct {
 
 func (x *KeyOwnersAnswer) Reset() {
 	*x = KeyOwnersAnswer{}
-	mi := &file_wire_proto_msgTypes[246]
+	mi := &file_wire_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21097,7 +21223,7 @@ func (x *KeyOwnersAnswer) String() string {
 func (*KeyOwnersAnswer) ProtoMessage() {}
 
 func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[246]
+	mi := &file_wire_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21110,7 +21236,7 @@ func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersAnswer.ProtoReflect.Descriptor instead.
 func (*KeyOwnersAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{246}
+	return file_wire_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *KeyOwnersAnswer) GetUnknown() []string {
@@ -21135,7 +21261,7 @@ type KeyVerifyRequest struct {
 
 func (x *KeyVerifyRequest) Reset() {
 	*x = KeyVerifyRequest{}
-	mi := &file_wire_proto_msgTypes[247]
+	mi := &file_wire_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21147,7 +21273,7 @@ func (x *KeyVerifyRequest) String() string {
 func (*KeyVerifyRequest) ProtoMessage() {}
 
 func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[247]
+	mi := &file_wire_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21160,7 +21286,7 @@ func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyRequest.ProtoReflect.Descriptor instead.
 func (*KeyVerifyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{247}
+	return file_wire_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *KeyVerifyRequest) GetId() string {
@@ -21194,7 +21320,7 @@ type KeyVerifyAnswer struct {
 
 func (x *KeyVerifyAnswer) Reset() {
 	*x = KeyVerifyAnswer{}
-	mi := &file_wire_proto_msgTypes[248]
+	mi := &file_wire_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21206,7 +21332,7 @@ func (x *KeyVerifyAnswer) String() string {
 func (*KeyVerifyAnswer) ProtoMessage() {}
 
 func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[248]
+	mi := &file_wire_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21219,7 +21345,7 @@ func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyAnswer.ProtoReflect.Descriptor instead.
 func (*KeyVerifyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{248}
+	return file_wire_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *KeyVerifyAnswer) GetValid() bool {
@@ -21250,7 +21376,7 @@ type KeyCanRequest struct {
 
 func (x *KeyCanRequest) Reset() {
 	*x = KeyCanRequest{}
-	mi := &file_wire_proto_msgTypes[249]
+	mi := &file_wire_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21262,7 +21388,7 @@ func (x *KeyCanRequest) String() string {
 func (*KeyCanRequest) ProtoMessage() {}
 
 func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[249]
+	mi := &file_wire_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21275,7 +21401,7 @@ func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanRequest.ProtoReflect.Descriptor instead.
 func (*KeyCanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{249}
+	return file_wire_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *KeyCanRequest) GetId() string {
@@ -21345,7 +21471,7 @@ type KeyCanAnswer struct {
 
 func (x *KeyCanAnswer) Reset() {
 	*x = KeyCanAnswer{}
-	mi := &file_wire_proto_msgTypes[250]
+	mi := &file_wire_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21357,7 +21483,7 @@ func (x *KeyCanAnswer) String() string {
 func (*KeyCanAnswer) ProtoMessage() {}
 
 func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[250]
+	mi := &file_wire_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21370,7 +21496,7 @@ func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{250}
+	return file_wire_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *KeyCanAnswer) GetAllowed() bool {
@@ -21424,7 +21550,7 @@ type KeyRevokeRequest struct {
 
 func (x *KeyRevokeRequest) Reset() {
 	*x = KeyRevokeRequest{}
-	mi := &file_wire_proto_msgTypes[251]
+	mi := &file_wire_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21436,7 +21562,7 @@ func (x *KeyRevokeRequest) String() string {
 func (*KeyRevokeRequest) ProtoMessage() {}
 
 func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[251]
+	mi := &file_wire_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21449,7 +21575,7 @@ func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeRequest.ProtoReflect.Descriptor instead.
 func (*KeyRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{251}
+	return file_wire_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *KeyRevokeRequest) GetId() string {
@@ -21468,7 +21594,7 @@ type KeyRevokeAnswer struct {
 
 func (x *KeyRevokeAnswer) Reset() {
 	*x = KeyRevokeAnswer{}
-	mi := &file_wire_proto_msgTypes[252]
+	mi := &file_wire_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21480,7 +21606,7 @@ func (x *KeyRevokeAnswer) String() string {
 func (*KeyRevokeAnswer) ProtoMessage() {}
 
 func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[252]
+	mi := &file_wire_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21493,7 +21619,7 @@ func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRevokeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{252}
+	return file_wire_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *KeyRevokeAnswer) GetVersion() *Version {
@@ -21516,7 +21642,7 @@ type NodeChange struct {
 
 func (x *NodeChange) Reset() {
 	*x = NodeChange{}
-	mi := &file_wire_proto_msgTypes[253]
+	mi := &file_wire_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21528,7 +21654,7 @@ func (x *NodeChange) String() string {
 func (*NodeChange) ProtoMessage() {}
 
 func (x *NodeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[253]
+	mi := &file_wire_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21541,7 +21667,7 @@ func (x *NodeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChange.ProtoReflect.Descriptor instead.
 func (*NodeChange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{253}
+	return file_wire_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *NodeChange) GetNode() uint32 {
@@ -21583,7 +21709,7 @@ type NodeListRequest struct {
 
 func (x *NodeListRequest) Reset() {
 	*x = NodeListRequest{}
-	mi := &file_wire_proto_msgTypes[254]
+	mi := &file_wire_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21595,7 +21721,7 @@ func (x *NodeListRequest) String() string {
 func (*NodeListRequest) ProtoMessage() {}
 
 func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[254]
+	mi := &file_wire_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21608,7 +21734,7 @@ func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListRequest.ProtoReflect.Descriptor instead.
 func (*NodeListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{254}
+	return file_wire_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *NodeListRequest) GetLevel() Level {
@@ -21657,7 +21783,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_wire_proto_msgTypes[255]
+	mi := &file_wire_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21669,7 +21795,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[255]
+	mi := &file_wire_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21682,7 +21808,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{255}
+	return file_wire_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *NodeInfo) GetNode() *BlockNode {
@@ -21807,7 +21933,7 @@ type NodeListAnswer struct {
 
 func (x *NodeListAnswer) Reset() {
 	*x = NodeListAnswer{}
-	mi := &file_wire_proto_msgTypes[256]
+	mi := &file_wire_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21819,7 +21945,7 @@ func (x *NodeListAnswer) String() string {
 func (*NodeListAnswer) ProtoMessage() {}
 
 func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[256]
+	mi := &file_wire_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21832,7 +21958,7 @@ func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListAnswer.ProtoReflect.Descriptor instead.
 func (*NodeListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{256}
+	return file_wire_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *NodeListAnswer) GetNodes() []*NodeInfo {
@@ -21861,7 +21987,7 @@ type NodeStopRequest struct {
 
 func (x *NodeStopRequest) Reset() {
 	*x = NodeStopRequest{}
-	mi := &file_wire_proto_msgTypes[257]
+	mi := &file_wire_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21873,7 +21999,7 @@ func (x *NodeStopRequest) String() string {
 func (*NodeStopRequest) ProtoMessage() {}
 
 func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[257]
+	mi := &file_wire_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21886,7 +22012,7 @@ func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopRequest.ProtoReflect.Descriptor instead.
 func (*NodeStopRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{257}
+	return file_wire_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *NodeStopRequest) GetNode() uint32 {
@@ -21919,7 +22045,7 @@ type NodeStopAnswer struct {
 
 func (x *NodeStopAnswer) Reset() {
 	*x = NodeStopAnswer{}
-	mi := &file_wire_proto_msgTypes[258]
+	mi := &file_wire_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21931,7 +22057,7 @@ func (x *NodeStopAnswer) String() string {
 func (*NodeStopAnswer) ProtoMessage() {}
 
 func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[258]
+	mi := &file_wire_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21944,7 +22070,7 @@ func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopAnswer.ProtoReflect.Descriptor instead.
 func (*NodeStopAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{258}
+	return file_wire_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *NodeStopAnswer) GetMayStop() bool {
@@ -21995,7 +22121,7 @@ type NodeSetRequest struct {
 
 func (x *NodeSetRequest) Reset() {
 	*x = NodeSetRequest{}
-	mi := &file_wire_proto_msgTypes[259]
+	mi := &file_wire_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22007,7 +22133,7 @@ func (x *NodeSetRequest) String() string {
 func (*NodeSetRequest) ProtoMessage() {}
 
 func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[259]
+	mi := &file_wire_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22020,7 +22146,7 @@ func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetRequest.ProtoReflect.Descriptor instead.
 func (*NodeSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{259}
+	return file_wire_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *NodeSetRequest) GetNode() uint32 {
@@ -22053,7 +22179,7 @@ type NodeSetAnswer struct {
 
 func (x *NodeSetAnswer) Reset() {
 	*x = NodeSetAnswer{}
-	mi := &file_wire_proto_msgTypes[260]
+	mi := &file_wire_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22065,7 +22191,7 @@ func (x *NodeSetAnswer) String() string {
 func (*NodeSetAnswer) ProtoMessage() {}
 
 func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[260]
+	mi := &file_wire_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22078,7 +22204,7 @@ func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetAnswer.ProtoReflect.Descriptor instead.
 func (*NodeSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{260}
+	return file_wire_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *NodeSetAnswer) GetVersion() *Version {
@@ -22098,7 +22224,7 @@ type NodeRemoveRequest struct {
 
 func (x *NodeRemoveRequest) Reset() {
 	*x = NodeRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[261]
+	mi := &file_wire_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22110,7 +22236,7 @@ func (x *NodeRemoveRequest) String() string {
 func (*NodeRemoveRequest) ProtoMessage() {}
 
 func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[261]
+	mi := &file_wire_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22123,7 +22249,7 @@ func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveRequest.ProtoReflect.Descriptor instead.
 func (*NodeRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{261}
+	return file_wire_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *NodeRemoveRequest) GetNode() uint32 {
@@ -22149,7 +22275,7 @@ type NodeRemoveAnswer struct {
 
 func (x *NodeRemoveAnswer) Reset() {
 	*x = NodeRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[262]
+	mi := &file_wire_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22161,7 +22287,7 @@ func (x *NodeRemoveAnswer) String() string {
 func (*NodeRemoveAnswer) ProtoMessage() {}
 
 func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[262]
+	mi := &file_wire_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22174,7 +22300,7 @@ func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*NodeRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{262}
+	return file_wire_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *NodeRemoveAnswer) GetVersion() *Version {
@@ -22194,7 +22320,7 @@ type LayoutPlanRequest struct {
 
 func (x *LayoutPlanRequest) Reset() {
 	*x = LayoutPlanRequest{}
-	mi := &file_wire_proto_msgTypes[263]
+	mi := &file_wire_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22206,7 +22332,7 @@ func (x *LayoutPlanRequest) String() string {
 func (*LayoutPlanRequest) ProtoMessage() {}
 
 func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[263]
+	mi := &file_wire_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22219,7 +22345,7 @@ func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanRequest.ProtoReflect.Descriptor instead.
 func (*LayoutPlanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{263}
+	return file_wire_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *LayoutPlanRequest) GetChanges() []*NodeChange {
@@ -22254,7 +22380,7 @@ type LayoutPlanAnswer struct {
 
 func (x *LayoutPlanAnswer) Reset() {
 	*x = LayoutPlanAnswer{}
-	mi := &file_wire_proto_msgTypes[264]
+	mi := &file_wire_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22266,7 +22392,7 @@ func (x *LayoutPlanAnswer) String() string {
 func (*LayoutPlanAnswer) ProtoMessage() {}
 
 func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[264]
+	mi := &file_wire_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22279,7 +22405,7 @@ func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutPlanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{264}
+	return file_wire_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *LayoutPlanAnswer) GetLayoutVersion() uint64 {
@@ -22382,7 +22508,7 @@ type LayoutShare struct {
 
 func (x *LayoutShare) Reset() {
 	*x = LayoutShare{}
-	mi := &file_wire_proto_msgTypes[265]
+	mi := &file_wire_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22394,7 +22520,7 @@ func (x *LayoutShare) String() string {
 func (*LayoutShare) ProtoMessage() {}
 
 func (x *LayoutShare) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[265]
+	mi := &file_wire_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22407,7 +22533,7 @@ func (x *LayoutShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutShare.ProtoReflect.Descriptor instead.
 func (*LayoutShare) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{265}
+	return file_wire_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *LayoutShare) GetNode() uint32 {
@@ -22472,7 +22598,7 @@ type LayoutApplyRequest struct {
 
 func (x *LayoutApplyRequest) Reset() {
 	*x = LayoutApplyRequest{}
-	mi := &file_wire_proto_msgTypes[266]
+	mi := &file_wire_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22484,7 +22610,7 @@ func (x *LayoutApplyRequest) String() string {
 func (*LayoutApplyRequest) ProtoMessage() {}
 
 func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[266]
+	mi := &file_wire_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22497,7 +22623,7 @@ func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyRequest.ProtoReflect.Descriptor instead.
 func (*LayoutApplyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{266}
+	return file_wire_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *LayoutApplyRequest) GetIfLayoutVersion() uint64 {
@@ -22546,7 +22672,7 @@ type LayoutApplyAnswer struct {
 
 func (x *LayoutApplyAnswer) Reset() {
 	*x = LayoutApplyAnswer{}
-	mi := &file_wire_proto_msgTypes[267]
+	mi := &file_wire_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22558,7 +22684,7 @@ func (x *LayoutApplyAnswer) String() string {
 func (*LayoutApplyAnswer) ProtoMessage() {}
 
 func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[267]
+	mi := &file_wire_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22571,7 +22697,7 @@ func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutApplyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{267}
+	return file_wire_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *LayoutApplyAnswer) GetLayoutVersion() uint64 {
@@ -22603,7 +22729,7 @@ type LayoutHistoryRequest struct {
 
 func (x *LayoutHistoryRequest) Reset() {
 	*x = LayoutHistoryRequest{}
-	mi := &file_wire_proto_msgTypes[268]
+	mi := &file_wire_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22615,7 +22741,7 @@ func (x *LayoutHistoryRequest) String() string {
 func (*LayoutHistoryRequest) ProtoMessage() {}
 
 func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[268]
+	mi := &file_wire_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22628,7 +22754,7 @@ func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryRequest.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{268}
+	return file_wire_proto_rawDescGZIP(), []int{269}
 }
 
 type LayoutHistoryAnswer struct {
@@ -22640,7 +22766,7 @@ type LayoutHistoryAnswer struct {
 
 func (x *LayoutHistoryAnswer) Reset() {
 	*x = LayoutHistoryAnswer{}
-	mi := &file_wire_proto_msgTypes[269]
+	mi := &file_wire_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22652,7 +22778,7 @@ func (x *LayoutHistoryAnswer) String() string {
 func (*LayoutHistoryAnswer) ProtoMessage() {}
 
 func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[269]
+	mi := &file_wire_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22665,7 +22791,7 @@ func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{269}
+	return file_wire_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *LayoutHistoryAnswer) GetLayouts() []*LayoutEvent {
@@ -22692,7 +22818,7 @@ type LayoutEvent struct {
 
 func (x *LayoutEvent) Reset() {
 	*x = LayoutEvent{}
-	mi := &file_wire_proto_msgTypes[270]
+	mi := &file_wire_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22704,7 +22830,7 @@ func (x *LayoutEvent) String() string {
 func (*LayoutEvent) ProtoMessage() {}
 
 func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[270]
+	mi := &file_wire_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22717,7 +22843,7 @@ func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutEvent.ProtoReflect.Descriptor instead.
 func (*LayoutEvent) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{270}
+	return file_wire_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *LayoutEvent) GetLayoutVersion() uint64 {
@@ -22779,7 +22905,7 @@ type JobListRequest struct {
 
 func (x *JobListRequest) Reset() {
 	*x = JobListRequest{}
-	mi := &file_wire_proto_msgTypes[271]
+	mi := &file_wire_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22791,7 +22917,7 @@ func (x *JobListRequest) String() string {
 func (*JobListRequest) ProtoMessage() {}
 
 func (x *JobListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[271]
+	mi := &file_wire_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22804,7 +22930,7 @@ func (x *JobListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListRequest.ProtoReflect.Descriptor instead.
 func (*JobListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{271}
+	return file_wire_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *JobListRequest) GetEnded() bool {
@@ -22841,7 +22967,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_wire_proto_msgTypes[272]
+	mi := &file_wire_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22853,7 +22979,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[272]
+	mi := &file_wire_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22866,7 +22992,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{272}
+	return file_wire_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *JobInfo) GetId() string {
@@ -22977,7 +23103,7 @@ type JobListAnswer struct {
 
 func (x *JobListAnswer) Reset() {
 	*x = JobListAnswer{}
-	mi := &file_wire_proto_msgTypes[273]
+	mi := &file_wire_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22989,7 +23115,7 @@ func (x *JobListAnswer) String() string {
 func (*JobListAnswer) ProtoMessage() {}
 
 func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[273]
+	mi := &file_wire_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23002,7 +23128,7 @@ func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListAnswer.ProtoReflect.Descriptor instead.
 func (*JobListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{273}
+	return file_wire_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *JobListAnswer) GetJobs() []*JobInfo {
@@ -23028,7 +23154,7 @@ type JobCancelRequest struct {
 
 func (x *JobCancelRequest) Reset() {
 	*x = JobCancelRequest{}
-	mi := &file_wire_proto_msgTypes[274]
+	mi := &file_wire_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23040,7 +23166,7 @@ func (x *JobCancelRequest) String() string {
 func (*JobCancelRequest) ProtoMessage() {}
 
 func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[274]
+	mi := &file_wire_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23053,7 +23179,7 @@ func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelRequest.ProtoReflect.Descriptor instead.
 func (*JobCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{274}
+	return file_wire_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *JobCancelRequest) GetId() string {
@@ -23072,7 +23198,7 @@ type JobCancelAnswer struct {
 
 func (x *JobCancelAnswer) Reset() {
 	*x = JobCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[275]
+	mi := &file_wire_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23084,7 +23210,7 @@ func (x *JobCancelAnswer) String() string {
 func (*JobCancelAnswer) ProtoMessage() {}
 
 func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[275]
+	mi := &file_wire_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23097,7 +23223,7 @@ func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelAnswer.ProtoReflect.Descriptor instead.
 func (*JobCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{275}
+	return file_wire_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *JobCancelAnswer) GetVersion() *Version {
@@ -23116,7 +23242,7 @@ type MemberListRequest struct {
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_wire_proto_msgTypes[276]
+	mi := &file_wire_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23128,7 +23254,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[276]
+	mi := &file_wire_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23141,7 +23267,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{276}
+	return file_wire_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *MemberListRequest) GetLevel() Level {
@@ -23166,7 +23292,7 @@ type MemberListAnswer struct {
 
 func (x *MemberListAnswer) Reset() {
 	*x = MemberListAnswer{}
-	mi := &file_wire_proto_msgTypes[277]
+	mi := &file_wire_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23178,7 +23304,7 @@ func (x *MemberListAnswer) String() string {
 func (*MemberListAnswer) ProtoMessage() {}
 
 func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[277]
+	mi := &file_wire_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23191,7 +23317,7 @@ func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListAnswer.ProtoReflect.Descriptor instead.
 func (*MemberListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{277}
+	return file_wire_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *MemberListAnswer) GetMembers() []*MetaMember {
@@ -23228,7 +23354,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[278]
+	mi := &file_wire_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23240,7 +23366,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[278]
+	mi := &file_wire_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23253,7 +23379,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{278}
+	return file_wire_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *MemberRemoveRequest) GetId() string {
@@ -23283,7 +23409,7 @@ type MemberRemoveAnswer struct {
 
 func (x *MemberRemoveAnswer) Reset() {
 	*x = MemberRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[279]
+	mi := &file_wire_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23295,7 +23421,7 @@ func (x *MemberRemoveAnswer) String() string {
 func (*MemberRemoveAnswer) ProtoMessage() {}
 
 func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[279]
+	mi := &file_wire_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23308,7 +23434,7 @@ func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*MemberRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{279}
+	return file_wire_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *MemberRemoveAnswer) GetVoters() uint32 {
@@ -23343,7 +23469,7 @@ type MemberTransferRequest struct {
 
 func (x *MemberTransferRequest) Reset() {
 	*x = MemberTransferRequest{}
-	mi := &file_wire_proto_msgTypes[280]
+	mi := &file_wire_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23355,7 +23481,7 @@ func (x *MemberTransferRequest) String() string {
 func (*MemberTransferRequest) ProtoMessage() {}
 
 func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[280]
+	mi := &file_wire_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23368,7 +23494,7 @@ func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferRequest.ProtoReflect.Descriptor instead.
 func (*MemberTransferRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{280}
+	return file_wire_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *MemberTransferRequest) GetTo() string {
@@ -23389,7 +23515,7 @@ type MemberTransferAnswer struct {
 
 func (x *MemberTransferAnswer) Reset() {
 	*x = MemberTransferAnswer{}
-	mi := &file_wire_proto_msgTypes[281]
+	mi := &file_wire_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23401,7 +23527,7 @@ func (x *MemberTransferAnswer) String() string {
 func (*MemberTransferAnswer) ProtoMessage() {}
 
 func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[281]
+	mi := &file_wire_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23414,7 +23540,7 @@ func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferAnswer.ProtoReflect.Descriptor instead.
 func (*MemberTransferAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{281}
+	return file_wire_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *MemberTransferAnswer) GetFrom() string {
@@ -23441,7 +23567,7 @@ type FindingsRequest struct {
 
 func (x *FindingsRequest) Reset() {
 	*x = FindingsRequest{}
-	mi := &file_wire_proto_msgTypes[282]
+	mi := &file_wire_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23453,7 +23579,7 @@ func (x *FindingsRequest) String() string {
 func (*FindingsRequest) ProtoMessage() {}
 
 func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[282]
+	mi := &file_wire_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23466,7 +23592,7 @@ func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsRequest.ProtoReflect.Descriptor instead.
 func (*FindingsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{282}
+	return file_wire_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *FindingsRequest) GetLevel() Level {
@@ -23493,7 +23619,7 @@ type FindingsAnswer struct {
 
 func (x *FindingsAnswer) Reset() {
 	*x = FindingsAnswer{}
-	mi := &file_wire_proto_msgTypes[283]
+	mi := &file_wire_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23505,7 +23631,7 @@ func (x *FindingsAnswer) String() string {
 func (*FindingsAnswer) ProtoMessage() {}
 
 func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[283]
+	mi := &file_wire_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23518,7 +23644,7 @@ func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsAnswer.ProtoReflect.Descriptor instead.
 func (*FindingsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{283}
+	return file_wire_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *FindingsAnswer) GetFindings() []*Finding {
@@ -23574,7 +23700,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_proto_msgTypes[284]
+	mi := &file_wire_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23586,7 +23712,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[284]
+	mi := &file_wire_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23599,7 +23725,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{284}
+	return file_wire_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *Survival) GetText() string {
@@ -23650,7 +23776,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_proto_msgTypes[285]
+	mi := &file_wire_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23662,7 +23788,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[285]
+	mi := &file_wire_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23675,7 +23801,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{285}
+	return file_wire_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -23714,7 +23840,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_proto_msgTypes[286]
+	mi := &file_wire_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23726,7 +23852,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[286]
+	mi := &file_wire_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23739,7 +23865,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{286}
+	return file_wire_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -23783,7 +23909,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_wire_proto_msgTypes[287]
+	mi := &file_wire_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23795,7 +23921,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[287]
+	mi := &file_wire_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23808,7 +23934,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{287}
+	return file_wire_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *BatchRequest) GetPath() string {
@@ -23835,7 +23961,7 @@ type BatchAnswer struct {
 
 func (x *BatchAnswer) Reset() {
 	*x = BatchAnswer{}
-	mi := &file_wire_proto_msgTypes[288]
+	mi := &file_wire_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23847,7 +23973,7 @@ func (x *BatchAnswer) String() string {
 func (*BatchAnswer) ProtoMessage() {}
 
 func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[288]
+	mi := &file_wire_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23860,7 +23986,7 @@ func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchAnswer.ProtoReflect.Descriptor instead.
 func (*BatchAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{288}
+	return file_wire_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *BatchAnswer) GetOutcomes() []*BatchOutcome {
@@ -23887,7 +24013,7 @@ type BatchOutcome struct {
 
 func (x *BatchOutcome) Reset() {
 	*x = BatchOutcome{}
-	mi := &file_wire_proto_msgTypes[289]
+	mi := &file_wire_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23899,7 +24025,7 @@ func (x *BatchOutcome) String() string {
 func (*BatchOutcome) ProtoMessage() {}
 
 func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[289]
+	mi := &file_wire_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23912,7 +24038,7 @@ func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOutcome.ProtoReflect.Descriptor instead.
 func (*BatchOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{289}
+	return file_wire_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *BatchOutcome) GetAnswer() []byte {
@@ -24579,13 +24705,22 @@ const file_wire_proto_rawDesc = "" +
 	"\x06blocks\x18\x01 \x03(\v2\x1a.ashlar.v1.BlockInfoAnswerR\x06blocks\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12,\n" +
 	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12(\n" +
-	"\x05floor\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\x05floor\"&\n" +
+	"\x05floor\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\x05floor\"}\n" +
 	"\x0eDamagedRequest\x12\x14\n" +
-	"\x05after\x18\x01 \x01(\fR\x05after\"s\n" +
+	"\x05after\x18\x01 \x01(\fR\x05after\x12\x17\n" +
+	"\x06blocks\x18\xfa\x01 \x01(\bR\x06blocks\x12!\n" +
+	"\vunreachable\x18\xfb\x01 \x01(\bR\vunreachable\x12\x19\n" +
+	"\awithout\x18\xfc\x01 \x03(\rR\awithout\"J\n" +
+	"\fDamagedBlock\x12\x12\n" +
+	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\rR\x04size\x12\x12\n" +
+	"\x04lost\x18\x03 \x01(\bR\x04lost\"\xcb\x01\n" +
 	"\rDamagedAnswer\x12+\n" +
 	"\aobjects\x18\x01 \x03(\v2\x11.ashlar.v1.HolderR\aobjects\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12!\n" +
-	"\frows_scanned\x18\x03 \x01(\x04R\vrowsScanned\"N\n" +
+	"\frows_scanned\x18\x03 \x01(\x04R\vrowsScanned\x120\n" +
+	"\x06blocks\x18\xfa\x01 \x03(\v2\x17.ashlar.v1.DamagedBlockR\x06blocks\x12$\n" +
+	"\rknows_options\x18\xfb\x01 \x01(\bR\fknowsOptions\"N\n" +
 	"\x10BlockInfoRequest\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12&\n" +
 	"\x05level\x18\x02 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\"\xd7\x04\n" +
@@ -24748,7 +24883,8 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"why_silent\x18\t \x01(\tR\twhySilent\x12\x18\n" +
 	"\amachine\x18\n" +
-	" \x01(\tR\amachine\"\xce\t\n" +
+	" \x01(\tR\amachine\"\x85\n" +
+	"\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -24774,7 +24910,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x0epaused_classes\x18) \x01(\rR\rpausedClasses\x12$\n" +
 	"\x0eat_risk_blocks\x18* \x01(\x04R\fatRiskBlocks\x12+\n" +
 	"\x11unreadable_blocks\x18+ \x01(\x04R\x10unreadableBlocks\x12%\n" +
-	"\x0fat_risk_at_most\x18, \x01(\bR\fatRiskAtMost\x12-\n" +
+	"\x0fat_risk_at_most\x18, \x01(\bR\fatRiskAtMost\x12%\n" +
+	"\vlost_blocks\x18\xfa\x01 \x01(\x04H\x00R\n" +
+	"lostBlocks\x88\x01\x01\x12-\n" +
 	"\x13last_backup_unix_ms\x18. \x01(\x03R\x10lastBackupUnixMs\x12B\n" +
 	"\x13last_backup_version\x18/ \x01(\v2\x12.ashlar.v1.VersionR\x11lastBackupVersion\x12\x1d\n" +
 	"\n" +
@@ -24786,7 +24924,8 @@ const file_wire_proto_rawDesc = "" +
 	"\fquorum_zones\x18H \x01(\rR\vquorumZones\x12+\n" +
 	"\x05locks\x182 \x01(\v2\x15.ashlar.v1.LockStatusR\x05locks\x12(\n" +
 	"\x05codes\x18d \x03(\v2\x12.ashlar.v1.CodeUseR\x05codes\x12)\n" +
-	"\x10block_sizes_used\x18\x8c\x01 \x01(\bR\x0eblockSizesUsed\"\x9f\x02\n" +
+	"\x10block_sizes_used\x18\x8c\x01 \x01(\bR\x0eblockSizesUsedB\x0e\n" +
+	"\f_lost_blocks\"\x9f\x02\n" +
 	"\x03Ack\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\rR\x04node\x12 \n" +
@@ -24918,7 +25057,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04work\x18\x05 \x03(\v2\x12.ashlar.v1.WorkRowR\x04work\x12\x1b\n" +
 	"\tin_flight\x18\x06 \x03(\rR\binFlight\x12\x1b\n" +
 	"\twaits_for\x18\a \x01(\tR\bwaitsFor\x12!\n" +
-	"\fsilent_nodes\x18\b \x03(\rR\vsilentNodes\"\xb5\x01\n" +
+	"\fsilent_nodes\x18\b \x03(\rR\vsilentNodes\"\xed\x01\n" +
 	"\x06Holder\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12,\n" +
@@ -24928,7 +25067,8 @@ const file_wire_proto_rawDesc = "" +
 	"references\x18\x05 \x01(\x04R\n" +
 	"references\x12\x1d\n" +
 	"\n" +
-	"version_id\x18\x1e \x01(\tR\tversionId\"\xb1\x01\n" +
+	"version_id\x18\x1e \x01(\tR\tversionId\x126\n" +
+	"\x16unreachable_references\x18\xfa\x01 \x01(\x04R\x15unreachableReferences\"\xb1\x01\n" +
 	"\aWorkRow\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\rR\x05class\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\rR\x04lane\x12\x12\n" +
@@ -26105,7 +26245,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_proto_enumTypes = make([]protoimpl.EnumInfo, 24)
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 290)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 291)
 var file_wire_proto_goTypes = []any{
 	(Level)(0),                       // 0: ashlar.v1.Level
 	(NodeState)(0),                   // 1: ashlar.v1.NodeState
@@ -26224,203 +26364,204 @@ var file_wire_proto_goTypes = []any{
 	(*ContentPage)(nil),              // 114: ashlar.v1.ContentPage
 	(*BlockListAnswer)(nil),          // 115: ashlar.v1.BlockListAnswer
 	(*DamagedRequest)(nil),           // 116: ashlar.v1.DamagedRequest
-	(*DamagedAnswer)(nil),            // 117: ashlar.v1.DamagedAnswer
-	(*BlockInfoRequest)(nil),         // 118: ashlar.v1.BlockInfoRequest
-	(*BlockInfoAnswer)(nil),          // 119: ashlar.v1.BlockInfoAnswer
-	(*BlockCopy)(nil),                // 120: ashlar.v1.BlockCopy
-	(*DiskInfo)(nil),                 // 121: ashlar.v1.DiskInfo
-	(*RegisterRequest)(nil),          // 122: ashlar.v1.RegisterRequest
-	(*RegisterAnswer)(nil),           // 123: ashlar.v1.RegisterAnswer
-	(*NodeKeysRequest)(nil),          // 124: ashlar.v1.NodeKeysRequest
-	(*NodeKeysAnswer)(nil),           // 125: ashlar.v1.NodeKeysAnswer
-	(*CertificateRevokeRequest)(nil), // 126: ashlar.v1.CertificateRevokeRequest
-	(*CertificateRevokeAnswer)(nil),  // 127: ashlar.v1.CertificateRevokeAnswer
-	(*AuthorityReplaceRequest)(nil),  // 128: ashlar.v1.AuthorityReplaceRequest
-	(*AuthorityReplaceAnswer)(nil),   // 129: ashlar.v1.AuthorityReplaceAnswer
-	(*CertificateUpdateRequest)(nil), // 130: ashlar.v1.CertificateUpdateRequest
-	(*CertificateUpdateAnswer)(nil),  // 131: ashlar.v1.CertificateUpdateAnswer
-	(*CertificateHttpsRequest)(nil),  // 132: ashlar.v1.CertificateHttpsRequest
-	(*CertificateHttpsAnswer)(nil),   // 133: ashlar.v1.CertificateHttpsAnswer
-	(*AuthorityChange)(nil),          // 134: ashlar.v1.AuthorityChange
-	(*ClusterStatusRequest)(nil),     // 135: ashlar.v1.ClusterStatusRequest
-	(*Counters)(nil),                 // 136: ashlar.v1.Counters
-	(*MetaMember)(nil),               // 137: ashlar.v1.MetaMember
-	(*ClusterStatus)(nil),            // 138: ashlar.v1.ClusterStatus
-	(*Ack)(nil),                      // 139: ashlar.v1.Ack
-	(*TouchRequest)(nil),             // 140: ashlar.v1.TouchRequest
-	(*TouchAnswer)(nil),              // 141: ashlar.v1.TouchAnswer
-	(*InventoryItem)(nil),            // 142: ashlar.v1.InventoryItem
-	(*InventoryPage)(nil),            // 143: ashlar.v1.InventoryPage
-	(*DiskStatus)(nil),               // 144: ashlar.v1.DiskStatus
-	(*ForgetDiskRequest)(nil),        // 145: ashlar.v1.ForgetDiskRequest
-	(*ForgetDiskAnswer)(nil),         // 146: ashlar.v1.ForgetDiskAnswer
-	(*BlockserverStatus)(nil),        // 147: ashlar.v1.BlockserverStatus
-	(*Order)(nil),                    // 148: ashlar.v1.Order
-	(*OrdersRequest)(nil),            // 149: ashlar.v1.OrdersRequest
-	(*OrderAnswer)(nil),              // 150: ashlar.v1.OrderAnswer
-	(*OrdersAnswer)(nil),             // 151: ashlar.v1.OrdersAnswer
-	(*ExplainRequest)(nil),           // 152: ashlar.v1.ExplainRequest
-	(*ExplainAnswer)(nil),            // 153: ashlar.v1.ExplainAnswer
-	(*Holder)(nil),                   // 154: ashlar.v1.Holder
-	(*WorkRow)(nil),                  // 155: ashlar.v1.WorkRow
-	(*WorkListRequest)(nil),          // 156: ashlar.v1.WorkListRequest
-	(*WorkListAnswer)(nil),           // 157: ashlar.v1.WorkListAnswer
-	(*WorkBackupRequest)(nil),        // 158: ashlar.v1.WorkBackupRequest
-	(*WorkBackupAnswer)(nil),         // 159: ashlar.v1.WorkBackupAnswer
-	(*WorkSettings)(nil),             // 160: ashlar.v1.WorkSettings
-	(*WorkRetryRequest)(nil),         // 161: ashlar.v1.WorkRetryRequest
-	(*WorkRetryAnswer)(nil),          // 162: ashlar.v1.WorkRetryAnswer
-	(*WorkSetRequest)(nil),           // 163: ashlar.v1.WorkSetRequest
-	(*WorkSetAnswer)(nil),            // 164: ashlar.v1.WorkSetAnswer
-	(*ClusterSetRequest)(nil),        // 165: ashlar.v1.ClusterSetRequest
-	(*ClusterSetAnswer)(nil),         // 166: ashlar.v1.ClusterSetAnswer
-	(*RedundancySettings)(nil),       // 167: ashlar.v1.RedundancySettings
-	(*WorkPlanRequest)(nil),          // 168: ashlar.v1.WorkPlanRequest
-	(*WorkPlanAnswer)(nil),           // 169: ashlar.v1.WorkPlanAnswer
-	(*WorkWaiting)(nil),              // 170: ashlar.v1.WorkWaiting
-	(*Recipe)(nil),                   // 171: ashlar.v1.Recipe
-	(*RecipePiece)(nil),              // 172: ashlar.v1.RecipePiece
-	(*RecipeRequest)(nil),            // 173: ashlar.v1.RecipeRequest
-	(*RecipeAnswer)(nil),             // 174: ashlar.v1.RecipeAnswer
-	(*StripeInfo)(nil),               // 175: ashlar.v1.StripeInfo
-	(*PieceInfo)(nil),                // 176: ashlar.v1.PieceInfo
-	(*CodeUse)(nil),                  // 177: ashlar.v1.CodeUse
-	(*TrashedObject)(nil),            // 178: ashlar.v1.TrashedObject
-	(*UndeleteRequest)(nil),          // 179: ashlar.v1.UndeleteRequest
-	(*UndeleteAnswer)(nil),           // 180: ashlar.v1.UndeleteAnswer
-	(*TrashListRequest)(nil),         // 181: ashlar.v1.TrashListRequest
-	(*TrashListAnswer)(nil),          // 182: ashlar.v1.TrashListAnswer
-	(*TrashEmptyRequest)(nil),        // 183: ashlar.v1.TrashEmptyRequest
-	(*TrashEmptyAnswer)(nil),         // 184: ashlar.v1.TrashEmptyAnswer
-	(*Snapshot)(nil),                 // 185: ashlar.v1.Snapshot
-	(*SnapshotRef)(nil),              // 186: ashlar.v1.SnapshotRef
-	(*SnapshotSchedule)(nil),         // 187: ashlar.v1.SnapshotSchedule
-	(*CopyPastRequest)(nil),          // 188: ashlar.v1.CopyPastRequest
-	(*Restore)(nil),                  // 189: ashlar.v1.Restore
-	(*SnapshotCreateRequest)(nil),    // 190: ashlar.v1.SnapshotCreateRequest
-	(*SnapshotDeleteRequest)(nil),    // 191: ashlar.v1.SnapshotDeleteRequest
-	(*SnapshotAnswer)(nil),           // 192: ashlar.v1.SnapshotAnswer
-	(*SnapshotListRequest)(nil),      // 193: ashlar.v1.SnapshotListRequest
-	(*SnapshotListAnswer)(nil),       // 194: ashlar.v1.SnapshotListAnswer
-	(*PastVersionRequest)(nil),       // 195: ashlar.v1.PastVersionRequest
-	(*PastVersionAnswer)(nil),        // 196: ashlar.v1.PastVersionAnswer
-	(*BucketInfo)(nil),               // 197: ashlar.v1.BucketInfo
-	(*PublicAccessBlock)(nil),        // 198: ashlar.v1.PublicAccessBlock
-	(*BucketSetting)(nil),            // 199: ashlar.v1.BucketSetting
-	(*BucketChange)(nil),             // 200: ashlar.v1.BucketChange
-	(*BucketCreateRequest)(nil),      // 201: ashlar.v1.BucketCreateRequest
-	(*BucketUpdateRequest)(nil),      // 202: ashlar.v1.BucketUpdateRequest
-	(*BucketDeleteRequest)(nil),      // 203: ashlar.v1.BucketDeleteRequest
-	(*BucketChangeAnswer)(nil),       // 204: ashlar.v1.BucketChangeAnswer
-	(*BucketAdoptRequest)(nil),       // 205: ashlar.v1.BucketAdoptRequest
-	(*AdoptItem)(nil),                // 206: ashlar.v1.AdoptItem
-	(*BucketListRequest)(nil),        // 207: ashlar.v1.BucketListRequest
-	(*BucketListAnswer)(nil),         // 208: ashlar.v1.BucketListAnswer
-	(*Amount)(nil),                   // 209: ashlar.v1.Amount
-	(*BucketUsage)(nil),              // 210: ashlar.v1.BucketUsage
-	(*FeedEvent)(nil),                // 211: ashlar.v1.FeedEvent
-	(*FeedRequest)(nil),              // 212: ashlar.v1.FeedRequest
-	(*FeedAnswer)(nil),               // 213: ashlar.v1.FeedAnswer
-	(*FeedGetRequest)(nil),           // 214: ashlar.v1.FeedGetRequest
-	(*FeedInfo)(nil),                 // 215: ashlar.v1.FeedInfo
-	(*FeedReader)(nil),               // 216: ashlar.v1.FeedReader
-	(*FeedLag)(nil),                  // 217: ashlar.v1.FeedLag
-	(*FeedReaderRequest)(nil),        // 218: ashlar.v1.FeedReaderRequest
-	(*FeedReaderAnswer)(nil),         // 219: ashlar.v1.FeedReaderAnswer
-	(*Webhook)(nil),                  // 220: ashlar.v1.Webhook
-	(*Notifications)(nil),            // 221: ashlar.v1.Notifications
-	(*NotificationRule)(nil),         // 222: ashlar.v1.NotificationRule
-	(*WebhookSetRequest)(nil),        // 223: ashlar.v1.WebhookSetRequest
-	(*WebhookRemoveRequest)(nil),     // 224: ashlar.v1.WebhookRemoveRequest
-	(*WebhookSkipRequest)(nil),       // 225: ashlar.v1.WebhookSkipRequest
-	(*WebhookChangeAnswer)(nil),      // 226: ashlar.v1.WebhookChangeAnswer
-	(*WebhookListRequest)(nil),       // 227: ashlar.v1.WebhookListRequest
-	(*WebhookListAnswer)(nil),        // 228: ashlar.v1.WebhookListAnswer
-	(*WebhookInfo)(nil),              // 229: ashlar.v1.WebhookInfo
-	(*DeliveryInfo)(nil),             // 230: ashlar.v1.DeliveryInfo
-	(*UsageRequest)(nil),             // 231: ashlar.v1.UsageRequest
-	(*UsageAnswer)(nil),              // 232: ashlar.v1.UsageAnswer
-	(*QuotaCheckRequest)(nil),        // 233: ashlar.v1.QuotaCheckRequest
-	(*QuotaCheckAnswer)(nil),         // 234: ashlar.v1.QuotaCheckAnswer
-	(*BucketSetRequest)(nil),         // 235: ashlar.v1.BucketSetRequest
-	(*BucketSetAnswer)(nil),          // 236: ashlar.v1.BucketSetAnswer
-	(*BucketGetRequest)(nil),         // 237: ashlar.v1.BucketGetRequest
-	(*BucketGetAnswer)(nil),          // 238: ashlar.v1.BucketGetAnswer
-	(*DeletePrefixRequest)(nil),      // 239: ashlar.v1.DeletePrefixRequest
-	(*DeletePrefixAnswer)(nil),       // 240: ashlar.v1.DeletePrefixAnswer
-	(*CopyPrefixRequest)(nil),        // 241: ashlar.v1.CopyPrefixRequest
-	(*CopyPrefixAnswer)(nil),         // 242: ashlar.v1.CopyPrefixAnswer
-	(*PrefixCopy)(nil),               // 243: ashlar.v1.PrefixCopy
-	(*CopyFailure)(nil),              // 244: ashlar.v1.CopyFailure
-	(*PrefixListRequest)(nil),        // 245: ashlar.v1.PrefixListRequest
-	(*PrefixJobInfo)(nil),            // 246: ashlar.v1.PrefixJobInfo
-	(*PrefixListAnswer)(nil),         // 247: ashlar.v1.PrefixListAnswer
-	(*PrefixCancelRequest)(nil),      // 248: ashlar.v1.PrefixCancelRequest
-	(*PrefixCancelAnswer)(nil),       // 249: ashlar.v1.PrefixCancelAnswer
-	(*AuditRow)(nil),                 // 250: ashlar.v1.AuditRow
-	(*AuditSetting)(nil),             // 251: ashlar.v1.AuditSetting
-	(*AuditObject)(nil),              // 252: ashlar.v1.AuditObject
-	(*AuditRequest)(nil),             // 253: ashlar.v1.AuditRequest
-	(*AuditAnswer)(nil),              // 254: ashlar.v1.AuditAnswer
-	(*Grant)(nil),                    // 255: ashlar.v1.Grant
-	(*KeyInfo)(nil),                  // 256: ashlar.v1.KeyInfo
-	(*KeyCreateRequest)(nil),         // 257: ashlar.v1.KeyCreateRequest
-	(*KeyCreateAnswer)(nil),          // 258: ashlar.v1.KeyCreateAnswer
-	(*KeyImportRequest)(nil),         // 259: ashlar.v1.KeyImportRequest
-	(*KeyImportAnswer)(nil),          // 260: ashlar.v1.KeyImportAnswer
-	(*KeyListRequest)(nil),           // 261: ashlar.v1.KeyListRequest
-	(*KeyListAnswer)(nil),            // 262: ashlar.v1.KeyListAnswer
-	(*KeyRotateRequest)(nil),         // 263: ashlar.v1.KeyRotateRequest
-	(*KeyRotateAnswer)(nil),          // 264: ashlar.v1.KeyRotateAnswer
-	(*KeySigningRequest)(nil),        // 265: ashlar.v1.KeySigningRequest
-	(*KeySigningAnswer)(nil),         // 266: ashlar.v1.KeySigningAnswer
-	(*KeyTicketRequest)(nil),         // 267: ashlar.v1.KeyTicketRequest
-	(*KeyTicketAnswer)(nil),          // 268: ashlar.v1.KeyTicketAnswer
-	(*KeyOwnersRequest)(nil),         // 269: ashlar.v1.KeyOwnersRequest
-	(*KeyOwnersAnswer)(nil),          // 270: ashlar.v1.KeyOwnersAnswer
-	(*KeyVerifyRequest)(nil),         // 271: ashlar.v1.KeyVerifyRequest
-	(*KeyVerifyAnswer)(nil),          // 272: ashlar.v1.KeyVerifyAnswer
-	(*KeyCanRequest)(nil),            // 273: ashlar.v1.KeyCanRequest
-	(*KeyCanAnswer)(nil),             // 274: ashlar.v1.KeyCanAnswer
-	(*KeyRevokeRequest)(nil),         // 275: ashlar.v1.KeyRevokeRequest
-	(*KeyRevokeAnswer)(nil),          // 276: ashlar.v1.KeyRevokeAnswer
-	(*NodeChange)(nil),               // 277: ashlar.v1.NodeChange
-	(*NodeListRequest)(nil),          // 278: ashlar.v1.NodeListRequest
-	(*NodeInfo)(nil),                 // 279: ashlar.v1.NodeInfo
-	(*NodeListAnswer)(nil),           // 280: ashlar.v1.NodeListAnswer
-	(*NodeStopRequest)(nil),          // 281: ashlar.v1.NodeStopRequest
-	(*NodeStopAnswer)(nil),           // 282: ashlar.v1.NodeStopAnswer
-	(*NodeSetRequest)(nil),           // 283: ashlar.v1.NodeSetRequest
-	(*NodeSetAnswer)(nil),            // 284: ashlar.v1.NodeSetAnswer
-	(*NodeRemoveRequest)(nil),        // 285: ashlar.v1.NodeRemoveRequest
-	(*NodeRemoveAnswer)(nil),         // 286: ashlar.v1.NodeRemoveAnswer
-	(*LayoutPlanRequest)(nil),        // 287: ashlar.v1.LayoutPlanRequest
-	(*LayoutPlanAnswer)(nil),         // 288: ashlar.v1.LayoutPlanAnswer
-	(*LayoutShare)(nil),              // 289: ashlar.v1.LayoutShare
-	(*LayoutApplyRequest)(nil),       // 290: ashlar.v1.LayoutApplyRequest
-	(*LayoutApplyAnswer)(nil),        // 291: ashlar.v1.LayoutApplyAnswer
-	(*LayoutHistoryRequest)(nil),     // 292: ashlar.v1.LayoutHistoryRequest
-	(*LayoutHistoryAnswer)(nil),      // 293: ashlar.v1.LayoutHistoryAnswer
-	(*LayoutEvent)(nil),              // 294: ashlar.v1.LayoutEvent
-	(*JobListRequest)(nil),           // 295: ashlar.v1.JobListRequest
-	(*JobInfo)(nil),                  // 296: ashlar.v1.JobInfo
-	(*JobListAnswer)(nil),            // 297: ashlar.v1.JobListAnswer
-	(*JobCancelRequest)(nil),         // 298: ashlar.v1.JobCancelRequest
-	(*JobCancelAnswer)(nil),          // 299: ashlar.v1.JobCancelAnswer
-	(*MemberListRequest)(nil),        // 300: ashlar.v1.MemberListRequest
-	(*MemberListAnswer)(nil),         // 301: ashlar.v1.MemberListAnswer
-	(*MemberRemoveRequest)(nil),      // 302: ashlar.v1.MemberRemoveRequest
-	(*MemberRemoveAnswer)(nil),       // 303: ashlar.v1.MemberRemoveAnswer
-	(*MemberTransferRequest)(nil),    // 304: ashlar.v1.MemberTransferRequest
-	(*MemberTransferAnswer)(nil),     // 305: ashlar.v1.MemberTransferAnswer
-	(*FindingsRequest)(nil),          // 306: ashlar.v1.FindingsRequest
-	(*FindingsAnswer)(nil),           // 307: ashlar.v1.FindingsAnswer
-	(*Survival)(nil),                 // 308: ashlar.v1.Survival
-	(*LossOutcome)(nil),              // 309: ashlar.v1.LossOutcome
-	(*Finding)(nil),                  // 310: ashlar.v1.Finding
-	(*BatchRequest)(nil),             // 311: ashlar.v1.BatchRequest
-	(*BatchAnswer)(nil),              // 312: ashlar.v1.BatchAnswer
-	(*BatchOutcome)(nil),             // 313: ashlar.v1.BatchOutcome
+	(*DamagedBlock)(nil),             // 117: ashlar.v1.DamagedBlock
+	(*DamagedAnswer)(nil),            // 118: ashlar.v1.DamagedAnswer
+	(*BlockInfoRequest)(nil),         // 119: ashlar.v1.BlockInfoRequest
+	(*BlockInfoAnswer)(nil),          // 120: ashlar.v1.BlockInfoAnswer
+	(*BlockCopy)(nil),                // 121: ashlar.v1.BlockCopy
+	(*DiskInfo)(nil),                 // 122: ashlar.v1.DiskInfo
+	(*RegisterRequest)(nil),          // 123: ashlar.v1.RegisterRequest
+	(*RegisterAnswer)(nil),           // 124: ashlar.v1.RegisterAnswer
+	(*NodeKeysRequest)(nil),          // 125: ashlar.v1.NodeKeysRequest
+	(*NodeKeysAnswer)(nil),           // 126: ashlar.v1.NodeKeysAnswer
+	(*CertificateRevokeRequest)(nil), // 127: ashlar.v1.CertificateRevokeRequest
+	(*CertificateRevokeAnswer)(nil),  // 128: ashlar.v1.CertificateRevokeAnswer
+	(*AuthorityReplaceRequest)(nil),  // 129: ashlar.v1.AuthorityReplaceRequest
+	(*AuthorityReplaceAnswer)(nil),   // 130: ashlar.v1.AuthorityReplaceAnswer
+	(*CertificateUpdateRequest)(nil), // 131: ashlar.v1.CertificateUpdateRequest
+	(*CertificateUpdateAnswer)(nil),  // 132: ashlar.v1.CertificateUpdateAnswer
+	(*CertificateHttpsRequest)(nil),  // 133: ashlar.v1.CertificateHttpsRequest
+	(*CertificateHttpsAnswer)(nil),   // 134: ashlar.v1.CertificateHttpsAnswer
+	(*AuthorityChange)(nil),          // 135: ashlar.v1.AuthorityChange
+	(*ClusterStatusRequest)(nil),     // 136: ashlar.v1.ClusterStatusRequest
+	(*Counters)(nil),                 // 137: ashlar.v1.Counters
+	(*MetaMember)(nil),               // 138: ashlar.v1.MetaMember
+	(*ClusterStatus)(nil),            // 139: ashlar.v1.ClusterStatus
+	(*Ack)(nil),                      // 140: ashlar.v1.Ack
+	(*TouchRequest)(nil),             // 141: ashlar.v1.TouchRequest
+	(*TouchAnswer)(nil),              // 142: ashlar.v1.TouchAnswer
+	(*InventoryItem)(nil),            // 143: ashlar.v1.InventoryItem
+	(*InventoryPage)(nil),            // 144: ashlar.v1.InventoryPage
+	(*DiskStatus)(nil),               // 145: ashlar.v1.DiskStatus
+	(*ForgetDiskRequest)(nil),        // 146: ashlar.v1.ForgetDiskRequest
+	(*ForgetDiskAnswer)(nil),         // 147: ashlar.v1.ForgetDiskAnswer
+	(*BlockserverStatus)(nil),        // 148: ashlar.v1.BlockserverStatus
+	(*Order)(nil),                    // 149: ashlar.v1.Order
+	(*OrdersRequest)(nil),            // 150: ashlar.v1.OrdersRequest
+	(*OrderAnswer)(nil),              // 151: ashlar.v1.OrderAnswer
+	(*OrdersAnswer)(nil),             // 152: ashlar.v1.OrdersAnswer
+	(*ExplainRequest)(nil),           // 153: ashlar.v1.ExplainRequest
+	(*ExplainAnswer)(nil),            // 154: ashlar.v1.ExplainAnswer
+	(*Holder)(nil),                   // 155: ashlar.v1.Holder
+	(*WorkRow)(nil),                  // 156: ashlar.v1.WorkRow
+	(*WorkListRequest)(nil),          // 157: ashlar.v1.WorkListRequest
+	(*WorkListAnswer)(nil),           // 158: ashlar.v1.WorkListAnswer
+	(*WorkBackupRequest)(nil),        // 159: ashlar.v1.WorkBackupRequest
+	(*WorkBackupAnswer)(nil),         // 160: ashlar.v1.WorkBackupAnswer
+	(*WorkSettings)(nil),             // 161: ashlar.v1.WorkSettings
+	(*WorkRetryRequest)(nil),         // 162: ashlar.v1.WorkRetryRequest
+	(*WorkRetryAnswer)(nil),          // 163: ashlar.v1.WorkRetryAnswer
+	(*WorkSetRequest)(nil),           // 164: ashlar.v1.WorkSetRequest
+	(*WorkSetAnswer)(nil),            // 165: ashlar.v1.WorkSetAnswer
+	(*ClusterSetRequest)(nil),        // 166: ashlar.v1.ClusterSetRequest
+	(*ClusterSetAnswer)(nil),         // 167: ashlar.v1.ClusterSetAnswer
+	(*RedundancySettings)(nil),       // 168: ashlar.v1.RedundancySettings
+	(*WorkPlanRequest)(nil),          // 169: ashlar.v1.WorkPlanRequest
+	(*WorkPlanAnswer)(nil),           // 170: ashlar.v1.WorkPlanAnswer
+	(*WorkWaiting)(nil),              // 171: ashlar.v1.WorkWaiting
+	(*Recipe)(nil),                   // 172: ashlar.v1.Recipe
+	(*RecipePiece)(nil),              // 173: ashlar.v1.RecipePiece
+	(*RecipeRequest)(nil),            // 174: ashlar.v1.RecipeRequest
+	(*RecipeAnswer)(nil),             // 175: ashlar.v1.RecipeAnswer
+	(*StripeInfo)(nil),               // 176: ashlar.v1.StripeInfo
+	(*PieceInfo)(nil),                // 177: ashlar.v1.PieceInfo
+	(*CodeUse)(nil),                  // 178: ashlar.v1.CodeUse
+	(*TrashedObject)(nil),            // 179: ashlar.v1.TrashedObject
+	(*UndeleteRequest)(nil),          // 180: ashlar.v1.UndeleteRequest
+	(*UndeleteAnswer)(nil),           // 181: ashlar.v1.UndeleteAnswer
+	(*TrashListRequest)(nil),         // 182: ashlar.v1.TrashListRequest
+	(*TrashListAnswer)(nil),          // 183: ashlar.v1.TrashListAnswer
+	(*TrashEmptyRequest)(nil),        // 184: ashlar.v1.TrashEmptyRequest
+	(*TrashEmptyAnswer)(nil),         // 185: ashlar.v1.TrashEmptyAnswer
+	(*Snapshot)(nil),                 // 186: ashlar.v1.Snapshot
+	(*SnapshotRef)(nil),              // 187: ashlar.v1.SnapshotRef
+	(*SnapshotSchedule)(nil),         // 188: ashlar.v1.SnapshotSchedule
+	(*CopyPastRequest)(nil),          // 189: ashlar.v1.CopyPastRequest
+	(*Restore)(nil),                  // 190: ashlar.v1.Restore
+	(*SnapshotCreateRequest)(nil),    // 191: ashlar.v1.SnapshotCreateRequest
+	(*SnapshotDeleteRequest)(nil),    // 192: ashlar.v1.SnapshotDeleteRequest
+	(*SnapshotAnswer)(nil),           // 193: ashlar.v1.SnapshotAnswer
+	(*SnapshotListRequest)(nil),      // 194: ashlar.v1.SnapshotListRequest
+	(*SnapshotListAnswer)(nil),       // 195: ashlar.v1.SnapshotListAnswer
+	(*PastVersionRequest)(nil),       // 196: ashlar.v1.PastVersionRequest
+	(*PastVersionAnswer)(nil),        // 197: ashlar.v1.PastVersionAnswer
+	(*BucketInfo)(nil),               // 198: ashlar.v1.BucketInfo
+	(*PublicAccessBlock)(nil),        // 199: ashlar.v1.PublicAccessBlock
+	(*BucketSetting)(nil),            // 200: ashlar.v1.BucketSetting
+	(*BucketChange)(nil),             // 201: ashlar.v1.BucketChange
+	(*BucketCreateRequest)(nil),      // 202: ashlar.v1.BucketCreateRequest
+	(*BucketUpdateRequest)(nil),      // 203: ashlar.v1.BucketUpdateRequest
+	(*BucketDeleteRequest)(nil),      // 204: ashlar.v1.BucketDeleteRequest
+	(*BucketChangeAnswer)(nil),       // 205: ashlar.v1.BucketChangeAnswer
+	(*BucketAdoptRequest)(nil),       // 206: ashlar.v1.BucketAdoptRequest
+	(*AdoptItem)(nil),                // 207: ashlar.v1.AdoptItem
+	(*BucketListRequest)(nil),        // 208: ashlar.v1.BucketListRequest
+	(*BucketListAnswer)(nil),         // 209: ashlar.v1.BucketListAnswer
+	(*Amount)(nil),                   // 210: ashlar.v1.Amount
+	(*BucketUsage)(nil),              // 211: ashlar.v1.BucketUsage
+	(*FeedEvent)(nil),                // 212: ashlar.v1.FeedEvent
+	(*FeedRequest)(nil),              // 213: ashlar.v1.FeedRequest
+	(*FeedAnswer)(nil),               // 214: ashlar.v1.FeedAnswer
+	(*FeedGetRequest)(nil),           // 215: ashlar.v1.FeedGetRequest
+	(*FeedInfo)(nil),                 // 216: ashlar.v1.FeedInfo
+	(*FeedReader)(nil),               // 217: ashlar.v1.FeedReader
+	(*FeedLag)(nil),                  // 218: ashlar.v1.FeedLag
+	(*FeedReaderRequest)(nil),        // 219: ashlar.v1.FeedReaderRequest
+	(*FeedReaderAnswer)(nil),         // 220: ashlar.v1.FeedReaderAnswer
+	(*Webhook)(nil),                  // 221: ashlar.v1.Webhook
+	(*Notifications)(nil),            // 222: ashlar.v1.Notifications
+	(*NotificationRule)(nil),         // 223: ashlar.v1.NotificationRule
+	(*WebhookSetRequest)(nil),        // 224: ashlar.v1.WebhookSetRequest
+	(*WebhookRemoveRequest)(nil),     // 225: ashlar.v1.WebhookRemoveRequest
+	(*WebhookSkipRequest)(nil),       // 226: ashlar.v1.WebhookSkipRequest
+	(*WebhookChangeAnswer)(nil),      // 227: ashlar.v1.WebhookChangeAnswer
+	(*WebhookListRequest)(nil),       // 228: ashlar.v1.WebhookListRequest
+	(*WebhookListAnswer)(nil),        // 229: ashlar.v1.WebhookListAnswer
+	(*WebhookInfo)(nil),              // 230: ashlar.v1.WebhookInfo
+	(*DeliveryInfo)(nil),             // 231: ashlar.v1.DeliveryInfo
+	(*UsageRequest)(nil),             // 232: ashlar.v1.UsageRequest
+	(*UsageAnswer)(nil),              // 233: ashlar.v1.UsageAnswer
+	(*QuotaCheckRequest)(nil),        // 234: ashlar.v1.QuotaCheckRequest
+	(*QuotaCheckAnswer)(nil),         // 235: ashlar.v1.QuotaCheckAnswer
+	(*BucketSetRequest)(nil),         // 236: ashlar.v1.BucketSetRequest
+	(*BucketSetAnswer)(nil),          // 237: ashlar.v1.BucketSetAnswer
+	(*BucketGetRequest)(nil),         // 238: ashlar.v1.BucketGetRequest
+	(*BucketGetAnswer)(nil),          // 239: ashlar.v1.BucketGetAnswer
+	(*DeletePrefixRequest)(nil),      // 240: ashlar.v1.DeletePrefixRequest
+	(*DeletePrefixAnswer)(nil),       // 241: ashlar.v1.DeletePrefixAnswer
+	(*CopyPrefixRequest)(nil),        // 242: ashlar.v1.CopyPrefixRequest
+	(*CopyPrefixAnswer)(nil),         // 243: ashlar.v1.CopyPrefixAnswer
+	(*PrefixCopy)(nil),               // 244: ashlar.v1.PrefixCopy
+	(*CopyFailure)(nil),              // 245: ashlar.v1.CopyFailure
+	(*PrefixListRequest)(nil),        // 246: ashlar.v1.PrefixListRequest
+	(*PrefixJobInfo)(nil),            // 247: ashlar.v1.PrefixJobInfo
+	(*PrefixListAnswer)(nil),         // 248: ashlar.v1.PrefixListAnswer
+	(*PrefixCancelRequest)(nil),      // 249: ashlar.v1.PrefixCancelRequest
+	(*PrefixCancelAnswer)(nil),       // 250: ashlar.v1.PrefixCancelAnswer
+	(*AuditRow)(nil),                 // 251: ashlar.v1.AuditRow
+	(*AuditSetting)(nil),             // 252: ashlar.v1.AuditSetting
+	(*AuditObject)(nil),              // 253: ashlar.v1.AuditObject
+	(*AuditRequest)(nil),             // 254: ashlar.v1.AuditRequest
+	(*AuditAnswer)(nil),              // 255: ashlar.v1.AuditAnswer
+	(*Grant)(nil),                    // 256: ashlar.v1.Grant
+	(*KeyInfo)(nil),                  // 257: ashlar.v1.KeyInfo
+	(*KeyCreateRequest)(nil),         // 258: ashlar.v1.KeyCreateRequest
+	(*KeyCreateAnswer)(nil),          // 259: ashlar.v1.KeyCreateAnswer
+	(*KeyImportRequest)(nil),         // 260: ashlar.v1.KeyImportRequest
+	(*KeyImportAnswer)(nil),          // 261: ashlar.v1.KeyImportAnswer
+	(*KeyListRequest)(nil),           // 262: ashlar.v1.KeyListRequest
+	(*KeyListAnswer)(nil),            // 263: ashlar.v1.KeyListAnswer
+	(*KeyRotateRequest)(nil),         // 264: ashlar.v1.KeyRotateRequest
+	(*KeyRotateAnswer)(nil),          // 265: ashlar.v1.KeyRotateAnswer
+	(*KeySigningRequest)(nil),        // 266: ashlar.v1.KeySigningRequest
+	(*KeySigningAnswer)(nil),         // 267: ashlar.v1.KeySigningAnswer
+	(*KeyTicketRequest)(nil),         // 268: ashlar.v1.KeyTicketRequest
+	(*KeyTicketAnswer)(nil),          // 269: ashlar.v1.KeyTicketAnswer
+	(*KeyOwnersRequest)(nil),         // 270: ashlar.v1.KeyOwnersRequest
+	(*KeyOwnersAnswer)(nil),          // 271: ashlar.v1.KeyOwnersAnswer
+	(*KeyVerifyRequest)(nil),         // 272: ashlar.v1.KeyVerifyRequest
+	(*KeyVerifyAnswer)(nil),          // 273: ashlar.v1.KeyVerifyAnswer
+	(*KeyCanRequest)(nil),            // 274: ashlar.v1.KeyCanRequest
+	(*KeyCanAnswer)(nil),             // 275: ashlar.v1.KeyCanAnswer
+	(*KeyRevokeRequest)(nil),         // 276: ashlar.v1.KeyRevokeRequest
+	(*KeyRevokeAnswer)(nil),          // 277: ashlar.v1.KeyRevokeAnswer
+	(*NodeChange)(nil),               // 278: ashlar.v1.NodeChange
+	(*NodeListRequest)(nil),          // 279: ashlar.v1.NodeListRequest
+	(*NodeInfo)(nil),                 // 280: ashlar.v1.NodeInfo
+	(*NodeListAnswer)(nil),           // 281: ashlar.v1.NodeListAnswer
+	(*NodeStopRequest)(nil),          // 282: ashlar.v1.NodeStopRequest
+	(*NodeStopAnswer)(nil),           // 283: ashlar.v1.NodeStopAnswer
+	(*NodeSetRequest)(nil),           // 284: ashlar.v1.NodeSetRequest
+	(*NodeSetAnswer)(nil),            // 285: ashlar.v1.NodeSetAnswer
+	(*NodeRemoveRequest)(nil),        // 286: ashlar.v1.NodeRemoveRequest
+	(*NodeRemoveAnswer)(nil),         // 287: ashlar.v1.NodeRemoveAnswer
+	(*LayoutPlanRequest)(nil),        // 288: ashlar.v1.LayoutPlanRequest
+	(*LayoutPlanAnswer)(nil),         // 289: ashlar.v1.LayoutPlanAnswer
+	(*LayoutShare)(nil),              // 290: ashlar.v1.LayoutShare
+	(*LayoutApplyRequest)(nil),       // 291: ashlar.v1.LayoutApplyRequest
+	(*LayoutApplyAnswer)(nil),        // 292: ashlar.v1.LayoutApplyAnswer
+	(*LayoutHistoryRequest)(nil),     // 293: ashlar.v1.LayoutHistoryRequest
+	(*LayoutHistoryAnswer)(nil),      // 294: ashlar.v1.LayoutHistoryAnswer
+	(*LayoutEvent)(nil),              // 295: ashlar.v1.LayoutEvent
+	(*JobListRequest)(nil),           // 296: ashlar.v1.JobListRequest
+	(*JobInfo)(nil),                  // 297: ashlar.v1.JobInfo
+	(*JobListAnswer)(nil),            // 298: ashlar.v1.JobListAnswer
+	(*JobCancelRequest)(nil),         // 299: ashlar.v1.JobCancelRequest
+	(*JobCancelAnswer)(nil),          // 300: ashlar.v1.JobCancelAnswer
+	(*MemberListRequest)(nil),        // 301: ashlar.v1.MemberListRequest
+	(*MemberListAnswer)(nil),         // 302: ashlar.v1.MemberListAnswer
+	(*MemberRemoveRequest)(nil),      // 303: ashlar.v1.MemberRemoveRequest
+	(*MemberRemoveAnswer)(nil),       // 304: ashlar.v1.MemberRemoveAnswer
+	(*MemberTransferRequest)(nil),    // 305: ashlar.v1.MemberTransferRequest
+	(*MemberTransferAnswer)(nil),     // 306: ashlar.v1.MemberTransferAnswer
+	(*FindingsRequest)(nil),          // 307: ashlar.v1.FindingsRequest
+	(*FindingsAnswer)(nil),           // 308: ashlar.v1.FindingsAnswer
+	(*Survival)(nil),                 // 309: ashlar.v1.Survival
+	(*LossOutcome)(nil),              // 310: ashlar.v1.LossOutcome
+	(*Finding)(nil),                  // 311: ashlar.v1.Finding
+	(*BatchRequest)(nil),             // 312: ashlar.v1.BatchRequest
+	(*BatchAnswer)(nil),              // 313: ashlar.v1.BatchAnswer
+	(*BatchOutcome)(nil),             // 314: ashlar.v1.BatchOutcome
 }
 var file_wire_proto_depIdxs = []int32{
 	15,  // 0: ashlar.v1.Precondition.kind:type_name -> ashlar.v1.Precondition.Kind
@@ -26556,299 +26697,300 @@ var file_wire_proto_depIdxs = []int32{
 	24,  // 130: ashlar.v1.ClaimsAnswer.version:type_name -> ashlar.v1.Version
 	0,   // 131: ashlar.v1.BlockListRequest.level:type_name -> ashlar.v1.Level
 	114, // 132: ashlar.v1.ContentsAnswer.pages:type_name -> ashlar.v1.ContentPage
-	154, // 133: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
+	155, // 133: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
 	97,  // 134: ashlar.v1.ContentPage.content:type_name -> ashlar.v1.LookupAnswer
-	119, // 135: ashlar.v1.BlockListAnswer.blocks:type_name -> ashlar.v1.BlockInfoAnswer
+	120, // 135: ashlar.v1.BlockListAnswer.blocks:type_name -> ashlar.v1.BlockInfoAnswer
 	24,  // 136: ashlar.v1.BlockListAnswer.version:type_name -> ashlar.v1.Version
 	24,  // 137: ashlar.v1.BlockListAnswer.floor:type_name -> ashlar.v1.Version
-	154, // 138: ashlar.v1.DamagedAnswer.objects:type_name -> ashlar.v1.Holder
-	0,   // 139: ashlar.v1.BlockInfoRequest.level:type_name -> ashlar.v1.Level
-	24,  // 140: ashlar.v1.BlockInfoAnswer.floor:type_name -> ashlar.v1.Version
-	120, // 141: ashlar.v1.BlockInfoAnswer.copies:type_name -> ashlar.v1.BlockCopy
-	120, // 142: ashlar.v1.BlockInfoAnswer.drops:type_name -> ashlar.v1.BlockCopy
-	24,  // 143: ashlar.v1.BlockInfoAnswer.version:type_name -> ashlar.v1.Version
-	175, // 144: ashlar.v1.BlockInfoAnswer.stripes:type_name -> ashlar.v1.StripeInfo
-	24,  // 145: ashlar.v1.BlockCopy.version:type_name -> ashlar.v1.Version
-	121, // 146: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
-	24,  // 147: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
-	24,  // 148: ashlar.v1.RegisterRequest.first_lock:type_name -> ashlar.v1.Version
-	24,  // 149: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 150: ashlar.v1.CertificateRevokeAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 151: ashlar.v1.AuthorityReplaceAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 152: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	24,  // 153: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	24,  // 154: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	24,  // 155: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
-	136, // 156: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
-	137, // 157: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	31,  // 158: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	24,  // 159: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	134, // 160: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	77,  // 161: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	177, // 162: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	24,  // 163: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
-	24,  // 164: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
-	139, // 165: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
-	24,  // 166: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
-	142, // 167: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
-	32,  // 168: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
-	144, // 169: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
-	24,  // 170: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
-	24,  // 171: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
-	4,   // 172: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
-	24,  // 173: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
-	171, // 174: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
-	148, // 175: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
-	5,   // 176: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
-	139, // 177: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
-	171, // 178: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
-	150, // 179: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
-	119, // 180: ashlar.v1.ExplainAnswer.block:type_name -> ashlar.v1.BlockInfoAnswer
-	154, // 181: ashlar.v1.ExplainAnswer.holders:type_name -> ashlar.v1.Holder
-	155, // 182: ashlar.v1.ExplainAnswer.work:type_name -> ashlar.v1.WorkRow
-	24,  // 183: ashlar.v1.Holder.version:type_name -> ashlar.v1.Version
-	155, // 184: ashlar.v1.WorkListAnswer.rows:type_name -> ashlar.v1.WorkRow
-	160, // 185: ashlar.v1.WorkListAnswer.settings:type_name -> ashlar.v1.WorkSettings
-	24,  // 186: ashlar.v1.WorkListAnswer.watermark:type_name -> ashlar.v1.Version
-	24,  // 187: ashlar.v1.WorkListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 188: ashlar.v1.WorkListAnswer.backup_pins_after:type_name -> ashlar.v1.Version
-	24,  // 189: ashlar.v1.WorkBackupRequest.asked:type_name -> ashlar.v1.Version
-	24,  // 190: ashlar.v1.WorkBackupAnswer.asked:type_name -> ashlar.v1.Version
-	24,  // 191: ashlar.v1.WorkBackupAnswer.backup:type_name -> ashlar.v1.Version
-	24,  // 192: ashlar.v1.WorkRetryAnswer.version:type_name -> ashlar.v1.Version
-	160, // 193: ashlar.v1.WorkSetAnswer.settings:type_name -> ashlar.v1.WorkSettings
-	24,  // 194: ashlar.v1.WorkSetAnswer.version:type_name -> ashlar.v1.Version
-	167, // 195: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
-	167, // 196: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	24,  // 197: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	170, // 198: ashlar.v1.WorkPlanAnswer.waiting:type_name -> ashlar.v1.WorkWaiting
-	172, // 199: ashlar.v1.Recipe.pieces:type_name -> ashlar.v1.RecipePiece
-	0,   // 200: ashlar.v1.RecipeRequest.level:type_name -> ashlar.v1.Level
-	171, // 201: ashlar.v1.RecipeAnswer.recipes:type_name -> ashlar.v1.Recipe
-	24,  // 202: ashlar.v1.RecipeAnswer.version:type_name -> ashlar.v1.Version
-	6,   // 203: ashlar.v1.StripeInfo.state:type_name -> ashlar.v1.StripeState
-	176, // 204: ashlar.v1.StripeInfo.pieces:type_name -> ashlar.v1.PieceInfo
-	120, // 205: ashlar.v1.PieceInfo.copy:type_name -> ashlar.v1.BlockCopy
-	7,   // 206: ashlar.v1.PieceInfo.use:type_name -> ashlar.v1.PieceUse
-	95,  // 207: ashlar.v1.TrashedObject.object:type_name -> ashlar.v1.ObjectInfo
-	8,   // 208: ashlar.v1.TrashedObject.cause:type_name -> ashlar.v1.TrashCause
-	29,  // 209: ashlar.v1.UndeleteRequest.call:type_name -> ashlar.v1.Call
-	24,  // 210: ashlar.v1.UndeleteRequest.version:type_name -> ashlar.v1.Version
-	28,  // 211: ashlar.v1.UndeleteRequest.precondition:type_name -> ashlar.v1.Precondition
-	24,  // 212: ashlar.v1.UndeleteAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 213: ashlar.v1.UndeleteAnswer.undeleted:type_name -> ashlar.v1.Version
-	24,  // 214: ashlar.v1.UndeleteAnswer.replaced_version:type_name -> ashlar.v1.Version
-	24,  // 215: ashlar.v1.TrashListRequest.after_version:type_name -> ashlar.v1.Version
-	0,   // 216: ashlar.v1.TrashListRequest.level:type_name -> ashlar.v1.Level
-	24,  // 217: ashlar.v1.TrashListRequest.min_version:type_name -> ashlar.v1.Version
-	178, // 218: ashlar.v1.TrashListAnswer.objects:type_name -> ashlar.v1.TrashedObject
-	24,  // 219: ashlar.v1.TrashListAnswer.next_version:type_name -> ashlar.v1.Version
-	24,  // 220: ashlar.v1.TrashListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 221: ashlar.v1.TrashEmptyRequest.after_version:type_name -> ashlar.v1.Version
-	29,  // 222: ashlar.v1.TrashEmptyRequest.call:type_name -> ashlar.v1.Call
-	24,  // 223: ashlar.v1.TrashEmptyAnswer.next_version:type_name -> ashlar.v1.Version
-	24,  // 224: ashlar.v1.TrashEmptyAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 225: ashlar.v1.Snapshot.at:type_name -> ashlar.v1.Version
-	24,  // 226: ashlar.v1.SnapshotRef.at:type_name -> ashlar.v1.Version
-	29,  // 227: ashlar.v1.CopyPastRequest.call:type_name -> ashlar.v1.Call
-	24,  // 228: ashlar.v1.CopyPastRequest.at:type_name -> ashlar.v1.Version
-	189, // 229: ashlar.v1.CopyPastRequest.restore:type_name -> ashlar.v1.Restore
-	29,  // 230: ashlar.v1.SnapshotCreateRequest.call:type_name -> ashlar.v1.Call
-	24,  // 231: ashlar.v1.SnapshotCreateRequest.at:type_name -> ashlar.v1.Version
-	29,  // 232: ashlar.v1.SnapshotDeleteRequest.call:type_name -> ashlar.v1.Call
-	185, // 233: ashlar.v1.SnapshotAnswer.snapshot:type_name -> ashlar.v1.Snapshot
-	24,  // 234: ashlar.v1.SnapshotAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 235: ashlar.v1.SnapshotListRequest.level:type_name -> ashlar.v1.Level
-	24,  // 236: ashlar.v1.SnapshotListRequest.min_version:type_name -> ashlar.v1.Version
-	185, // 237: ashlar.v1.SnapshotListAnswer.snapshots:type_name -> ashlar.v1.Snapshot
-	24,  // 238: ashlar.v1.SnapshotListAnswer.horizon:type_name -> ashlar.v1.Version
-	24,  // 239: ashlar.v1.SnapshotListAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 240: ashlar.v1.PastVersionRequest.level:type_name -> ashlar.v1.Level
-	24,  // 241: ashlar.v1.PastVersionRequest.min_version:type_name -> ashlar.v1.Version
-	24,  // 242: ashlar.v1.PastVersionAnswer.at:type_name -> ashlar.v1.Version
-	24,  // 243: ashlar.v1.PastVersionAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 244: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
-	10,  // 245: ashlar.v1.BucketInfo.state:type_name -> ashlar.v1.BucketState
-	24,  // 246: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
-	199, // 247: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
-	24,  // 248: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
-	9,   // 249: ashlar.v1.BucketInfo.versioning:type_name -> ashlar.v1.Versioning
-	209, // 250: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
-	74,  // 251: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
-	186, // 252: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
-	187, // 253: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	11,  // 254: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
-	24,  // 255: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
-	28,  // 256: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
-	199, // 257: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
-	9,   // 258: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
-	74,  // 259: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
-	186, // 260: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
-	187, // 261: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	29,  // 262: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
-	200, // 263: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
-	29,  // 264: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
-	200, // 265: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
-	24,  // 266: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
-	29,  // 267: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
-	24,  // 268: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
-	197, // 269: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24,  // 270: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
-	18,  // 271: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
-	206, // 272: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
-	24,  // 273: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
-	199, // 274: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
-	24,  // 275: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
-	55,  // 276: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
-	0,   // 277: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
-	24,  // 278: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
-	197, // 279: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
-	24,  // 280: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
-	209, // 281: ashlar.v1.BucketUsage.quota:type_name -> ashlar.v1.Amount
-	209, // 282: ashlar.v1.BucketUsage.total:type_name -> ashlar.v1.Amount
-	209, // 283: ashlar.v1.BucketUsage.current:type_name -> ashlar.v1.Amount
-	209, // 284: ashlar.v1.BucketUsage.noncurrent:type_name -> ashlar.v1.Amount
-	209, // 285: ashlar.v1.BucketUsage.delete_markers:type_name -> ashlar.v1.Amount
-	209, // 286: ashlar.v1.BucketUsage.trash:type_name -> ashlar.v1.Amount
-	209, // 287: ashlar.v1.BucketUsage.uploads:type_name -> ashlar.v1.Amount
-	209, // 288: ashlar.v1.BucketUsage.puts:type_name -> ashlar.v1.Amount
-	209, // 289: ashlar.v1.BucketUsage.snapshots:type_name -> ashlar.v1.Amount
-	24,  // 290: ashlar.v1.FeedEvent.version:type_name -> ashlar.v1.Version
-	12,  // 291: ashlar.v1.FeedEvent.kind:type_name -> ashlar.v1.FeedKind
-	24,  // 292: ashlar.v1.FeedEvent.first:type_name -> ashlar.v1.Version
-	8,   // 293: ashlar.v1.FeedEvent.cause:type_name -> ashlar.v1.TrashCause
-	211, // 294: ashlar.v1.FeedEvent.promoted:type_name -> ashlar.v1.FeedEvent
-	24,  // 295: ashlar.v1.FeedRequest.after:type_name -> ashlar.v1.Version
-	211, // 296: ashlar.v1.FeedAnswer.events:type_name -> ashlar.v1.FeedEvent
-	24,  // 297: ashlar.v1.FeedAnswer.cursor:type_name -> ashlar.v1.Version
-	24,  // 298: ashlar.v1.FeedGetRequest.lag_of:type_name -> ashlar.v1.Version
-	24,  // 299: ashlar.v1.FeedInfo.cursor:type_name -> ashlar.v1.Version
-	24,  // 300: ashlar.v1.FeedInfo.oldest:type_name -> ashlar.v1.Version
-	216, // 301: ashlar.v1.FeedInfo.readers:type_name -> ashlar.v1.FeedReader
-	217, // 302: ashlar.v1.FeedInfo.lag:type_name -> ashlar.v1.FeedLag
-	24,  // 303: ashlar.v1.FeedReader.cursor:type_name -> ashlar.v1.Version
-	217, // 304: ashlar.v1.FeedReader.lag:type_name -> ashlar.v1.FeedLag
-	19,  // 305: ashlar.v1.FeedReaderRequest.step:type_name -> ashlar.v1.FeedReaderRequest.Step
-	24,  // 306: ashlar.v1.FeedReaderRequest.cursor:type_name -> ashlar.v1.Version
-	24,  // 307: ashlar.v1.FeedReaderAnswer.version:type_name -> ashlar.v1.Version
-	222, // 308: ashlar.v1.Notifications.rules:type_name -> ashlar.v1.NotificationRule
-	220, // 309: ashlar.v1.WebhookSetRequest.webhook:type_name -> ashlar.v1.Webhook
-	24,  // 310: ashlar.v1.WebhookSkipRequest.upto:type_name -> ashlar.v1.Version
-	220, // 311: ashlar.v1.WebhookChangeAnswer.before:type_name -> ashlar.v1.Webhook
-	229, // 312: ashlar.v1.WebhookListAnswer.webhooks:type_name -> ashlar.v1.WebhookInfo
-	24,  // 313: ashlar.v1.WebhookListAnswer.version:type_name -> ashlar.v1.Version
-	220, // 314: ashlar.v1.WebhookInfo.webhook:type_name -> ashlar.v1.Webhook
-	230, // 315: ashlar.v1.WebhookInfo.deliveries:type_name -> ashlar.v1.DeliveryInfo
-	24,  // 316: ashlar.v1.DeliveryInfo.cursor:type_name -> ashlar.v1.Version
-	217, // 317: ashlar.v1.DeliveryInfo.lag:type_name -> ashlar.v1.FeedLag
-	24,  // 318: ashlar.v1.DeliveryInfo.failed:type_name -> ashlar.v1.Version
-	0,   // 319: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
-	24,  // 320: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
-	210, // 321: ashlar.v1.UsageAnswer.buckets:type_name -> ashlar.v1.BucketUsage
-	24,  // 322: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 323: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 324: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
-	197, // 325: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24,  // 326: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 327: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
-	24,  // 328: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
-	11,  // 329: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
-	197, // 330: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24,  // 331: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
-	29,  // 332: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
-	24,  // 333: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
-	29,  // 334: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
-	24,  // 335: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
-	244, // 336: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
-	24,  // 337: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
-	189, // 338: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
-	24,  // 339: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
-	24,  // 340: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
-	24,  // 341: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
-	243, // 342: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
-	246, // 343: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
-	24,  // 344: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 345: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
-	24,  // 346: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 347: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
-	14,  // 348: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
-	252, // 349: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
-	24,  // 350: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
-	24,  // 351: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
-	251, // 352: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
-	277, // 353: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 354: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
-	24,  // 355: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
-	24,  // 356: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
-	14,  // 357: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
-	0,   // 358: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
-	250, // 359: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
-	24,  // 360: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
-	24,  // 361: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
-	24,  // 362: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
-	255, // 363: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
-	24,  // 364: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
-	24,  // 365: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
-	255, // 366: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
-	256, // 367: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 368: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
-	255, // 369: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
-	256, // 370: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
-	256, // 371: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
-	24,  // 372: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
-	256, // 373: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	24,  // 374: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 375: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
-	256, // 376: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 377: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
-	256, // 378: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 379: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
-	20,  // 380: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
-	255, // 381: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
-	24,  // 382: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
-	27,  // 383: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
-	24,  // 384: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 385: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
-	21,  // 386: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
-	0,   // 387: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
-	31,  // 388: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
-	279, // 389: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
-	24,  // 390: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 391: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
-	1,   // 392: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
-	24,  // 393: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 394: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
-	277, // 395: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
-	277, // 396: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
-	289, // 397: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
-	277, // 398: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 399: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
-	294, // 400: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
-	277, // 401: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 402: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
-	24,  // 403: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
-	296, // 404: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
-	24,  // 405: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 406: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 407: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	137, // 408: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	0,   // 409: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	310, // 410: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	24,  // 411: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	308, // 412: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	308, // 413: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	309, // 414: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	309, // 415: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	309, // 416: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	309, // 417: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	22,  // 418: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	23,  // 419: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	313, // 420: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
-	421, // [421:421] is the sub-list for method output_type
-	421, // [421:421] is the sub-list for method input_type
-	421, // [421:421] is the sub-list for extension type_name
-	421, // [421:421] is the sub-list for extension extendee
-	0,   // [0:421] is the sub-list for field type_name
+	155, // 138: ashlar.v1.DamagedAnswer.objects:type_name -> ashlar.v1.Holder
+	117, // 139: ashlar.v1.DamagedAnswer.blocks:type_name -> ashlar.v1.DamagedBlock
+	0,   // 140: ashlar.v1.BlockInfoRequest.level:type_name -> ashlar.v1.Level
+	24,  // 141: ashlar.v1.BlockInfoAnswer.floor:type_name -> ashlar.v1.Version
+	121, // 142: ashlar.v1.BlockInfoAnswer.copies:type_name -> ashlar.v1.BlockCopy
+	121, // 143: ashlar.v1.BlockInfoAnswer.drops:type_name -> ashlar.v1.BlockCopy
+	24,  // 144: ashlar.v1.BlockInfoAnswer.version:type_name -> ashlar.v1.Version
+	176, // 145: ashlar.v1.BlockInfoAnswer.stripes:type_name -> ashlar.v1.StripeInfo
+	24,  // 146: ashlar.v1.BlockCopy.version:type_name -> ashlar.v1.Version
+	122, // 147: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
+	24,  // 148: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
+	24,  // 149: ashlar.v1.RegisterRequest.first_lock:type_name -> ashlar.v1.Version
+	24,  // 150: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 151: ashlar.v1.CertificateRevokeAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 152: ashlar.v1.AuthorityReplaceAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 153: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	24,  // 154: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	24,  // 155: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	24,  // 156: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	137, // 157: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
+	138, // 158: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
+	31,  // 159: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	24,  // 160: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	135, // 161: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	77,  // 162: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	178, // 163: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	24,  // 164: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
+	24,  // 165: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
+	140, // 166: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
+	24,  // 167: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
+	143, // 168: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
+	32,  // 169: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
+	145, // 170: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
+	24,  // 171: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
+	24,  // 172: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
+	4,   // 173: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
+	24,  // 174: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
+	172, // 175: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
+	149, // 176: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
+	5,   // 177: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
+	140, // 178: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
+	172, // 179: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
+	151, // 180: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
+	120, // 181: ashlar.v1.ExplainAnswer.block:type_name -> ashlar.v1.BlockInfoAnswer
+	155, // 182: ashlar.v1.ExplainAnswer.holders:type_name -> ashlar.v1.Holder
+	156, // 183: ashlar.v1.ExplainAnswer.work:type_name -> ashlar.v1.WorkRow
+	24,  // 184: ashlar.v1.Holder.version:type_name -> ashlar.v1.Version
+	156, // 185: ashlar.v1.WorkListAnswer.rows:type_name -> ashlar.v1.WorkRow
+	161, // 186: ashlar.v1.WorkListAnswer.settings:type_name -> ashlar.v1.WorkSettings
+	24,  // 187: ashlar.v1.WorkListAnswer.watermark:type_name -> ashlar.v1.Version
+	24,  // 188: ashlar.v1.WorkListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 189: ashlar.v1.WorkListAnswer.backup_pins_after:type_name -> ashlar.v1.Version
+	24,  // 190: ashlar.v1.WorkBackupRequest.asked:type_name -> ashlar.v1.Version
+	24,  // 191: ashlar.v1.WorkBackupAnswer.asked:type_name -> ashlar.v1.Version
+	24,  // 192: ashlar.v1.WorkBackupAnswer.backup:type_name -> ashlar.v1.Version
+	24,  // 193: ashlar.v1.WorkRetryAnswer.version:type_name -> ashlar.v1.Version
+	161, // 194: ashlar.v1.WorkSetAnswer.settings:type_name -> ashlar.v1.WorkSettings
+	24,  // 195: ashlar.v1.WorkSetAnswer.version:type_name -> ashlar.v1.Version
+	168, // 196: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
+	168, // 197: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
+	24,  // 198: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	171, // 199: ashlar.v1.WorkPlanAnswer.waiting:type_name -> ashlar.v1.WorkWaiting
+	173, // 200: ashlar.v1.Recipe.pieces:type_name -> ashlar.v1.RecipePiece
+	0,   // 201: ashlar.v1.RecipeRequest.level:type_name -> ashlar.v1.Level
+	172, // 202: ashlar.v1.RecipeAnswer.recipes:type_name -> ashlar.v1.Recipe
+	24,  // 203: ashlar.v1.RecipeAnswer.version:type_name -> ashlar.v1.Version
+	6,   // 204: ashlar.v1.StripeInfo.state:type_name -> ashlar.v1.StripeState
+	177, // 205: ashlar.v1.StripeInfo.pieces:type_name -> ashlar.v1.PieceInfo
+	121, // 206: ashlar.v1.PieceInfo.copy:type_name -> ashlar.v1.BlockCopy
+	7,   // 207: ashlar.v1.PieceInfo.use:type_name -> ashlar.v1.PieceUse
+	95,  // 208: ashlar.v1.TrashedObject.object:type_name -> ashlar.v1.ObjectInfo
+	8,   // 209: ashlar.v1.TrashedObject.cause:type_name -> ashlar.v1.TrashCause
+	29,  // 210: ashlar.v1.UndeleteRequest.call:type_name -> ashlar.v1.Call
+	24,  // 211: ashlar.v1.UndeleteRequest.version:type_name -> ashlar.v1.Version
+	28,  // 212: ashlar.v1.UndeleteRequest.precondition:type_name -> ashlar.v1.Precondition
+	24,  // 213: ashlar.v1.UndeleteAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 214: ashlar.v1.UndeleteAnswer.undeleted:type_name -> ashlar.v1.Version
+	24,  // 215: ashlar.v1.UndeleteAnswer.replaced_version:type_name -> ashlar.v1.Version
+	24,  // 216: ashlar.v1.TrashListRequest.after_version:type_name -> ashlar.v1.Version
+	0,   // 217: ashlar.v1.TrashListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 218: ashlar.v1.TrashListRequest.min_version:type_name -> ashlar.v1.Version
+	179, // 219: ashlar.v1.TrashListAnswer.objects:type_name -> ashlar.v1.TrashedObject
+	24,  // 220: ashlar.v1.TrashListAnswer.next_version:type_name -> ashlar.v1.Version
+	24,  // 221: ashlar.v1.TrashListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 222: ashlar.v1.TrashEmptyRequest.after_version:type_name -> ashlar.v1.Version
+	29,  // 223: ashlar.v1.TrashEmptyRequest.call:type_name -> ashlar.v1.Call
+	24,  // 224: ashlar.v1.TrashEmptyAnswer.next_version:type_name -> ashlar.v1.Version
+	24,  // 225: ashlar.v1.TrashEmptyAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 226: ashlar.v1.Snapshot.at:type_name -> ashlar.v1.Version
+	24,  // 227: ashlar.v1.SnapshotRef.at:type_name -> ashlar.v1.Version
+	29,  // 228: ashlar.v1.CopyPastRequest.call:type_name -> ashlar.v1.Call
+	24,  // 229: ashlar.v1.CopyPastRequest.at:type_name -> ashlar.v1.Version
+	190, // 230: ashlar.v1.CopyPastRequest.restore:type_name -> ashlar.v1.Restore
+	29,  // 231: ashlar.v1.SnapshotCreateRequest.call:type_name -> ashlar.v1.Call
+	24,  // 232: ashlar.v1.SnapshotCreateRequest.at:type_name -> ashlar.v1.Version
+	29,  // 233: ashlar.v1.SnapshotDeleteRequest.call:type_name -> ashlar.v1.Call
+	186, // 234: ashlar.v1.SnapshotAnswer.snapshot:type_name -> ashlar.v1.Snapshot
+	24,  // 235: ashlar.v1.SnapshotAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 236: ashlar.v1.SnapshotListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 237: ashlar.v1.SnapshotListRequest.min_version:type_name -> ashlar.v1.Version
+	186, // 238: ashlar.v1.SnapshotListAnswer.snapshots:type_name -> ashlar.v1.Snapshot
+	24,  // 239: ashlar.v1.SnapshotListAnswer.horizon:type_name -> ashlar.v1.Version
+	24,  // 240: ashlar.v1.SnapshotListAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 241: ashlar.v1.PastVersionRequest.level:type_name -> ashlar.v1.Level
+	24,  // 242: ashlar.v1.PastVersionRequest.min_version:type_name -> ashlar.v1.Version
+	24,  // 243: ashlar.v1.PastVersionAnswer.at:type_name -> ashlar.v1.Version
+	24,  // 244: ashlar.v1.PastVersionAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 245: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
+	10,  // 246: ashlar.v1.BucketInfo.state:type_name -> ashlar.v1.BucketState
+	24,  // 247: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
+	200, // 248: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
+	24,  // 249: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
+	9,   // 250: ashlar.v1.BucketInfo.versioning:type_name -> ashlar.v1.Versioning
+	210, // 251: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
+	74,  // 252: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
+	187, // 253: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
+	188, // 254: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	11,  // 255: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
+	24,  // 256: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
+	28,  // 257: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
+	200, // 258: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
+	9,   // 259: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
+	74,  // 260: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
+	187, // 261: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
+	188, // 262: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	29,  // 263: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
+	201, // 264: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
+	29,  // 265: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
+	201, // 266: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
+	24,  // 267: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
+	29,  // 268: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
+	24,  // 269: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
+	198, // 270: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 271: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
+	18,  // 272: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
+	207, // 273: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
+	24,  // 274: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
+	200, // 275: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
+	24,  // 276: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
+	55,  // 277: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
+	0,   // 278: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 279: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
+	198, // 280: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
+	24,  // 281: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
+	210, // 282: ashlar.v1.BucketUsage.quota:type_name -> ashlar.v1.Amount
+	210, // 283: ashlar.v1.BucketUsage.total:type_name -> ashlar.v1.Amount
+	210, // 284: ashlar.v1.BucketUsage.current:type_name -> ashlar.v1.Amount
+	210, // 285: ashlar.v1.BucketUsage.noncurrent:type_name -> ashlar.v1.Amount
+	210, // 286: ashlar.v1.BucketUsage.delete_markers:type_name -> ashlar.v1.Amount
+	210, // 287: ashlar.v1.BucketUsage.trash:type_name -> ashlar.v1.Amount
+	210, // 288: ashlar.v1.BucketUsage.uploads:type_name -> ashlar.v1.Amount
+	210, // 289: ashlar.v1.BucketUsage.puts:type_name -> ashlar.v1.Amount
+	210, // 290: ashlar.v1.BucketUsage.snapshots:type_name -> ashlar.v1.Amount
+	24,  // 291: ashlar.v1.FeedEvent.version:type_name -> ashlar.v1.Version
+	12,  // 292: ashlar.v1.FeedEvent.kind:type_name -> ashlar.v1.FeedKind
+	24,  // 293: ashlar.v1.FeedEvent.first:type_name -> ashlar.v1.Version
+	8,   // 294: ashlar.v1.FeedEvent.cause:type_name -> ashlar.v1.TrashCause
+	212, // 295: ashlar.v1.FeedEvent.promoted:type_name -> ashlar.v1.FeedEvent
+	24,  // 296: ashlar.v1.FeedRequest.after:type_name -> ashlar.v1.Version
+	212, // 297: ashlar.v1.FeedAnswer.events:type_name -> ashlar.v1.FeedEvent
+	24,  // 298: ashlar.v1.FeedAnswer.cursor:type_name -> ashlar.v1.Version
+	24,  // 299: ashlar.v1.FeedGetRequest.lag_of:type_name -> ashlar.v1.Version
+	24,  // 300: ashlar.v1.FeedInfo.cursor:type_name -> ashlar.v1.Version
+	24,  // 301: ashlar.v1.FeedInfo.oldest:type_name -> ashlar.v1.Version
+	217, // 302: ashlar.v1.FeedInfo.readers:type_name -> ashlar.v1.FeedReader
+	218, // 303: ashlar.v1.FeedInfo.lag:type_name -> ashlar.v1.FeedLag
+	24,  // 304: ashlar.v1.FeedReader.cursor:type_name -> ashlar.v1.Version
+	218, // 305: ashlar.v1.FeedReader.lag:type_name -> ashlar.v1.FeedLag
+	19,  // 306: ashlar.v1.FeedReaderRequest.step:type_name -> ashlar.v1.FeedReaderRequest.Step
+	24,  // 307: ashlar.v1.FeedReaderRequest.cursor:type_name -> ashlar.v1.Version
+	24,  // 308: ashlar.v1.FeedReaderAnswer.version:type_name -> ashlar.v1.Version
+	223, // 309: ashlar.v1.Notifications.rules:type_name -> ashlar.v1.NotificationRule
+	221, // 310: ashlar.v1.WebhookSetRequest.webhook:type_name -> ashlar.v1.Webhook
+	24,  // 311: ashlar.v1.WebhookSkipRequest.upto:type_name -> ashlar.v1.Version
+	221, // 312: ashlar.v1.WebhookChangeAnswer.before:type_name -> ashlar.v1.Webhook
+	230, // 313: ashlar.v1.WebhookListAnswer.webhooks:type_name -> ashlar.v1.WebhookInfo
+	24,  // 314: ashlar.v1.WebhookListAnswer.version:type_name -> ashlar.v1.Version
+	221, // 315: ashlar.v1.WebhookInfo.webhook:type_name -> ashlar.v1.Webhook
+	231, // 316: ashlar.v1.WebhookInfo.deliveries:type_name -> ashlar.v1.DeliveryInfo
+	24,  // 317: ashlar.v1.DeliveryInfo.cursor:type_name -> ashlar.v1.Version
+	218, // 318: ashlar.v1.DeliveryInfo.lag:type_name -> ashlar.v1.FeedLag
+	24,  // 319: ashlar.v1.DeliveryInfo.failed:type_name -> ashlar.v1.Version
+	0,   // 320: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
+	24,  // 321: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
+	211, // 322: ashlar.v1.UsageAnswer.buckets:type_name -> ashlar.v1.BucketUsage
+	24,  // 323: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 324: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 325: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
+	198, // 326: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 327: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 328: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
+	24,  // 329: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
+	11,  // 330: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
+	198, // 331: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 332: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 333: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
+	24,  // 334: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
+	29,  // 335: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
+	24,  // 336: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
+	245, // 337: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
+	24,  // 338: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
+	190, // 339: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
+	24,  // 340: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
+	24,  // 341: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
+	24,  // 342: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
+	244, // 343: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
+	247, // 344: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
+	24,  // 345: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 346: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
+	24,  // 347: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 348: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
+	14,  // 349: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
+	253, // 350: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
+	24,  // 351: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
+	24,  // 352: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
+	252, // 353: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
+	278, // 354: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 355: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
+	24,  // 356: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
+	24,  // 357: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
+	14,  // 358: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
+	0,   // 359: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
+	251, // 360: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
+	24,  // 361: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
+	24,  // 362: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
+	24,  // 363: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
+	256, // 364: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
+	24,  // 365: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
+	24,  // 366: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
+	256, // 367: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
+	257, // 368: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 369: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
+	256, // 370: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
+	257, // 371: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
+	257, // 372: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
+	24,  // 373: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
+	257, // 374: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	24,  // 375: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 376: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
+	257, // 377: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 378: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
+	257, // 379: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 380: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
+	20,  // 381: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
+	256, // 382: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
+	24,  // 383: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
+	27,  // 384: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
+	24,  // 385: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 386: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
+	21,  // 387: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
+	0,   // 388: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
+	31,  // 389: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
+	280, // 390: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
+	24,  // 391: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 392: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
+	1,   // 393: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
+	24,  // 394: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 395: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
+	278, // 396: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
+	278, // 397: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
+	290, // 398: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
+	278, // 399: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 400: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
+	295, // 401: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
+	278, // 402: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 403: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
+	24,  // 404: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
+	297, // 405: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
+	24,  // 406: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 407: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 408: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	138, // 409: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	0,   // 410: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	311, // 411: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	24,  // 412: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	309, // 413: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	309, // 414: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	310, // 415: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	310, // 416: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	310, // 417: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	310, // 418: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	22,  // 419: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	23,  // 420: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	314, // 421: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
+	422, // [422:422] is the sub-list for method output_type
+	422, // [422:422] is the sub-list for method input_type
+	422, // [422:422] is the sub-list for extension type_name
+	422, // [422:422] is the sub-list for extension extendee
+	0,   // [0:422] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -26860,18 +27002,19 @@ func file_wire_proto_init() {
 	file_wire_proto_msgTypes[24].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[36].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[76].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[139].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[161].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[176].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[211].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[235].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[115].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[140].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[162].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[177].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[212].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[236].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      24,
-			NumMessages:   290,
+			NumMessages:   291,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,25 +1,45 @@
 package findings
 
-import "github.com/ashlar/ashlar/protocol/pb"
+import (
+	"fmt"
+
+	"github.com/ashlar/ashlar/protocol/pb"
+)
 
 // judgeUnreadable finds blocks that cannot be read now, or never again.
 func (j *judge) judgeUnreadable() {
 	lost := j.countLost()
 	if lost > 0 {
-		j.add(critical, "blocks-lost", "`ashlar scrub damaged` lists them; put the same content again, or start a node or disk that has the blocks",
-			"%s no copy left: objects that need them are damaged", countThatHave(lost, "block"))
-	}
-	if unreadable := j.Status.GetUnreadableBlocks(); unreadable > lost {
-		next := "bring back the disks that are missing: `ashlar disk list`"
-		if silent := j.silentNodes(); len(silent) > 0 {
-			next = j.startAgain(silent) + ". All disks must be there: `ashlar disk list`"
+		atLeast := ""
+		if j.Status.GetAtRiskAtMost() {
+			atLeast = "at least "
 		}
-		j.add(critical, "blocks-unreadable", next, "%s%s no copy that answers: objects that need them cannot be read", j.upTo(), countThatHave(unreadable-lost, "block"))
+		j.add(critical, "blocks-lost", "`ashlar scrub damaged` lists them; `ashlar heal` mends them from a second site, a disk that was given up, or the original files",
+			"%s%s no copy left: objects that need them are damaged", atLeast, countThatHave(lost, "block"))
 	}
+	unreadable := j.Status.GetUnreadableBlocks()
+	if unreadable <= lost {
+		return
+	}
+	next := "bring back the disks that are missing: `ashlar disk list`"
+	switch silent, broken := j.silentNodes(), j.brokenNodes(); {
+	case len(silent) > 0 && len(broken) > 0:
+		next = j.startAgain(silent) + "; " + next
+	case len(silent) > 0:
+		next = j.startAgain(silent)
+	case len(broken) == 0 && j.Status.GetAtRiskAtMost():
+		next = "the leader is still counting them"
+	}
+	j.add(critical, "blocks-unreadable", next+"; `ashlar scrub damaged` lists the objects",
+		"%s%s no copy that answers: objects that need them cannot be read", j.upTo(), countThatHave(unreadable-lost, "block"))
 }
 
-// countLost returns the number of blocks for which the metadata counts no copy.
+// countLost returns the number of blocks that no node or disk can bring back. Until the leader has counted them, it
+// leaves out those of sealed stripes.
 func (j *judge) countLost() uint64 {
+	if j.Status != nil && j.Status.LostBlocks != nil {
+		return j.Status.GetLostBlocks()
+	}
 	if byCopies := j.Status.GetCounters().GetReferencedByCopies(); len(byCopies) > 0 {
 		return byCopies[0]
 	}
@@ -38,14 +58,18 @@ func (j *judge) upTo() string {
 // judgeCopies finds blocks with too few copies.
 func (j *judge) judgeCopies() {
 	missing := max(j.Status.GetAtRiskBlocks(), j.Status.GetCounters().GetUnderReplicatedBlocks())
-	if missing == 0 {
-		return
+	lost := j.countLost()
+	if missing <= lost {
+		return // no repair helps these
 	}
 	why, next := j.whyTooFew()
 	if j.Status.GetPausedClasses()&(1<<classRedundancy) != 0 {
 		next = "making copies is paused: `ashlar resync resume` continues it"
 	}
-	if max(j.Status.GetUnreadableBlocks(), j.countLost()) == 0 {
+	switch {
+	case lost > 0:
+		why += fmt.Sprintf("; that includes the %d with none left", lost)
+	case j.Status.GetUnreadableBlocks() == 0 && j.leads:
 		why += "; all can still be read"
 	}
 	j.add(warning, "blocks-at-risk", next, "%s%s fewer copies than wanted%s", j.upTo(), countThatHave(missing, "block"), why)
@@ -64,12 +88,7 @@ func (j *judge) whyTooFew() (why, next string) {
 			away++
 		}
 	}
-	var broken []*pb.NodeInfo
-	for _, n := range j.nodes {
-		if n.GetNode().GetBadDisks() > 0 {
-			broken = append(broken, n)
-		}
-	}
+	broken := j.brokenNodes()
 	next = "copies are made again automatically; `ashlar resync list` shows the work"
 	switch {
 	case len(silent) > 0:
@@ -81,8 +100,20 @@ func (j *judge) whyTooFew() (why, next string) {
 		why = ", because of failed or missing disks on " + names(broken)
 	case !j.hasPlaceForCopies():
 		why, next = ", because there are too few blockservers", j.moreNodes()
+	case j.lacksNodesForStripes():
+		why, next = ", because there are too few blockservers for their erasure code", moreNodesForCode
 	}
 	return why, next
+}
+
+// brokenNodes returns the blockservers that run without one of their disks.
+func (j *judge) brokenNodes() (broken []*pb.NodeInfo) {
+	for _, n := range j.nodes {
+		if n.GetNode().GetBadDisks() > 0 {
+			broken = append(broken, n)
+		}
+	}
+	return broken
 }
 
 // silentNodes returns the blockservers that do not answer and may hold copies.

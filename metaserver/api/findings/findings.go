@@ -41,6 +41,8 @@ const (
 type Facts struct {
 	Status *pb.ClusterStatus
 	Nodes  []*pb.NodeInfo
+	// AutoLayout says that the leader adds joining nodes to the layout by itself.
+	AutoLayout bool
 	// Now is the answering metaserver's clock. It is used for ages only.
 	Now time.Time
 	// Clocks are the clocks of all servers, this one included.

@@ -3,6 +3,7 @@ package findings
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -80,6 +81,9 @@ func (j *judge) judgeNodes() {
 
 // joinedNodes returns the blockservers that wait until an operator gives them blocks.
 func (j *judge) joinedNodes() (joined []*pb.NodeInfo) {
+	if j.AutoLayout {
+		return nil
+	}
 	for _, n := range j.Nodes {
 		if n.GetNode().GetState() == pb.NodeState_NODE_STATE_JOINING && n.GetWaitsFor() != "" {
 			joined = append(joined, n)
@@ -101,6 +105,11 @@ func planToAdd(nodes []*pb.NodeInfo) string {
 func (j *judge) moreNodes() string {
 	if joined := j.joinedNodes(); len(joined) > 0 {
 		return planToAdd(joined) + " gives blocks to what has joined"
+	}
+	if j.AutoLayout && slices.ContainsFunc(j.nodes, func(n *pb.NodeInfo) bool {
+		return n.GetNode().GetState() == pb.NodeState_NODE_STATE_JOINING && n.GetNode().GetReachable()
+	}) {
+		return "wait: a blockserver has joined, and gets its place in the layout automatically"
 	}
 	next := j.advise("start more: `ashlar blockserver --help`", "give `ashlar server` another disk, or add a machine with `ashlar server --join`")
 	placed := j.countPlaced()

@@ -2,6 +2,7 @@ package findings
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state/placement"
 	"github.com/ashlar/ashlar/protocol"
@@ -50,8 +51,21 @@ func (j *judge) judgeStripes() {
 		next = "rebuilding is paused: `ashlar resync resume rebuild` continues it"
 	} else if silent := j.silentNodes(); len(silent) > 0 {
 		next = j.startAgain(silent) + "; " + next
+	} else if j.lacksNodesForStripes() {
+		next = moreNodesForCode
 	}
 	j.add(warning, "stripes-degraded", next, "%s lost pieces; all their blocks can still be computed", countThatHave(degraded-broken, "stripe"))
+}
+
+const moreNodesForCode = "add blockservers; or give these buckets a smaller code with `ashlar bucket set`"
+
+// lacksNodesForStripes reports whether pieces are lost while a code has too few nodes to rebuild them.
+func (j *judge) lacksNodesForStripes() bool {
+	degraded, broken := CountDegraded(j.Status.GetCounters())
+	return degraded > broken && slices.ContainsFunc(j.Codes, func(use *pb.CodeUse) bool {
+		code := protocol.Code(use.GetCode())
+		return FitOf(code, j.Status.GetNodes()).Nodes < code.Pieces()
+	})
 }
 
 // judgeCodes finds codes that the nodes have ceased to fit.
@@ -60,7 +74,7 @@ func (j *judge) judgeCodes() {
 		code := protocol.Code(use.GetCode())
 		switch fit := FitOf(code, j.Status.GetNodes()); {
 		case fit.Nodes < code.Pieces():
-			j.add(warning, "code-needs-nodes", "add blockservers; or give these buckets a smaller code with `ashlar bucket set`",
+			j.add(warning, "code-needs-nodes", moreNodesForCode,
 				"buckets have the code %s, which needs %d blockservers, and the layout has %d: no block is coded, and lost pieces are not rebuilt", code, code.Pieces(), fit.Nodes)
 		case fit.LosesZone() && !use.GetAcceptsZoneLoss():
 			j.add(warning, "code-needs-zones", fmt.Sprintf("add blockservers to other zones; or run `ashlar bucket set BUCKET --code %s --accept-zone-loss`", code),

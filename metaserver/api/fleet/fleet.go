@@ -96,12 +96,13 @@ func nodeRow(r state.Reader, id uint32) (*record.Node, error) {
 
 // NodeList lists the nodes.
 func (v *Verbs) NodeList(ctx context.Context, q *pb.NodeListRequest) (*pb.NodeListAnswer, error) {
-	ans := &pb.NodeListAnswer{}
+	ans, isAutomatic := &pb.NodeListAnswer{}, false
 	err := v.read(ctx, q.GetLevel(), func(r state.Reader) (err error) {
 		if ans.Nodes, err = state.NodeInfos(r, q.GetRemoved()); err != nil {
 			return err
 		}
-		ans.Version, err = currentVersion(r)
+		cluster, err := state.ClusterRow(r)
+		ans.Version, isAutomatic = &pb.Version{Generation: cluster.GetGeneration(), Counter: cluster.GetCounter()}, cluster.GetSettings().GetAutoLayout()
 		return err
 	})
 	if err != nil {
@@ -114,6 +115,9 @@ func (v *Verbs) NodeList(ctx context.Context, q *pb.NodeListRequest) (*pb.NodeLi
 		switch n.GetNode().GetState() {
 		case pb.NodeState_NODE_STATE_JOINING:
 			n.WaitsFor = fmt.Sprintf("an operator's `ashlar layout apply --add %d`", n.GetNode().GetNode())
+			if isAutomatic {
+				n.WaitsFor = "its place in the layout, which it gets automatically while it answers"
+			}
 		case pb.NodeState_NODE_STATE_DOWN:
 			if !n.GetAway() {
 				n.WaitsFor = "its answer, or the time after which its copies are made again elsewhere"

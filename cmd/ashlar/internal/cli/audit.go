@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"strings"
 	"time"
 
@@ -48,7 +49,7 @@ func auditCommand(a *app.App) *cobra.Command {
 			if cmd.Flags().Changed("kind") && len(f.kinds) == 0 {
 				return protocol.Errorf(protocol.InvalidArgument, "--kind is empty; leave it out to see every kind")
 			}
-			filter, err := f.filter()
+			filter, err := f.filter(cmd.Context(), a)
 			if err != nil {
 				return err
 			}
@@ -67,9 +68,9 @@ func auditCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func (f *auditFlags) filter() (out client.AuditFilter, err error) {
+func (f *auditFlags) filter(ctx context.Context, a *app.App) (out client.AuditFilter, err error) {
 	if f.hash != "" {
-		if out.Hash, err = protocol.ParseHash(f.hash); err != nil {
+		if out.Hash, err = completeHash(ctx, a, f.hash); err != nil {
 			return out, err
 		}
 	}

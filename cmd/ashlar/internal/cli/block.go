@@ -77,7 +77,7 @@ func putBlock(ctx context.Context, a *app.App, from string) error {
 }
 
 func getBlock(ctx context.Context, a *app.App, digits, to string) error {
-	hash, err := protocol.ParseHash(digits)
+	hash, err := completeHash(ctx, a, digits)
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func getBlock(ctx context.Context, a *app.App, digits, to string) error {
 }
 
 func statBlock(ctx context.Context, a *app.App, digits string) error {
-	hash, err := protocol.ParseHash(digits)
+	hash, err := completeHash(ctx, a, digits)
 	if err != nil {
 		return err
 	}

@@ -89,7 +89,7 @@ func diskForgetCommand(a *app.App) *cobra.Command {
 		Long: "forget tells a node that one of its disks will not return. Copies that were only on that disk are\n" +
 			"given up, and deletes that it owed count as done.\n\n" +
 			"It is refused while some blocks have no copy that answers, because this disk may hold the last\n" +
-			"one. --accept-loss forgets the disk all the same.\n\n" +
+			"one. It counts the objects that need them, by bucket. --accept-loss forgets the disk all the same.\n\n" +
 			"DISK is the id that `ashlar disk list` shows, or its first digits. If a forgotten disk is plugged\n" +
 			"in again, the node uses it again, with the blocks on it that are still wanted.",
 		Example: "  ashlar disk list\n  ashlar disk forget 3 5ad1",
@@ -151,13 +151,16 @@ func (d diskClient) forgetDisk(ctx context.Context, a *app.App, number uint32, n
 	if err != nil {
 		return err
 	}
-	if !loss {
+	if loss {
+		noteUnreachable(ctx, a, d.client)
+	} else {
 		// The node checks this too, unless it is older than this command.
 		status, err := d.client.Status(ctx)
 		if err != nil {
 			return err
 		}
 		if err := blockserver.CheckUnreadable(status, id); err != nil {
+			noteUnreachable(ctx, a, d.client)
 			return err
 		}
 	}

@@ -24,7 +24,7 @@ func explainCommand(a *app.App) *cobra.Command {
 		Long: "explain shows what the metadata knows about a block: how many references it has and which objects\n" +
 			"refer to it, its copies and stripes, deletes that are still to be done, scheduled work, and what the\n" +
 			"block is waiting for now. To find the objects, it searches at most --scan names.",
-		Example: "  ashlar explain 2f5e...  # 64 digits, as `ashlar block put` prints them",
+		Example: "  ashlar explain 2f5e81c09a47  # the hash, or at least its first 12 digits",
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return explainBlock(cmd.Context(), a, args[0], scan) },
 	}
@@ -33,7 +33,7 @@ func explainCommand(a *app.App) *cobra.Command {
 }
 
 func explainBlock(ctx context.Context, a *app.App, digits string, scan uint32) error {
-	hash, err := protocol.ParseHash(digits)
+	hash, err := completeHash(ctx, a, digits)
 	if err != nil {
 		return err
 	}

@@ -52,6 +52,9 @@ func checkParityMayGo(cmd *cobra.Command, a *app.App) error {
 		err = withGaps(ctx, a, c, status, leftOut, func(gaps *inventory.Gaps) error {
 			return checkGaps(ctx, gaps, silent, len(status.GetCodes()) > 0)
 		})
+		if protocol.KindOf(err) == protocol.PreconditionFailed {
+			noteAtStake(ctx, a, c)
+		}
 		if err != nil {
 			return fmt.Errorf("%w; `ashlar gc resume --without-salvage` skips this check", err)
 		}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +17,18 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 	cmd := nodeVerbCommand(a, "remove N", "Remove a node that will not return", func(ctx context.Context, c *admin.Client, n uint32) error {
 		before, _ := report.FindNode(ctx, c, n) // Remove says what is wrong with the number
 		noteRedundancy := watchRedundancy(ctx, a, c)
+		sayCost := func() {
+			if before.Copies > 0 {
+				noteCost(ctx, a, fmt.Sprintf("Removing node %d", n), []uint32{n})
+			}
+		}
+		if loss {
+			sayCost()
+		}
 		err := c.Remove(ctx, n, loss)
+		if kind := protocol.KindOf(err); !loss && (kind == protocol.PreconditionFailed || kind == protocol.Unavailable) {
+			defer sayCost()
+		}
 		if protocol.KindOf(err) == protocol.PreconditionFailed {
 			if stop, serr := c.MayStop(ctx, n, defaultCriticalBlocks); serr == nil && stop.GetCriticalBlocks() > 0 {
 				if serr := printMayStop(a, report.StopOf(n, stop)); serr != nil {
@@ -34,7 +46,8 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 		"same machine can join as a new node after you empty its data folder.\n\n" +
 		"If the node answers, drain it first: remove is refused while it has copies, and if too few nodes\n" +
 		"would remain for the copies of a block. If it does not answer, wait until its copies are made again\n" +
-		"on other nodes: remove is refused if blocks would be left with too few copies, which it lists.\n\n" +
+		"on other nodes: remove is refused if blocks would be left with too few copies, which it lists.\n" +
+		"It then also counts the objects that --accept-loss would damage, by bucket.\n\n" +
 		"An automatic replication factor falls with the number of nodes. So one of two disks can be\n" +
 		"removed when it has died, if the other one has every block."
 	cmd.Example = "  ashlar node drain 4 --wait\n  ashlar node remove 4"

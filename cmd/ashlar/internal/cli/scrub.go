@@ -117,44 +117,6 @@ func scrubPaceCommand(a *app.App) *cobra.Command {
 	}
 }
 
-func scrubDamagedCommand(a *app.App) *cobra.Command {
-	return &cobra.Command{
-		Use: "damaged", Short: "List the objects that cannot be read whole", Args: cobra.NoArgs,
-		Long: "damaged lists the objects that cannot be read because a block has no good copy left. The cluster\n" +
-			"deletes nothing of these objects. If you store the same content again, under any name, they can be\n" +
-			"read again.",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error {
-				all := []report.Damaged{}
-				for q, more := (&pb.DamagedRequest{}), true; more; {
-					answer := &pb.DamagedAnswer{}
-					if err := d.client.Ask(ctx, protocol.PathDamaged, q, answer); err != nil {
-						return err
-					}
-					all = append(all, report.DamagedOf(answer.GetObjects())...)
-					q.After, more = answer.GetNext(), len(answer.GetNext()) > 0
-				}
-				return printDamaged(a, all)
-			})
-		},
-	}
-}
-
-func printDamaged(a *app.App, all []report.Damaged) error {
-	if a.Screen.JSON {
-		return a.Screen.PrintJSON(all)
-	}
-	if len(all) == 0 {
-		a.Screen.Printf("No object is damaged: every block has a copy.\n")
-		return nil
-	}
-	rows := [][]string{{"OBJECT", "KIND", "VERSION", "MISSING BLOCKS"}}
-	for _, o := range all {
-		rows = append(rows, []string{terminal.SafeName(o.Bucket + "/" + o.Name), o.Kind, o.Version + report.IDText(o.VersionID), fmt.Sprint(o.MissingBlocks)})
-	}
-	return a.Screen.PrintTable(rows)
-}
-
 // listNodes lists all nodes that have not been removed.
 func (d diskClient) listNodes(ctx context.Context) ([]*pb.BlockNode, error) {
 	nodes, err := d.admin.Nodes(ctx, false, false)

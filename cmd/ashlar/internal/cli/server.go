@@ -48,7 +48,8 @@ func serverCommand(a *app.App) *cobra.Command {
 			"the list founds the cluster when all others have said that they are empty. They meet on port 7470.\n\n" +
 			"Starting again with the same line is always right. An empty folder where a disk was is not used: the\n" +
 			"disk may only be unmounted. If a disk or machine is lost, the log prints the line with --lost that\n" +
-			"goes on without it.",
+			"goes on without it. If that may lose anything, it needs --accept-loss. Without that flag, it counts\n" +
+			"the objects that would be damaged, by bucket, and changes nothing.",
 		Example: "  ashlar server /srv/disk1 /srv/disk2\n" +
 			"  ashlar server /srv/disk1 /srv/disk2 --listen host1\n" +
 			"  ashlar server /srv/disk1 --listen host2 --join host1 --token ashlar-join.…\n" +
@@ -82,7 +83,7 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.cfg.Zone, "zone", "", "`name` of this machine; the copies of a block go to different zones (default: its name at the first start)")
 	flags.BoolVar(&f.cfg.Format, "format", false, "use empty folders as new disks, although other disks were there or are missing")
 	flags.StringSliceVar(&f.cfg.Lost, "lost", nil, "`ids` of disks, or names of other machines, that are gone for good; the store goes on without them")
-	flags.BoolVar(&f.cfg.AcceptLoss, "accept-loss", false, "go on without what --lost names, even if acknowledged changes are lost with it")
+	flags.BoolVar(&f.cfg.AcceptLoss, "accept-loss", false, "go on without what --lost names, even if that damages objects or loses acknowledged changes")
 	flags.StringVar(&f.cfg.Restore.From, "restore-from", "", "`file` with a backup of the metadata, if all metaservers are lost; on exactly one machine")
 	flags.Uint32Var(&f.cfg.Restore.Generation, "restore-generation", 0, "`number` that ashlar rebuild prints; --restore-from needs it")
 	flags.StringVar(&f.recoveryKeyFile, "recovery-key-file", "", "`file` with the recovery key, for --restore-from; - asks for it, or reads standard input")

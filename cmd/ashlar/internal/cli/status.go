@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -265,14 +264,10 @@ func garbageText(n report.Counters) string {
 func atRiskText(s report.Status) string {
 	text := numberText(s.CountAtRisk()) + " blocks with fewer copies than wanted"
 	if s.CountAtRisk() > 0 && s.IsFromLeader() {
-		text += "; " + numberText(s.UnreadableBlocks) + " of them have none that answers"
+		text += "; " + s.UnreadableText()
 	}
 	if s.AtRiskAtMost {
-		text += ", at most"
-		// For stripes that lack pieces while all nodes work, the leader has only the bound.
-		if slices.ContainsFunc(s.Blockservers, func(b report.Blockserver) bool { return !b.Reachable || b.BadDisks > 0 }) {
-			text += ": they are being counted"
-		}
+		text += ", at most: they are being counted"
 	}
 	return text
 }

@@ -127,7 +127,7 @@ func (m *Machine) advise(broken []entry, voters, silentMachines []string) advice
 		}
 	case len(silentMachines) > 0:
 		return advice{
-			fmt.Sprintf("the store is down, because the metadata has no quorum without the machines %v. Start them. Only if they are lost for good, %s; what only they had is lost", silentMachines, how),
+			fmt.Sprintf("the store is down, because the metadata has no quorum without the machines %v. Start them. Only if they are lost for good, %s. That damages all objects that need their disks. %s", silentMachines, how, previewAdvice),
 			m.lostCommand(idsOf(broken), silentMachines, true),
 		}
 	case len(broken) > 0:

@@ -30,7 +30,7 @@ type recovery struct {
 	survivor *disk
 }
 
-// planRecovery reads Config.Lost. It refuses a start whose missing disks have the quorum.
+// planRecovery reads Config.Lost. It refuses a start whose missing disks have the quorum, or whose cost is not accepted.
 func (m *Machine) planRecovery() error {
 	r := &m.recovery
 	for _, name := range m.cfg.Lost {
@@ -42,12 +42,20 @@ func (m *Machine) planRecovery() error {
 			return refuse("--lost %s: these disks belong to no cluster; name the disks that are left of it", name)
 		case name == m.record.Name:
 			return refuse("--lost %s names this machine; it takes the id of one of its disks, or the name of another machine", name)
-		case !m.cfg.AcceptLoss:
-			return refuse("--lost %s names no disk of this machine, which has %s. If it is another machine, add --accept-loss: what only that machine had is lost", name, describeDisks(m.record.Disks))
 		default:
 			r.machines = append(r.machines, name)
 		}
 	}
+	voters, err := m.chooseSurvivor()
+	if err != nil {
+		return err
+	}
+	return m.checkCost(voters)
+}
+
+// chooseSurvivor sets recovery.survivor. It returns how many voters the metadata has, if it has looked.
+func (m *Machine) chooseSurvivor() (int, error) {
+	r := &m.recovery
 	var missing []entry
 	for _, e := range m.record.Disks {
 		if m.troubles[part{disk: e.ID}] != nil {
@@ -55,21 +63,21 @@ func (m *Machine) planRecovery() error {
 		}
 	}
 	if len(missing) == 0 && len(r.machines) == 0 {
-		return nil
+		return 0, nil
 	}
 	survivor, voters := m.findSurvivor()
 	awaited := slices.DeleteFunc(slices.Clone(missing), func(e entry) bool { return slices.Contains(r.disks, e.ID) })
 	switch {
 	case survivor == nil:
-		return m.checkWithoutMetadata(missing, awaited)
+		return 0, m.checkWithoutMetadata(missing, awaited)
 	case !takesQuorum(missing, voters) && len(r.machines) == 0:
 	case len(awaited) == 0:
 		r.survivor = survivor
 	default:
-		return refuse("the metadata has no quorum without %s. If it is only unmounted or left out, mount it and name it. If it is lost for good, this brings the store back%s:\n\n  %s\n",
+		return 0, refuse("the metadata has no quorum without %s. If it is only unmounted or left out, mount it and name it. If it is lost for good, this brings the store back%s:\n\n  %s\n",
 			describeDisks(missing), describeLoss(len(voters)), m.lostCommand(idsOf(missing), r.machines, len(voters) > 2))
 	}
-	return nil
+	return len(voters), nil
 }
 
 // checkWithoutMetadata refuses to replace, or to give up, the only metaserver of a cluster. No
@@ -83,18 +91,23 @@ func (m *Machine) checkWithoutMetadata(missing, awaited []entry) error {
 		}
 		return nil
 	}
+	givenUp := slices.DeleteFunc(slices.Clone(missing), func(e entry) bool { return !hasMeta(e) || find(awaited, e.ID) != nil })
+	if len(givenUp) > 0 && len(m.otherMetaservers())+len(m.cfg.Join) == 0 && !m.cfg.AcceptLoss {
+		return refuse("--lost would give up all metadata that this machine knows of, on %s. Mount it if you can. "+
+			"If it is lost for good, restore the metadata from a backup, and add --join; or add --accept-loss", describeDisks(givenUp))
+	}
+	return nil
+}
+
+// otherMetaservers returns the client addresses that the login has of metaservers on other machines.
+func (m *Machine) otherMetaservers() []string {
 	_, saved := m.findLogin()
 	others := saved.Servers.Client
 	for n := range maxMetaservers {
 		own := net.JoinHostPort(m.formerHost, strconv.Itoa(m.cfg.BasePort+clientPorts+n))
 		others = slices.DeleteFunc(others, func(address string) bool { return address == own })
 	}
-	givenUp := slices.DeleteFunc(slices.Clone(missing), func(e entry) bool { return !hasMeta(e) || find(awaited, e.ID) != nil })
-	if len(givenUp) > 0 && len(others)+len(m.cfg.Join) == 0 && !m.cfg.AcceptLoss {
-		return refuse("--lost would give up all metadata that this machine knows of, on %s. Mount it if you can. "+
-			"If it is lost for good, restore the metadata from a backup, and add --join; or add --accept-loss", describeDisks(givenUp))
-	}
-	return nil
+	return others
 }
 
 // findSurvivor returns a disk with a metaserver, a voter if there is one, and the voters that it knows.
@@ -175,14 +188,7 @@ func (m *Machine) removeLost(ctx context.Context, status *pb.ClusterStatus) erro
 		if e.Node == 0 && e.Meta == (metaEntry{}) {
 			continue
 		}
-		// After a restore from a backup, the number may be that of another machine's node.
-		var nodes []uint32
-		if slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool {
-			return n.GetNode() == e.Node && (n.GetZone() == r.Name || n.GetAddress() == m.cfg.address(blockPort(e.Slot)))
-		}) {
-			nodes = append(nodes, e.Node)
-		}
-		if err := m.remove(ctx, status, nodes, func(member *pb.MetaMember) bool { return member.GetId() == e.Meta.ID }); err != nil {
+		if err := m.remove(ctx, status, m.nodesOf(status, e), func(member *pb.MetaMember) bool { return member.GetId() == e.Meta.ID }); err != nil {
 			return err
 		}
 		m.log.Info("a lost disk has left the cluster", "disk", e.ID, "node", e.Node)
@@ -200,6 +206,18 @@ func (m *Machine) removeLost(ctx context.Context, status *pb.ClusterStatus) erro
 		if err := m.update(func(r *record) { r.LostMachines = append(r.LostMachines, name) }); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// nodesOf returns the node of a disk, if it is a member. After a restore from a backup, its number may be that of
+// another machine's node.
+func (m *Machine) nodesOf(status *pb.ClusterStatus, e entry) []uint32 {
+	name := m.Name()
+	if slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool {
+		return n.GetNode() == e.Node && (n.GetZone() == name || n.GetAddress() == m.cfg.address(blockPort(e.Slot)))
+	}) {
+		return []uint32{e.Node}
 	}
 	return nil
 }
@@ -281,12 +299,14 @@ func (m *Machine) lostCommand(disks, machines []string, mayLose bool) string {
 	return line
 }
 
+const previewAdvice = "Run it first without --accept-loss: then it only counts the objects that would be damaged"
+
 // describeLoss says what a recovery from one of so many voters costs. Each of two has all that was committed.
 func describeLoss(voters int) string {
 	if voters <= 2 {
 		return ", with all that was acknowledged"
 	}
-	return ", but the last changes may be lost"
+	return ", but the last changes may be lost. " + previewAdvice
 }
 
 func describeDisks(disks []entry) string {

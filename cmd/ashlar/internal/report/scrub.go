@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -127,16 +126,16 @@ type Damaged struct {
 	Name      string `json:"name"`
 	Version   string `json:"version"`
 	VersionID string `json:"version_id,omitempty"`
-	// MissingBlocks is how many blocks of the object have no copy left.
-	MissingBlocks uint64 `json:"missing_blocks"`
+	// MissingBlocks is how many blocks of the object cannot be read. UnreachableBlocks of them are not lost, but on
+	// nodes or disks that do not answer.
+	MissingBlocks     uint64 `json:"missing_blocks"`
+	UnreachableBlocks uint64 `json:"unreachable_blocks,omitempty"`
 }
 
-// DamagedOf converts damaged objects from the wire format.
-func DamagedOf(holders []*pb.Holder) []Damaged {
-	out := make([]Damaged, 0, len(holders))
-	for _, h := range holders {
-		v := protocol.Version{Generation: h.GetVersion().GetGeneration(), Counter: h.GetVersion().GetCounter()}
-		out = append(out, Damaged{Kind: h.GetKind(), Bucket: h.GetBucket(), Name: h.GetName(), Version: v.String(), VersionID: h.GetVersionId(), MissingBlocks: h.GetReferences()})
+// DamagedOf converts a damaged object from the wire format.
+func DamagedOf(h *pb.Holder) Damaged {
+	return Damaged{
+		Kind: h.GetKind(), Bucket: h.GetBucket(), Name: h.GetName(), Version: versionText(h.GetVersion()), VersionID: h.GetVersionId(),
+		MissingBlocks: h.GetReferences(), UnreachableBlocks: h.GetUnreachableReferences(),
 	}
-	return out
 }

@@ -7,6 +7,7 @@ package report
 
 import (
 	"encoding/hex"
+	"fmt"
 	"strings"
 
 	"github.com/ashlar/ashlar/protocol"
@@ -41,6 +42,9 @@ type Status struct {
 	AtRiskBlocks     uint64 `json:"at_risk_blocks"`
 	UnreadableBlocks uint64 `json:"unreadable_blocks"`
 	AtRiskAtMost     bool   `json:"at_risk_at_most"`
+	// LostBlocks counts those of UnreadableBlocks that no node or disk of the cluster can bring back. It is absent
+	// if there are none, and while AtRiskAtMost is true.
+	LostBlocks uint64 `json:"lost_blocks,omitempty"`
 	// LastBackupVersion is the version of the newest backup of the metadata in the
 	// cluster's own blocks, and LastBackupUnixMs its time. They are empty and 0 if there
 	// is no backup.
@@ -169,6 +173,18 @@ type Blockserver struct {
 // be reached, or the log's count, whichever is higher.
 func (s *Status) CountAtRisk() uint64 { return max(s.AtRiskBlocks, s.Counters.UnderReplicatedBlocks) }
 
+// UnreadableText says how many of the blocks at risk cannot be read, and why.
+func (s *Status) UnreadableText() string {
+	lost := fmt.Sprintf("%d of them are lost", s.LostBlocks)
+	switch rest := s.UnreadableBlocks - s.LostBlocks; {
+	case s.LostBlocks == 0:
+		return fmt.Sprintf("%d of them have none that answers", rest)
+	case rest > 0:
+		return fmt.Sprintf("%s, and %d more have none that answers", lost, rest)
+	}
+	return lost
+}
+
 // IsFromLeader reports whether the leader answered. Only the leader observes the
 // blockservers.
 func (s *Status) IsFromLeader() bool {
@@ -207,7 +223,7 @@ func StatusOf(s *pb.ClusterStatus) Status {
 		Counters: countersOf(s.GetCounters()),
 
 		AutoRedundancy: s.GetAutoRedundancy(), AutoQuorum: s.GetAutoQuorum(), QuorumZones: s.GetQuorumZones(),
-		AtRiskBlocks: s.GetAtRiskBlocks(), UnreadableBlocks: s.GetUnreadableBlocks(), AtRiskAtMost: s.GetAtRiskAtMost(),
+		AtRiskBlocks: s.GetAtRiskBlocks(), UnreadableBlocks: s.GetUnreadableBlocks(), AtRiskAtMost: s.GetAtRiskAtMost(), LostBlocks: s.GetLostBlocks(),
 	}
 	if v := s.GetLastBackupVersion(); v != nil {
 		out.LastBackupVersion, out.LastBackupUnixMs = versionText(v), s.GetLastBackupUnixMs()

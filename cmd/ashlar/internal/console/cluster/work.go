@@ -80,7 +80,13 @@ func describeRepair(s *report.Status) task {
 		t.Text += " at most"
 	}
 	if s.UnreadableBlocks > 0 {
-		t.Tone, t.Text = "bad", fmt.Sprintf("%s, and %d have no copy that answers", t.Text, s.UnreadableBlocks)
+		t.Tone = "bad"
+	}
+	if unreachable := s.UnreadableBlocks - s.LostBlocks; unreachable > 0 {
+		t.Text += fmt.Sprintf(", and %d have no copy that answers", unreachable)
+	}
+	if s.LostBlocks > 0 {
+		t.Text += fmt.Sprintf(", and %d are lost", s.LostBlocks)
 	}
 	var silent []uint32
 	for _, b := range s.Blockservers {
@@ -89,6 +95,8 @@ func describeRepair(s *report.Status) task {
 		}
 	}
 	switch {
+	case s.LostBlocks >= lacking:
+		t.State, t.WaitsFor = "Waiting", "`ashlar heal`, with a second site, a disk that was given up, or the original files"
 	case slices.Contains(s.Paused, "redundancy"):
 		t.State, t.WaitsFor = "Paused", "`ashlar resync resume`"
 	case len(silent) > 0:

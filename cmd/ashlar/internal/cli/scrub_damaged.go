@@ -1,0 +1,122 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/damage"
+)
+
+func scrubDamagedCommand(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "damaged", Short: "List the objects that cannot be read whole", Args: cobra.NoArgs,
+		Long: "damaged lists the objects that cannot be read, also noncurrent versions and those in the trash and\n" +
+			"in snapshots. A block is lost if the cluster has no copy of it, and too few pieces of its stripe.\n" +
+			"It is unreachable if only nodes or disks have these that do not answer.\n\n" +
+			"The cluster deletes nothing of a damaged object. `ashlar heal` mends it. So does storing the same\n" +
+			"content again, under any name.",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return withClient(cmd, a, func(c *client.Client) error { return listDamaged(cmd.Context(), a, c) })
+		},
+	}
+}
+
+// unreadable is all that cannot be read.
+type unreadable struct {
+	objects []report.Damaged
+	damage.Count
+	lostBlocks, unreachableBlocks uint64
+}
+
+func listDamaged(ctx context.Context, a *app.App, c *client.Client) error {
+	var found unreadable
+	leaderErr := awaitLeader(ctx, c)
+	if leaderErr == nil {
+		leaderErr = found.countBlocks(ctx, c)
+	}
+	for h, err := range damage.Objects(ctx, c, damage.Query{Unreachable: leaderErr == nil}) {
+		if err != nil {
+			return err
+		}
+		found.objects = append(found.objects, report.DamagedOf(h))
+		found.Add(h)
+	}
+	if err := found.print(a, leaderErr == nil); err != nil || leaderErr == nil {
+		return err
+	}
+	return fmt.Errorf("%w; so the list lacks the objects whose nodes or disks do not answer", leaderErr)
+}
+
+// awaitLeader fails unless a leader answers within leaderWait.
+func awaitLeader(ctx context.Context, c *client.Client) error {
+	waiting, cancel := context.WithTimeout(ctx, leaderWait)
+	defer cancel()
+	_, err := c.Status(waiting)
+	if err != nil && waiting.Err() != nil && ctx.Err() == nil {
+		return noLeaderWithin(leaderWait)
+	}
+	return err
+}
+
+func (u *unreadable) countBlocks(ctx context.Context, c *client.Client) error {
+	for b, err := range damage.Blocks(ctx, c, damage.Query{Unreachable: true}) {
+		switch {
+		case err != nil:
+			return err
+		case b.GetLost():
+			u.lostBlocks++
+		default:
+			u.unreachableBlocks++
+		}
+	}
+	return nil
+}
+
+func (u *unreadable) print(a *app.App, isComplete bool) error {
+	if a.Screen.JSON {
+		return a.Screen.PrintJSON(append([]report.Damaged{}, u.objects...))
+	}
+	if len(u.objects) > 0 {
+		rows := [][]string{{"OBJECT", "KIND", "VERSION", "MISSING BLOCKS"}}
+		for _, o := range u.objects {
+			missing := fmt.Sprint(o.MissingBlocks)
+			if o.UnreachableBlocks > 0 {
+				missing += fmt.Sprintf(" (%d unreachable)", o.UnreachableBlocks)
+			}
+			rows = append(rows, []string{terminal.SafeName(o.Bucket + "/" + o.Name), o.Kind, o.Version + report.IDText(o.VersionID), missing})
+		}
+		if err := a.Screen.PrintTable(rows); err != nil {
+			return err
+		}
+	}
+	if isComplete {
+		u.printSums(a)
+	}
+	return nil
+}
+
+func (u *unreadable) printSums(a *app.App) {
+	switch blocks := u.lostBlocks + u.unreachableBlocks; {
+	case len(u.objects) > 0:
+	case blocks == 0:
+		a.Screen.Printf("No object is damaged: every block can be read.\n")
+		return
+	default:
+		a.Screen.Printf("%s cannot be read. No object has them, only unfinished uploads, running reads or objects that are being deleted.\n", report.CountText(blocks, "block"))
+		return
+	}
+	if u.lostBlocks > 0 {
+		a.Screen.Printf("\nLost: %s. Damaged: %s.\n", report.CountText(u.lostBlocks, "block"), u.Damaged.Text())
+		a.Screen.Printf("`ashlar heal` mends them from a second site, a disk that was given up, or the original files.\n")
+	}
+	if u.unreachableBlocks > 0 {
+		a.Screen.Printf("\nUnreachable: %s. Not damaged, but unreadable now: %s.\n", report.CountText(u.unreachableBlocks, "block"), u.Unreachable.Text())
+		a.Screen.Printf("`ashlar doctor` names the nodes and disks that must answer again.\n")
+	}
+}

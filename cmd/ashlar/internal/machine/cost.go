@@ -1,0 +1,185 @@
+package machine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/damage"
+	"github.com/ashlar/ashlar/metaserver"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// leaderPatience is how long a start with --lost looks for a leader, before it reads its own metadata.
+	leaderPatience = 3 * time.Second
+	// costPage is how many objects are read from the own metadata at a time.
+	costPage = 10_000
+)
+
+// cost is what giving up Config.Lost would do.
+type cost struct {
+	damage.Count
+	// machines has the names of the cluster's machines, and former those of removed nodes.
+	machines, former []string
+}
+
+// checkCost refuses names in Config.Lost that the cluster does not know, and a loss that the operator has not
+// accepted. It runs before anything is changed. voters is the number of the metadata's voters.
+func (m *Machine) checkCost(voters int) error {
+	r := &m.recovery
+	hasNode := func(id string) bool { return find(m.record.Disks, id).Node != 0 }
+	// Before a restore there is no metadata to ask, and `ashlar rebuild` has told the loss.
+	if len(r.machines) == 0 && (m.cfg.Restore.From != "" || !slices.ContainsFunc(r.disks, hasNode)) {
+		return nil
+	}
+	what, command := "Giving up "+strings.Join(slices.Concat(r.disks, r.machines), " and "), m.lostCommand(r.disks, r.machines, true)
+	c, err := m.findCost()
+	switch {
+	case err != nil && m.cfg.AcceptLoss:
+		m.log.Warn("what --lost costs cannot be counted; `ashlar scrub damaged` lists it afterwards", "error", err)
+		return nil
+	case err != nil:
+		return refuse("nothing was done: what --lost costs cannot be counted, because %s. Start the machines that have the metadata; or go on without knowing it:\n\n  %s\n", protocol.AsError(err).Detail, command)
+	}
+	for _, name := range r.machines {
+		if !slices.Contains(c.machines, name) && !slices.Contains(c.former, name) {
+			return refuse("nothing was done: --lost %s names no disk of this machine, and no other machine. This machine has %s. The other machines are: %s",
+				protocol.Quote(name), describeDisks(m.record.Disks), m.listOthers(c.machines, nil))
+		}
+	}
+	text := c.Cost(what)
+	if m.cfg.AcceptLoss {
+		for line := range strings.Lines(text) {
+			if line = strings.TrimSpace(line); line != "" {
+				m.log.Warn(line)
+			}
+		}
+		return nil
+	}
+	mayLoseChanges := len(r.machines) > 0 || r.survivor != nil && voters > 2
+	if c.Damaged.Total() == 0 && !mayLoseChanges {
+		return nil
+	}
+	if others := m.listOthers(c.machines, r.machines); others != noMachine {
+		text += "\n\nThis counts on the disks of " + others + "."
+	}
+	if mayLoseChanges {
+		text += "\n\nIf the metadata has lost its quorum, the last changes may be lost too."
+	}
+	if c.Damaged.Total() > 0 {
+		text += "\n\nKeep the old disks, if you have them: `ashlar heal` mends objects from them, from a second site, or from the original files."
+	}
+	return refuse("nothing was done; it needs --accept-loss.\n\n%s\n\nTo go on:\n\n  %s\n", text, command)
+}
+
+const noMachine = "none"
+
+// listOthers lists the machines but this one and those of gone.
+func (m *Machine) listOthers(machines, gone []string) string {
+	others := slices.DeleteFunc(slices.Clone(machines), func(name string) bool { return name == m.record.Name || slices.Contains(gone, name) })
+	if len(others) == 0 {
+		return noMachine
+	}
+	return strings.Join(others, ", ")
+}
+
+// findCost asks the leader, because the metadata here is out of date if the cluster has gone on without this machine.
+// Without a leader, it reads the metadata that a recovery would begin with.
+func (m *Machine) findCost() (cost, error) {
+	c, err := m.askCost(context.Background())
+	if err == nil {
+		return c, nil
+	}
+	d, _ := m.findSurvivor()
+	if d == nil {
+		return c, fmt.Errorf("no disk here has metadata, and no leader tells it (%w)", err)
+	}
+	err = metaserver.Inspect(d.file(metaFolder), func(r state.Reader) (err error) {
+		c, err = m.readCost(r)
+		return err
+	})
+	return c, err
+}
+
+func (m *Machine) askCost(ctx context.Context) (c cost, err error) {
+	m.loadServers()
+	if len(m.otherMetaservers()) == 0 {
+		return c, protocol.Errorf(protocol.Unavailable, "this machine knows no metaserver of another one")
+	}
+	finding, cancel := context.WithTimeout(ctx, leaderPatience)
+	defer cancel()
+	cluster, err := m.openClientAs(finding, m.cfg.Client)
+	if err != nil {
+		return c, err
+	}
+	defer cluster.Close()
+	status, err := cluster.Status(finding)
+	if err != nil {
+		return c, err
+	}
+	all, err := admin.New(cluster).Nodes(ctx, true, false)
+	if err != nil {
+		return c, err
+	}
+	c.noteMachines(status, all)
+	if gone := m.listLostNodes(status); len(gone) > 0 {
+		// The nodes of this machine do not answer yet, so unreachable blocks say nothing.
+		c.Count, err = damage.CountAll(damage.Objects(ctx, cluster, damage.Query{Without: gone}))
+	}
+	return c, err
+}
+
+func (m *Machine) readCost(r state.Reader) (c cost, err error) {
+	status, err := state.Status(r)
+	if err != nil {
+		return c, err
+	}
+	all, err := state.NodeInfos(r, true)
+	if err != nil {
+		return c, err
+	}
+	c.noteMachines(status, all)
+	if gone := m.listLostNodes(status); len(gone) > 0 {
+		c.Count, err = damage.CountAll(damage.Pages(func(after []byte) (*pb.DamagedAnswer, error) {
+			return state.FindDamage(r, &pb.DamagedRequest{After: after, Without: gone}, state.Outage{}, costPage)
+		}).Objects())
+	}
+	return c, err
+}
+
+// noteMachines notes the names of former machines too: a start may have crashed after it removed their nodes.
+func (c *cost) noteMachines(status *pb.ClusterStatus, nodes []*pb.NodeInfo) {
+	for _, n := range nodes {
+		if n.GetNode().GetState() == pb.NodeState_NODE_STATE_REMOVED {
+			c.former = append(c.former, n.GetNode().GetZone())
+		} else {
+			c.machines = append(c.machines, n.GetNode().GetZone())
+		}
+	}
+	for _, member := range status.GetMembers() {
+		c.machines = append(c.machines, member.GetMachine())
+	}
+	slices.Sort(c.machines)
+	c.machines = slices.DeleteFunc(slices.Compact(c.machines), func(name string) bool { return name == "" })
+}
+
+// listLostNodes returns the nodes that this start would remove.
+func (m *Machine) listLostNodes(status *pb.ClusterStatus) (nodes []uint32) {
+	for _, e := range slices.Concat(m.record.Lost, m.record.Disks) {
+		if find(m.record.Lost, e.ID) != nil || slices.Contains(m.recovery.disks, e.ID) {
+			nodes = append(nodes, m.nodesOf(status, e)...)
+		}
+	}
+	for _, name := range m.recovery.machines {
+		for _, n := range nodesIn(status, name) {
+			nodes = append(nodes, n.GetNode())
+		}
+	}
+	return nodes
+}

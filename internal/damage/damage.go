@@ -1,0 +1,75 @@
+// Package damage lists the blocks and objects that a cluster cannot read, or could not without some nodes, and
+// counts them by bucket.
+//
+// A block is lost if the members of the cluster have neither a copy of it nor enough pieces of a stripe. It is
+// unreachable if only nodes and disks have that which do not answer. An object with a lost block is damaged.
+package damage
+
+import (
+	"context"
+	"iter"
+
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
+)
+
+// Asker sends a request to the metaservers, as an operator. The SDK's client is one.
+type Asker interface {
+	Ask(ctx context.Context, path string, q, answer rpc.Message) error
+}
+
+// Query says which blocks count. The zero value means those that are lost.
+type Query struct {
+	// Unreachable adds the blocks that are unreachable.
+	Unreachable bool
+	// Without asks for the blocks that would be lost without these nodes, and are not lost yet.
+	Without []uint32
+}
+
+// Pages returns the page of a listing that follows after; the first for nil.
+type Pages func(after []byte) (*pb.DamagedAnswer, error)
+
+// Blocks lists the referenced blocks that count, in the order of their hashes. An error is the last item.
+func Blocks(ctx context.Context, c Asker, q Query) iter.Seq2[*pb.DamagedBlock, error] {
+	return list(q.pages(ctx, c, true), (*pb.DamagedAnswer).GetBlocks)
+}
+
+// Objects lists what has a block that counts: objects, noncurrent versions, and objects in the trash and in snapshots.
+// An error is the last item.
+func Objects(ctx context.Context, c Asker, q Query) iter.Seq2[*pb.Holder, error] {
+	return q.pages(ctx, c, false).Objects()
+}
+
+// Objects lists the objects of all pages.
+func (p Pages) Objects() iter.Seq2[*pb.Holder, error] { return list(p, (*pb.DamagedAnswer).GetObjects) }
+
+func (q Query) pages(ctx context.Context, c Asker, blocks bool) Pages {
+	return func(after []byte) (*pb.DamagedAnswer, error) {
+		answer := &pb.DamagedAnswer{}
+		request := &pb.DamagedRequest{After: after, Blocks: blocks, Unreachable: q.Unreachable, Without: q.Without}
+		err := c.Ask(ctx, protocol.PathDamaged, request, answer)
+		if err == nil && !answer.GetKnowsOptions() && (blocks || q.Unreachable || len(q.Without) > 0) {
+			err = protocol.Errorf(protocol.Unsupported, "the metaservers are too old to tell which blocks cannot be read; upgrade them")
+		}
+		return answer, err
+	}
+}
+
+func list[T any](pages Pages, itemsOf func(*pb.DamagedAnswer) []*T) iter.Seq2[*T, error] {
+	return func(yield func(*T, error) bool) {
+		for after, more := []byte(nil), true; more; more = len(after) > 0 {
+			page, err := pages(after)
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, item := range itemsOf(page) {
+				if !yield(item, nil) {
+					return
+				}
+			}
+			after = page.GetNext()
+		}
+	}
+}

@@ -1,0 +1,181 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Fate says whether a block can be read. That takes one counted copy, or k pieces of one of its stripes. All that
+// count or list unreadable blocks use this definition.
+type Fate int
+
+const (
+	// Readable blocks have that on nodes and disks that answer.
+	Readable Fate = iota
+	// Unreachable blocks have it only with nodes or disks that do not answer.
+	Unreachable
+	// Lost blocks do not have it on the members of the cluster.
+	Lost
+)
+
+// Outage has the members that cannot give all their files now. The zero value says that all can.
+type Outage struct {
+	// silent nodes do not answer. On those that lackDisk, only trusted copies are known to be on the other disks.
+	silent, lackDisk []uint32
+}
+
+// Note adds what is known of a member.
+func (o *Outage) Note(node uint32, answers, lacksDisk bool) {
+	switch {
+	case !answers:
+		o.silent = append(o.silent, node)
+	case lacksDisk:
+		o.lackDisk = append(o.lackDisk, node)
+	}
+}
+
+// Judge returns the fate of a block. b may be nil.
+func (o Outage) Judge(r Reader, c *record.Cluster, b *record.Block) (Fate, error) {
+	return o.judgeWithout(r, c, b, nil)
+}
+
+// judgeWithout returns the fate that a block would have if some nodes were removed.
+func (o Outage) judgeWithout(r Reader, c *record.Cluster, b *record.Block, without []uint32) (Fate, error) {
+	fateOfFile := func(node uint32, v protocol.Version) Fate {
+		switch {
+		case node == 0 || isRemoved(c, node) || slices.Contains(without, node):
+			return Lost
+		case slices.Contains(o.silent, node), slices.Contains(o.lackDisk, node) && isSuspect(c, node, v):
+			return Unreachable
+		}
+		return Readable
+	}
+	fate := Lost
+	for _, held := range b.GetCopies() {
+		fate = min(fate, fateOfFile(held.Node, HeldVersion(held)))
+	}
+	for _, l := range b.GetStripes() {
+		if fate == Readable {
+			break
+		}
+		s, err := readLinked(r, l)
+		if err != nil {
+			return fate, err
+		}
+		var pieces [Lost + 1]int
+		for _, piece := range s.Pieces {
+			pieces[fateOfFile(piece.Node, PieceVersion(piece))]++
+		}
+		switch k := protocol.Code(s.Code).Data(); {
+		case pieces[Readable] >= k:
+			fate = Readable
+		case pieces[Readable]+pieces[Unreachable] >= k:
+			fate = Unreachable
+		}
+	}
+	return fate, nil
+}
+
+// MayHaveDamage reports whether the counters allow that a block cannot be read without so many nodes.
+func MayHaveDamage(c *pb.Counters, nodes int) bool {
+	someAreWeak := func(byStrength []uint64) bool {
+		return slices.ContainsFunc(byStrength[:min(len(byStrength), nodes+1)], func(n uint64) bool { return n > 0 })
+	}
+	return someAreWeak(c.GetReferencedByCopies()) || someAreWeak(c.GetStripesByStrength())
+}
+
+// FindDamage answers with the objects or blocks that cannot be read. It reads up to limit rows, and none if the
+// counters rule damage out. Whether unreachable blocks count is up to o, not to q.
+func FindDamage(r Reader, q *pb.DamagedRequest, o Outage, limit int) (*pb.DamagedAnswer, error) {
+	j, err := newDamageJudge(r, o, q.GetWithout())
+	if err != nil || !MayHaveDamage(j.cluster.GetCounters(), j.countAbsent()) {
+		return &pb.DamagedAnswer{}, err
+	}
+	if q.GetBlocks() {
+		return j.findBlocks(q.GetAfter(), limit)
+	}
+	page, err := j.findObjects(q.GetAfter(), limit)
+	return &pb.DamagedAnswer{Objects: page.Holders, Next: page.Next, RowsScanned: uint64(page.Scanned)}, err
+}
+
+type damageJudge struct {
+	r       Reader
+	cluster *record.Cluster
+	outage  Outage
+	without []uint32
+}
+
+func newDamageJudge(r Reader, o Outage, without []uint32) (damageJudge, error) {
+	cluster, err := ClusterRow(r)
+	return damageJudge{r, cluster, o, without}, err
+}
+
+// countAbsent counts the nodes whose files the counters have, but that may not give them.
+func (j damageJudge) countAbsent() int {
+	absent := slices.Concat(j.outage.silent, j.outage.lackDisk, j.without)
+	for _, s := range j.cluster.GetSuspects() {
+		if isRemoved(j.cluster, s.Node) {
+			absent = append(absent, s.Node)
+		}
+	}
+	slices.Sort(absent)
+	return len(slices.Compact(absent))
+}
+
+// judge returns Readable for a block that is not to be listed.
+func (j damageJudge) judge(b *record.Block) (Fate, error) {
+	fate, err := j.outage.judgeWithout(j.r, j.cluster, b, j.without)
+	if fate != Lost || len(j.without) == 0 || err != nil {
+		return fate, err
+	}
+	if before, err := j.outage.Judge(j.r, j.cluster, b); before == Lost || err != nil {
+		return Readable, err
+	}
+	return Lost, nil
+}
+
+func (j damageJudge) findObjects(after []byte, limit int) (HolderPage, error) {
+	s := &holderScan{r: j.r, limit: limit}
+	s.wanted = func(h protocol.Hash) (bool, error) {
+		b, _, err := BlockRow(j.r, h)
+		if err != nil {
+			return false, err
+		}
+		fate, err := j.judge(b)
+		if fate == Unreachable {
+			s.unreachable++
+		}
+		return fate != Readable, err
+	}
+	return s.scanObjects(after)
+}
+
+func (j damageJudge) findBlocks(after []byte, limit int) (ans *pb.DamagedAnswer, err error) {
+	var last protocol.Hash
+	if len(after) > 0 {
+		if last, err = protocol.HashFromBytes(after); err != nil {
+			return nil, err
+		}
+	}
+	ans = &pb.DamagedAnswer{}
+	var failed error
+	err = ScanBlocks(j.r, last, limit, func(h protocol.Hash, b *record.Block) bool {
+		ans.RowsScanned, last = ans.RowsScanned+1, h
+		fate := Readable
+		if b.Phase == record.Block_LIVE && b.Refs > 0 {
+			fate, failed = j.judge(b)
+		}
+		if fate != Readable {
+			ans.Blocks = append(ans.Blocks, &pb.DamagedBlock{Hash: h[:], Size: b.PlainSize, Lost: fate == Lost})
+		}
+		return failed == nil
+	})
+	if ans.RowsScanned == uint64(limit) {
+		ans.Next = last[:]
+	}
+	return ans, cmp.Or(err, failed)
+}
