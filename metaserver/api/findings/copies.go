@@ -2,7 +2,9 @@ package findings
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -100,10 +102,21 @@ func (j *judge) whyTooFew() (why, next string) {
 		why = ", because of failed or missing disks on " + names(broken)
 	case !j.hasPlaceForCopies():
 		why, next = ", because there are too few blockservers", j.moreNodes()
+	case j.lacksNodesForOwnCopies():
+		why, next = ", because buckets ask for more copies than there are blockservers", "add blockservers"
 	case j.lacksNodesForStripes():
 		why, next = ", because there are too few blockservers for their erasure code", moreNodesForCode
 	}
 	return why, next
+}
+
+// lacksNodesForOwnCopies reports whether some references ask for more copies than there are nodes. A block that
+// cannot be coded asks for one more copy than its code has parity.
+func (j *judge) lacksNodesForOwnCopies() bool {
+	placed := int(j.countPlaced())
+	asked := j.Status.GetCounters().GetReferencesByRedundancy()
+	return slices.ContainsFunc(asked[min(placed+1, len(asked)):], func(n uint64) bool { return n > 0 }) ||
+		slices.ContainsFunc(j.Codes, func(use *pb.CodeUse) bool { return protocol.Code(use.GetCode()).Parity() >= placed })
 }
 
 // brokenNodes returns the blockservers that run without one of their disks.

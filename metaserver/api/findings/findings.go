@@ -331,6 +331,9 @@ func (j *judge) notePasses() {
 func (j *judge) noteRefusedJoins() {
 	for _, r := range j.RefusedJoins {
 		why, next, _ := strings.Cut(r.Why, "; ")
+		if j.countLost() > 0 && strings.HasSuffix(why, " was removed") {
+			next = "do not empty its disks yet: `ashlar heal --from-disk DIR` mends damaged objects from them"
+		}
 		j.add(note, "join-refused", next, "a %s was refused %s ago: %s", r.Server, roundAge(j.Now.Sub(r.At)), why)
 	}
 }

@@ -139,6 +139,11 @@ func (m *Machine) advise(broken []entry, voters, silentMachines []string) advice
 	return advice{}
 }
 
+// healAdvice is for a disk that was given up, and has turned up again.
+func healAdvice(path string) string {
+	return "If objects are damaged, first run `ashlar heal --from-disk " + path + "`"
+}
+
 func votersOf(members []replica.Member) (ids []string) {
 	for _, member := range members {
 		if member.Voter {

@@ -123,7 +123,7 @@ func (m *Machine) askCost(ctx context.Context) (c cost, err error) {
 	if err != nil {
 		return c, err
 	}
-	all, err := admin.New(cluster).Nodes(ctx, true, false)
+	all, err := admin.New(cluster).Nodes(ctx, false, true)
 	if err != nil {
 		return c, err
 	}

@@ -41,7 +41,7 @@ func makePlan(folders []folder, memories []memory, format bool, lost []string) (
 		switch {
 		case f.marker == nil:
 		case find(p.record.Lost, f.marker.Disk) != nil || slices.Contains(lost, f.marker.Disk):
-			p.skipped = append(p.skipped, fmt.Sprintf("%s is disk %s, which was given up with --lost; empty it to use it as a new disk", f.path, f.marker.Disk))
+			p.skipped = append(p.skipped, fmt.Sprintf("%s is disk %s, which was given up with --lost; empty it to use it as a new disk. %s", f.path, f.marker.Disk, healAdvice(f.path)))
 		case find(p.record.Disks, f.marker.Disk) == nil:
 			return p, refuse("%s is a disk of this machine that the other disks do not know, so they were used apart; leave it out, or empty it to use it as a new disk", f.path)
 		default:
