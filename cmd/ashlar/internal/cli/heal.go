@@ -132,6 +132,9 @@ func (f *healFlags) print(a *app.App, r heal.Result) error {
 	if r.ShortOfNodes > 0 {
 		rows = append(rows, []string{"copies", report.CountText(r.ShortOfNodes, "mended block") + " should have more copies than the cluster has nodes; add nodes"})
 	}
+	if r.UnderReplicatedBlocks > 0 && r.DamagedObjects == 0 && !r.DryRun {
+		rows = append(rows, []string{"repair", "the cluster still lacks copies of " + report.CountText(r.UnderReplicatedBlocks, "block") + "; see `ashlar status`"})
+	}
 	if err := a.Screen.PrintTable(rows); err != nil || !r.DryRun {
 		return err
 	}

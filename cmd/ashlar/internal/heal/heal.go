@@ -70,6 +70,8 @@ type Result struct {
 	UnprotectedBlocks uint64 `json:"unprotected_blocks"`
 	// ShortOfNodes counts the mended blocks that are on every node, and ask for more nodes than the cluster has.
 	ShortOfNodes uint64 `json:"blocks_short_of_nodes"`
+	// UnderReplicatedBlocks is the whole cluster's count at the end. It includes those that an earlier run has mended.
+	UnderReplicatedBlocks uint64 `json:"under_replicated_blocks"`
 	// LostBlocks are still unreadable. DamagedObjects use them, and Damaged has the first 10,000 of those.
 	LostBlocks     uint64   `json:"lost_blocks"`
 	DamagedObjects uint64   `json:"damaged_objects"`
@@ -129,6 +131,11 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 		err = h.scan(ctx)
 		again = h.mayDecodeMore && h.result.MendedBlocks > before && !h.DryRun
 	}
+	if err != nil {
+		return h.result, err
+	}
+	status, err := h.Cluster.Status(ctx)
+	h.result.UnderReplicatedBlocks = status.GetCounters().GetUnderReplicatedBlocks()
 	return h.result, err
 }
 

@@ -31,16 +31,21 @@ func (h *healer) readRecord(ctx context.Context, hash protocol.Hash) (*pb.BlockI
 	return &info, h.Cluster.Ask(ctx, protocol.PathBlockInfo, &pb.BlockInfoRequest{Hash: hash[:]}, &info)
 }
 
+// dismissReadable takes out the blocks that their stripes give, or whose first read has met a busy node.
+func (r *round) dismissReadable(ctx context.Context) error {
+	return forEach(ctx, r.blocks, func(ctx context.Context, b *block) error {
+		lost, err := r.isLost(ctx, b.hash)
+		if err == nil && !lost {
+			r.take(b)
+		}
+		return err
+	})
+}
+
 // inspectBlocks reads the records of the blocks, and corrects those that count files which are gone.
 func (r *round) inspectBlocks(ctx context.Context) error {
 	counted := map[copyAt][]*block{}
 	err := forEach(ctx, r.blocks, func(ctx context.Context, b *block) error {
-		// The first read may have met a busy node, or copies that have moved since.
-		lost, err := r.isLost(ctx, b.hash)
-		if err != nil || !lost {
-			r.take(b)
-			return err
-		}
 		info, err := r.readRecord(ctx, b.hash)
 		r.count(func() {
 			r.progress.Unreadable++

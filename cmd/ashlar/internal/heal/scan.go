@@ -78,6 +78,10 @@ func (h *healer) checkPages(ctx context.Context, pages []*pb.ContentPage) ([]che
 	}
 	checked, unknown := make([]checkedPage, len(pages)), map[protocol.Hash]client.BlockRef{}
 	for i, p := range pages {
+		// A stand-in may answer from a dropped file that waits for its delete. The round looks at the stripe first.
+		if content := p.GetContent(); content != nil {
+			content.Copies = slices.DeleteFunc(content.Copies, (*pb.Copy).GetStandIn)
+		}
 		refs, err := client.BlockRefsFromWire(p.GetContent())
 		if err != nil {
 			return nil, err
