@@ -44,14 +44,14 @@ func TestHealAfterALossBeyondTheCode(t *testing.T) {
 	wait.Until(t, "all blocks are coded", func() bool {
 		_, _ = two.Try("cluster", "backup", "--into-blocks")
 		var s struct {
-			Counters struct {
+			Coding struct {
 				Coded  int `json:"coded_stored_bytes"`
 				Parity int `json:"parity_stored_bytes"`
-				Copies int `json:"striped_copies_bytes"`
+				Copies int `json:"copies_bytes"`
 			}
 		}
 		must(t, json.Unmarshal([]byte(two.Run("status", "-o", "json")), &s))
-		return s.Counters.Coded >= 12*200<<10 && s.Counters.Copies == s.Counters.Coded+s.Counters.Parity
+		return s.Coding.Coded >= 12*200<<10 && s.Coding.Copies == s.Coding.Coded+s.Coding.Parity
 	})
 	before := two.Run("ls", "--versions", "vault", "-o", "json")
 	for _, m := range all[:3] {
@@ -90,7 +90,7 @@ func TestHealAfterALossBeyondTheCode(t *testing.T) {
 		t.Fatalf("the other site has mended nothing: %v", rest)
 	}
 
-	// This disk lacks a third of the blocks, which only its parity gives.
+	// The blocks of machine one are on no disk, so only parity gives them.
 	disk := filepath.Join(three.Dir, "d")
 	expect(t, two.Run("heal", "--from-disk", disk, "--dry-run"), "can mend", "nothing was stored")
 	heal(7)

@@ -15,6 +15,7 @@ import (
 )
 
 func TestDisksThatWereGivenUpMendObjects(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, 5)
 	b.createBucket("one", client.BucketChange{Redundancy: new(1)})
 	content := b.newContent(32 * 100 << 10)
@@ -39,6 +40,7 @@ func TestDisksThatWereGivenUpMendObjects(t *testing.T) {
 }
 
 func TestADiskHasBlocksOutsideItsFiles(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, 1)
 	content := b.newContent(3 * blockSize)
 	b.put("docs", "x", content)

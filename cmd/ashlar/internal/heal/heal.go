@@ -53,7 +53,7 @@ type Config struct {
 }
 
 // Progress counts blocks.
-type Progress struct{ Checked, Unreadable, Mended uint64 }
+type Progress struct{ Checked, Mended uint64 }
 
 // Result says what a run has done, or with DryRun what it would do.
 type Result struct {

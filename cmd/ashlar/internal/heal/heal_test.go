@@ -74,6 +74,7 @@ func TestFilesMendEveryKindOfObject(t *testing.T) {
 }
 
 func TestAChangedFileMendsOnlyWhatItHas(t *testing.T) {
+	t.Parallel()
 	b, folder := newBed(t, 3), t.TempDir()
 	content := b.newContent(3 * blockSize)
 	b.put("docs", "log", content)
@@ -119,6 +120,7 @@ func TestAnInterruptedRunGoesOnInALargeObject(t *testing.T) {
 }
 
 func TestAFileWithAPendingDeleteIsStoredAgain(t *testing.T) {
+	t.Parallel()
 	b, ctx := newBed(t, 3), t.Context()
 	content := b.newContent(blockSize)
 	h := protocol.HashOf(content)
@@ -139,6 +141,7 @@ func TestAFileWithAPendingDeleteIsStoredAgain(t *testing.T) {
 }
 
 func TestMissingCopiesAreNoSuccess(t *testing.T) {
+	t.Parallel()
 	b, folder := newBed(t, 3), t.TempDir()
 	content := b.newContent(blockSize)
 	b.put("docs", "x", content)

@@ -44,15 +44,20 @@ func (r *round) dismissReadable(ctx context.Context) error {
 
 // inspectBlocks reads the records of the blocks, and corrects those that count files which are gone.
 func (r *round) inspectBlocks(ctx context.Context) error {
+	f, err := r.readFleet(ctx)
+	if err != nil {
+		return err
+	}
 	counted := map[copyAt][]*block{}
-	err := forEach(ctx, r.blocks, func(ctx context.Context, b *block) error {
+	err = forEach(ctx, r.blocks, func(ctx context.Context, b *block) error {
 		info, err := r.readRecord(ctx, b.hash)
 		r.count(func() {
-			r.progress.Unreadable++
 			b.copies = max(int(info.GetRedundancy()), copiesLikeCode(info))
 			r.addStripes(b, info)
 			for _, c := range trustedFiles(info) {
-				counted[c] = append(counted[c], b)
+				if f.answers(uint32(c.node)) {
+					counted[c] = append(counted[c], b)
+				}
 			}
 		})
 		return err
@@ -172,11 +177,11 @@ func (h *healer) readFleet(ctx context.Context) (f fleet, err error) {
 	return f, err
 }
 
+func (f fleet) answers(node uint32) bool { return slices.Contains(f.answering, protocol.NodeID(node)) }
+
 // strength is the block's strength by the trusted files on nodes that answer.
 func (f fleet) strength(info *pb.BlockInfoAnswer) (strength int) {
-	counts := func(c *pb.BlockCopy) bool {
-		return c.GetTrusted() && slices.Contains(f.answering, protocol.NodeID(c.GetNode()))
-	}
+	counts := func(c *pb.BlockCopy) bool { return c.GetTrusted() && f.answers(c.GetNode()) }
 	for _, c := range info.GetCopies() {
 		if counts(c) {
 			strength++

@@ -73,14 +73,23 @@ type checkedPage struct {
 
 // checkPages returns the pages that have unreadable blocks.
 func (h *healer) checkPages(ctx context.Context, pages []*pb.ContentPage) ([]checkedPage, error) {
+	if len(pages) == 0 {
+		return nil, nil
+	}
 	if len(h.isReadable) >= maxVerdicts {
 		clear(h.isReadable)
 	}
+	f, err := h.readFleet(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// A stand-in may answer from a dropped file that waits for its delete, and a silent node costs a timeout. The round
+	// tries both, after it has looked at the stripe.
+	isLeftOut := func(c *pb.Copy) bool { return c.GetStandIn() || !f.answers(c.GetNode()) }
 	checked, unknown := make([]checkedPage, len(pages)), map[protocol.Hash]client.BlockRef{}
 	for i, p := range pages {
-		// A stand-in may answer from a dropped file that waits for its delete. The round looks at the stripe first.
 		if content := p.GetContent(); content != nil {
-			content.Copies = slices.DeleteFunc(content.Copies, (*pb.Copy).GetStandIn)
+			content.Copies = slices.DeleteFunc(content.Copies, isLeftOut)
 		}
 		refs, err := client.BlockRefsFromWire(p.GetContent())
 		if err != nil {
