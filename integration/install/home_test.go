@@ -16,15 +16,17 @@ const path = "github.com/ashlar/ashlar"
 // home is an empty home folder with a minimal environment.
 type home struct {
 	dir string
-	env []string
+	// clone has the current commit.
+	clone string
+	env   []string
 }
 
-// newHome creates a home in which the module's path leads to a copy of the current
-// commit, and `ashlar server` and `ashlar dev` use the ports from base on.
+// newHome creates a home with a clone of the current commit, in which
+// `ashlar server` and `ashlar dev` use the ports from base on.
 func newHome(t *testing.T, base int) *home {
 	t.Helper()
 	h := &home{dir: t.TempDir()}
-	remote := filepath.Join(t.TempDir(), "remote.git")
+	h.clone = filepath.Join(h.dir, "ashlar")
 	checkout, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -32,11 +34,9 @@ func newHome(t *testing.T, base int) *home {
 	if changed := runCommand(t, checkout, "git", "status", "--porcelain"); changed != "" {
 		t.Logf("what is not committed is not installed:\n%s", changed)
 	}
-	runCommand(t, checkout, "git", "init", "-q", "--bare", remote)
-	runCommand(t, remote, "git", "fetch", "-q", "--depth", "1", "file://"+checkout, "HEAD:refs/heads/main")
-	runCommand(t, remote, "git", "symbolic-ref", "HEAD", "refs/heads/main")
-	config := filepath.Join(h.dir, ".gitconfig")
-	runCommand(t, h.dir, "git", "config", "--file", config, "url.file://"+remote+".insteadOf", "https://"+path)
+	runCommand(t, h.dir, "git", "init", "-q", h.clone)
+	runCommand(t, h.clone, "git", "fetch", "-q", "--depth", "1", "file://"+checkout, "HEAD")
+	runCommand(t, h.clone, "git", "checkout", "-q", "FETCH_HEAD")
 
 	// Use this machine's module cache and its usual source of modules. .ci/run verifies
 	// the checksums in go.sum. Sharing the build cache only saves time.
@@ -46,10 +46,7 @@ func newHome(t *testing.T, base int) *home {
 		"PATH=" + strings.TrimPrefix(os.Getenv("ASHLAR_S3_CLIENTS")+":"+os.Getenv("PATH"), ":"),
 		"TMPDIR=" + t.TempDir(),
 		"AWS_EC2_METADATA_DISABLED=true",
-		"GIT_CONFIG_GLOBAL=" + config,
-		"GIT_ALLOW_PROTOCOL=file",
 		"GOPROXY=file://" + goEnv[0] + "/cache/download," + goEnv[1],
-		"GONOPROXY=" + path,
 		"GOSUMDB=off",
 		"GOCACHE=" + goEnv[2],
 		"GOFLAGS=-modcacherw -trimpath",

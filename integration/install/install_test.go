@@ -19,7 +19,7 @@ func TestInstall(t *testing.T) {
 	tier.Need(t, tier.Full)
 	base := freePorts(t)
 	h := newHome(t, base)
-	install(t, openTerminal(t, h, t.TempDir()))
+	install(t, openTerminal(t, h, h.clone))
 	t.Run("README", func(t *testing.T) { followReadme(t, h, readPage(t, "README.md", base)) })
 	t.Run("SDK", func(t *testing.T) { followSDKPage(t, h, readPage(t, "docs/use/sdk.md", base)) })
 	t.Run("ashlartest", func(t *testing.T) { buildTest(t, h) })
@@ -122,7 +122,7 @@ func buildProgram(t *testing.T, h *home, page string) {
 	dir := t.TempDir()
 	writeFile(t, filepath.Join(dir, "main.go"), strings.Replace(string(frame), here, lines, 1))
 	x := openTerminal(t, h, dir)
-	for _, command := range []string{"go mod init example.com/program", "go get " + path + "/client@latest", "go mod tidy"} {
+	for _, command := range []string{"go mod init example.com/program", "go mod edit -replace " + path + "=" + h.clone, "go get " + path + "/client", "go mod tidy"} {
 		runStep(t, x, step{command: command})
 	}
 	printed, status := x.run("go run .")
@@ -147,7 +147,7 @@ func buildTest(t *testing.T, h *home) {
 	dir := t.TempDir()
 	writeFile(t, filepath.Join(dir, "backup_test.go"), string(text))
 	x := openTerminal(t, h, dir)
-	for _, command := range []string{"go mod init example.com/backup", "go get " + path + "/client/ashlartest@latest", "go mod tidy", "go test ."} {
+	for _, command := range []string{"go mod init example.com/backup", "go mod edit -replace " + path + "=" + h.clone, "go get " + path + "/client/ashlartest", "go mod tidy", "go test ."} {
 		runStep(t, x, step{command: command})
 	}
 }
