@@ -102,9 +102,9 @@ lint: ## formatting, vet and staticcheck
 fmt: ## format every Go file
 	$(GO) run $(GOFUMPT) -w $$(git ls-files '*.go' | grep -v -e '\.pb\.go$$' -e '/testdata/')
 
-api: ## the exported names of the SDK against those of released versions
+api: ## the exported names of all importable packages against those of released versions
 	GOBIN=$(BIN) $(GO) install $(APIDIFF)
-	$(GO) test -count=1 -v -run TestSDK ./integration/released -apidiff $(BIN)/apidiff
+	$(GO) test -count=1 -v -run TestExportedNames ./integration/released -apidiff $(BIN)/apidiff
 
 rules: ## the house rules as tests
 	$(GO) test -count=1 ./integration/rules

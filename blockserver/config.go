@@ -21,8 +21,8 @@ const (
 	// possible setting: enough for one block of the largest size, plain and compressed.
 	DefaultMaxMemory = 256 << 20
 	MinMaxMemory     = 40 << 20
-	// maxRequests bounds the requests in progress.
-	maxRequests = 1024
+	// DefaultMaxRequests bounds the requests in progress.
+	DefaultMaxRequests = 1024
 	// maxTouches bounds the touch requests in progress. touchSlots bounds the blocks that
 	// they verify at the same time, all together. So they use memory for at most touchSlots
 	// blocks, plain and compressed, in addition to MaxMemory.
@@ -101,6 +101,9 @@ type Config struct {
 	PassNotice time.Duration
 	// MaxMemory bounds the bytes of all blocks in memory; 0 means DefaultMaxMemory.
 	MaxMemory int64
+	// MaxRequests bounds the requests in progress; 0 means DefaultMaxRequests. MaxConnsPerAddress
+	// bounds the connections of one IP address; 0 means the default of protocol/rpc.
+	MaxRequests, MaxConnsPerAddress int
 	// ReadTimeout bounds the time to receive a request, WriteTimeout the time to send an
 	// answer, and IdleTimeout the time between two requests. 0 means the default of
 	// protocol/rpc.

@@ -1,6 +1,7 @@
 package blockserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -137,7 +138,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	s.metrics = newMetrics(s)
 	s.rpc = rpc.NewServer(rpc.ServerConfig{
 		Name: "blockserver", Cluster: s.store.Cluster, Logger: cfg.Logger, MaxBody: protocol.MaxStoredSize,
-		Concurrency: maxRequests,
+		Concurrency: cmp.Or(cfg.MaxRequests, DefaultMaxRequests), MaxConnsPerAddress: cfg.MaxConnsPerAddress,
 		ReadTimeout: cfg.ReadTimeout, WriteTimeout: cfg.WriteTimeout, IdleTimeout: cfg.IdleTimeout,
 		Trust: cfg.trust, Roles: Roles, Refused: &s.refused,
 	})

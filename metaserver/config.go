@@ -105,6 +105,9 @@ type Config struct {
 	RequireKeys bool
 	Logger      *slog.Logger
 
+	// Concurrency bounds the requests of clients in progress, and ConnsPerAddress the connections of one
+	// IP address. 0 means the default of protocol/rpc.
+	Concurrency, ConnsPerAddress int
 	// ShutdownTimeout bounds how long Run takes to end.
 	ShutdownTimeout time.Duration
 	// ClockOffset is added to the wall clock of this server. With it, tests show that

@@ -35,8 +35,8 @@ func (s *Server) wire() {
 	})
 	s.client = rpc.NewServer(rpc.ServerConfig{
 		Name: "metaserver", Cluster: s.Cluster, Generation: s.generation, Logger: s.cfg.Logger,
-		MaxBody: protocol.MaxMetaRequest,
-		Trust:   s.cfg.trust, Roles: api.Roles, Refused: &s.refused.client,
+		MaxBody: protocol.MaxMetaRequest, Concurrency: s.cfg.Concurrency, MaxConnsPerAddress: s.cfg.ConnsPerAddress,
+		Trust: s.cfg.trust, Roles: api.Roles, Refused: &s.refused.client,
 		FindKey: func(ctx context.Context, shown rpc.KeyShown) (any, trust.Roles, error) {
 			return s.api.FindKey(ctx, shown)
 		},

@@ -4,13 +4,14 @@
 //   - data.tar.zst is the data folder of a small cluster that ran this commit, with one
 //     object of each kind. expected.sha256 and stat.json have the expected content. With
 //     has-s3, it also has what S3 clients stored.
-//   - api has the exported names of the SDK, as `apidiff -w` writes them, compressed.
+//   - api.zip.zst has the exported names of all importable packages, as `apidiff -m -w` writes them.
+//     Only the last release has it, because it has all earlier names that still work.
 //   - commands.txt lists the commands, their flags and variables; package cli tests them.
 //   - settings.txt lists the keys of the configuration file, their variables and defaults.
 //   - routes.txt lists the HTTP routes of each port.
 //
 // Invariants: stored data can be read completely; its folder accepts new data and opens
-// again afterwards; a program that was built with the SDK still builds; a command line,
+// again afterwards; a program that imports our packages still builds; a command line,
 // a configuration and a route that worked are still accepted.
 //
 // To add a release, check out its commit, and with DIR as its new folder:
@@ -20,5 +21,6 @@
 //	integration/testdata/released/record DIR
 //
 // Then copy the last routes.txt to DIR, and add the new paths of docs/reference/roles.md.
-// The tests find the folder by themselves. Never change the folder of a release.
+// Remove api.zip.zst of the release before. The tests find the folder by themselves. Change
+// nothing else in the folder of a release.
 package released

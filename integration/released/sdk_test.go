@@ -14,62 +14,47 @@ import (
 
 var apidiff = flag.String("apidiff", "", "path of golang.org/x/exp/cmd/apidiff; `make api` gives it")
 
-const module = "github.com/ashlar/ashlar/"
+const module = "github.com/ashlar/ashlar"
 
-// exposed lists, for packages that are only partly exposed by the SDK, the names that
-// are. Other packages count as a whole.
-var exposed = map[string][]string{
-	"protocol/rpc":        {"Message"},
-	"protocol/trust":      {"Files"},
-	"metaserver/replica":  {"Config"},
-	"metaserver/dispatch": {"Timing"},
-}
+// importable is the number of packages that programs could import in 206c23f9.
+const importable = 53
 
-// unrelated is a small package that has none of the released names.
-const unrelated = "internal/sleep"
+// rising has the constants whose job is to change.
+var rising = []string{"./metaserver/state.FeatureLevel", "./metaserver.FeatureLevel"}
 
-// TestSDK compares the exported names of the SDK, and of what it exposes of other
-// packages, with those of released versions.
-func TestSDK(t *testing.T) {
+// TestExportedNames compares the exported names of every importable package outside integration with those of the
+// last release. TestDeprecatedNames has the names that only earlier releases had.
+func TestExportedNames(t *testing.T) {
 	if *apidiff == "" {
 		t.Skip("needs a tool that is not ours: `make api` runs it")
 	}
-	exports, err := filepath.Glob(filepath.Join(sets, "*", "api", "*.zst"))
+	exports, err := filepath.Glob(filepath.Join(sets, "*", "api.zip.zst"))
 	if err != nil || len(exports) == 0 {
 		t.Fatalf("no exported names below %s: %v", sets, err)
 	}
-	// Loading a package is what takes time, so each is loaded once.
-	loaded := map[string]string{}
-	today := func(pkg string) string {
-		if loaded[pkg] == "" {
-			loaded[pkg] = filepath.Join(t.TempDir(), "new")
-			runAPIDiff(t, "-w", loaded[pkg], module+pkg)
-		}
-		return loaded[pkg]
-	}
+	today := filepath.Join(t.TempDir(), "today")
+	runAPIDiff(t, "-m", "-w", today, module)
 	for _, export := range exports {
-		release := filepath.Base(filepath.Dir(filepath.Dir(export)))
-		pkg := strings.ReplaceAll(strings.TrimSuffix(filepath.Base(export), ".zst"), "-", "/")
-		old := decompress(t, export)
-		for _, change := range incompatibleChanges(t, pkg, old, today(pkg)) {
-			t.Errorf("a program built against %s no longer builds: %s: %s", release, pkg, change)
+		release, old := filepath.Base(filepath.Dir(export)), decompress(t, export)
+		for name, change := range incompatibleChanges(t, old, today) {
+			t.Errorf("a program built against %s no longer builds: %s: %s", release, name, change)
 		}
-		if len(incompatibleChanges(t, pkg, old, today(unrelated))) < max(1, len(exposed[pkg])) {
-			t.Errorf("%s of %s: the comparison does not notice names that are gone", pkg, release)
+		unrelated := filepath.Join(t.TempDir(), "unrelated")
+		runAPIDiff(t, "-m", "-w", unrelated, module+"/protocol/retention")
+		if len(incompatibleChanges(t, old, unrelated)) < importable-1 {
+			t.Errorf("the comparison does not notice that packages of %s are gone", release)
 		}
 	}
 }
 
-// incompatibleChanges lists the changes between two exports of pkg that could break a program.
-func incompatibleChanges(t *testing.T, pkg, old, today string) []string {
+// incompatibleChanges returns the changes between two exports that could break a program, by name.
+func incompatibleChanges(t *testing.T, old, today string) map[string]string {
 	t.Helper()
-	var changes []string
-	for line := range strings.Lines(runAPIDiff(t, "-incompatible", old, today)) {
-		change, ok := strings.CutPrefix(strings.TrimSpace(line), "- ")
-		// A change begins with Name, Type.Field or (*Type).Method.
-		name := strings.FieldsFunc(change, func(r rune) bool { return strings.ContainsRune(".:,(*)", r) })
-		if ok && (exposed[pkg] == nil || slices.Contains(exposed[pkg], name[0])) {
-			changes = append(changes, change)
+	changes := map[string]string{}
+	for line := range strings.Lines(runAPIDiff(t, "-m", "-incompatible", old, today)) {
+		name, change, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "- "), ": ")
+		if !slices.Contains(rising, name) || !strings.HasPrefix(change, "value changed") {
+			changes[name] = change
 		}
 	}
 	return changes
@@ -78,10 +63,11 @@ func incompatibleChanges(t *testing.T, pkg, old, today string) []string {
 func runAPIDiff(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), *apidiff, args...)
-	cmd.Dir = "../.."
-	out, err := cmd.CombinedOutput()
+	var complaint strings.Builder
+	cmd.Dir, cmd.Stderr = "../..", &complaint
+	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", cmd, err, out)
+		t.Fatalf("%s: %v\n%s", cmd, err, &complaint)
 	}
 	return string(out)
 }

@@ -117,6 +117,10 @@ type Config struct {
 	// Open accepts clients without TLS, so they may claim what they want.
 	Open           bool
 	ProposeTimeout time.Duration
+	// ReadTimeout, if it is set, bounds how long a request waits for its view of the state.
+	//
+	// Deprecated: the Log bounds that time; see replica.Config.ReadTimeout.
+	ReadTimeout time.Duration
 }
 
 // Role is the kind of a server.
@@ -170,6 +174,9 @@ func New(cfg Config) *API {
 	}
 	if cfg.ProposeTimeout <= 0 {
 		cfg.ProposeTimeout = DefaultProposeTimeout
+	}
+	if cfg.ReadTimeout > 0 {
+		cfg.Log = impatientLog{cfg.Log, cfg.ReadTimeout}
 	}
 	a := &API{cfg: cfg, reports: newReports(cfg.Logger)}
 	a.fleet = fleet.New(fleet.Config{
