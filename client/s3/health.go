@@ -33,15 +33,16 @@ var healthChecks = map[string]func(*pb.ClusterStatus) bool{
 
 func canRead(s *pb.ClusterStatus) bool { return s.NotServing == "" }
 
-// canWrite reports whether enough blockservers take new blocks.
+// canWrite reports whether the metaservers take new objects, and enough blockservers in enough zones new blocks.
 func canWrite(s *pb.ClusterStatus) bool {
-	takers := uint32(0)
+	takers, zones := uint32(0), map[string]bool{}
 	for _, n := range s.Nodes {
 		if n.State == pb.NodeState_NODE_STATE_UP && n.Reachable && !n.Full {
 			takers++
+			zones[n.Zone] = true
 		}
 	}
-	return canRead(s) && takers >= s.Quorum
+	return canRead(s) && !s.MetaserversFull && takers >= s.Quorum && len(zones) >= int(min(s.QuorumZones, s.Quorum))
 }
 
 // isHealthCheck reports whether the request is such a question. With a signature or a query, it is about an object of

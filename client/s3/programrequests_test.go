@@ -75,4 +75,13 @@ func TestCanWrite(t *testing.T) {
 	if s3.CanWrite(&pb.ClusterStatus{Quorum: 1, Nodes: []*pb.BlockNode{good}, NotServing: "rolled back"}) {
 		t.Error("a cluster that serves nothing is ready")
 	}
+	if s3.CanWrite(&pb.ClusterStatus{Quorum: 1, Nodes: []*pb.BlockNode{good}, MetaserversFull: true}) {
+		t.Error("a cluster whose metaservers are full is ready")
+	}
+	elsewhere := &pb.BlockNode{State: up, Reachable: true, Zone: "other"}
+	for other, want := range map[*pb.BlockNode]bool{good: false, elsewhere: true} {
+		if got := s3.CanWrite(&pb.ClusterStatus{Quorum: 2, QuorumZones: 2, Nodes: []*pb.BlockNode{good, other}}); got != want {
+			t.Errorf("a quorum of two zones, with a node in %q: %v", other.Zone, got)
+		}
+	}
 }

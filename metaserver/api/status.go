@@ -17,7 +17,9 @@ func (a *API) status(ctx context.Context, q *pb.ClusterStatusRequest) (*pb.Clust
 	if err != nil {
 		return nil, err
 	}
-	a.cfg.Group().describeMembers(ans.GetMembers())
+	group := a.cfg.Group()
+	group.describeMembers(ans.GetMembers())
+	ans.MetaserversFull = group.Refused != ""
 	if err := a.cfg.Work.DescribeCluster(ctx, q.GetLevel(), ans); err != nil {
 		return nil, err
 	}

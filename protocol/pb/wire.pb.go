@@ -10577,6 +10577,8 @@ type ClusterStatus struct {
 	// Not empty: the metadata was rolled back and the cluster serves nothing; says
 	// what to do.
 	NotServing string `protobuf:"bytes,40,opt,name=not_serving,json=notServing,proto3" json:"not_serving,omitempty"`
+	// New objects are refused for want of space on the metaservers' disks. Observed by the answering leader.
+	MetaserversFull bool `protobuf:"varint,190,opt,name=metaservers_full,json=metaserversFull,proto3" json:"metaservers_full,omitempty"`
 	// Bits of the classes of background work that are paused.
 	PausedClasses uint32 `protobuf:"varint,41,opt,name=paused_classes,json=pausedClasses,proto3" json:"paused_classes,omitempty"`
 	// Referenced blocks that have too few copies on nodes and disks that answer, and
@@ -10750,6 +10752,13 @@ func (x *ClusterStatus) GetNotServing() string {
 		return x.NotServing
 	}
 	return ""
+}
+
+func (x *ClusterStatus) GetMetaserversFull() bool {
+	if x != nil {
+		return x.MetaserversFull
+	}
+	return false
 }
 
 func (x *ClusterStatus) GetPausedClasses() uint32 {
@@ -24883,7 +24892,7 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"why_silent\x18\t \x01(\tR\twhySilent\x12\x18\n" +
 	"\amachine\x18\n" +
-	" \x01(\tR\amachine\"\x85\n" +
+	" \x01(\tR\amachine\"\xb1\n" +
 	"\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
@@ -24906,7 +24915,8 @@ const file_wire_proto_rawDesc = "" +
 	"answeredBy\x12\x18\n" +
 	"\areports\x18\x0f \x01(\x04R\areports\x12\x1f\n" +
 	"\vnot_serving\x18( \x01(\tR\n" +
-	"notServing\x12%\n" +
+	"notServing\x12*\n" +
+	"\x10metaservers_full\x18\xbe\x01 \x01(\bR\x0fmetaserversFull\x12%\n" +
 	"\x0epaused_classes\x18) \x01(\rR\rpausedClasses\x12$\n" +
 	"\x0eat_risk_blocks\x18* \x01(\x04R\fatRiskBlocks\x12+\n" +
 	"\x11unreadable_blocks\x18+ \x01(\x04R\x10unreadableBlocks\x12%\n" +

@@ -8375,6 +8375,18 @@ func (m *ClusterStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xd0
 	}
+	if m.MetaserversFull {
+		i--
+		if m.MetaserversFull {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0xb
+		i--
+		dAtA[i] = 0xf0
+	}
 	if m.BlockSizesUsed {
 		i--
 		if m.BlockSizesUsed {
@@ -24216,6 +24228,9 @@ func (m *ClusterStatus) SizeVT() (n int) {
 		}
 	}
 	if m.BlockSizesUsed {
+		n += 3
+	}
+	if m.MetaserversFull {
 		n += 3
 	}
 	if m.LostBlocks != nil {
@@ -51643,6 +51658,26 @@ func (m *ClusterStatus) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.BlockSizesUsed = bool(v != 0)
+		case 190:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MetaserversFull", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MetaserversFull = bool(v != 0)
 		case 250:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field LostBlocks", wireType)
