@@ -6,23 +6,28 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 // rebuild has the flags of `ashlar rebuild`.
 type rebuild struct {
 	folders, servers []string
+	basePort         int
 }
 
 // rebuildCommand makes `ashlar rebuild`.
@@ -37,15 +42,18 @@ func rebuildCommand(a *app.App) *cobra.Command {
 			"FILE.report lists what is lost: blocks and objects that cannot be read, and blocks that came after\n" +
 			"the backup. The names of objects that came after it cannot be known, and neither can objects so\n" +
 			"small that they lived in the metadata.\n\n" +
-			"Name every blockserver that is left. Those that run answer without metaservers; of those that do\n" +
-			"not, name each data folder with a --data of its own.",
-		Example: "  ashlar rebuild found --blockservers 10.0.0.11:7420,10.0.0.12:7420,10.0.0.13:7420\n" +
+			"Name every machine that is left: blockservers answer without metaservers. A host without a port stands\n" +
+			"for all its disks. If the servers do not run, name their folders with --data. One folder of\n" +
+			"`ashlar server` stands for all disks of its machine.",
+		Example: "  ashlar rebuild found --blockservers host1,host2,host3\n" +
+			"  ashlar rebuild found --blockservers 10.0.0.11:7420,10.0.0.12:7420,10.0.0.13:7420\n" +
 			"  ashlar rebuild found --data /mnt/node1 --data /mnt/node2",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return r.run(cmd.Context(), a, args[0]) },
 	}
-	cmd.Flags().StringSliceVar(&r.servers, "blockservers", nil, "`addresses` of blockservers that run")
-	cmd.Flags().StringArrayVar(&r.folders, "data", nil, "data `folder` of a blockserver that does not run; may be repeated")
+	cmd.Flags().StringSliceVar(&r.servers, "blockservers", nil, "`addresses` of blockservers that run, or hosts of machines")
+	cmd.Flags().IntVar(&r.basePort, "base-port", machine.DefaultBasePort, "first `port` of the machines, as for ashlar server")
+	cmd.Flags().StringArrayVar(&r.folders, "data", nil, "`folder` of a server that does not run; may be repeated")
 	return cmd
 }
 
@@ -85,15 +93,16 @@ func (r *rebuild) openSources(ctx context.Context, a *app.App) ([]inventory.Sour
 	if err != nil {
 		return nil, err
 	}
-	sources, err := inventory.OpenFolders(r.folders, nil)
-	for _, addr := range r.servers {
-		var s inventory.Source
+	folders, absent := machine.FindBlockFolders(r.folders)
+	for _, disk := range absent {
+		a.Screen.Notef("%s is left out: it is not in that folder; if you have it, name it with --data", disk)
+	}
+	sources, err := inventory.OpenFolders(folders, nil)
+	for _, server := range r.servers {
 		if err == nil {
-			s, err = inventory.OpenServer(ctx, addr, certificate)
-			err = app.WithHint(err, "start that blockserver, or name its data folders with --data")
-		}
-		if err == nil {
-			sources = append(sources, s)
+			var found []inventory.Source
+			found, err = r.openServers(ctx, a, server, certificate)
+			sources, err = append(sources, found...), app.WithHint(err, "start that blockserver, or name its data folders with --data")
 		}
 	}
 	if err != nil {
@@ -102,6 +111,33 @@ func (r *rebuild) openSources(ctx context.Context, a *app.App) ([]inventory.Sour
 		}
 		return nil, err
 	}
+	return sources, nil
+}
+
+// openServers opens the blockserver at an address, or all those of a host.
+func (r *rebuild) openServers(ctx context.Context, a *app.App, server string, certificate *trust.Source) (sources []inventory.Source, err error) {
+	if _, _, err := net.SplitHostPort(server); err == nil {
+		s, err := inventory.OpenServer(ctx, server, certificate)
+		if err != nil {
+			return nil, err
+		}
+		return []inventory.Source{s}, nil
+	}
+	var names []string
+	last := error(protocol.Errorf(protocol.Unavailable, "no blockserver answers on %s at the ports of --base-port %d", protocol.Quote(server), r.basePort))
+	for _, address := range machine.FindBlockPorts(ctx, strings.Trim(server, "[]"), r.basePort) {
+		s, err := inventory.OpenServer(ctx, address, certificate)
+		if err != nil {
+			a.Screen.Notef("%s is left out: %v", address, err)
+			last = err
+			continue
+		}
+		sources, names = append(sources, s), append(names, address)
+	}
+	if len(sources) == 0 {
+		return nil, last
+	}
+	a.Screen.Notef("%s has the blockservers %s", server, strings.Join(names, " "))
 	return sources, nil
 }
 
@@ -177,7 +213,7 @@ func printRebuilt(a *app.App, r report.Rebuilt, asked int) error {
 		return err
 	}
 	if asked < l.Nodes {
-		a.Screen.Printf("\nThe metadata knows %d blockservers, and %d were named: what the others hold counts as lost here.\n", l.Nodes, asked)
+		a.Screen.Printf("\nThe metadata knows %d blockservers, and %d were found: what the others hold counts as lost here.\n", l.Nodes, asked)
 	}
 	withKey := ""
 	if l.RecoveryKey != "" {

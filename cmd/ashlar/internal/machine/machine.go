@@ -161,6 +161,7 @@ func (m *Machine) Run(parent context.Context) error {
 	m.fail = fail
 	var advising sync.WaitGroup
 	advising.Go(func() { m.keepAdvising(ctx) })
+	advising.Go(func() { m.keepPointingToRestore(ctx) })
 	err := m.start(ctx)
 	if err == nil {
 		becomeMember()

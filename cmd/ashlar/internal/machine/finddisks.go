@@ -1,0 +1,66 @@
+package machine
+
+import (
+	"context"
+	"net"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+)
+
+// knockTimeout bounds the wait for one port of a machine.
+const knockTimeout = 5 * time.Second
+
+// FindBlockPorts returns the addresses on a host at which a disk's blockserver can listen, and something does. A
+// disk that has replaced another may have any of these ports.
+func FindBlockPorts(ctx context.Context, host string, basePort int) []string {
+	open := make([]string, maxDisks)
+	var knocking sync.WaitGroup
+	for slot := range open {
+		knocking.Go(func() {
+			address := net.JoinHostPort(host, strconv.Itoa(basePort+blockPort(slot)))
+			if conn, err := (&net.Dialer{Timeout: knockTimeout}).DialContext(ctx, "tcp", address); err == nil {
+				_ = conn.Close()
+				open[slot] = address
+			}
+		})
+	}
+	knocking.Wait()
+	return union(open)
+}
+
+// FindBlockFolders turns folders of `ashlar server` into the data folders of their machines' blockservers, with those
+// of the disks that are not named. Other folders stay as they are. absent describes the disks that it has not found.
+func FindBlockFolders(named []string) (folders, absent []string) {
+	found := map[string]bool{}
+	take := func(path string, m *marker) {
+		if !found[m.Disk] {
+			found[m.Disk], folders = true, append(folders, filepath.Join(path, blocksFolder))
+		}
+	}
+	newest := map[string]*marker{}
+	var machines []string
+	for _, path := range named {
+		m, err := readMarker(filepath.Join(path, markerFile))
+		if err != nil {
+			folders = append(folders, path)
+			continue
+		}
+		take(path, m)
+		id := m.Machine.String()
+		if machines = union(machines, []string{id}); newest[id] == nil || m.Revision > newest[id].Revision {
+			newest[id] = m
+		}
+	}
+	for _, id := range machines {
+		for _, e := range newest[id].Disks {
+			if m, err := readMarker(filepath.Join(e.Path, markerFile)); err == nil && m.Disk == e.ID {
+				take(e.Path, m)
+			} else if !found[e.ID] {
+				absent = append(absent, describeDisks([]entry{e}))
+			}
+		}
+	}
+	return folders, absent
+}
