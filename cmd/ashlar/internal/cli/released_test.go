@@ -126,7 +126,11 @@ func TestRecordRelease(t *testing.T) {
 	variables := map[string]string{}
 	for _, s := range all {
 		if variables[s.Key] = s.Env; s.Env != "" {
-			fmt.Fprintf(&keys, "%s %s %q\n", s.Key, s.Env, strings.Trim(s.Value, "[]"))
+			value := strings.Trim(s.Value, "[]")
+			if value == "" && strings.HasSuffix(s.Key, "clude") {
+				value = "logs*" // an empty pattern is refused
+			}
+			fmt.Fprintf(&keys, "%s %s %q\n", s.Key, s.Env, value)
 		}
 	}
 	var visit func(c *cobra.Command, section string)
