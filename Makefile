@@ -47,7 +47,7 @@ FULL     := ASHLAR_TIER=full $(GO) test -count=1 -v
 RELEASE  := ASHLAR_TIER=release $(GO) test -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
-.PHONY: help build install static dist demo test ci full release-check long race lint fmt api rules sim s3-tests mutants torture campaign races \
+.PHONY: help build install static dist demo test ci full release-check long race lint fmt api rules sim s3-tests mutants torture campaign races product \
 	scale powercut codes spec fuzz fuzz-build bench table peers integration outside faults browser screenshots vuln generate clean
 
 help: ## list the targets
@@ -131,6 +131,9 @@ campaign: ## RUNS (200) torture runs, ATONCE (2) at a time, through all failures
 
 races: ## copies, replacements, deletes and their clean-up race for SECONDS (60) on real processes
 	$(FULL) -timeout 0 -run TestRaceOfPutsAndDeletes ./integration -races.seconds $(SECONDS)
+
+product: ## the whole product against a model: RUNS (200) seeds from SEED on, ATONCE (2) at a time
+	$(FULL) -timeout 0 ./integration/product -product.seed $(SEED) -product.seeds $(RUNS) -product.at-once $(ATONCE)
 
 scale: ## full sizes, with their times: cp and mv of 10 GiB and of 100,000 objects, 10,000 parts, rclone with the Go tree, 5,000 slow downloads, a second site, ten million blocks
 	$(RELEASE) -timeout 30m -run TestKillLeaderWithin ./integration

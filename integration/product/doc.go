@@ -1,0 +1,16 @@
+// Package product tests the whole product against a model. Seeded random steps drive two sites, each a real
+// `ashlar server`, through the command and S3 only. So the test can run against any build.
+//
+// A step does one thing at the active site, and the same to the model. Then the test reads what has changed, with the
+// keys of two tenants. A step is one entry in the table of its family: objects, buckets, copies, faults or sites.
+//
+// Invariants:
+//
+//   - Done means done: after a command has succeeded, clients read what the model has.
+//   - Reports name the difference: a copy may differ only in a bucket that the run names, and the run may name a bucket
+//     only for a cause that the model knows.
+//   - Tenants are apart: a tenant reads another's objects only where a policy shares them.
+//   - Status is true: while an object is unreadable, neither status nor doctor says that all is well.
+//
+// The model learns only what a server chooses: version ids and dates. It holds the server to them from then on.
+package product

@@ -1,0 +1,116 @@
+package product
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/integration/chance"
+	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/internal/tier"
+)
+
+var (
+	binary    = flag.String("product.binary", "", "the ashlar command to test (default: built from this tree)")
+	firstSeed = flag.Uint64("product.seed", 0, "the first seed; 0 draws one")
+	seedCount = flag.Uint64("product.seeds", 6, "the number of seeds")
+	atOnce    = flag.Int("product.at-once", 3, "the number of seeds that run at the same time")
+	stepCount = flag.Int("product.steps", 60, "the number of steps of a seed")
+	without   = flag.String("product.without", "", "names of steps to leave out, with commas between them")
+)
+
+const (
+	// maxAttempts bounds the runs of one seed that end with an unknown outcome.
+	maxAttempts = 3
+	// The disks are in memory if it has room, because nothing here cuts the power.
+	memoryFolder, bytesPerSeed = "/dev/shm", 2 << 30
+)
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if *binary != "" || !tier.Includes(tier.Full) || tier.Raced {
+		os.Exit(m.Run())
+	}
+	os.Exit(cluster.PlainMain(func(built string) int {
+		*binary = built
+		return m.Run()
+	}))
+}
+
+func TestProduct(t *testing.T) {
+	tier.Need(t, tier.Full)
+	cluster.SkipRaced(t)
+	for name := range strings.SplitSeq(*without, ",") {
+		if name != "" && !slices.ContainsFunc(allSteps(), func(s step) bool { return s.name == name }) {
+			t.Fatalf("-product.without: no step has the name %q", name)
+		}
+	}
+	if hasRoom(memoryFolder, uint64(*atOnce)*bytesPerSeed) {
+		t.Setenv("GOTMPDIR", memoryFolder)
+	}
+	first := *firstSeed
+	if first == 0 {
+		first = 1 + chance.New(t).Uint64N(1e9)
+	}
+	var (
+		next    atomic.Uint64
+		workers sync.WaitGroup
+		done    tally
+	)
+	for range *atOnce {
+		workers.Go(func() {
+			for n := next.Add(1); n <= *seedCount; n = next.Add(1) {
+				runSeed(t, first+n-1, &done)
+			}
+		})
+	}
+	workers.Wait()
+	t.Logf("steps done: %v", done.counts)
+}
+
+func hasRoom(folder string, bytes uint64) bool {
+	fs, err := durable.OpenReal(folder)
+	if err != nil {
+		return false
+	}
+	defer fs.Close()
+	space, err := fs.Space()
+	return err == nil && space.Free >= bytes
+}
+
+// runSeed begins again if a request has ended with an unknown outcome that no step has caused: the model cannot say
+// what is right after it.
+func runSeed(t *testing.T, seed uint64, done *tally) {
+	for range maxAttempts {
+		skipped := false
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			defer func() { skipped = t.Skipped() }()
+			newWorld(t, seed).run(done)
+		})
+		if !skipped {
+			return
+		}
+	}
+	t.Errorf("seed %d has ended %d times with an unknown outcome", seed, maxAttempts)
+}
+
+// tally counts the steps of all seeds, by name.
+type tally struct {
+	mu     sync.Mutex
+	counts map[string]int
+}
+
+func (t *tally) add(name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.counts == nil {
+		t.counts = map[string]int{}
+	}
+	t.counts[name]++
+}

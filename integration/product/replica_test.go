@@ -1,0 +1,211 @@
+package product
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// report is a part of what `ashlar replicate` prints.
+type report struct {
+	Buckets []struct {
+		Bucket, Phase       string
+		Conflicts, Failures int
+		Lacks               []string
+	}
+}
+
+func (r report) names(bucket string) bool {
+	for _, b := range r.Buckets {
+		if b.Bucket == bucket {
+			return b.Phase != "done" || b.Conflicts+b.Failures+len(b.Lacks) > 0
+		}
+	}
+	return false
+}
+
+// replicate runs the command once, judges the copies, and makes them the model of the standby. It returns the buckets
+// that the run names as incomplete.
+func (w *world) replicate(key string, flags ...string) (named []string) {
+	s, isWeak := w.standby, key != w.fullKey
+	if key == replicatorKey {
+		flags = append(flags, "--keys")
+	}
+	r := s.try(slices.Concat([]string{"replicate"}, s.fromOther(key), flags)...)
+	var said report
+	switch {
+	case r.exit == 0 || r.exit == exitPartial:
+		said = decode[report](w, r)
+	case !isWeak:
+		w.fail("the command has failed with %v", r)
+	}
+	if r.exit != 0 {
+		w.note("    %v", r)
+	}
+	for _, name := range bucketNames {
+		c := copied{
+			w: w, source: w.active.buckets[name], before: s.buckets[name], got: s.observe(operator, name, everything),
+			purges: slices.Contains(flags, "--purge"), startsOver: slices.Contains(flags, "--start-over") || w.mustRejoin,
+		}
+		// A weak key may not even see the names of the buckets that it leaves out.
+		isNamed := r.exit != 0 && (isWeak || said.names(name))
+		differences := c.findHarm()
+		switch {
+		case !isNamed:
+			differences = append(differences, c.findDifferences()...)
+		case !isWeak && !c.explain():
+			differences = append(differences, "the run reports it, and the model knows no cause")
+		}
+		if len(differences) > 0 {
+			w.fail("%s, bucket %s: %s\nreplicate has ended with %v", s.name, name, strings.Join(differences, "\n"), r)
+		}
+		if c.got != nil {
+			s.buckets[name] = c.adopt(isNamed)
+			delete(s.deleted, name)
+			s.checkClosed(c.got, c.before)
+		}
+		if delete(w.carried, name); isNamed {
+			named = append(named, name)
+		} else if c.source != nil {
+			w.carried[name] = &bucket{owner: c.source.owner, settings: maps.Clone(c.source.settings)}
+		}
+	}
+	if r.exit != 0 && len(named) == 0 {
+		w.fail("replicate names no bucket, and has ended with %v", r)
+	}
+	return named
+}
+
+// copied is a bucket at the source, and at the target before and after a run. Each may be nil.
+type copied struct {
+	w                   *world
+	source, before, got *bucket
+	purges, startsOver  bool
+}
+
+// find returns the version of b that has this identity, or nil.
+func (b *bucket) find(id identity) *version {
+	for name, v := range b.all {
+		if name == id.name && b.identify(name, v) == id {
+			return v
+		}
+	}
+	return nil
+}
+
+// findHarm returns what no run may do, whatever it reports.
+func (c copied) findHarm() (harm []string) {
+	for name, v := range c.got.all {
+		if strings.HasPrefix(v.Content, unreadable) {
+			harm = append(harm, fmt.Sprintf("%q %s is %s", name, v.ID, v.Content))
+		} else if !c.w.written[c.got.identify(name, v)] {
+			harm = append(harm, fmt.Sprintf("%q has a version that the source never had:%s", name, list([]*version{v})))
+		}
+	}
+	for name, v := range c.before.all {
+		id := c.before.identify(name, v)
+		switch now := c.got.find(id); {
+		case now != nil && (now.Until < v.Until || v.Mode == compliance && now.Mode != compliance):
+			harm = append(harm, fmt.Sprintf("the retention of %q has become weaker:%s", name, list([]*version{v, now})))
+		case now != nil || v.Marker:
+		case v.Mode == compliance || c.source.find(id) != nil || !c.purges && v.ID != nullID:
+			harm = append(harm, fmt.Sprintf("%q has lost a version:%s", name, list([]*version{v})))
+		}
+	}
+	return harm
+}
+
+// lastingSettings names the settings in which a copy differs for good: versioning and object lock cannot be turned
+// off, so those of an earlier bucket of the name stay.
+func lastingSettings(source, copy *bucket) (names []string) {
+	if copy.hasObjectLock() && !source.hasObjectLock() {
+		return []string{"versioning", "object-lock"}
+	}
+	if copy.versioning() != "" && source.versioning() == "" {
+		return []string{"versioning"}
+	}
+	return nil
+}
+
+// findDifferences returns what a run must report.
+func (c copied) findDifferences() (differences []string) {
+	switch {
+	case c.source == nil && c.got == nil:
+		return nil
+	case c.source == nil:
+		return []string{"the source has deleted it, and the run does not say that the copy stays"}
+	case c.got == nil:
+		return []string{"there is no copy"}
+	}
+	protection := []string{"versioning", "object-lock"}
+	if c.before != nil {
+		protection = slices.DeleteFunc(protection, func(name string) bool { return slices.Contains(lastingSettings(c.source, c.before), name) })
+	}
+	differences = compareSettings(c.source, c.got, protection)
+	for _, name := range objectNames {
+		if why := c.compareVersions(name); why != "" {
+			differences = append(differences, fmt.Sprintf("%s: %q has%s\nand at the source%s", why, name, list(c.got.versions[name]), list(c.source.versions[name])))
+		}
+	}
+	return differences
+}
+
+func (c copied) compareVersions(name string) (why string) {
+	isReported := func(v *version) bool { return c.w.reported[c.source.identify(name, v)] }
+	want := slices.DeleteFunc(slices.Clone(c.source.versions[name]), isReported)
+	got := slices.DeleteFunc(slices.Clone(c.got.versions[name]), isReported)
+	if len(want) > 0 && len(got) > 0 && got[0].Marker && !want[0].Marker {
+		return "a delete marker hides an object"
+	}
+	if !c.purges {
+		// What the source has deleted by id stays.
+		got = slices.DeleteFunc(got, func(v *version) bool {
+			return c.source.versioning() != "" && c.source.find(c.got.identify(name, v)) == nil
+		})
+	}
+	if !slices.EqualFunc(want, got, func(want, got *version) bool { return want.facts == got.facts }) {
+		return "the versions differ"
+	}
+	return ""
+}
+
+// explain reports whether the manual gives the run a cause to name the bucket. It notes the versions that it is about.
+func (c copied) explain() (hasCause bool) {
+	if c.before != nil && (c.source == nil || c.source.born != c.before.born && !c.startsOver) {
+		return true
+	}
+	for name, v := range c.source.all {
+		if id := c.source.identify(name, v); c.w.reinserted[id] && c.got.find(id) == nil {
+			c.w.reported[id] = true
+		}
+	}
+	for name, v := range c.got.all {
+		if id := c.got.identify(name, v); v.isLocked() && c.source.find(id) == nil {
+			c.w.reported[id] = true
+		}
+	}
+	for id := range c.w.reported {
+		hasCause = hasCause || c.got != nil && id.bucket == c.got.name
+	}
+	return hasCause
+}
+
+// adopt returns the model of the copy. It forgets the trash and the snapshots, so steps use only those made later.
+func (c copied) adopt(isNamed bool) *bucket {
+	like := c.source
+	if like == nil || c.before != nil && isNamed && !c.startsOver {
+		like = c.before
+	}
+	c.got.owner, c.got.born = like.owner, like.born
+	return c.got
+}
+
+// checkClosed makes sure that nothing that has arrived opens a copy or deletes in it before it is promoted.
+func (s *site) checkClosed(got, before *bucket) {
+	for _, name := range []string{"policy", "lifecycle"} {
+		if value := got.settings[name]; value != "" && (before == nil || before.settings[name] != value) {
+			s.w.fail("%s, bucket %s: the setting %s is %q before a promotion", s.name, got.name, name, value)
+		}
+	}
+}

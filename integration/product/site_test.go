@@ -1,0 +1,243 @@
+package product
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/client/s3/s3test"
+	"github.com/ashlar/ashlar/integration/cluster"
+	"github.com/ashlar/ashlar/integration/server"
+	"github.com/ashlar/ashlar/integration/wait"
+)
+
+// Exit codes, as in docs/reference/exit-codes.md.
+const (
+	exitRefused  = 4
+	exitTryAgain = 5
+	exitUnknown  = 6
+	exitDamaged  = 7
+	exitPartial  = 10
+	exitWrong    = 11
+)
+
+// operator is the key with all rights.
+const operator = "operator"
+
+// commonKeys are at both sites from the start. The values are their settings in a setup file.
+var commonKeys = map[string]string{
+	operator:     `allow: [admin]`,
+	oneOwnerKey:  `owner: web, allow: ["read,list:*"]`,
+	lockBlindKey: lockBlindPolicy,
+}
+
+func secretOf(key string) string { return "the-secret-of-the-key-" + key }
+
+// site is one server, and the model of what it has.
+type site struct {
+	w       *world
+	name    string
+	machine *server.Machine
+	disks   []string
+	started server.Started
+	gateway *s3test.Client
+	buckets map[string]*bucket
+	// deleted has the last bucket of each name that was deleted here.
+	deleted map[string]deletedBucket
+}
+
+func (w *world) newSite(name string, disks int, hasTenants bool) *site {
+	s := &site{w: w, name: name, machine: server.NewMachine(w.t, *binary, nil), buckets: map[string]*bucket{}, deleted: map[string]deletedBucket{}}
+	for n := range disks {
+		s.disks = append(s.disks, fmt.Sprint("disk", n))
+	}
+	s.writeSetup(hasTenants)
+	return s
+}
+
+func (s *site) writeSetup(hasTenants bool) string {
+	keys := maps.Clone(commonKeys)
+	for _, tenant := range tenants {
+		if hasTenants {
+			keys[tenant] = "owner: " + tenant + `, allow: ["all,configure,purge,retain,bypass,history:*"]`
+		}
+	}
+	setup := "cluster: {code-after: 1s, gc-grace: 1s}\nkeys:\n"
+	for key, settings := range keys {
+		setup += fmt.Sprintf("  %s: {key-file: %s, %s}\n", key, s.writeKey(key), settings)
+	}
+	return s.write("setup.yaml", setup)
+}
+
+func (s *site) writeKey(key string) string { return s.write(key+".key", key+":"+secretOf(key)) }
+
+func (s *site) path(names ...string) string {
+	return filepath.Join(s.machine.Dir, filepath.Join(names...))
+}
+
+// write makes a file in the site's folder, and returns its path.
+func (s *site) write(name, text string) string {
+	s.w.must(os.MkdirAll(filepath.Dir(s.path(name)), 0o700))
+	s.w.must(os.WriteFile(s.path(name), []byte(text), 0o600))
+	return s.path(name)
+}
+
+// launch starts the server without a cache, which would hide lost blocks.
+func (s *site) launch(flags ...string) {
+	s.w.note("%s: ashlar server %s", s.name, strings.Join(slices.Concat(s.disks, flags), " "))
+	if s.gateway == nil {
+		flags = append(flags, "--setup", "setup.yaml")
+	}
+	s.machine.Launch(slices.Concat(s.disks, []string{"--no-console", "--cache", "0", "--log-level", "warn"}, flags)...)
+}
+
+func (s *site) await() {
+	s.started = s.machine.Await()
+	s.gateway = s.machine.S3(s.started, s3.OneKey{})
+}
+
+// result is how a command has ended.
+type result struct {
+	exit            int
+	out, complaints string
+}
+
+func (r result) String() string {
+	return fmt.Sprintf("exit code %d: %s %s", r.exit, strings.Join(strings.Fields(r.out), " "), r.complaints)
+}
+
+// ask runs a command once, and leaves it out of the journal.
+func (s *site) ask(args ...string) result {
+	ctx, cancel := context.WithTimeout(s.w.t.Context(), 2*wait.Limit)
+	defer cancel()
+	var out, complaints bytes.Buffer
+	cmd := exec.CommandContext(ctx, *binary, slices.Concat(args, []string{"-o", "json", "--connect-timeout", "1m"})...)
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = s.machine.Dir, s.machine.Env, &out, &complaints
+	cluster.EndWithTest(cmd)
+	if err := cmd.Run(); err != nil && (cmd.ProcessState == nil || !cmd.ProcessState.Exited()) {
+		s.w.fail("%s: ashlar %q has not come to an end: %v\n%s%s", s.name, args, err, &out, &complaints)
+	}
+	return result{cmd.ProcessState.ExitCode(), out.String(), complaints.String()}
+}
+
+// try runs a command, and again while it says that nothing was changed and that it may work later.
+func (s *site) try(args ...string) (r result) {
+	s.w.note("%s: ashlar %s", s.name, strings.ReplaceAll(strings.Join(args, " "), filepath.Dir(s.machine.Dir), "…"))
+	s.w.await(func() string {
+		if r = s.ask(args...); r.exit == exitTryAgain {
+			return r.String()
+		}
+		return ""
+	})
+	if r.exit == exitUnknown {
+		s.w.t.Skipf("unknown outcome of %q: %v", args, r)
+	}
+	return r
+}
+
+// run is try for a command that must succeed.
+func (s *site) run(args ...string) result {
+	r := s.try(args...)
+	if r.exit != 0 {
+		s.w.fail("the command has failed with %v", r)
+	}
+	return r
+}
+
+func decode[T any](w *world, r result) (value T) {
+	if err := json.Unmarshal([]byte(r.out), &value); err != nil {
+		w.fail("%v in the output of a command with %v", err, r)
+	}
+	return value
+}
+
+// request is an S3 request with one of the keys.
+type request struct {
+	key, method, path string
+	// query is escaped already. header has names and values in turns.
+	query  string
+	header []string
+	body   []byte
+}
+
+func (q request) String() string {
+	return fmt.Sprintf("%s %s?%s as %s %.60q", q.method, q.path, q.query, q.key, q.header)
+}
+
+// send may be called from any goroutine.
+func (s *site) send(q request) (*s3test.Answer, error) {
+	ctx, cancel := context.WithTimeout(s.w.t.Context(), wait.Limit+time.Minute)
+	defer cancel()
+	query, err := url.ParseQuery(q.query)
+	if err != nil {
+		return nil, err
+	}
+	header := http.Header{}
+	for pair := range slices.Chunk(q.header, 2) {
+		header.Set(pair[0], pair[1])
+	}
+	c := *s.gateway
+	c.Key = s3.OneKey{ID: q.key, Secret: secretOf(q.key)}
+	return c.Do(ctx, s3test.Request{Method: q.method, Path: "/" + q.path, Query: query, Header: header, Body: q.body})
+}
+
+// read repeats a request while the server asks for that. A response that breaks off counts as the status 500.
+func (s *site) read(q request) (a *s3test.Answer) {
+	s.w.await(func() string {
+		var err error
+		switch a, err = s.send(q); {
+		case a == nil:
+			return fmt.Sprintf("%s: %v: %v", s.name, q, err)
+		case err != nil:
+			a.Status, a.Body = http.StatusInternalServerError, []byte(err.Error())
+		case a.Status == http.StatusServiceUnavailable:
+			return fmt.Sprintf("%s: %v: %s", s.name, q, a.Body)
+		}
+		return ""
+	})
+	return a
+}
+
+// attempt sends a write once.
+func (s *site) attempt(q request) *s3test.Answer {
+	s.w.note("%s: %v", s.name, q)
+	a, err := s.send(q)
+	if err != nil || a.Status == http.StatusServiceUnavailable {
+		s.w.t.Skipf("unknown outcome of %v: %s", q, describeFailure(a, err))
+	}
+	return a
+}
+
+// change is attempt for a write that must succeed.
+func (s *site) change(q request) *s3test.Answer {
+	a := s.attempt(q)
+	if a.Status >= 300 || a.Code() != "" {
+		s.w.fail("the request has failed with %d: %s", a.Status, a.Body)
+	}
+	return a
+}
+
+// refuse is attempt for a write that must be refused.
+func (s *site) refuse(q request, why string) {
+	if a := s.attempt(q); a.Status/100 != 4 {
+		s.w.fail("the request has got %d, although %s: %s", a.Status, why, a.Body)
+	}
+}
+
+func describeFailure(a *s3test.Answer, err error) string {
+	if err != nil {
+		return err.Error()
+	}
+	return string(a.Body)
+}

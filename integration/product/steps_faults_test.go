@@ -1,0 +1,363 @@
+package product
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var faultSteps = []step{
+	{name: "kill", weight: 1, most: 1, run: killDuringPut},
+	{name: "finish-coding", weight: 1, most: 1, run: finishCoding},
+	{name: "lose-disk", weight: 1, most: 1, run: loseDisk},
+	{name: "lose-two-disks", weight: 1, most: 1, run: loseTwoDisks},
+	{name: "lose-blocks", weight: 1, most: 1, run: loseBlocks},
+}
+
+// status is a part of what `ashlar status` and `ashlar doctor` print.
+type status struct {
+	Findings []struct {
+		Wrong bool
+		What  string
+	}
+	Coding struct {
+		Waiting int `json:"waiting_blocks"`
+		Forming int `json:"forming_stripes"`
+		Sealed  int `json:"sealed_stripes"`
+	}
+	Blockservers []struct {
+		State              string
+		Reachable, Suspect bool
+	}
+}
+
+func (st status) wrongs() (text string) {
+	for _, f := range st.Findings {
+		if f.Wrong {
+			text += f.What + "; "
+		}
+	}
+	return text
+}
+
+// awaitStatus waits until lacks returns "".
+func (s *site) awaitStatus(lacks func(status) string) {
+	s.w.await(func() string {
+		r := s.ask("status")
+		if r.exit != 0 {
+			return r.String()
+		}
+		return lacks(decode[status](s.w, r))
+	})
+}
+
+// awaitNodes waits until all disks take blocks.
+func (s *site) awaitNodes() {
+	s.awaitStatus(func(st status) string {
+		up := 0
+		for _, node := range st.Blockservers {
+			if node.State == "up" && node.Reachable && !node.Suspect {
+				up++
+			}
+		}
+		if up != len(s.disks) {
+			return fmt.Sprintf("%s has these nodes: %+v", s.name, st.Blockservers)
+		}
+		return ""
+	})
+}
+
+func (s *site) restart(flags ...string) {
+	s.launch(flags...)
+	s.await()
+	s.awaitNodes()
+}
+
+// killDuringPut kills the server while a put may be anywhere. If no response says so, the object is there or not.
+func killDuringPut(w *world) bool {
+	s, b, name := w.active, w.pickBucket(anyBucket), pick(w, objectNames...)
+	if b == nil {
+		return false
+	}
+	f, q := w.newPut(b, name, blockBytes)
+	w.note("%s: %v, and a kill", s.name, q)
+	acknowledged := make(chan bool, 1)
+	go func() {
+		a, err := s.send(q)
+		acknowledged <- err == nil && a.Status == http.StatusOK
+	}()
+	for range w.IntN(8) {
+		s.read(request{key: b.owner, method: "HEAD", path: b.name})
+	}
+	s.machine.Kill()
+	isStored := <-acknowledged
+	s.restart()
+	if isStored || s.read(request{key: b.owner, method: "HEAD", path: b.path(name)}).Header.Get("ETag") == f.ETag {
+		b.put(name, f)
+	}
+	s.checkAll()
+	return true
+}
+
+// finishCoding makes backups of the metadata until no stripe waits for one. Then blocks rely on their stripes.
+func finishCoding(w *world) bool {
+	s := w.active
+	b := w.pickBucket(anyBucket)
+	if b == nil || len(s.disks) < 3 {
+		return false
+	}
+	s.run("bucket", "set", b.name, "--code", "2+1")
+	for range 2 {
+		s.put(b, pick(w, objectNames...), blockBytes)
+		s.checkChanges()
+	}
+	s.awaitStatus(func(st status) string {
+		if st.Coding.Forming > 0 {
+			s.run("cluster", "backup", "--into-blocks")
+		}
+		if st.Coding.Sealed == 0 {
+			return fmt.Sprintf("%s has no stripe: %+v", s.name, st.Coding)
+		}
+		return ""
+	})
+	s.checkAll()
+	return true
+}
+
+// replaceDisks puts empty folders in the place of disks, and returns where these are now.
+func (s *site) replaceDisks(disks ...string) (folders []string) {
+	for _, disk := range disks {
+		s.w.note("%s: %s is lost", s.name, disk)
+		folders = append(folders, s.path(fmt.Sprint("lost", s.w.next())))
+		s.w.must(os.Rename(s.path(disk), folders[len(folders)-1]))
+		s.w.must(os.Mkdir(s.path(disk), 0o700))
+	}
+	return folders
+}
+
+// findLostFlag reads the command with which a server says that it can go on.
+func (w *world) findLostFlag(advice string) string {
+	match := regexp.MustCompile(`--lost ([0-9a-f,]{8,})`).FindStringSubmatch(advice)
+	if match == nil {
+		w.fail("the server names no lost disk: %s", advice)
+	}
+	return "--lost=" + match[1]
+}
+
+// awaitCopies waits until a disk can be lost.
+func (s *site) awaitCopies() {
+	s.awaitStatus(func(st status) string {
+		for _, f := range st.Findings {
+			if f.Wrong && strings.Contains(f.What, "block") || f.Wrong && strings.Contains(f.What, "stripe") {
+				return s.name + " says: " + f.What
+			}
+		}
+		return ""
+	})
+}
+
+// loseDisk follows docs/recover/disk.md.
+func loseDisk(w *world) bool {
+	s := pick(w, w.active, w.standby)
+	if len(s.disks) < 3 {
+		return false
+	}
+	s.awaitCopies()
+	s.machine.Kill()
+	s.replaceDisks(pick(w, s.disks...))
+	s.launch()
+	advice := strings.Join(s.machine.AwaitCommand("--lost"), " ")
+	s.machine.Kill()
+	s.restart(w.findLostFlag(advice))
+	s.checkAll()
+	s.awaitCopies()
+	return true
+}
+
+// loseTwoDisks goes beyond the code and the quorum, and follows docs/recover/quorum.md. Then the disks turn up again.
+func loseTwoDisks(w *world) bool {
+	s := w.active
+	if len(s.disks) < 3 {
+		return false
+	}
+	s.awaitCopies()
+	s.awaitFollowers()
+	s.machine.Kill()
+	survivor := w.IntN(len(s.disks))
+	lost := s.replaceDisks(slices.Delete(slices.Clone(s.disks), survivor, survivor+1)...)
+	s.restart(w.findLostFlag(s.machine.Refused(s.disks...)), "--accept-loss")
+	s.checkDamage()
+	s.heal([]string{"--from-disk", lost[0], "--from-disk", lost[1]})
+	if s.try("gc", "resume").exit == exitRefused { // a bucket has had object lock
+		s.run("cluster", "last-resort", "--dir", s.path(s.disks[survivor], "meta"), "--yes")
+		s.run("gc", "resume")
+		s.run("cluster", "last-resort", "--dir", s.path(s.disks[survivor], "meta"), "--end")
+	}
+	for _, name := range bucketNames {
+		if b := s.buckets[name]; b != nil {
+			b.born = w.next() // replication stops at a new generation as at a new bucket
+		}
+	}
+	return true
+}
+
+// awaitFollowers waits until each metaserver has all that was acknowledged, so that any of them may be the survivor.
+func (s *site) awaitFollowers() {
+	type progress struct {
+		By      string `json:"answered_by"`
+		Applied int    `json:"applied_index"`
+	}
+	acknowledged, arrived := decode[progress](s.w, s.run("status")).Applied, map[string]bool{}
+	s.w.await(func() string {
+		for _, endpoint := range s.started.Endpoints {
+			if p := decode[progress](s.w, s.run("status", "--stale", "--endpoints", endpoint)); p.Applied >= acknowledged {
+				arrived[p.By] = true
+			}
+		}
+		if len(arrived) < len(s.disks) {
+			return fmt.Sprintf("%s: only the metaservers %v have reached the entry %d", s.name, arrived, acknowledged)
+		}
+		return ""
+	})
+}
+
+// loseBlocks deletes the files of a bucket's contents on all disks, and then heals the site.
+func loseBlocks(w *world) bool {
+	b := w.pickBucket(func(b *bucket) bool { return len(b.findOriginals()) > 0 })
+	if b != nil {
+		w.active.loseContents(b.findOriginals())
+		w.active.heal()
+	}
+	return b != nil
+}
+
+// findOriginals returns the contents whose files a fault can find.
+func (b *bucket) findOriginals() (contents [][]byte) {
+	for _, v := range b.all {
+		if content := b.w.originals[v.Content]; content != nil {
+			contents = append(contents, content)
+		}
+	}
+	return contents
+}
+
+func (s *site) loseContents(contents [][]byte) {
+	s.machine.Kill()
+	s.deleteFiles(contents)
+	s.restart()
+	s.run("scrub", "start")
+	s.checkDamage()
+}
+
+func (s *site) deleteFiles(contents [][]byte) {
+	s.w.note("%s: the files of %d contents are lost on all disks", s.name, len(contents))
+	for _, disk := range s.disks {
+		s.w.must(filepath.WalkDir(s.path(disk, "blocks"), func(path string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() || strings.HasPrefix(entry.Name(), "ashlar-") {
+				return err
+			}
+			file, err := os.ReadFile(path)
+			if err == nil && slices.ContainsFunc(contents, func(content []byte) bool { return bytes.Contains(file, content) }) {
+				return os.Remove(path)
+			}
+			return err
+		}))
+	}
+}
+
+// findUnreadable returns the versions whose GET fails, as BUCKET/NAME ID. A GET never returns other bytes.
+func (s *site) findUnreadable() (found []string) {
+	for _, bucketName := range bucketNames {
+		b := s.buckets[bucketName]
+		for name, v := range b.all {
+			if v.Marker {
+				continue
+			}
+			q := located{v, b, name}.request("GET", "")
+			q.key = s.keyFor(b)
+			switch a, err := s.send(q); {
+			case err != nil || a.Status >= 500:
+				found = append(found, b.path(name)+" "+v.ID)
+			case describeContent(a.Body) != v.Content:
+				s.w.fail("%s: %v has got %d and %s, and the model has %s", s.name, q, a.Status, describeContent(a.Body), v.Content)
+			}
+		}
+	}
+	slices.Sort(found)
+	return found
+}
+
+// damagedObject is an entry of `ashlar scrub damaged` and of `ashlar heal`.
+type damagedObject struct {
+	Kind, Bucket, Name string
+	ID                 string `json:"version_id"`
+}
+
+// namesOf leaves out what S3 clients cannot read anyway: the trash, snapshots, and the cluster's own objects.
+func namesOf(damaged []damagedObject) (names []string) {
+	for _, d := range damaged {
+		if slices.Contains(bucketNames, d.Bucket) && d.Kind != "trash" && d.Kind != "snapshot" {
+			names = append(names, d.Bucket+"/"+d.Name+" "+cmp.Or(d.ID, nullID))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// checkDamage waits until `scrub damaged` lists what clients cannot read. Then status and doctor must agree.
+func (s *site) checkDamage() {
+	var lost []string
+	s.w.await(func() string {
+		lost = s.findUnreadable()
+		if listed := namesOf(decode[[]damagedObject](s.w, s.ask("scrub", "damaged"))); !slices.Equal(listed, lost) {
+			return fmt.Sprintf("%s: scrub damaged lists %q, and clients cannot read %q", s.name, listed, lost)
+		}
+		return ""
+	})
+	s.w.note("%s: clients cannot read %q", s.name, lost)
+	for _, command := range []string{"status", "doctor"} {
+		r := s.try(command)
+		wrongs := decode[status](s.w, r).wrongs()
+		saysWell := wrongs == "" || strings.Contains(wrongs, "all can still be read") || command == "doctor" && r.exit != exitWrong
+		if saysWell && len(lost) > 0 && len(s.findUnreadable()) > 0 {
+			s.w.fail("%s: clients cannot read %q, and %s has the exit code %d and finds only %q", s.name, lost, command, r.exit, wrongs)
+		}
+	}
+}
+
+// heal tries the other site, which may lack some blocks, and then the original files.
+func (s *site) heal(sources ...[]string) {
+	w := s.w
+	if w.oneIn(2) {
+		sources = append(sources, s.fromOther(w.fullKey))
+	}
+	for n, description := range slices.Sorted(maps.Keys(w.originals)) {
+		s.write(fmt.Sprint("originals/", n), string(w.originals[description]))
+	}
+	for _, source := range append(sources, []string{"--from-files", "originals"}) {
+		r := s.try(append([]string{"heal"}, source...)...)
+		if r.exit == 0 {
+			s.checkAll()
+			return
+		}
+		if r.exit != exitDamaged {
+			w.fail("the command has failed with %v", r)
+		}
+		named := namesOf(decode[struct{ Damaged []damagedObject }](w, r).Damaged)
+		for _, lost := range s.findUnreadable() {
+			if !slices.Contains(named, lost) {
+				w.fail("%s: clients cannot read %q, and heal does not name it: %v", s.name, lost, r)
+			}
+		}
+		w.note("    %v", r)
+	}
+	w.fail("%s: heal has all original files, and leaves damage", s.name)
+}

@@ -1,0 +1,142 @@
+package product
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/integration/wait"
+)
+
+// step is one thing that a client, an operator or a fault does.
+type step struct {
+	name   string
+	weight int
+	// most bounds how often a seed takes a step that costs seconds; 0 means no bound.
+	most int
+	// run does it to the sites and to the model. It returns false, and changes nothing, if the step is not possible now.
+	run func(*world) bool
+}
+
+func allSteps() []step {
+	return slices.Concat(objectSteps, bucketSteps, copySteps, faultSteps, siteSteps)
+}
+
+// Few names, so that steps meet.
+var (
+	tenants     = []string{"finance", "web"}
+	bucketNames = []string{"ledger", "notes", "photos"}
+	folders     = []string{sharedFolder, "tmp/"}
+	baseNames   = []string{"a", "ü +%.txt"}
+	objectNames = []string{"a", "pub/a", "pub/ü +%.txt", "tmp/a", "tmp/ü +%.txt"}
+)
+
+// world is the run of one seed.
+type world struct {
+	t *testing.T
+	*rand.Rand
+	// Clients use the active site. The standby replicates it.
+	active, standby *site
+	replication
+	// originals has the contents of which faults may destroy blocks, by their description.
+	originals map[string][]byte
+	// written has every version that clients have seen at an active site.
+	written    map[identity]bool
+	serial     int
+	journal    []string
+	difference string
+}
+
+func newWorld(t *testing.T, seed uint64) *world {
+	w := &world{t: t, Rand: rand.New(rand.NewPCG(seed, 0)), originals: map[string][]byte{}, written: map[identity]bool{}}
+	t.Cleanup(func() { // this runs last, so it prints below the logs of the servers
+		if t.Failed() {
+			t.Logf("the steps so far:\n%s\n\nDIFFERENCE with -product.seed %d -product.seeds 1: %s", strings.Join(w.journal, "\n"), seed, cmp.Or(w.difference, "see above"))
+		}
+	})
+	w.replication = newReplication()
+	// One disk costs a third of the CPU of three.
+	w.active, w.standby = w.newSite("A", 3, true), w.newSite("B", pick(w, 1, 1, 3), false)
+	w.active.launch()
+	w.standby.launch()
+	w.active.await()
+	w.standby.await()
+	return w
+}
+
+func (w *world) run(done *tally) {
+	// Each seed has its own mix, so that steps which are rare overall meet in some.
+	var urn []step
+	for _, s := range allSteps() {
+		if factor := pick(w, 1, 1, 3); !isLeftOut(s.name) {
+			urn = append(urn, slices.Repeat([]step{s}, s.weight*factor)...)
+		}
+	}
+	taken := map[string]int{}
+	take := func(s step) bool {
+		mark := len(w.journal)
+		w.journal = append(w.journal, s.name)
+		if isLeftOut(s.name) || s.most > 0 && taken[s.name] == s.most || !s.run(w) {
+			w.journal = w.journal[:mark]
+			return false
+		}
+		w.active.checkChanges()
+		taken[s.name]++
+		done.add(s.name)
+		return true
+	}
+	createBucket(w)
+	for n, draws := 0, 0; n < *stepCount && draws < 100**stepCount; draws++ {
+		if take(pick(w, urn...)) {
+			n++
+		}
+	}
+	take(lastStep)
+	w.active.checkAll()
+}
+
+func isLeftOut(step string) bool { return slices.Contains(strings.Split(*without, ","), step) }
+
+func pick[T any](w *world, from ...T) T { return from[w.IntN(len(from))] }
+
+func (w *world) oneIn(n int) bool { return w.IntN(n) == 0 }
+
+// next returns a number that is higher than all before.
+func (w *world) next() int {
+	w.serial++
+	return w.serial
+}
+
+func (w *world) note(format string, args ...any) {
+	w.journal = append(w.journal, "    "+fmt.Sprintf(format, args...))
+}
+
+func (w *world) fail(format string, args ...any) {
+	w.difference = fmt.Sprintf(format, args...)
+	w.t.FailNow()
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// await waits until lacks returns "". Otherwise it fails with the last text.
+func (w *world) await(lacks func() string) {
+	w.t.Helper()
+	ctx, cancel := context.WithTimeout(w.t.Context(), wait.Limit)
+	defer cancel()
+	wait.Within(w.t, context.WithoutCancel(ctx), "a state", func() bool {
+		text := lacks()
+		if text != "" && ctx.Err() != nil {
+			w.fail("after %v: %s", wait.Limit, text)
+		}
+		return text == ""
+	})
+}
