@@ -225,6 +225,9 @@ func (c *Client) sendBucketSet(ctx context.Context, q *pb.BucketSetRequest) (Buc
 	return bucketFromWire(ans.GetBucket()), err
 }
 
+// BucketFromWire converts a bucket as responses have it.
+func BucketFromWire(b *pb.BucketInfo) Bucket { return bucketFromWire(b) }
+
 func bucketFromWire(b *pb.BucketInfo) Bucket {
 	return Bucket{
 		Name: b.GetBucket(), TrashKeep: time.Duration(b.GetTrashKeepMs()) * time.Millisecond,

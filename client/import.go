@@ -27,6 +27,9 @@ type Import struct {
 	After *Version
 	// Overwrite goes on despite a conflict. It does not help if another version has the same id.
 	Overwrite bool
+	// Owner, if set, lets ImportAttributes change the version's owner; empty means that of the bucket. It needs
+	// feature level 4.
+	Owner *string
 	// Cursor, if set, moves in the same log entry. Its new version is the one that the call returns.
 	Cursor *CursorMove
 }
@@ -85,8 +88,13 @@ func (c *Client) ImportDelete(ctx context.Context, bucket, name string, m Import
 // ImportAttributes is SetAttributes and SetLock in one change, for the version that m names. One of the two changes
 // may be zero. A running retention can only be extended.
 func (c *Client) ImportAttributes(ctx context.Context, bucket, name string, m Import, change AttributeChange, lock LockChange) (Version, error) {
-	q := &pb.ImportRequest{Bucket: bucket, Name: name, Step: pb.ImportRequest_ATTRIBUTES, Lock: lock.ToWire()}
-	if change.ReplaceTags || change.ReplaceACL || len(change.Tags)+len(change.RemoveTags) > 0 {
+	q := &pb.ImportRequest{Bucket: bucket, Name: name, Step: pb.ImportRequest_ATTRIBUTES, Lock: lock.ToWire(), Owner: m.Owner}
+	if m.Owner != nil { // Older metaservers would ignore the field.
+		if err := c.requireLevel(ctx, 4, "changes of an object's owner"); err != nil {
+			return Version{}, err
+		}
+	}
+	if m.Owner != nil || change.ReplaceTags || change.ReplaceACL || len(change.Tags)+len(change.RemoveTags) > 0 {
 		q.Attributes = change.ToWire()
 	}
 	return c.importStep(ctx, m, q)

@@ -58,6 +58,9 @@ type Object struct {
 	Owner string `json:"owner,omitempty"`
 	// TagsHidden means that the object has tags which this key may not read.
 	TagsHidden bool `json:"tags_hidden,omitempty"`
+	// LockHidden and ACLHidden mean that it has a lock, or an ACL, of which this key may not read all.
+	LockHidden bool `json:"lock_hidden,omitempty"`
+	ACLHidden  bool `json:"acl_hidden,omitempty"`
 	// Lock is returned only by Stat and Get.
 	Lock Lock `json:"lock,omitzero"`
 }
@@ -94,10 +97,11 @@ func objectFromWire(i *pb.ObjectInfo) (Object, error) {
 		Size: int64(i.GetSize()), ContentType: i.GetContentType(), Digest: digest,
 		Modified: time.UnixMilli(i.GetModifiedUnixMs()), Inline: i.GetIsInline(), Blocks: int64(i.GetBlockCount()),
 		Redundancy: int(i.GetRedundancy()), VersionID: i.GetVersionId(), First: versionFromWire(i.GetFirst()), Imported: i.GetImported(),
-		Code: Code(i.GetCode()),
+		Code: Code(i.GetCode()), ACLHidden: i.GetAclHidden(),
 	}
 	if l := i.GetLock(); l != nil {
-		o.Lock = lockFromWire(l)
+		// No stored lock is empty, and older metaservers say no more than that.
+		o.Lock, o.LockHidden = lockFromWire(l), i.GetLockHidden() || l.SizeVT() == 0
 	}
 	if l := i.GetLabels(); l != nil {
 		o.Labels, o.Origin = string(l.GetData()), versionFromWire(l.GetOrigin())

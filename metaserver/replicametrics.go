@@ -21,7 +21,7 @@ var (
 	replicaCurrentDesc = newReplicaDesc("ashlar_meta_second_site_current_timestamp_seconds", "Date up to which a bucket has its source's changes; 0 until the first copy is finished.")
 	replicaChangesDesc = newReplicaDesc("ashlar_meta_second_site_pending_changes", "Changes of the source that a bucket lacks.")
 	replicaBytesDesc   = newReplicaDesc("ashlar_meta_second_site_pending_bytes", "Size of the objects that those changes store.")
-	replicaLeftOutDesc = newReplicaDesc("ashlar_meta_second_site_left_out", "Changes that were left out, because of conflicts or errors.")
+	replicaLeftOutDesc = newReplicaDesc("ashlar_meta_second_site_left_out", "Changes that were left out because of conflicts or errors, and other things that the second site lacks.")
 	replicaFailedDesc  = newReplicaDesc("ashlar_meta_second_site_failed", "1 if the replication of a bucket needs an operator.")
 )
 
@@ -45,7 +45,7 @@ func (c collector) collectReplicas(out chan<- prometheus.Metric) {
 			replicaCurrentDesc: float64(r.GetCurrentUnixMs()) / 1000,
 			replicaChangesDesc: float64(r.GetPendingChanges()),
 			replicaBytesDesc:   float64(r.GetPendingBytes()),
-			replicaLeftOutDesc: float64(r.GetConflicts() + r.GetFailures()),
+			replicaLeftOutDesc: float64(r.GetConflicts() + r.GetFailures() + uint64(len(r.GetLacks()))),
 			replicaFailedDesc:  float64(oneIf(r.GetPhase() == protocol.PhaseFailed)),
 		} {
 			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, one.GetBucket())

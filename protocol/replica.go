@@ -5,6 +5,21 @@ const (
 	ReplicaCursor = "replicate"
 	// ReplicaFormat is the format of that value, and of the lanes that belong to it.
 	ReplicaFormat = 1
+	// MaxStandbySize bounds a bucket's pb.Standby, in bytes. It fits into a log entry.
+	MaxStandbySize = 224 << 10
+	// PartTablePrefix begins the names of the long tables of parts in GatewayBucket.
+	PartTablePrefix = "part-table/"
+)
+
+// What a promotion does with a key of the source.
+const (
+	KeyAdded     = "added"
+	KeyChanged   = "changed"
+	KeyRevoked   = "revoked"
+	KeyUnchanged = "unchanged"
+	KeyExpired   = "expired"
+	// KeyKept means that this cluster has a key of its own with this id, or has revoked it.
+	KeyKept = "kept"
 )
 
 // The phases of a bucket's replication.

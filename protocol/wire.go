@@ -169,6 +169,11 @@ const (
 	PathKeyOwners  = "/v1/key/owners"
 	PathKeySigning = "/v1/key/signing"
 	PathKeyVerify  = "/v1/key/verify"
+	// PathKeyExport gives keys to a second site. The other three are for that site.
+	PathKeyExport      = "/v1/key/export"
+	PathKeyStandby     = "/v1/key/standby"
+	PathKeyStandbyList = "/v1/key/standby-list"
+	PathKeyPromote     = "/v1/key/promote"
 	// PathKeyCan says whether a key may do something, and why.
 	PathKeyCan = "/v1/key/can"
 

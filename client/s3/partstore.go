@@ -29,7 +29,7 @@ import (
 const (
 	keyPartTable    = own + "part-table"
 	storedTable     = "@"
-	partTablePrefix = "part-table/"
+	partTablePrefix = protocol.PartTablePrefix
 	// maxShortTable bounds the value of keyPartTable. It is half of the room that maxKeptHeaders leaves.
 	maxShortTable = 512
 )

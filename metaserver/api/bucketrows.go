@@ -7,7 +7,6 @@ import (
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -59,8 +58,12 @@ func (a *API) bucketList(ctx context.Context, q *pb.BucketListRequest) (*pb.Buck
 			return nil, err
 		}
 		ans.Buckets = slices.DeleteFunc(ans.Buckets, func(b *pb.BucketInfo) bool {
-			return b.GetBucket() == protocol.BackupBucket || b.GetBucket() == protocol.GatewayBucket || !d.sees(viewer, b)
+			return isClusterBucket(b) || !d.sees(viewer, b)
 		})
-		return ans, nil
+		if q.GetAskHidden() {
+			ans.HasHidden = new(false)
+			*ans.HasHidden, err = d.hasHiddenBuckets(r, viewer)
+		}
+		return ans, err
 	})
 }

@@ -269,7 +269,11 @@ func (d *decider) requireSomewhere(action access.Action) error {
 
 // mayDoSomewhere reports whether any rule may allow p the action.
 func (d *decider) mayDoSomewhere(p *access.Principal, action access.Action) (bool, error) {
-	if p.Grants.AllowSomewhere(action.Verbs()|access.Gateway) || p.Policy.MayAllow(p, action) {
+	verbs := action.Verbs() | access.Gateway
+	if verbs&access.Read != 0 {
+		verbs |= access.Replicate
+	}
+	if p.Grants.AllowSomewhere(verbs) || p.Policy.MayAllow(p, action) {
 		return true, nil
 	}
 	g, err := d.findGuards()

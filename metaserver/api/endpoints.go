@@ -131,6 +131,11 @@ var endpoints = []endpoint{
 	forOperators(protocol.PathKeyRevoke, inKeys((*keys.Verbs).Revoke)),
 	forOperators(protocol.PathKeySigning, inKeys((*keys.Verbs).Signing)),
 	forOperators(protocol.PathKeyVerify, inKeys((*keys.Verbs).Verify)),
+	// For a second site: the first at its source, the others at the site.
+	forClients(protocol.PathKeyExport, inKeys((*keys.Verbs).Export), access.Operate, needsOfKeyExport),
+	forOperators(protocol.PathKeyStandby, inKeys((*keys.Verbs).PutStandby)),
+	forOperators(protocol.PathKeyStandbyList, inKeys((*keys.Verbs).ListStandby)),
+	forOperators(protocol.PathKeyPromote, inKeys((*keys.Verbs).Promote)),
 	// These two give something only to gateways (delegation.go).
 	forClients(protocol.PathKeyTicket, (*API).keyTicket, access.Connect, nil),
 	forClients(protocol.PathKeyOwners, (*API).keyOwners, access.Connect, nil),

@@ -123,6 +123,7 @@ func (d *decider) hideAttributes(q *pb.LookupRequest, o *pb.ObjectInfo) {
 		}
 	}
 	if !d.evaluate(requestOn(access.GetObjectACL, q), d.last.Bucket, object).Allowed {
+		o.AclHidden = at.Acl != nil
 		at.Acl, o.Labels = nil, nil
 	}
 }

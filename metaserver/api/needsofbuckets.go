@@ -22,6 +22,7 @@ var settingActions = map[pb.SettingKind]struct{ get, put, remove access.Action }
 	pb.SettingKind_SETTING_KIND_OWNERSHIP:           {access.GetBucketOwnershipControls, access.PutBucketOwnershipControls, access.PutBucketOwnershipControls},
 	pb.SettingKind_SETTING_KIND_POLICY:              {access.GetBucketPolicy, access.PutBucketPolicy, access.DeleteBucketPolicy},
 	pb.SettingKind_SETTING_KIND_NOTIFICATIONS:       {access.GetBucketNotification, access.PutBucketNotification, access.PutBucketNotification},
+	pb.SettingKind_SETTING_KIND_STANDBY:             {access.GetBucketPolicy, access.Operate, access.Operate},
 	pb.SettingKind_SETTING_KIND_LIFECYCLE:           {access.GetLifecycleConfiguration, access.PutLifecycleConfiguration, access.PutLifecycleConfiguration},
 }
 
@@ -179,6 +180,7 @@ func needsOfChange(d *decider, bucket string, rules *access.Bucket, c *pb.Bucket
 			return err
 		}
 	}
+	admitOlderRules(&after, c)
 	if slices.ContainsFunc(c.GetSettings(), isStored(pb.SettingKind_SETTING_KIND_POLICY)) && after.BlockPublicPolicy && after.Policy.IsPublic() {
 		return protocol.RefusedGrant.Errorf("the policy is public, and the public access block of bucket %s has BlockPublicPolicy", bucket)
 	}

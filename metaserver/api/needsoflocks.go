@@ -52,9 +52,9 @@ func (d *decider) hideLock(q *pb.LookupRequest, o *pb.ObjectInfo) {
 	}
 	object := state.AccessOf(o.GetAttributes())
 	if !d.evaluate(requestOn(access.GetObjectRetention, q), d.last.Bucket, object).Allowed {
-		lock.Mode, lock.RetainUntilUnixMs = pb.LockMode_LOCK_MODE_NONE, 0
+		lock.Mode, lock.RetainUntilUnixMs, o.LockHidden = pb.LockMode_LOCK_MODE_NONE, 0, true
 	}
 	if !d.evaluate(requestOn(access.GetObjectLegalHold, q), d.last.Bucket, object).Allowed {
-		lock.LegalHold = false
+		lock.LegalHold, o.LockHidden = false, true
 	}
 }

@@ -122,6 +122,9 @@ func (a *applier) runCommand(c *record.Command) *record.Result {
 	if err := a.guardKeyRights(c); err != nil {
 		return a.refuseWith(err)
 	}
+	if err := a.guardSecondSite(c); err != nil {
+		return a.refuseWith(err)
+	}
 	if err := a.guardLeadership(c); err != nil {
 		return a.refuseWith(err)
 	}

@@ -24,6 +24,11 @@ func (f *request) addSetAttributes(q *pb.AttributesRequest) {
 // setAttributes changes the tags or the ACL of an object. The object keeps its version and its date, so
 // running reads, preconditions and lifecycle rules do not notice.
 func (a *applier) setAttributes(q *pb.AttributesRequest) *record.Result {
+	return a.setAttributesAndOwner(q, nil)
+}
+
+// setAttributesAndOwner is for imports. A nil owner stays as it is.
+func (a *applier) setAttributesAndOwner(q *pb.AttributesRequest, owner *string) *record.Result {
 	object := a.findVersion(q.Bucket, q.Name, q.VersionId)
 	if object == nil || object.DeleteMarker {
 		return a.refuseWith(notFoundError(q.Bucket, q.Name, q.VersionId))
@@ -39,12 +44,16 @@ func (a *applier) setAttributes(q *pb.AttributesRequest) *record.Result {
 	if err != nil {
 		return a.refuseWith(err)
 	}
+	names := nameChanges(q.Change)
+	if owner != nil {
+		changed.Owner, names = *owner, append(names, "owner")
+	}
 	a.keepAdoption(q.Bucket, bucket)
 	object.AttributesChanged = VersionToPB(a.takeVersion())
 	a.replaceAttributes(object, changed)
 	a.publish(pb.FeedKind_FEED_KIND_UPDATE, object, &eventDetails{changed: changesOfAttributes(q.Change, object.Attributes)})
 	a.addAuditRow(&pb.AuditRow{
-		Kind: pb.AuditKind_AUDIT_KIND_ATTRIBUTES, Bucket: q.Bucket, Objects: []*pb.AuditObject{{Name: q.Name, Version: object.Version, VersionId: q.VersionId}}, Changed: nameChanges(q.Change),
+		Kind: pb.AuditKind_AUDIT_KIND_ATTRIBUTES, Bucket: q.Bucket, Objects: []*pb.AuditObject{{Name: q.Name, Version: object.Version, VersionId: q.VersionId}}, Changed: names,
 	})
 	return a.success()
 }

@@ -18,8 +18,10 @@ func validateImportStep(q *pb.ImportRequest) error {
 		return protocol.Errorf(protocol.Unsupported, "this build does not know step %d of an import", q.Step)
 	case (q.Step == pb.ImportRequest_ATTRIBUTES) != (q.Attributes != nil || q.Lock != nil):
 		return protocol.Errorf(protocol.InvalidArgument, "the step ATTRIBUTES, and no other, has attributes or a lock")
+	case q.Owner != nil && q.Attributes == nil:
+		return protocol.Errorf(protocol.InvalidArgument, "an owner goes with attributes")
 	case q.Step != pb.ImportRequest_CURSOR:
-		return cmp.Or(protocol.CheckName(q.Name), validateAttributeChange(q.Attributes), retention.Check(q.Lock.GetRetention()))
+		return cmp.Or(protocol.CheckName(q.Name), protocol.CheckOwner(q.GetOwner()), validateAttributeChange(q.Attributes), retention.Check(q.Lock.GetRetention()))
 	case q.Import.GetCursor() == nil || q.Name != "":
 		return protocol.Errorf(protocol.InvalidArgument, "the step CURSOR has a cursor, and names no object")
 	}
@@ -29,6 +31,9 @@ func validateImportStep(q *pb.ImportRequest) error {
 func (f *request) addImportStep(q *pb.ImportRequest) {
 	f.addNumber(231).addNumber(uint64(q.Step)).addImport(q.Import).addLockChange(q.Lock).addFlag(q.Attributes != nil).
 		addSetAttributes(&pb.AttributesRequest{Bucket: q.Bucket, Name: q.Name, Change: q.Attributes})
+	if q.Owner != nil {
+		f.addNumber(400).addText(*q.Owner)
+	}
 }
 
 // importStep runs an import that has no content (import.go), and moves its cursor.
@@ -116,7 +121,7 @@ func (a *applier) importAttributes(q *pb.ImportRequest) (overruled *Stored, err 
 		}
 	}
 	if q.Attributes != nil {
-		if r := a.setAttributes(&pb.AttributesRequest{Bucket: q.Bucket, Name: q.Name, VersionId: id, Change: q.Attributes}); r.Kind != 0 {
+		if r := a.setAttributesAndOwner(&pb.AttributesRequest{Bucket: q.Bucket, Name: q.Name, VersionId: id, Change: q.Attributes}, q.Owner); r.Kind != 0 {
 			return nil, protocol.Errorf(protocol.Kind(r.Kind), "%s", r.Detail)
 		}
 	}

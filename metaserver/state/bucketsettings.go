@@ -19,6 +19,7 @@ var settingKinds = []settingKind{
 	{kind: pb.SettingKind_SETTING_KIND_OWNERSHIP, name: "ownership", maxSize: 64, validate: validateOwnership, decidesAccess: true},
 	lifecycleSetting,
 	notificationsSetting,
+	standbySetting,
 	// The proposer parses a policy. If apply did, every addition to the language would need a feature level.
 	{kind: pb.SettingKind_SETTING_KIND_POLICY, name: "policy", maxSize: access.MaxPolicySize, decidesAccess: true},
 }

@@ -38,5 +38,5 @@ func checkKeys(w *world) error {
 			return brokenInvariant("keys", "%s was made at %s and changed at %s, and the present is %s", k.key, created, version, present)
 		}
 	}
-	return nil
+	return checkStandbyKeys(w)
 }

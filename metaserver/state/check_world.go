@@ -51,6 +51,7 @@ type world struct {
 	joinTokens     []keyed[*record.JoinToken]
 	revokedKeys    []keyed[[]byte]
 	clientKeys     []keyed[*record.Key]
+	standbyKeys    []keyed[*record.StandbyKey]
 	revoked        []keyed[[]byte]
 	authorities    *record.Authorities
 	past           pastWorld
@@ -150,6 +151,8 @@ func (w *world) decodeRow(key, value []byte) error {
 		return addRow(&w.joinTokens, key, value, joinTokenIDSize)
 	case tableClientKeys:
 		return addRow(&w.clientKeys, key, value, len(id))
+	case tableStandbyKeys:
+		return addRow(&w.standbyKeys, key, value, len(id))
 	case tableRevokedKeys:
 		w.revokedKeys = append(w.revokedKeys, keyed[[]byte]{id, slices.Clone(value)})
 	case tableRevoked:

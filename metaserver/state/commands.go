@@ -307,6 +307,8 @@ var commands = []command{
 		name: "import-key", level: 3, body: (*record.Command).GetImportKey, validate: validateImportKey, apply: (*applier).importKey,
 		rows: func(*record.ImportKey) int { return 2*fewRows + protocol.MaxJoinTokens },
 	},
+	&kind[record.PutStandbyKey]{name: "put-standby-key", level: 4, body: (*record.Command).GetPutStandbyKey, validate: validatePutStandbyKey, apply: (*applier).putStandbyKey},
+	&kind[record.NoteKeyExport]{name: "note-key-export", level: 4, body: (*record.Command).GetNoteKeyExport, validate: validateNoteKeyExport, apply: (*applier).noteKeyExport},
 	&kind[record.RotateKey]{
 		name: "rotate-key", level: 2, body: (*record.Command).GetRotateKey, validate: validateRotateKey, apply: (*applier).rotateKey,
 		rows: func(*record.RotateKey) int { return 2*fewRows + protocol.MaxJoinTokens },

@@ -10,12 +10,14 @@ import (
 // samples beside its tests.
 func sampleLevel4() []*record.Command {
 	var all []*record.Command
+	all = append(all, sampleStandby()...)
 	return all
 }
 
 // sampleRowsLevel4 returns every row with fields that are new in feature level 4. Only these fields are set.
 func sampleRowsLevel4() []sample {
 	var all []sample
+	all = append(all, sampleStandbyRows()...)
 	return all
 }
 

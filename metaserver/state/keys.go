@@ -25,6 +25,7 @@ import (
 //	'N' name                         record.Webhook
 //	'O' bucket                       record.Conversion
 //	'P' id bucket                    uint64: the index of multipart uploads (multipart.go)
+//	'Q' id                           record.StandbyKey
 //	'R'                              record.RecoveryKey
 //	'S' number uint64                record.Sweep
 //	'U' bucket                       record.Usage
@@ -80,6 +81,7 @@ const (
 	tableWebhooks       = 'N'
 	tableConversions    = 'O'
 	tableMultiparts     = 'P'
+	tableStandbyKeys    = 'Q'
 	tableRecoveryKey    = 'R'
 	tableSweeps         = 'S'
 	tableUsage          = 'U'
@@ -167,6 +169,8 @@ func keyHeldContent(content *record.Job, hold []byte) []byte {
 func keyJoinToken(id []byte) []byte { return keyInTable(tableJoinTokens, id) }
 func keyRevoked(id []byte) []byte   { return keyInTable(tableRevoked, id) }
 func keyClientKey(id string) []byte { return keyInTable(tableClientKeys, []byte(id)) }
+
+func keyStandbyKey(id string) []byte { return keyInTable(tableStandbyKeys, []byte(id)) }
 
 func keyRevokedKey(id string) []byte { return keyInTable(tableRevokedKeys, []byte(id)) }
 

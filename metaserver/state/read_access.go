@@ -48,6 +48,10 @@ func SetAccessRule(rules *access.Bucket, bucket string, s *pb.BucketSetting) (er
 		err = decodeSetting("public-access-block", s.Value, &b)
 		rules.BlockPublicACLs, rules.IgnorePublicACLs = b.BlockPublicAcls, b.IgnorePublicAcls
 		rules.BlockPublicPolicy, rules.RestrictPublicBuckets = b.BlockPublicPolicy, b.RestrictPublicBuckets
+	case kindStandby:
+		var standby pb.Standby
+		err = decodeSetting("standby", s.Value, &standby)
+		rules.IsStandby = !s.Remove && !standby.Promoted
 	case pb.SettingKind_SETTING_KIND_OWNERSHIP:
 		rules.Ownership = string(s.Value)
 	}

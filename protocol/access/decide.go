@@ -61,6 +61,8 @@ type Bucket struct {
 	Ownership string
 	// IsVersioned is set once versioning was enabled.
 	IsVersioned bool
+	// IsStandby is set while the bucket is replicated. The ACLs and owners of its objects then allow nothing.
+	IsStandby bool
 	// These four are the public access block. Decide uses the last two; the first two refuse changes.
 	BlockPublicACLs, BlockPublicPolicy, IgnorePublicACLs, RestrictPublicBuckets bool
 }
@@ -234,7 +236,7 @@ func (e *evaluation) decideByOwnRights() (d Decision, reaches bool) {
 	}
 	for _, g := range e.p.Grants {
 		if g.allowsRequest(e.q) {
-			if reaches = true; isOwn || g.Bucket != "" || g.Verbs&(Admin|Gateway) != 0 {
+			if reaches = true; isOwn || g.Bucket != "" || g.Verbs&OfCluster != 0 {
 				return Decision{Allowed: true, By: ByGrant, Grant: g}, true
 			}
 		}
@@ -260,6 +262,10 @@ func (g Grant) allowsRequest(q Request) bool {
 		return true
 	case g.Verbs == Gateway:
 		return q.Bucket == protocol.GatewayBucket && q.Action != Operate || q.Action.readsSettings()
+	case g.Verbs == Replicate && q.Bucket == protocol.GatewayBucket:
+		return a.verbs&Read != 0 && a.on == onObject && strings.HasPrefix(q.Name, protocol.PartTablePrefix)
+	case g.Verbs == Replicate:
+		return a.verbs&(Read|List) != 0 && q.Bucket != protocol.BackupBucket
 	case g.Verbs&a.verbs == 0 || g.Bucket != "" && g.Bucket != q.Bucket:
 		return false
 	case a.on == onBucket:
@@ -290,7 +296,7 @@ func (e *evaluation) decideByACLs() (d Decision) {
 	a := actions[e.q.Action]
 	list, permission, by := e.b.ACL, a.bucketACL, ByBucketACL
 	switch {
-	case e.b.Ownership == protocol.BucketOwnerEnforced:
+	case e.b.Ownership == protocol.BucketOwnerEnforced, e.b.IsStandby && a.objectACL != "":
 		return d
 	case a.objectACL != "" && e.o != nil:
 		if e.o.Owner != "" && e.o.Owner == e.p.Owner {

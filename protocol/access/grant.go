@@ -33,7 +33,15 @@ const (
 	History
 	// Gateway is for an S3 gateway, which acts for its clients.
 	Gateway
+	// Replicate is for a second site. It reads and lists the buckets of all owners.
+	Replicate
+	// Secrets is for a second site that keeps the keys of clients. It reads their secrets.
+	Secrets
 
+	// OfSite has the verbs of a second site. They need feature level 4.
+	OfSite = Replicate | Secrets
+	// OfCluster has the verbs that are grants of their own, with no other verb and no bucket.
+	OfCluster = Admin | Gateway | OfSite
 	// All has the verbs for objects.
 	All = Read | Write | Delete | List
 	// Special has the verbs that a grant must name one by one. They need feature level 3, as Gateway does.
@@ -56,6 +64,8 @@ var verbNames = []struct {
 	{Configure, "configure"},
 	{History, "history"},
 	{Gateway, "gateway"},
+	{Replicate, "replicate"},
+	{Secrets, "secrets"},
 }
 
 // String returns the names of the verbs, for example "read,list".
@@ -72,6 +82,9 @@ func (v Verbs) String() string {
 	return strings.Join(names, ",")
 }
 
+// standAlone reports whether v is one verb of OfCluster.
+func (v Verbs) standAlone() bool { return v&OfCluster != 0 && v&(v-1) == 0 }
+
 // parseVerbs reads the names of verbs, or "all".
 func parseVerbs(text string) (v Verbs, err error) {
 	for name := range strings.SplitSeq(text, ",") {
@@ -85,7 +98,7 @@ func parseVerbs(text string) (v Verbs, err error) {
 			}
 		}
 		if one == 0 {
-			return 0, protocol.Errorf(protocol.InvalidArgument, "a key may read, write, delete, list, all of these, or admin; %s is none of them, nor purge, retain, bypass, configure, history or gateway", protocol.Quote(name))
+			return 0, protocol.Errorf(protocol.InvalidArgument, "a key may read, write, delete, list, all of these, or admin; %s is none of them, nor purge, retain, bypass, configure, history, gateway, replicate or secrets", protocol.Quote(name))
 		}
 		v |= one
 	}
@@ -104,14 +117,14 @@ type Grant struct {
 // everyBucket stands for all buckets in the text of a grant.
 const everyBucket = "*"
 
-// ParseGrant reads VERBS:BUCKET, VERBS:BUCKET/PREFIX, VERBS:* for all buckets, admin or gateway. Verbs are
+// ParseGrant reads VERBS:BUCKET, VERBS:BUCKET/PREFIX, VERBS:* for all buckets, or one of OfCluster. Verbs are
 // separated by commas.
 func ParseGrant(text string) (g Grant, err error) {
 	verbs, place, placed := strings.Cut(text, ":")
 	if g.Verbs, err = parseVerbs(verbs); err != nil {
 		return Grant{}, err
 	}
-	if !placed && g.Verbs != Admin && g.Verbs != Gateway {
+	if !placed && g.Verbs&OfSite == 0 && !g.Verbs.standAlone() {
 		return Grant{}, protocol.Errorf(protocol.InvalidArgument, "%s does not say where; write %s:BUCKET, %s:BUCKET/PREFIX, or %s:* for all buckets", protocol.Quote(text), verbs, verbs, verbs)
 	}
 	if placed && place != everyBucket {
@@ -126,12 +139,14 @@ func ParseGrant(text string) (g Grant, err error) {
 // Check returns InvalidArgument unless the grant means something.
 func (g Grant) Check() error {
 	switch {
-	case g.Verbs == 0 || g.Verbs&^(All|Admin|Special|Gateway) != 0:
+	case g.Verbs == 0 || g.Verbs&^(All|Special|OfCluster) != 0:
 		return protocol.Errorf(protocol.InvalidArgument, "a grant has one or more known verbs, not %#x", uint32(g.Verbs))
 	case g.Verbs&Admin != 0 && g != Grant{Verbs: Admin}:
 		return protocol.Errorf(protocol.InvalidArgument, "admin allows everything in all buckets, so it has no other verb and no bucket")
 	case g.Verbs&Gateway != 0 && g != Grant{Verbs: Gateway}:
 		return protocol.Errorf(protocol.InvalidArgument, "gateway is a grant of its own, with no other verb and no bucket")
+	case g.Verbs&OfSite != 0 && (!g.Verbs.standAlone() || g.Bucket != ""):
+		return protocol.Errorf(protocol.InvalidArgument, "replicate and secrets are grants of their own, each with no other verb and no bucket")
 	case g.Verbs&Configure != 0 && g.Prefix != "":
 		return protocol.Errorf(protocol.InvalidArgument, "configure is for a whole bucket, so its grant has no prefix")
 	case g.Bucket == "" && g.Prefix != "":
@@ -151,7 +166,7 @@ func (g Grant) Check() error {
 // String returns the text that ParseGrant reads as g.
 func (g Grant) String() string {
 	switch {
-	case g.Verbs == Admin || g.Verbs == Gateway:
+	case g.Verbs.standAlone():
 		return g.Verbs.String()
 	case g.Bucket == "":
 		return g.Verbs.String() + ":" + everyBucket

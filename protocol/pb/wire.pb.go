@@ -698,20 +698,23 @@ const (
 	SettingKind_SETTING_KIND_LIFECYCLE SettingKind = 7
 	// The protobuf form of Notifications.
 	SettingKind_SETTING_KIND_NOTIFICATIONS SettingKind = 8
+	// The protobuf form of Standby. Only operators store it, and it needs feature level 4.
+	SettingKind_SETTING_KIND_STANDBY SettingKind = 20
 )
 
 // Enum value maps for SettingKind.
 var (
 	SettingKind_name = map[int32]string{
-		0: "SETTING_KIND_UNKNOWN",
-		1: "SETTING_KIND_TAGS",
-		2: "SETTING_KIND_ACL",
-		3: "SETTING_KIND_CORS",
-		4: "SETTING_KIND_PUBLIC_ACCESS_BLOCK",
-		5: "SETTING_KIND_OWNERSHIP",
-		6: "SETTING_KIND_POLICY",
-		7: "SETTING_KIND_LIFECYCLE",
-		8: "SETTING_KIND_NOTIFICATIONS",
+		0:  "SETTING_KIND_UNKNOWN",
+		1:  "SETTING_KIND_TAGS",
+		2:  "SETTING_KIND_ACL",
+		3:  "SETTING_KIND_CORS",
+		4:  "SETTING_KIND_PUBLIC_ACCESS_BLOCK",
+		5:  "SETTING_KIND_OWNERSHIP",
+		6:  "SETTING_KIND_POLICY",
+		7:  "SETTING_KIND_LIFECYCLE",
+		8:  "SETTING_KIND_NOTIFICATIONS",
+		20: "SETTING_KIND_STANDBY",
 	}
 	SettingKind_value = map[string]int32{
 		"SETTING_KIND_UNKNOWN":             0,
@@ -723,6 +726,7 @@ var (
 		"SETTING_KIND_POLICY":              6,
 		"SETTING_KIND_LIFECYCLE":           7,
 		"SETTING_KIND_NOTIFICATIONS":       8,
+		"SETTING_KIND_STANDBY":             20,
 	}
 )
 
@@ -965,6 +969,9 @@ const (
 	// An import added a key or replaced its secret, or it changed only its name, grants or expiry.
 	AuditKind_AUDIT_KIND_KEY_IMPORTED AuditKind = 34
 	AuditKind_AUDIT_KIND_KEY_CHANGED  AuditKind = 35
+	// The secret of a key was given to a second site; or a key of another cluster was stored for a promotion.
+	AuditKind_AUDIT_KIND_KEY_EXPORTED AuditKind = 200
+	AuditKind_AUDIT_KIND_KEY_STANDBY  AuditKind = 201
 	// Stripes were sealed; hashes has their data blocks, whose surplus copies go without further rows.
 	AuditKind_AUDIT_KIND_SEALED AuditKind = 110
 	// Stripes were dissolved; hashes has the blocks that only they had kept.
@@ -1028,6 +1035,8 @@ var (
 		33:  "AUDIT_KIND_BACKUP_RELEASED",
 		34:  "AUDIT_KIND_KEY_IMPORTED",
 		35:  "AUDIT_KIND_KEY_CHANGED",
+		200: "AUDIT_KIND_KEY_EXPORTED",
+		201: "AUDIT_KIND_KEY_STANDBY",
 		110: "AUDIT_KIND_SEALED",
 		111: "AUDIT_KIND_DISSOLVED",
 	}
@@ -1086,6 +1095,8 @@ var (
 		"AUDIT_KIND_BACKUP_RELEASED":     33,
 		"AUDIT_KIND_KEY_IMPORTED":        34,
 		"AUDIT_KIND_KEY_CHANGED":         35,
+		"AUDIT_KIND_KEY_EXPORTED":        200,
+		"AUDIT_KIND_KEY_STANDBY":         201,
 		"AUDIT_KIND_SEALED":              110,
 		"AUDIT_KIND_DISSOLVED":           111,
 	}
@@ -1346,7 +1357,7 @@ func (x BucketAdoptRequest_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BucketAdoptRequest_Step.Descriptor instead.
 func (BucketAdoptRequest_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{182, 0}
+	return file_wire_proto_rawDescGZIP(), []int{183, 0}
 }
 
 type FeedReaderRequest_Step int32
@@ -1398,7 +1409,7 @@ func (x FeedReaderRequest_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FeedReaderRequest_Step.Descriptor instead.
 func (FeedReaderRequest_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{195, 0}
+	return file_wire_proto_rawDescGZIP(), []int{196, 0}
 }
 
 type KeyTicketAnswer_Outcome int32
@@ -1460,7 +1471,7 @@ func (x KeyTicketAnswer_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use KeyTicketAnswer_Outcome.Descriptor instead.
 func (KeyTicketAnswer_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{245, 0}
+	return file_wire_proto_rawDescGZIP(), []int{255, 0}
 }
 
 type NodeChange_Kind int32
@@ -1523,7 +1534,7 @@ func (x NodeChange_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeChange_Kind.Descriptor instead.
 func (NodeChange_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{254, 0}
+	return file_wire_proto_rawDescGZIP(), []int{264, 0}
 }
 
 type LossOutcome_Data int32
@@ -1574,7 +1585,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{286, 0}
+	return file_wire_proto_rawDescGZIP(), []int{296, 0}
 }
 
 type Finding_Severity int32
@@ -1628,7 +1639,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{287, 0}
+	return file_wire_proto_rawDescGZIP(), []int{297, 0}
 }
 
 // Version is protocol.Version.
@@ -4697,8 +4708,10 @@ type ImportRequest struct {
 	Step   ImportRequest_Step     `protobuf:"varint,4,opt,name=step,proto3,enum=ashlar.v1.ImportRequest_Step" json:"step,omitempty"`
 	Import *Import                `protobuf:"bytes,5,opt,name=import,proto3" json:"import,omitempty"`
 	// For ATTRIBUTES, one or both.
-	Attributes    *AttributeChange `protobuf:"bytes,6,opt,name=attributes,proto3" json:"attributes,omitempty"`
-	Lock          *LockChange      `protobuf:"bytes,7,opt,name=lock,proto3" json:"lock,omitempty"`
+	Attributes *AttributeChange `protobuf:"bytes,6,opt,name=attributes,proto3" json:"attributes,omitempty"`
+	Lock       *LockChange      `protobuf:"bytes,7,opt,name=lock,proto3" json:"lock,omitempty"`
+	// With attributes, from feature level 4 on: the new owner; empty: that of the bucket.
+	Owner         *string `protobuf:"bytes,200,opt,name=owner,proto3,oneof" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4780,6 +4793,13 @@ func (x *ImportRequest) GetLock() *LockChange {
 		return x.Lock
 	}
 	return nil
+}
+
+func (x *ImportRequest) GetOwner() string {
+	if x != nil && x.Owner != nil {
+		return *x.Owner
+	}
+	return ""
 }
 
 type ImportAnswer struct {
@@ -4932,6 +4952,12 @@ type Replica struct {
 	// The last position up to which nothing was left out.
 	Complete *Version       `protobuf:"bytes,12,opt,name=complete,proto3" json:"complete,omitempty"`
 	Report   *ReplicaReport `protobuf:"bytes,13,opt,name=report,proto3" json:"report,omitempty"`
+	// All runs of the pass have followed deletes by version id.
+	Purges bool `protobuf:"varint,200,opt,name=purges,proto3" json:"purges,omitempty"`
+	// The pass carries ACLs and owners, and reports what the source hides.
+	Thorough bool `protobuf:"varint,201,opt,name=thorough,proto3" json:"thorough,omitempty"`
+	// The objects have yet to be read back, and mended from the source.
+	Unchecked bool `protobuf:"varint,202,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	// Not stored: a metaserver takes them from the cursor.
 	Bucket         string `protobuf:"bytes,14,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	ReportedUnixMs int64  `protobuf:"varint,15,opt,name=reported_unix_ms,json=reportedUnixMs,proto3" json:"reported_unix_ms,omitempty"`
@@ -5060,6 +5086,27 @@ func (x *Replica) GetReport() *ReplicaReport {
 	return nil
 }
 
+func (x *Replica) GetPurges() bool {
+	if x != nil {
+		return x.Purges
+	}
+	return false
+}
+
+func (x *Replica) GetThorough() bool {
+	if x != nil {
+		return x.Thorough
+	}
+	return false
+}
+
+func (x *Replica) GetUnchecked() bool {
+	if x != nil {
+		return x.Unchecked
+	}
+	return false
+}
+
 func (x *Replica) GetBucket() string {
 	if x != nil {
 		return x.Bucket
@@ -5089,8 +5136,11 @@ type ReplicaReport struct {
 	PendingChanges uint64 `protobuf:"varint,5,opt,name=pending_changes,json=pendingChanges,proto3" json:"pending_changes,omitempty"`
 	PendingBytes   uint64 `protobuf:"varint,6,opt,name=pending_bytes,json=pendingBytes,proto3" json:"pending_bytes,omitempty"`
 	// The changes that this pass has left out: because of conflicts, and for other reasons.
-	Conflicts     uint64 `protobuf:"varint,7,opt,name=conflicts,proto3" json:"conflicts,omitempty"`
-	Failures      uint64 `protobuf:"varint,8,opt,name=failures,proto3" json:"failures,omitempty"`
+	Conflicts uint64 `protobuf:"varint,7,opt,name=conflicts,proto3" json:"conflicts,omitempty"`
+	Failures  uint64 `protobuf:"varint,8,opt,name=failures,proto3" json:"failures,omitempty"`
+	// What should have arrived and has not, apart from single changes; and what never arrives.
+	Lacks         []string `protobuf:"bytes,200,rep,name=lacks,proto3" json:"lacks,omitempty"`
+	Notes         []string `protobuf:"bytes,201,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5181,6 +5231,20 @@ func (x *ReplicaReport) GetFailures() uint64 {
 	return 0
 }
 
+func (x *ReplicaReport) GetLacks() []string {
+	if x != nil {
+		return x.Lacks
+	}
+	return nil
+}
+
+func (x *ReplicaReport) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
 // ReplicaLane is the value of a cursor that moves with each replicated change of its share of the names.
 type ReplicaLane struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5191,8 +5255,10 @@ type ReplicaLane struct {
 	Conflicts uint64   `protobuf:"varint,4,opt,name=conflicts,proto3" json:"conflicts,omitempty"`
 	Failures  uint64   `protobuf:"varint,5,opt,name=failures,proto3" json:"failures,omitempty"`
 	// The last change that was left out, and why.
-	LeftOut       string `protobuf:"bytes,6,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
-	Why           string `protobuf:"bytes,7,opt,name=why,proto3" json:"why,omitempty"`
+	LeftOut string `protobuf:"bytes,6,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	Why     string `protobuf:"bytes,7,opt,name=why,proto3" json:"why,omitempty"`
+	// Those of the failures in which the source has hidden a part of a version from the key.
+	Hidden        uint64 `protobuf:"varint,200,opt,name=hidden,proto3" json:"hidden,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5276,6 +5342,104 @@ func (x *ReplicaLane) GetWhy() string {
 	return ""
 }
 
+func (x *ReplicaLane) GetHidden() uint64 {
+	if x != nil {
+		return x.Hidden
+	}
+	return 0
+}
+
+// Standby holds the settings of a replicated bucket's source. They have no effect until a promotion makes them the
+// bucket's own. Until then, the ACLs and owners of its objects allow nothing either.
+type Standby struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Source *BucketInfo            `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	// The settings that could not be read or stored.
+	Unknown []SettingKind `protobuf:"varint,2,rep,packed,name=unknown,proto3,enum=ashlar.v1.SettingKind" json:"unknown,omitempty"`
+	// Hashes of those of the bucket's own settings that the source has had too. A promotion may replace them.
+	// Afterwards, they tell the former source which of its settings have become active here.
+	Shared [][]byte `protobuf:"bytes,3,rep,name=shared,proto3" json:"shared,omitempty"`
+	// The bucket was promoted, but the source's settings of these names have not become active.
+	Promoted bool     `protobuf:"varint,4,opt,name=promoted,proto3" json:"promoted,omitempty"`
+	Pending  []string `protobuf:"bytes,5,rep,name=pending,proto3" json:"pending,omitempty"`
+	// At the promotion, the objects had their ACLs and owners.
+	Thorough      bool `protobuf:"varint,6,opt,name=thorough,proto3" json:"thorough,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Standby) Reset() {
+	*x = Standby{}
+	mi := &file_wire_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Standby) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Standby) ProtoMessage() {}
+
+func (x *Standby) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Standby.ProtoReflect.Descriptor instead.
+func (*Standby) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *Standby) GetSource() *BucketInfo {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *Standby) GetUnknown() []SettingKind {
+	if x != nil {
+		return x.Unknown
+	}
+	return nil
+}
+
+func (x *Standby) GetShared() [][]byte {
+	if x != nil {
+		return x.Shared
+	}
+	return nil
+}
+
+func (x *Standby) GetPromoted() bool {
+	if x != nil {
+		return x.Promoted
+	}
+	return false
+}
+
+func (x *Standby) GetPending() []string {
+	if x != nil {
+		return x.Pending
+	}
+	return nil
+}
+
+func (x *Standby) GetThorough() bool {
+	if x != nil {
+		return x.Thorough
+	}
+	return false
+}
+
 type CursorListRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty: all buckets.
@@ -5289,7 +5453,7 @@ type CursorListRequest struct {
 
 func (x *CursorListRequest) Reset() {
 	*x = CursorListRequest{}
-	mi := &file_wire_proto_msgTypes[46]
+	mi := &file_wire_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5301,7 +5465,7 @@ func (x *CursorListRequest) String() string {
 func (*CursorListRequest) ProtoMessage() {}
 
 func (x *CursorListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[46]
+	mi := &file_wire_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5314,7 +5478,7 @@ func (x *CursorListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CursorListRequest.ProtoReflect.Descriptor instead.
 func (*CursorListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{46}
+	return file_wire_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CursorListRequest) GetBucket() string {
@@ -5348,7 +5512,7 @@ type CursorListAnswer struct {
 
 func (x *CursorListAnswer) Reset() {
 	*x = CursorListAnswer{}
-	mi := &file_wire_proto_msgTypes[47]
+	mi := &file_wire_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5360,7 +5524,7 @@ func (x *CursorListAnswer) String() string {
 func (*CursorListAnswer) ProtoMessage() {}
 
 func (x *CursorListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[47]
+	mi := &file_wire_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5373,7 +5537,7 @@ func (x *CursorListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CursorListAnswer.ProtoReflect.Descriptor instead.
 func (*CursorListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{47}
+	return file_wire_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CursorListAnswer) GetCursors() []*ImportCursor {
@@ -5399,7 +5563,7 @@ type LockAnswer struct {
 
 func (x *LockAnswer) Reset() {
 	*x = LockAnswer{}
-	mi := &file_wire_proto_msgTypes[48]
+	mi := &file_wire_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5411,7 +5575,7 @@ func (x *LockAnswer) String() string {
 func (*LockAnswer) ProtoMessage() {}
 
 func (x *LockAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[48]
+	mi := &file_wire_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5424,7 +5588,7 @@ func (x *LockAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockAnswer.ProtoReflect.Descriptor instead.
 func (*LockAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{48}
+	return file_wire_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LockAnswer) GetVersion() *Version {
@@ -5450,7 +5614,7 @@ type LockRefusal struct {
 
 func (x *LockRefusal) Reset() {
 	*x = LockRefusal{}
-	mi := &file_wire_proto_msgTypes[49]
+	mi := &file_wire_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5462,7 +5626,7 @@ func (x *LockRefusal) String() string {
 func (*LockRefusal) ProtoMessage() {}
 
 func (x *LockRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[49]
+	mi := &file_wire_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5475,7 +5639,7 @@ func (x *LockRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRefusal.ProtoReflect.Descriptor instead.
 func (*LockRefusal) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{49}
+	return file_wire_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LockRefusal) GetItem() uint32 {
@@ -5518,7 +5682,7 @@ type DefaultRetention struct {
 
 func (x *DefaultRetention) Reset() {
 	*x = DefaultRetention{}
-	mi := &file_wire_proto_msgTypes[50]
+	mi := &file_wire_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5530,7 +5694,7 @@ func (x *DefaultRetention) String() string {
 func (*DefaultRetention) ProtoMessage() {}
 
 func (x *DefaultRetention) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[50]
+	mi := &file_wire_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5543,7 +5707,7 @@ func (x *DefaultRetention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefaultRetention.ProtoReflect.Descriptor instead.
 func (*DefaultRetention) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{50}
+	return file_wire_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DefaultRetention) GetMode() LockMode {
@@ -5579,7 +5743,7 @@ type LastResortRequest struct {
 
 func (x *LastResortRequest) Reset() {
 	*x = LastResortRequest{}
-	mi := &file_wire_proto_msgTypes[51]
+	mi := &file_wire_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5591,7 +5755,7 @@ func (x *LastResortRequest) String() string {
 func (*LastResortRequest) ProtoMessage() {}
 
 func (x *LastResortRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[51]
+	mi := &file_wire_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5604,7 +5768,7 @@ func (x *LastResortRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastResortRequest.ProtoReflect.Descriptor instead.
 func (*LastResortRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{51}
+	return file_wire_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LastResortRequest) GetEnd() bool {
@@ -5623,7 +5787,7 @@ type LastResortAnswer struct {
 
 func (x *LastResortAnswer) Reset() {
 	*x = LastResortAnswer{}
-	mi := &file_wire_proto_msgTypes[52]
+	mi := &file_wire_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5635,7 +5799,7 @@ func (x *LastResortAnswer) String() string {
 func (*LastResortAnswer) ProtoMessage() {}
 
 func (x *LastResortAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[52]
+	mi := &file_wire_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5648,7 +5812,7 @@ func (x *LastResortAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastResortAnswer.ProtoReflect.Descriptor instead.
 func (*LastResortAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{52}
+	return file_wire_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LastResortAnswer) GetVersion() *Version {
@@ -5675,7 +5839,7 @@ type LockStatus struct {
 
 func (x *LockStatus) Reset() {
 	*x = LockStatus{}
-	mi := &file_wire_proto_msgTypes[53]
+	mi := &file_wire_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5687,7 +5851,7 @@ func (x *LockStatus) String() string {
 func (*LockStatus) ProtoMessage() {}
 
 func (x *LockStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[53]
+	mi := &file_wire_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5700,7 +5864,7 @@ func (x *LockStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockStatus.ProtoReflect.Descriptor instead.
 func (*LockStatus) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{53}
+	return file_wire_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LockStatus) GetBuckets() uint32 {
@@ -5741,7 +5905,7 @@ type FirstLockRequest struct {
 
 func (x *FirstLockRequest) Reset() {
 	*x = FirstLockRequest{}
-	mi := &file_wire_proto_msgTypes[54]
+	mi := &file_wire_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5753,7 +5917,7 @@ func (x *FirstLockRequest) String() string {
 func (*FirstLockRequest) ProtoMessage() {}
 
 func (x *FirstLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[54]
+	mi := &file_wire_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5766,7 +5930,7 @@ func (x *FirstLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirstLockRequest.ProtoReflect.Descriptor instead.
 func (*FirstLockRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{54}
+	return file_wire_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FirstLockRequest) GetFirst() *Version {
@@ -5784,7 +5948,7 @@ type FirstLockAnswer struct {
 
 func (x *FirstLockAnswer) Reset() {
 	*x = FirstLockAnswer{}
-	mi := &file_wire_proto_msgTypes[55]
+	mi := &file_wire_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5796,7 +5960,7 @@ func (x *FirstLockAnswer) String() string {
 func (*FirstLockAnswer) ProtoMessage() {}
 
 func (x *FirstLockAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[55]
+	mi := &file_wire_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5809,7 +5973,7 @@ func (x *FirstLockAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirstLockAnswer.ProtoReflect.Descriptor instead.
 func (*FirstLockAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{55}
+	return file_wire_proto_rawDescGZIP(), []int{56}
 }
 
 // Labels belong to one object. Unlike metadata they are not for copies of it, and an object
@@ -5826,7 +5990,7 @@ type Labels struct {
 
 func (x *Labels) Reset() {
 	*x = Labels{}
-	mi := &file_wire_proto_msgTypes[56]
+	mi := &file_wire_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5838,7 +6002,7 @@ func (x *Labels) String() string {
 func (*Labels) ProtoMessage() {}
 
 func (x *Labels) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[56]
+	mi := &file_wire_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5851,7 +6015,7 @@ func (x *Labels) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Labels.ProtoReflect.Descriptor instead.
 func (*Labels) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{56}
+	return file_wire_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Labels) GetData() []byte {
@@ -5882,7 +6046,7 @@ type ObjectVersion struct {
 
 func (x *ObjectVersion) Reset() {
 	*x = ObjectVersion{}
-	mi := &file_wire_proto_msgTypes[57]
+	mi := &file_wire_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5894,7 +6058,7 @@ func (x *ObjectVersion) String() string {
 func (*ObjectVersion) ProtoMessage() {}
 
 func (x *ObjectVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[57]
+	mi := &file_wire_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5907,7 +6071,7 @@ func (x *ObjectVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectVersion.ProtoReflect.Descriptor instead.
 func (*ObjectVersion) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{57}
+	return file_wire_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ObjectVersion) GetBucket() string {
@@ -5955,7 +6119,7 @@ type CommitAnswer struct {
 
 func (x *CommitAnswer) Reset() {
 	*x = CommitAnswer{}
-	mi := &file_wire_proto_msgTypes[58]
+	mi := &file_wire_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5967,7 +6131,7 @@ func (x *CommitAnswer) String() string {
 func (*CommitAnswer) ProtoMessage() {}
 
 func (x *CommitAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[58]
+	mi := &file_wire_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5980,7 +6144,7 @@ func (x *CommitAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitAnswer.ProtoReflect.Descriptor instead.
 func (*CommitAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{58}
+	return file_wire_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CommitAnswer) GetVersion() *Version {
@@ -6030,7 +6194,7 @@ type UploadCreateRequest struct {
 
 func (x *UploadCreateRequest) Reset() {
 	*x = UploadCreateRequest{}
-	mi := &file_wire_proto_msgTypes[59]
+	mi := &file_wire_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6042,7 +6206,7 @@ func (x *UploadCreateRequest) String() string {
 func (*UploadCreateRequest) ProtoMessage() {}
 
 func (x *UploadCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[59]
+	mi := &file_wire_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6055,7 +6219,7 @@ func (x *UploadCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCreateRequest.ProtoReflect.Descriptor instead.
 func (*UploadCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{59}
+	return file_wire_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *UploadCreateRequest) GetCall() *Call {
@@ -6082,7 +6246,7 @@ type UploadCreateAnswer struct {
 
 func (x *UploadCreateAnswer) Reset() {
 	*x = UploadCreateAnswer{}
-	mi := &file_wire_proto_msgTypes[60]
+	mi := &file_wire_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6094,7 +6258,7 @@ func (x *UploadCreateAnswer) String() string {
 func (*UploadCreateAnswer) ProtoMessage() {}
 
 func (x *UploadCreateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[60]
+	mi := &file_wire_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6107,7 +6271,7 @@ func (x *UploadCreateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCreateAnswer.ProtoReflect.Descriptor instead.
 func (*UploadCreateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{60}
+	return file_wire_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *UploadCreateAnswer) GetUpload() []byte {
@@ -6140,7 +6304,7 @@ type UploadAppendRequest struct {
 
 func (x *UploadAppendRequest) Reset() {
 	*x = UploadAppendRequest{}
-	mi := &file_wire_proto_msgTypes[61]
+	mi := &file_wire_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6152,7 +6316,7 @@ func (x *UploadAppendRequest) String() string {
 func (*UploadAppendRequest) ProtoMessage() {}
 
 func (x *UploadAppendRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[61]
+	mi := &file_wire_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6165,7 +6329,7 @@ func (x *UploadAppendRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAppendRequest.ProtoReflect.Descriptor instead.
 func (*UploadAppendRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{61}
+	return file_wire_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *UploadAppendRequest) GetCall() *Call {
@@ -6219,7 +6383,7 @@ type UploadAppendAnswer struct {
 
 func (x *UploadAppendAnswer) Reset() {
 	*x = UploadAppendAnswer{}
-	mi := &file_wire_proto_msgTypes[62]
+	mi := &file_wire_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6231,7 +6395,7 @@ func (x *UploadAppendAnswer) String() string {
 func (*UploadAppendAnswer) ProtoMessage() {}
 
 func (x *UploadAppendAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[62]
+	mi := &file_wire_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6244,7 +6408,7 @@ func (x *UploadAppendAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAppendAnswer.ProtoReflect.Descriptor instead.
 func (*UploadAppendAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{62}
+	return file_wire_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *UploadAppendAnswer) GetVersion() *Version {
@@ -6268,7 +6432,7 @@ type UploadCopyRequest struct {
 
 func (x *UploadCopyRequest) Reset() {
 	*x = UploadCopyRequest{}
-	mi := &file_wire_proto_msgTypes[63]
+	mi := &file_wire_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6280,7 +6444,7 @@ func (x *UploadCopyRequest) String() string {
 func (*UploadCopyRequest) ProtoMessage() {}
 
 func (x *UploadCopyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[63]
+	mi := &file_wire_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6293,7 +6457,7 @@ func (x *UploadCopyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCopyRequest.ProtoReflect.Descriptor instead.
 func (*UploadCopyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{63}
+	return file_wire_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *UploadCopyRequest) GetCall() *Call {
@@ -6344,7 +6508,7 @@ type CopySource struct {
 
 func (x *CopySource) Reset() {
 	*x = CopySource{}
-	mi := &file_wire_proto_msgTypes[64]
+	mi := &file_wire_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6356,7 +6520,7 @@ func (x *CopySource) String() string {
 func (*CopySource) ProtoMessage() {}
 
 func (x *CopySource) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[64]
+	mi := &file_wire_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6369,7 +6533,7 @@ func (x *CopySource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySource.ProtoReflect.Descriptor instead.
 func (*CopySource) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{64}
+	return file_wire_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *CopySource) GetBucket() string {
@@ -6431,7 +6595,7 @@ type UploadAbortRequest struct {
 
 func (x *UploadAbortRequest) Reset() {
 	*x = UploadAbortRequest{}
-	mi := &file_wire_proto_msgTypes[65]
+	mi := &file_wire_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6443,7 +6607,7 @@ func (x *UploadAbortRequest) String() string {
 func (*UploadAbortRequest) ProtoMessage() {}
 
 func (x *UploadAbortRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[65]
+	mi := &file_wire_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6456,7 +6620,7 @@ func (x *UploadAbortRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAbortRequest.ProtoReflect.Descriptor instead.
 func (*UploadAbortRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{65}
+	return file_wire_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *UploadAbortRequest) GetCall() *Call {
@@ -6482,7 +6646,7 @@ type UploadAbortAnswer struct {
 
 func (x *UploadAbortAnswer) Reset() {
 	*x = UploadAbortAnswer{}
-	mi := &file_wire_proto_msgTypes[66]
+	mi := &file_wire_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6494,7 +6658,7 @@ func (x *UploadAbortAnswer) String() string {
 func (*UploadAbortAnswer) ProtoMessage() {}
 
 func (x *UploadAbortAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[66]
+	mi := &file_wire_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6507,7 +6671,7 @@ func (x *UploadAbortAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAbortAnswer.ProtoReflect.Descriptor instead.
 func (*UploadAbortAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{66}
+	return file_wire_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *UploadAbortAnswer) GetVersion() *Version {
@@ -6544,7 +6708,7 @@ type HoldRequest struct {
 
 func (x *HoldRequest) Reset() {
 	*x = HoldRequest{}
-	mi := &file_wire_proto_msgTypes[67]
+	mi := &file_wire_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6556,7 +6720,7 @@ func (x *HoldRequest) String() string {
 func (*HoldRequest) ProtoMessage() {}
 
 func (x *HoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[67]
+	mi := &file_wire_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6569,7 +6733,7 @@ func (x *HoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldRequest.ProtoReflect.Descriptor instead.
 func (*HoldRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{67}
+	return file_wire_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *HoldRequest) GetHold() []byte {
@@ -6644,7 +6808,7 @@ type HoldReleaseRequest struct {
 
 func (x *HoldReleaseRequest) Reset() {
 	*x = HoldReleaseRequest{}
-	mi := &file_wire_proto_msgTypes[68]
+	mi := &file_wire_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6656,7 +6820,7 @@ func (x *HoldReleaseRequest) String() string {
 func (*HoldReleaseRequest) ProtoMessage() {}
 
 func (x *HoldReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[68]
+	mi := &file_wire_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6669,7 +6833,7 @@ func (x *HoldReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldReleaseRequest.ProtoReflect.Descriptor instead.
 func (*HoldReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{68}
+	return file_wire_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *HoldReleaseRequest) GetHold() []byte {
@@ -6688,7 +6852,7 @@ type HoldAnswer struct {
 
 func (x *HoldAnswer) Reset() {
 	*x = HoldAnswer{}
-	mi := &file_wire_proto_msgTypes[69]
+	mi := &file_wire_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6700,7 +6864,7 @@ func (x *HoldAnswer) String() string {
 func (*HoldAnswer) ProtoMessage() {}
 
 func (x *HoldAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[69]
+	mi := &file_wire_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6713,7 +6877,7 @@ func (x *HoldAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldAnswer.ProtoReflect.Descriptor instead.
 func (*HoldAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{69}
+	return file_wire_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *HoldAnswer) GetVersion() *Version {
@@ -6755,7 +6919,7 @@ type LookupRequest struct {
 
 func (x *LookupRequest) Reset() {
 	*x = LookupRequest{}
-	mi := &file_wire_proto_msgTypes[70]
+	mi := &file_wire_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6767,7 +6931,7 @@ func (x *LookupRequest) String() string {
 func (*LookupRequest) ProtoMessage() {}
 
 func (x *LookupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[70]
+	mi := &file_wire_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6780,7 +6944,7 @@ func (x *LookupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupRequest.ProtoReflect.Descriptor instead.
 func (*LookupRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{70}
+	return file_wire_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *LookupRequest) GetBucket() string {
@@ -6897,6 +7061,9 @@ type ObjectInfo struct {
 	NoncurrentUnixMs int64 `protobuf:"varint,32,opt,name=noncurrent_unix_ms,json=noncurrentUnixMs,proto3" json:"noncurrent_unix_ms,omitempty"`
 	// Only in the answer to a lookup.
 	Lock *ObjectLock `protobuf:"bytes,50,opt,name=lock,proto3" json:"lock,omitempty"`
+	// It has a lock, or an ACL, and the caller may not read all of that.
+	LockHidden bool `protobuf:"varint,200,opt,name=lock_hidden,json=lockHidden,proto3" json:"lock_hidden,omitempty"`
+	AclHidden  bool `protobuf:"varint,201,opt,name=acl_hidden,json=aclHidden,proto3" json:"acl_hidden,omitempty"`
 	// It came from another store, with its id and its date.
 	Imported bool `protobuf:"varint,70,opt,name=imported,proto3" json:"imported,omitempty"`
 	// The protocol.Code that the object asks for; redundancy is 0 then.
@@ -6907,7 +7074,7 @@ type ObjectInfo struct {
 
 func (x *ObjectInfo) Reset() {
 	*x = ObjectInfo{}
-	mi := &file_wire_proto_msgTypes[71]
+	mi := &file_wire_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6919,7 +7086,7 @@ func (x *ObjectInfo) String() string {
 func (*ObjectInfo) ProtoMessage() {}
 
 func (x *ObjectInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[71]
+	mi := &file_wire_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6932,7 +7099,7 @@ func (x *ObjectInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectInfo.ProtoReflect.Descriptor instead.
 func (*ObjectInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{71}
+	return file_wire_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ObjectInfo) GetBucket() string {
@@ -7068,6 +7235,20 @@ func (x *ObjectInfo) GetLock() *ObjectLock {
 	return nil
 }
 
+func (x *ObjectInfo) GetLockHidden() bool {
+	if x != nil {
+		return x.LockHidden
+	}
+	return false
+}
+
+func (x *ObjectInfo) GetAclHidden() bool {
+	if x != nil {
+		return x.AclHidden
+	}
+	return false
+}
+
 func (x *ObjectInfo) GetImported() bool {
 	if x != nil {
 		return x.Imported
@@ -7095,7 +7276,7 @@ type Copy struct {
 
 func (x *Copy) Reset() {
 	*x = Copy{}
-	mi := &file_wire_proto_msgTypes[72]
+	mi := &file_wire_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7107,7 +7288,7 @@ func (x *Copy) String() string {
 func (*Copy) ProtoMessage() {}
 
 func (x *Copy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[72]
+	mi := &file_wire_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7120,7 +7301,7 @@ func (x *Copy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copy.ProtoReflect.Descriptor instead.
 func (*Copy) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{72}
+	return file_wire_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Copy) GetBlock() uint32 {
@@ -7174,7 +7355,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_wire_proto_msgTypes[73]
+	mi := &file_wire_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7186,7 +7367,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[73]
+	mi := &file_wire_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7199,7 +7380,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{73}
+	return file_wire_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *LookupAnswer) GetObject() *ObjectInfo {
@@ -7284,7 +7465,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_wire_proto_msgTypes[74]
+	mi := &file_wire_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7296,7 +7477,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[74]
+	mi := &file_wire_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7309,7 +7490,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{74}
+	return file_wire_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListRequest) GetBucket() string {
@@ -7383,7 +7564,7 @@ type ListAnswer struct {
 
 func (x *ListAnswer) Reset() {
 	*x = ListAnswer{}
-	mi := &file_wire_proto_msgTypes[75]
+	mi := &file_wire_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7395,7 +7576,7 @@ func (x *ListAnswer) String() string {
 func (*ListAnswer) ProtoMessage() {}
 
 func (x *ListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[75]
+	mi := &file_wire_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7408,7 +7589,7 @@ func (x *ListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAnswer.ProtoReflect.Descriptor instead.
 func (*ListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{75}
+	return file_wire_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListAnswer) GetObjects() []*ObjectInfo {
@@ -7472,7 +7653,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_wire_proto_msgTypes[76]
+	mi := &file_wire_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7484,7 +7665,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[76]
+	mi := &file_wire_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7497,7 +7678,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{76}
+	return file_wire_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *FindRequest) GetBucket() string {
@@ -7603,7 +7784,7 @@ type VersionListRequest struct {
 
 func (x *VersionListRequest) Reset() {
 	*x = VersionListRequest{}
-	mi := &file_wire_proto_msgTypes[77]
+	mi := &file_wire_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7615,7 +7796,7 @@ func (x *VersionListRequest) String() string {
 func (*VersionListRequest) ProtoMessage() {}
 
 func (x *VersionListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[77]
+	mi := &file_wire_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7628,7 +7809,7 @@ func (x *VersionListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionListRequest.ProtoReflect.Descriptor instead.
 func (*VersionListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{77}
+	return file_wire_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *VersionListRequest) GetBucket() string {
@@ -7701,7 +7882,7 @@ type VersionListAnswer struct {
 
 func (x *VersionListAnswer) Reset() {
 	*x = VersionListAnswer{}
-	mi := &file_wire_proto_msgTypes[78]
+	mi := &file_wire_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7713,7 +7894,7 @@ func (x *VersionListAnswer) String() string {
 func (*VersionListAnswer) ProtoMessage() {}
 
 func (x *VersionListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[78]
+	mi := &file_wire_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7726,7 +7907,7 @@ func (x *VersionListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionListAnswer.ProtoReflect.Descriptor instead.
 func (*VersionListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{78}
+	return file_wire_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *VersionListAnswer) GetVersions() []*ObjectInfo {
@@ -7780,7 +7961,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_wire_proto_msgTypes[79]
+	mi := &file_wire_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7792,7 +7973,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[79]
+	mi := &file_wire_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7805,7 +7986,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{79}
+	return file_wire_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *DeleteRequest) GetCall() *Call {
@@ -7855,7 +8036,7 @@ type DeleteItem struct {
 
 func (x *DeleteItem) Reset() {
 	*x = DeleteItem{}
-	mi := &file_wire_proto_msgTypes[80]
+	mi := &file_wire_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7867,7 +8048,7 @@ func (x *DeleteItem) String() string {
 func (*DeleteItem) ProtoMessage() {}
 
 func (x *DeleteItem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[80]
+	mi := &file_wire_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7880,7 +8061,7 @@ func (x *DeleteItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteItem.ProtoReflect.Descriptor instead.
 func (*DeleteItem) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{80}
+	return file_wire_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DeleteItem) GetName() string {
@@ -7921,7 +8102,7 @@ type DeleteAnswer struct {
 
 func (x *DeleteAnswer) Reset() {
 	*x = DeleteAnswer{}
-	mi := &file_wire_proto_msgTypes[81]
+	mi := &file_wire_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7933,7 +8114,7 @@ func (x *DeleteAnswer) String() string {
 func (*DeleteAnswer) ProtoMessage() {}
 
 func (x *DeleteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[81]
+	mi := &file_wire_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7946,7 +8127,7 @@ func (x *DeleteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAnswer.ProtoReflect.Descriptor instead.
 func (*DeleteAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{81}
+	return file_wire_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DeleteAnswer) GetKinds() []uint32 {
@@ -7995,7 +8176,7 @@ type DeletedVersion struct {
 
 func (x *DeletedVersion) Reset() {
 	*x = DeletedVersion{}
-	mi := &file_wire_proto_msgTypes[82]
+	mi := &file_wire_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8007,7 +8188,7 @@ func (x *DeletedVersion) String() string {
 func (*DeletedVersion) ProtoMessage() {}
 
 func (x *DeletedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[82]
+	mi := &file_wire_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8020,7 +8201,7 @@ func (x *DeletedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedVersion.ProtoReflect.Descriptor instead.
 func (*DeletedVersion) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{82}
+	return file_wire_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DeletedVersion) GetVersionId() string {
@@ -8048,7 +8229,7 @@ type ClaimsRequest struct {
 
 func (x *ClaimsRequest) Reset() {
 	*x = ClaimsRequest{}
-	mi := &file_wire_proto_msgTypes[83]
+	mi := &file_wire_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8060,7 +8241,7 @@ func (x *ClaimsRequest) String() string {
 func (*ClaimsRequest) ProtoMessage() {}
 
 func (x *ClaimsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[83]
+	mi := &file_wire_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8073,7 +8254,7 @@ func (x *ClaimsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimsRequest.ProtoReflect.Descriptor instead.
 func (*ClaimsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{83}
+	return file_wire_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ClaimsRequest) GetBlocks() *Blocks {
@@ -8100,7 +8281,7 @@ type ClaimsAnswer struct {
 
 func (x *ClaimsAnswer) Reset() {
 	*x = ClaimsAnswer{}
-	mi := &file_wire_proto_msgTypes[84]
+	mi := &file_wire_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8112,7 +8293,7 @@ func (x *ClaimsAnswer) String() string {
 func (*ClaimsAnswer) ProtoMessage() {}
 
 func (x *ClaimsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[84]
+	mi := &file_wire_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8125,7 +8306,7 @@ func (x *ClaimsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimsAnswer.ProtoReflect.Descriptor instead.
 func (*ClaimsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{84}
+	return file_wire_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ClaimsAnswer) GetCounted() uint32 {
@@ -8155,7 +8336,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_wire_proto_msgTypes[85]
+	mi := &file_wire_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8167,7 +8348,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[85]
+	mi := &file_wire_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8180,7 +8361,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{85}
+	return file_wire_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ReportRequest) GetHash() []byte {
@@ -8212,7 +8393,7 @@ type ReportAnswer struct {
 
 func (x *ReportAnswer) Reset() {
 	*x = ReportAnswer{}
-	mi := &file_wire_proto_msgTypes[86]
+	mi := &file_wire_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8224,7 +8405,7 @@ func (x *ReportAnswer) String() string {
 func (*ReportAnswer) ProtoMessage() {}
 
 func (x *ReportAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[86]
+	mi := &file_wire_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8237,7 +8418,7 @@ func (x *ReportAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAnswer.ProtoReflect.Descriptor instead.
 func (*ReportAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{86}
+	return file_wire_proto_rawDescGZIP(), []int{87}
 }
 
 // BlockListRequest asks for records of blocks in the order of hashes; a read.
@@ -8253,7 +8434,7 @@ type BlockListRequest struct {
 
 func (x *BlockListRequest) Reset() {
 	*x = BlockListRequest{}
-	mi := &file_wire_proto_msgTypes[87]
+	mi := &file_wire_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8265,7 +8446,7 @@ func (x *BlockListRequest) String() string {
 func (*BlockListRequest) ProtoMessage() {}
 
 func (x *BlockListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[87]
+	mi := &file_wire_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8278,7 +8459,7 @@ func (x *BlockListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockListRequest.ProtoReflect.Descriptor instead.
 func (*BlockListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{87}
+	return file_wire_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *BlockListRequest) GetAfter() []byte {
@@ -8318,7 +8499,7 @@ type ContentsRequest struct {
 
 func (x *ContentsRequest) Reset() {
 	*x = ContentsRequest{}
-	mi := &file_wire_proto_msgTypes[88]
+	mi := &file_wire_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8330,7 +8511,7 @@ func (x *ContentsRequest) String() string {
 func (*ContentsRequest) ProtoMessage() {}
 
 func (x *ContentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[88]
+	mi := &file_wire_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8343,7 +8524,7 @@ func (x *ContentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentsRequest.ProtoReflect.Descriptor instead.
 func (*ContentsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{88}
+	return file_wire_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ContentsRequest) GetBucket() string {
@@ -8386,7 +8567,7 @@ type ContentsAnswer struct {
 
 func (x *ContentsAnswer) Reset() {
 	*x = ContentsAnswer{}
-	mi := &file_wire_proto_msgTypes[89]
+	mi := &file_wire_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8398,7 +8579,7 @@ func (x *ContentsAnswer) String() string {
 func (*ContentsAnswer) ProtoMessage() {}
 
 func (x *ContentsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[89]
+	mi := &file_wire_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8411,7 +8592,7 @@ func (x *ContentsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentsAnswer.ProtoReflect.Descriptor instead.
 func (*ContentsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{89}
+	return file_wire_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ContentsAnswer) GetPages() []*ContentPage {
@@ -8444,7 +8625,7 @@ type ContentPage struct {
 
 func (x *ContentPage) Reset() {
 	*x = ContentPage{}
-	mi := &file_wire_proto_msgTypes[90]
+	mi := &file_wire_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8456,7 +8637,7 @@ func (x *ContentPage) String() string {
 func (*ContentPage) ProtoMessage() {}
 
 func (x *ContentPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[90]
+	mi := &file_wire_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8469,7 +8650,7 @@ func (x *ContentPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentPage.ProtoReflect.Descriptor instead.
 func (*ContentPage) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{90}
+	return file_wire_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ContentPage) GetHolder() *Holder {
@@ -8515,7 +8696,7 @@ type BlockListAnswer struct {
 
 func (x *BlockListAnswer) Reset() {
 	*x = BlockListAnswer{}
-	mi := &file_wire_proto_msgTypes[91]
+	mi := &file_wire_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8527,7 +8708,7 @@ func (x *BlockListAnswer) String() string {
 func (*BlockListAnswer) ProtoMessage() {}
 
 func (x *BlockListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[91]
+	mi := &file_wire_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8540,7 +8721,7 @@ func (x *BlockListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockListAnswer.ProtoReflect.Descriptor instead.
 func (*BlockListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{91}
+	return file_wire_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *BlockListAnswer) GetBlocks() []*BlockInfoAnswer {
@@ -8590,7 +8771,7 @@ type DamagedRequest struct {
 
 func (x *DamagedRequest) Reset() {
 	*x = DamagedRequest{}
-	mi := &file_wire_proto_msgTypes[92]
+	mi := &file_wire_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8602,7 +8783,7 @@ func (x *DamagedRequest) String() string {
 func (*DamagedRequest) ProtoMessage() {}
 
 func (x *DamagedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[92]
+	mi := &file_wire_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8615,7 +8796,7 @@ func (x *DamagedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DamagedRequest.ProtoReflect.Descriptor instead.
 func (*DamagedRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{92}
+	return file_wire_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *DamagedRequest) GetAfter() []byte {
@@ -8660,7 +8841,7 @@ type DamagedBlock struct {
 
 func (x *DamagedBlock) Reset() {
 	*x = DamagedBlock{}
-	mi := &file_wire_proto_msgTypes[93]
+	mi := &file_wire_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8672,7 +8853,7 @@ func (x *DamagedBlock) String() string {
 func (*DamagedBlock) ProtoMessage() {}
 
 func (x *DamagedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[93]
+	mi := &file_wire_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8685,7 +8866,7 @@ func (x *DamagedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DamagedBlock.ProtoReflect.Descriptor instead.
 func (*DamagedBlock) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{93}
+	return file_wire_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DamagedBlock) GetHash() []byte {
@@ -8725,7 +8906,7 @@ type DamagedAnswer struct {
 
 func (x *DamagedAnswer) Reset() {
 	*x = DamagedAnswer{}
-	mi := &file_wire_proto_msgTypes[94]
+	mi := &file_wire_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8737,7 +8918,7 @@ func (x *DamagedAnswer) String() string {
 func (*DamagedAnswer) ProtoMessage() {}
 
 func (x *DamagedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[94]
+	mi := &file_wire_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8750,7 +8931,7 @@ func (x *DamagedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DamagedAnswer.ProtoReflect.Descriptor instead.
 func (*DamagedAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{94}
+	return file_wire_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *DamagedAnswer) GetObjects() []*Holder {
@@ -8798,7 +8979,7 @@ type BlockInfoRequest struct {
 
 func (x *BlockInfoRequest) Reset() {
 	*x = BlockInfoRequest{}
-	mi := &file_wire_proto_msgTypes[95]
+	mi := &file_wire_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8810,7 +8991,7 @@ func (x *BlockInfoRequest) String() string {
 func (*BlockInfoRequest) ProtoMessage() {}
 
 func (x *BlockInfoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[95]
+	mi := &file_wire_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8823,7 +9004,7 @@ func (x *BlockInfoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockInfoRequest.ProtoReflect.Descriptor instead.
 func (*BlockInfoRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{95}
+	return file_wire_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *BlockInfoRequest) GetHash() []byte {
@@ -8874,7 +9055,7 @@ type BlockInfoAnswer struct {
 
 func (x *BlockInfoAnswer) Reset() {
 	*x = BlockInfoAnswer{}
-	mi := &file_wire_proto_msgTypes[96]
+	mi := &file_wire_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8886,7 +9067,7 @@ func (x *BlockInfoAnswer) String() string {
 func (*BlockInfoAnswer) ProtoMessage() {}
 
 func (x *BlockInfoAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[96]
+	mi := &file_wire_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8899,7 +9080,7 @@ func (x *BlockInfoAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockInfoAnswer.ProtoReflect.Descriptor instead.
 func (*BlockInfoAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{96}
+	return file_wire_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *BlockInfoAnswer) GetHash() []byte {
@@ -9032,7 +9213,7 @@ type BlockCopy struct {
 
 func (x *BlockCopy) Reset() {
 	*x = BlockCopy{}
-	mi := &file_wire_proto_msgTypes[97]
+	mi := &file_wire_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9044,7 +9225,7 @@ func (x *BlockCopy) String() string {
 func (*BlockCopy) ProtoMessage() {}
 
 func (x *BlockCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[97]
+	mi := &file_wire_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9057,7 +9238,7 @@ func (x *BlockCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockCopy.ProtoReflect.Descriptor instead.
 func (*BlockCopy) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{97}
+	return file_wire_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *BlockCopy) GetNode() uint32 {
@@ -9094,7 +9275,7 @@ type DiskInfo struct {
 
 func (x *DiskInfo) Reset() {
 	*x = DiskInfo{}
-	mi := &file_wire_proto_msgTypes[98]
+	mi := &file_wire_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9106,7 +9287,7 @@ func (x *DiskInfo) String() string {
 func (*DiskInfo) ProtoMessage() {}
 
 func (x *DiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[98]
+	mi := &file_wire_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9119,7 +9300,7 @@ func (x *DiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskInfo.ProtoReflect.Descriptor instead.
 func (*DiskInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{98}
+	return file_wire_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *DiskInfo) GetDisk() []byte {
@@ -9171,7 +9352,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_wire_proto_msgTypes[99]
+	mi := &file_wire_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9183,7 +9364,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[99]
+	mi := &file_wire_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9196,7 +9377,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{99}
+	return file_wire_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *RegisterRequest) GetIdentity() []byte {
@@ -9267,7 +9448,7 @@ type RegisterAnswer struct {
 
 func (x *RegisterAnswer) Reset() {
 	*x = RegisterAnswer{}
-	mi := &file_wire_proto_msgTypes[100]
+	mi := &file_wire_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9279,7 +9460,7 @@ func (x *RegisterAnswer) String() string {
 func (*RegisterAnswer) ProtoMessage() {}
 
 func (x *RegisterAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[100]
+	mi := &file_wire_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9292,7 +9473,7 @@ func (x *RegisterAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterAnswer.ProtoReflect.Descriptor instead.
 func (*RegisterAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{100}
+	return file_wire_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RegisterAnswer) GetNode() uint32 {
@@ -9356,7 +9537,7 @@ type NodeKeysRequest struct {
 
 func (x *NodeKeysRequest) Reset() {
 	*x = NodeKeysRequest{}
-	mi := &file_wire_proto_msgTypes[101]
+	mi := &file_wire_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9368,7 +9549,7 @@ func (x *NodeKeysRequest) String() string {
 func (*NodeKeysRequest) ProtoMessage() {}
 
 func (x *NodeKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[101]
+	mi := &file_wire_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9381,7 +9562,7 @@ func (x *NodeKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeKeysRequest.ProtoReflect.Descriptor instead.
 func (*NodeKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{101}
+	return file_wire_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *NodeKeysRequest) GetNode() uint32 {
@@ -9417,7 +9598,7 @@ type NodeKeysAnswer struct {
 
 func (x *NodeKeysAnswer) Reset() {
 	*x = NodeKeysAnswer{}
-	mi := &file_wire_proto_msgTypes[102]
+	mi := &file_wire_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9429,7 +9610,7 @@ func (x *NodeKeysAnswer) String() string {
 func (*NodeKeysAnswer) ProtoMessage() {}
 
 func (x *NodeKeysAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[102]
+	mi := &file_wire_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9442,7 +9623,7 @@ func (x *NodeKeysAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeKeysAnswer.ProtoReflect.Descriptor instead.
 func (*NodeKeysAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{102}
+	return file_wire_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *NodeKeysAnswer) GetFirst() uint32 {
@@ -9497,7 +9678,7 @@ type CertificateRevokeRequest struct {
 
 func (x *CertificateRevokeRequest) Reset() {
 	*x = CertificateRevokeRequest{}
-	mi := &file_wire_proto_msgTypes[103]
+	mi := &file_wire_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9509,7 +9690,7 @@ func (x *CertificateRevokeRequest) String() string {
 func (*CertificateRevokeRequest) ProtoMessage() {}
 
 func (x *CertificateRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[103]
+	mi := &file_wire_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9522,7 +9703,7 @@ func (x *CertificateRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRevokeRequest.ProtoReflect.Descriptor instead.
 func (*CertificateRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{103}
+	return file_wire_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *CertificateRevokeRequest) GetId() []byte {
@@ -9541,7 +9722,7 @@ type CertificateRevokeAnswer struct {
 
 func (x *CertificateRevokeAnswer) Reset() {
 	*x = CertificateRevokeAnswer{}
-	mi := &file_wire_proto_msgTypes[104]
+	mi := &file_wire_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9553,7 +9734,7 @@ func (x *CertificateRevokeAnswer) String() string {
 func (*CertificateRevokeAnswer) ProtoMessage() {}
 
 func (x *CertificateRevokeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[104]
+	mi := &file_wire_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9566,7 +9747,7 @@ func (x *CertificateRevokeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRevokeAnswer.ProtoReflect.Descriptor instead.
 func (*CertificateRevokeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{104}
+	return file_wire_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *CertificateRevokeAnswer) GetVersion() *Version {
@@ -9591,7 +9772,7 @@ type AuthorityReplaceRequest struct {
 
 func (x *AuthorityReplaceRequest) Reset() {
 	*x = AuthorityReplaceRequest{}
-	mi := &file_wire_proto_msgTypes[105]
+	mi := &file_wire_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9603,7 +9784,7 @@ func (x *AuthorityReplaceRequest) String() string {
 func (*AuthorityReplaceRequest) ProtoMessage() {}
 
 func (x *AuthorityReplaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[105]
+	mi := &file_wire_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9616,7 +9797,7 @@ func (x *AuthorityReplaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityReplaceRequest.ProtoReflect.Descriptor instead.
 func (*AuthorityReplaceRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{105}
+	return file_wire_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *AuthorityReplaceRequest) GetKeepOld() bool {
@@ -9642,7 +9823,7 @@ type AuthorityReplaceAnswer struct {
 
 func (x *AuthorityReplaceAnswer) Reset() {
 	*x = AuthorityReplaceAnswer{}
-	mi := &file_wire_proto_msgTypes[106]
+	mi := &file_wire_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9654,7 +9835,7 @@ func (x *AuthorityReplaceAnswer) String() string {
 func (*AuthorityReplaceAnswer) ProtoMessage() {}
 
 func (x *AuthorityReplaceAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[106]
+	mi := &file_wire_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9667,7 +9848,7 @@ func (x *AuthorityReplaceAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityReplaceAnswer.ProtoReflect.Descriptor instead.
 func (*AuthorityReplaceAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{106}
+	return file_wire_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *AuthorityReplaceAnswer) GetVersion() *Version {
@@ -9687,7 +9868,7 @@ type CertificateUpdateRequest struct {
 
 func (x *CertificateUpdateRequest) Reset() {
 	*x = CertificateUpdateRequest{}
-	mi := &file_wire_proto_msgTypes[107]
+	mi := &file_wire_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9699,7 +9880,7 @@ func (x *CertificateUpdateRequest) String() string {
 func (*CertificateUpdateRequest) ProtoMessage() {}
 
 func (x *CertificateUpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[107]
+	mi := &file_wire_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9712,7 +9893,7 @@ func (x *CertificateUpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateUpdateRequest.ProtoReflect.Descriptor instead.
 func (*CertificateUpdateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{107}
+	return file_wire_proto_rawDescGZIP(), []int{108}
 }
 
 type CertificateUpdateAnswer struct {
@@ -9725,7 +9906,7 @@ type CertificateUpdateAnswer struct {
 
 func (x *CertificateUpdateAnswer) Reset() {
 	*x = CertificateUpdateAnswer{}
-	mi := &file_wire_proto_msgTypes[108]
+	mi := &file_wire_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9737,7 +9918,7 @@ func (x *CertificateUpdateAnswer) String() string {
 func (*CertificateUpdateAnswer) ProtoMessage() {}
 
 func (x *CertificateUpdateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[108]
+	mi := &file_wire_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9750,7 +9931,7 @@ func (x *CertificateUpdateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateUpdateAnswer.ProtoReflect.Descriptor instead.
 func (*CertificateUpdateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{108}
+	return file_wire_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *CertificateUpdateAnswer) GetCertificate() string {
@@ -9774,7 +9955,7 @@ type CertificateHttpsRequest struct {
 
 func (x *CertificateHttpsRequest) Reset() {
 	*x = CertificateHttpsRequest{}
-	mi := &file_wire_proto_msgTypes[109]
+	mi := &file_wire_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9786,7 +9967,7 @@ func (x *CertificateHttpsRequest) String() string {
 func (*CertificateHttpsRequest) ProtoMessage() {}
 
 func (x *CertificateHttpsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[109]
+	mi := &file_wire_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9799,7 +9980,7 @@ func (x *CertificateHttpsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateHttpsRequest.ProtoReflect.Descriptor instead.
 func (*CertificateHttpsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{109}
+	return file_wire_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *CertificateHttpsRequest) GetKey() []byte {
@@ -9829,7 +10010,7 @@ type CertificateHttpsAnswer struct {
 
 func (x *CertificateHttpsAnswer) Reset() {
 	*x = CertificateHttpsAnswer{}
-	mi := &file_wire_proto_msgTypes[110]
+	mi := &file_wire_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9841,7 +10022,7 @@ func (x *CertificateHttpsAnswer) String() string {
 func (*CertificateHttpsAnswer) ProtoMessage() {}
 
 func (x *CertificateHttpsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[110]
+	mi := &file_wire_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9854,7 +10035,7 @@ func (x *CertificateHttpsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateHttpsAnswer.ProtoReflect.Descriptor instead.
 func (*CertificateHttpsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{110}
+	return file_wire_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *CertificateHttpsAnswer) GetCertificate() []byte {
@@ -9885,7 +10066,7 @@ type AuthorityChange struct {
 
 func (x *AuthorityChange) Reset() {
 	*x = AuthorityChange{}
-	mi := &file_wire_proto_msgTypes[111]
+	mi := &file_wire_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9897,7 +10078,7 @@ func (x *AuthorityChange) String() string {
 func (*AuthorityChange) ProtoMessage() {}
 
 func (x *AuthorityChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[111]
+	mi := &file_wire_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9910,7 +10091,7 @@ func (x *AuthorityChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityChange.ProtoReflect.Descriptor instead.
 func (*AuthorityChange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{111}
+	return file_wire_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *AuthorityChange) GetKeepOld() bool {
@@ -9943,7 +10124,7 @@ type ClusterStatusRequest struct {
 
 func (x *ClusterStatusRequest) Reset() {
 	*x = ClusterStatusRequest{}
-	mi := &file_wire_proto_msgTypes[112]
+	mi := &file_wire_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9955,7 +10136,7 @@ func (x *ClusterStatusRequest) String() string {
 func (*ClusterStatusRequest) ProtoMessage() {}
 
 func (x *ClusterStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[112]
+	mi := &file_wire_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9968,7 +10149,7 @@ func (x *ClusterStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusRequest.ProtoReflect.Descriptor instead.
 func (*ClusterStatusRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{112}
+	return file_wire_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ClusterStatusRequest) GetLevel() Level {
@@ -10058,7 +10239,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_wire_proto_msgTypes[113]
+	mi := &file_wire_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10070,7 +10251,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[113]
+	mi := &file_wire_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10083,7 +10264,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{113}
+	return file_wire_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Counters) GetObjects() uint64 {
@@ -10459,7 +10640,7 @@ type MetaMember struct {
 
 func (x *MetaMember) Reset() {
 	*x = MetaMember{}
-	mi := &file_wire_proto_msgTypes[114]
+	mi := &file_wire_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10471,7 +10652,7 @@ func (x *MetaMember) String() string {
 func (*MetaMember) ProtoMessage() {}
 
 func (x *MetaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[114]
+	mi := &file_wire_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10484,7 +10665,7 @@ func (x *MetaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetaMember.ProtoReflect.Descriptor instead.
 func (*MetaMember) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{114}
+	return file_wire_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *MetaMember) GetId() string {
@@ -10614,7 +10795,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_wire_proto_msgTypes[115]
+	mi := &file_wire_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10626,7 +10807,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[115]
+	mi := &file_wire_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10639,7 +10820,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{115}
+	return file_wire_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ClusterStatus) GetCluster() []byte {
@@ -10889,7 +11070,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_wire_proto_msgTypes[116]
+	mi := &file_wire_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10901,7 +11082,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[116]
+	mi := &file_wire_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10914,7 +11095,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{116}
+	return file_wire_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Ack) GetHash() []byte {
@@ -11006,7 +11187,7 @@ type TouchRequest struct {
 
 func (x *TouchRequest) Reset() {
 	*x = TouchRequest{}
-	mi := &file_wire_proto_msgTypes[117]
+	mi := &file_wire_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11018,7 +11199,7 @@ func (x *TouchRequest) String() string {
 func (*TouchRequest) ProtoMessage() {}
 
 func (x *TouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[117]
+	mi := &file_wire_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11031,7 +11212,7 @@ func (x *TouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TouchRequest.ProtoReflect.Descriptor instead.
 func (*TouchRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{117}
+	return file_wire_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *TouchRequest) GetHashes() []byte {
@@ -11069,7 +11250,7 @@ type TouchAnswer struct {
 
 func (x *TouchAnswer) Reset() {
 	*x = TouchAnswer{}
-	mi := &file_wire_proto_msgTypes[118]
+	mi := &file_wire_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11081,7 +11262,7 @@ func (x *TouchAnswer) String() string {
 func (*TouchAnswer) ProtoMessage() {}
 
 func (x *TouchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[118]
+	mi := &file_wire_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11094,7 +11275,7 @@ func (x *TouchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TouchAnswer.ProtoReflect.Descriptor instead.
 func (*TouchAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{118}
+	return file_wire_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *TouchAnswer) GetAcks() []*Ack {
@@ -11140,7 +11321,7 @@ type InventoryItem struct {
 
 func (x *InventoryItem) Reset() {
 	*x = InventoryItem{}
-	mi := &file_wire_proto_msgTypes[119]
+	mi := &file_wire_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11152,7 +11333,7 @@ func (x *InventoryItem) String() string {
 func (*InventoryItem) ProtoMessage() {}
 
 func (x *InventoryItem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[119]
+	mi := &file_wire_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11165,7 +11346,7 @@ func (x *InventoryItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryItem.ProtoReflect.Descriptor instead.
 func (*InventoryItem) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{119}
+	return file_wire_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *InventoryItem) GetHash() []byte {
@@ -11224,7 +11405,7 @@ type InventoryPage struct {
 
 func (x *InventoryPage) Reset() {
 	*x = InventoryPage{}
-	mi := &file_wire_proto_msgTypes[120]
+	mi := &file_wire_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11236,7 +11417,7 @@ func (x *InventoryPage) String() string {
 func (*InventoryPage) ProtoMessage() {}
 
 func (x *InventoryPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[120]
+	mi := &file_wire_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11249,7 +11430,7 @@ func (x *InventoryPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryPage.ProtoReflect.Descriptor instead.
 func (*InventoryPage) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{120}
+	return file_wire_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *InventoryPage) GetItems() []*InventoryItem {
@@ -11312,7 +11493,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_wire_proto_msgTypes[121]
+	mi := &file_wire_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11324,7 +11505,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[121]
+	mi := &file_wire_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11337,7 +11518,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{121}
+	return file_wire_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *DiskStatus) GetNumber() uint32 {
@@ -11473,7 +11654,7 @@ type ForgetDiskRequest struct {
 
 func (x *ForgetDiskRequest) Reset() {
 	*x = ForgetDiskRequest{}
-	mi := &file_wire_proto_msgTypes[122]
+	mi := &file_wire_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11485,7 +11666,7 @@ func (x *ForgetDiskRequest) String() string {
 func (*ForgetDiskRequest) ProtoMessage() {}
 
 func (x *ForgetDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[122]
+	mi := &file_wire_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11498,7 +11679,7 @@ func (x *ForgetDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDiskRequest.ProtoReflect.Descriptor instead.
 func (*ForgetDiskRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{122}
+	return file_wire_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ForgetDiskRequest) GetDisk() []byte {
@@ -11523,7 +11704,7 @@ type ForgetDiskAnswer struct {
 
 func (x *ForgetDiskAnswer) Reset() {
 	*x = ForgetDiskAnswer{}
-	mi := &file_wire_proto_msgTypes[123]
+	mi := &file_wire_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11535,7 +11716,7 @@ func (x *ForgetDiskAnswer) String() string {
 func (*ForgetDiskAnswer) ProtoMessage() {}
 
 func (x *ForgetDiskAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[123]
+	mi := &file_wire_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11548,7 +11729,7 @@ func (x *ForgetDiskAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDiskAnswer.ProtoReflect.Descriptor instead.
 func (*ForgetDiskAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{123}
+	return file_wire_proto_rawDescGZIP(), []int{124}
 }
 
 type BlockserverStatus struct {
@@ -11573,7 +11754,7 @@ type BlockserverStatus struct {
 
 func (x *BlockserverStatus) Reset() {
 	*x = BlockserverStatus{}
-	mi := &file_wire_proto_msgTypes[124]
+	mi := &file_wire_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11585,7 +11766,7 @@ func (x *BlockserverStatus) String() string {
 func (*BlockserverStatus) ProtoMessage() {}
 
 func (x *BlockserverStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[124]
+	mi := &file_wire_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11598,7 +11779,7 @@ func (x *BlockserverStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockserverStatus.ProtoReflect.Descriptor instead.
 func (*BlockserverStatus) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{124}
+	return file_wire_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *BlockserverStatus) GetCluster() []byte {
@@ -11709,7 +11890,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_wire_proto_msgTypes[125]
+	mi := &file_wire_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11721,7 +11902,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[125]
+	mi := &file_wire_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11734,7 +11915,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{125}
+	return file_wire_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Order) GetId() uint64 {
@@ -11831,7 +12012,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_wire_proto_msgTypes[126]
+	mi := &file_wire_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11843,7 +12024,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[126]
+	mi := &file_wire_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11856,7 +12037,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{126}
+	return file_wire_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *OrdersRequest) GetGeneration() uint32 {
@@ -11926,7 +12107,7 @@ type OrderAnswer struct {
 
 func (x *OrderAnswer) Reset() {
 	*x = OrderAnswer{}
-	mi := &file_wire_proto_msgTypes[127]
+	mi := &file_wire_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11938,7 +12119,7 @@ func (x *OrderAnswer) String() string {
 func (*OrderAnswer) ProtoMessage() {}
 
 func (x *OrderAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[127]
+	mi := &file_wire_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11951,7 +12132,7 @@ func (x *OrderAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderAnswer.ProtoReflect.Descriptor instead.
 func (*OrderAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{127}
+	return file_wire_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *OrderAnswer) GetId() uint64 {
@@ -12017,7 +12198,7 @@ type OrdersAnswer struct {
 
 func (x *OrdersAnswer) Reset() {
 	*x = OrdersAnswer{}
-	mi := &file_wire_proto_msgTypes[128]
+	mi := &file_wire_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12029,7 +12210,7 @@ func (x *OrdersAnswer) String() string {
 func (*OrdersAnswer) ProtoMessage() {}
 
 func (x *OrdersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[128]
+	mi := &file_wire_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12042,7 +12223,7 @@ func (x *OrdersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersAnswer.ProtoReflect.Descriptor instead.
 func (*OrdersAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{128}
+	return file_wire_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *OrdersAnswer) GetAnswers() []*OrderAnswer {
@@ -12086,7 +12267,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_wire_proto_msgTypes[129]
+	mi := &file_wire_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12098,7 +12279,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[129]
+	mi := &file_wire_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12111,7 +12292,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{129}
+	return file_wire_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ExplainRequest) GetHash() []byte {
@@ -12150,7 +12331,7 @@ type ExplainAnswer struct {
 
 func (x *ExplainAnswer) Reset() {
 	*x = ExplainAnswer{}
-	mi := &file_wire_proto_msgTypes[130]
+	mi := &file_wire_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12162,7 +12343,7 @@ func (x *ExplainAnswer) String() string {
 func (*ExplainAnswer) ProtoMessage() {}
 
 func (x *ExplainAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[130]
+	mi := &file_wire_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12175,7 +12356,7 @@ func (x *ExplainAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAnswer.ProtoReflect.Descriptor instead.
 func (*ExplainAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{130}
+	return file_wire_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ExplainAnswer) GetBlock() *BlockInfoAnswer {
@@ -12254,7 +12435,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_wire_proto_msgTypes[131]
+	mi := &file_wire_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12266,7 +12447,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[131]
+	mi := &file_wire_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12279,7 +12460,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{131}
+	return file_wire_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Holder) GetBucket() string {
@@ -12350,7 +12531,7 @@ type WorkRow struct {
 
 func (x *WorkRow) Reset() {
 	*x = WorkRow{}
-	mi := &file_wire_proto_msgTypes[132]
+	mi := &file_wire_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12362,7 +12543,7 @@ func (x *WorkRow) String() string {
 func (*WorkRow) ProtoMessage() {}
 
 func (x *WorkRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[132]
+	mi := &file_wire_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12375,7 +12556,7 @@ func (x *WorkRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRow.ProtoReflect.Descriptor instead.
 func (*WorkRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{132}
+	return file_wire_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *WorkRow) GetClass() uint32 {
@@ -12440,7 +12621,7 @@ type WorkListRequest struct {
 
 func (x *WorkListRequest) Reset() {
 	*x = WorkListRequest{}
-	mi := &file_wire_proto_msgTypes[133]
+	mi := &file_wire_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12452,7 +12633,7 @@ func (x *WorkListRequest) String() string {
 func (*WorkListRequest) ProtoMessage() {}
 
 func (x *WorkListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[133]
+	mi := &file_wire_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12465,7 +12646,7 @@ func (x *WorkListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkListRequest.ProtoReflect.Descriptor instead.
 func (*WorkListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{133}
+	return file_wire_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *WorkListRequest) GetClass() uint32 {
@@ -12506,7 +12687,7 @@ type WorkListAnswer struct {
 
 func (x *WorkListAnswer) Reset() {
 	*x = WorkListAnswer{}
-	mi := &file_wire_proto_msgTypes[134]
+	mi := &file_wire_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12518,7 +12699,7 @@ func (x *WorkListAnswer) String() string {
 func (*WorkListAnswer) ProtoMessage() {}
 
 func (x *WorkListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[134]
+	mi := &file_wire_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12531,7 +12712,7 @@ func (x *WorkListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkListAnswer.ProtoReflect.Descriptor instead.
 func (*WorkListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{134}
+	return file_wire_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *WorkListAnswer) GetRows() []*WorkRow {
@@ -12588,7 +12769,7 @@ type WorkBackupRequest struct {
 
 func (x *WorkBackupRequest) Reset() {
 	*x = WorkBackupRequest{}
-	mi := &file_wire_proto_msgTypes[135]
+	mi := &file_wire_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12600,7 +12781,7 @@ func (x *WorkBackupRequest) String() string {
 func (*WorkBackupRequest) ProtoMessage() {}
 
 func (x *WorkBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[135]
+	mi := &file_wire_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12613,7 +12794,7 @@ func (x *WorkBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkBackupRequest.ProtoReflect.Descriptor instead.
 func (*WorkBackupRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{135}
+	return file_wire_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *WorkBackupRequest) GetAsked() *Version {
@@ -12636,7 +12817,7 @@ type WorkBackupAnswer struct {
 
 func (x *WorkBackupAnswer) Reset() {
 	*x = WorkBackupAnswer{}
-	mi := &file_wire_proto_msgTypes[136]
+	mi := &file_wire_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12648,7 +12829,7 @@ func (x *WorkBackupAnswer) String() string {
 func (*WorkBackupAnswer) ProtoMessage() {}
 
 func (x *WorkBackupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[136]
+	mi := &file_wire_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12661,7 +12842,7 @@ func (x *WorkBackupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkBackupAnswer.ProtoReflect.Descriptor instead.
 func (*WorkBackupAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{136}
+	return file_wire_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *WorkBackupAnswer) GetAsked() *Version {
@@ -12710,7 +12891,7 @@ type WorkSettings struct {
 
 func (x *WorkSettings) Reset() {
 	*x = WorkSettings{}
-	mi := &file_wire_proto_msgTypes[137]
+	mi := &file_wire_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12722,7 +12903,7 @@ func (x *WorkSettings) String() string {
 func (*WorkSettings) ProtoMessage() {}
 
 func (x *WorkSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[137]
+	mi := &file_wire_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12735,7 +12916,7 @@ func (x *WorkSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkSettings.ProtoReflect.Descriptor instead.
 func (*WorkSettings) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{137}
+	return file_wire_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *WorkSettings) GetPausedClasses() uint32 {
@@ -12820,7 +13001,7 @@ type WorkRetryRequest struct {
 
 func (x *WorkRetryRequest) Reset() {
 	*x = WorkRetryRequest{}
-	mi := &file_wire_proto_msgTypes[138]
+	mi := &file_wire_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12832,7 +13013,7 @@ func (x *WorkRetryRequest) String() string {
 func (*WorkRetryRequest) ProtoMessage() {}
 
 func (x *WorkRetryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[138]
+	mi := &file_wire_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12845,7 +13026,7 @@ func (x *WorkRetryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRetryRequest.ProtoReflect.Descriptor instead.
 func (*WorkRetryRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{138}
+	return file_wire_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *WorkRetryRequest) GetClass() uint32 {
@@ -12878,7 +13059,7 @@ type WorkRetryAnswer struct {
 
 func (x *WorkRetryAnswer) Reset() {
 	*x = WorkRetryAnswer{}
-	mi := &file_wire_proto_msgTypes[139]
+	mi := &file_wire_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12890,7 +13071,7 @@ func (x *WorkRetryAnswer) String() string {
 func (*WorkRetryAnswer) ProtoMessage() {}
 
 func (x *WorkRetryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[139]
+	mi := &file_wire_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12903,7 +13084,7 @@ func (x *WorkRetryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRetryAnswer.ProtoReflect.Descriptor instead.
 func (*WorkRetryAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{139}
+	return file_wire_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *WorkRetryAnswer) GetVersion() *Version {
@@ -12935,7 +13116,7 @@ type WorkSetRequest struct {
 
 func (x *WorkSetRequest) Reset() {
 	*x = WorkSetRequest{}
-	mi := &file_wire_proto_msgTypes[140]
+	mi := &file_wire_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12947,7 +13128,7 @@ func (x *WorkSetRequest) String() string {
 func (*WorkSetRequest) ProtoMessage() {}
 
 func (x *WorkSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[140]
+	mi := &file_wire_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12960,7 +13141,7 @@ func (x *WorkSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkSetRequest.ProtoReflect.Descriptor instead.
 func (*WorkSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{140}
+	return file_wire_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *WorkSetRequest) GetPause() uint32 {
@@ -13050,7 +13231,7 @@ type WorkSetAnswer struct {
 
 func (x *WorkSetAnswer) Reset() {
 	*x = WorkSetAnswer{}
-	mi := &file_wire_proto_msgTypes[141]
+	mi := &file_wire_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13062,7 +13243,7 @@ func (x *WorkSetAnswer) String() string {
 func (*WorkSetAnswer) ProtoMessage() {}
 
 func (x *WorkSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[141]
+	mi := &file_wire_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13075,7 +13256,7 @@ func (x *WorkSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkSetAnswer.ProtoReflect.Descriptor instead.
 func (*WorkSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{141}
+	return file_wire_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *WorkSetAnswer) GetSettings() *WorkSettings {
@@ -13106,7 +13287,7 @@ type ClusterSetRequest struct {
 
 func (x *ClusterSetRequest) Reset() {
 	*x = ClusterSetRequest{}
-	mi := &file_wire_proto_msgTypes[142]
+	mi := &file_wire_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13118,7 +13299,7 @@ func (x *ClusterSetRequest) String() string {
 func (*ClusterSetRequest) ProtoMessage() {}
 
 func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[142]
+	mi := &file_wire_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13131,7 +13312,7 @@ func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{142}
+	return file_wire_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ClusterSetRequest) GetRedundancy() uint32 {
@@ -13175,7 +13356,7 @@ type ClusterSetAnswer struct {
 
 func (x *ClusterSetAnswer) Reset() {
 	*x = ClusterSetAnswer{}
-	mi := &file_wire_proto_msgTypes[143]
+	mi := &file_wire_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13187,7 +13368,7 @@ func (x *ClusterSetAnswer) String() string {
 func (*ClusterSetAnswer) ProtoMessage() {}
 
 func (x *ClusterSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[143]
+	mi := &file_wire_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13200,7 +13381,7 @@ func (x *ClusterSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetAnswer.ProtoReflect.Descriptor instead.
 func (*ClusterSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{143}
+	return file_wire_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ClusterSetAnswer) GetBefore() *RedundancySettings {
@@ -13245,7 +13426,7 @@ type RedundancySettings struct {
 
 func (x *RedundancySettings) Reset() {
 	*x = RedundancySettings{}
-	mi := &file_wire_proto_msgTypes[144]
+	mi := &file_wire_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13257,7 +13438,7 @@ func (x *RedundancySettings) String() string {
 func (*RedundancySettings) ProtoMessage() {}
 
 func (x *RedundancySettings) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[144]
+	mi := &file_wire_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13270,7 +13451,7 @@ func (x *RedundancySettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedundancySettings.ProtoReflect.Descriptor instead.
 func (*RedundancySettings) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{144}
+	return file_wire_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *RedundancySettings) GetRedundancy() uint32 {
@@ -13321,7 +13502,7 @@ type WorkPlanRequest struct {
 
 func (x *WorkPlanRequest) Reset() {
 	*x = WorkPlanRequest{}
-	mi := &file_wire_proto_msgTypes[145]
+	mi := &file_wire_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13333,7 +13514,7 @@ func (x *WorkPlanRequest) String() string {
 func (*WorkPlanRequest) ProtoMessage() {}
 
 func (x *WorkPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[145]
+	mi := &file_wire_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13346,7 +13527,7 @@ func (x *WorkPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkPlanRequest.ProtoReflect.Descriptor instead.
 func (*WorkPlanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{145}
+	return file_wire_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *WorkPlanRequest) GetCount() uint32 {
@@ -13378,7 +13559,7 @@ type WorkPlanAnswer struct {
 
 func (x *WorkPlanAnswer) Reset() {
 	*x = WorkPlanAnswer{}
-	mi := &file_wire_proto_msgTypes[146]
+	mi := &file_wire_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13390,7 +13571,7 @@ func (x *WorkPlanAnswer) String() string {
 func (*WorkPlanAnswer) ProtoMessage() {}
 
 func (x *WorkPlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[146]
+	mi := &file_wire_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13403,7 +13584,7 @@ func (x *WorkPlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkPlanAnswer.ProtoReflect.Descriptor instead.
 func (*WorkPlanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{146}
+	return file_wire_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *WorkPlanAnswer) GetSteps() []string {
@@ -13449,7 +13630,7 @@ type WorkWaiting struct {
 
 func (x *WorkWaiting) Reset() {
 	*x = WorkWaiting{}
-	mi := &file_wire_proto_msgTypes[147]
+	mi := &file_wire_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13461,7 +13642,7 @@ func (x *WorkWaiting) String() string {
 func (*WorkWaiting) ProtoMessage() {}
 
 func (x *WorkWaiting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[147]
+	mi := &file_wire_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13474,7 +13655,7 @@ func (x *WorkWaiting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkWaiting.ProtoReflect.Descriptor instead.
 func (*WorkWaiting) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{147}
+	return file_wire_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *WorkWaiting) GetClass() uint32 {
@@ -13527,7 +13708,7 @@ type Recipe struct {
 
 func (x *Recipe) Reset() {
 	*x = Recipe{}
-	mi := &file_wire_proto_msgTypes[148]
+	mi := &file_wire_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13539,7 +13720,7 @@ func (x *Recipe) String() string {
 func (*Recipe) ProtoMessage() {}
 
 func (x *Recipe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[148]
+	mi := &file_wire_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13552,7 +13733,7 @@ func (x *Recipe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recipe.ProtoReflect.Descriptor instead.
 func (*Recipe) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{148}
+	return file_wire_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *Recipe) GetStripe() uint64 {
@@ -13593,7 +13774,7 @@ type RecipePiece struct {
 
 func (x *RecipePiece) Reset() {
 	*x = RecipePiece{}
-	mi := &file_wire_proto_msgTypes[149]
+	mi := &file_wire_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13605,7 +13786,7 @@ func (x *RecipePiece) String() string {
 func (*RecipePiece) ProtoMessage() {}
 
 func (x *RecipePiece) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[149]
+	mi := &file_wire_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13618,7 +13799,7 @@ func (x *RecipePiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipePiece.ProtoReflect.Descriptor instead.
 func (*RecipePiece) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{149}
+	return file_wire_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *RecipePiece) GetHash() []byte {
@@ -13667,7 +13848,7 @@ type RecipeRequest struct {
 
 func (x *RecipeRequest) Reset() {
 	*x = RecipeRequest{}
-	mi := &file_wire_proto_msgTypes[150]
+	mi := &file_wire_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13679,7 +13860,7 @@ func (x *RecipeRequest) String() string {
 func (*RecipeRequest) ProtoMessage() {}
 
 func (x *RecipeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[150]
+	mi := &file_wire_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13692,7 +13873,7 @@ func (x *RecipeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipeRequest.ProtoReflect.Descriptor instead.
 func (*RecipeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{150}
+	return file_wire_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *RecipeRequest) GetHash() []byte {
@@ -13723,7 +13904,7 @@ type RecipeAnswer struct {
 
 func (x *RecipeAnswer) Reset() {
 	*x = RecipeAnswer{}
-	mi := &file_wire_proto_msgTypes[151]
+	mi := &file_wire_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13735,7 +13916,7 @@ func (x *RecipeAnswer) String() string {
 func (*RecipeAnswer) ProtoMessage() {}
 
 func (x *RecipeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[151]
+	mi := &file_wire_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13748,7 +13929,7 @@ func (x *RecipeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipeAnswer.ProtoReflect.Descriptor instead.
 func (*RecipeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{151}
+	return file_wire_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *RecipeAnswer) GetSources() []string {
@@ -13798,7 +13979,7 @@ type StripeInfo struct {
 
 func (x *StripeInfo) Reset() {
 	*x = StripeInfo{}
-	mi := &file_wire_proto_msgTypes[152]
+	mi := &file_wire_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13810,7 +13991,7 @@ func (x *StripeInfo) String() string {
 func (*StripeInfo) ProtoMessage() {}
 
 func (x *StripeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[152]
+	mi := &file_wire_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13823,7 +14004,7 @@ func (x *StripeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripeInfo.ProtoReflect.Descriptor instead.
 func (*StripeInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{152}
+	return file_wire_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *StripeInfo) GetStripe() uint64 {
@@ -13897,7 +14078,7 @@ type PieceInfo struct {
 
 func (x *PieceInfo) Reset() {
 	*x = PieceInfo{}
-	mi := &file_wire_proto_msgTypes[153]
+	mi := &file_wire_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13909,7 +14090,7 @@ func (x *PieceInfo) String() string {
 func (*PieceInfo) ProtoMessage() {}
 
 func (x *PieceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[153]
+	mi := &file_wire_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13922,7 +14103,7 @@ func (x *PieceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PieceInfo.ProtoReflect.Descriptor instead.
 func (*PieceInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{153}
+	return file_wire_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *PieceInfo) GetHash() []byte {
@@ -13974,7 +14155,7 @@ type CodeUse struct {
 
 func (x *CodeUse) Reset() {
 	*x = CodeUse{}
-	mi := &file_wire_proto_msgTypes[154]
+	mi := &file_wire_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13986,7 +14167,7 @@ func (x *CodeUse) String() string {
 func (*CodeUse) ProtoMessage() {}
 
 func (x *CodeUse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[154]
+	mi := &file_wire_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13999,7 +14180,7 @@ func (x *CodeUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CodeUse.ProtoReflect.Descriptor instead.
 func (*CodeUse) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{154}
+	return file_wire_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *CodeUse) GetCode() uint32 {
@@ -14039,7 +14220,7 @@ type TrashedObject struct {
 
 func (x *TrashedObject) Reset() {
 	*x = TrashedObject{}
-	mi := &file_wire_proto_msgTypes[155]
+	mi := &file_wire_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14051,7 +14232,7 @@ func (x *TrashedObject) String() string {
 func (*TrashedObject) ProtoMessage() {}
 
 func (x *TrashedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[155]
+	mi := &file_wire_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14064,7 +14245,7 @@ func (x *TrashedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashedObject.ProtoReflect.Descriptor instead.
 func (*TrashedObject) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{155}
+	return file_wire_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *TrashedObject) GetObject() *ObjectInfo {
@@ -14114,7 +14295,7 @@ type UndeleteRequest struct {
 
 func (x *UndeleteRequest) Reset() {
 	*x = UndeleteRequest{}
-	mi := &file_wire_proto_msgTypes[156]
+	mi := &file_wire_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14126,7 +14307,7 @@ func (x *UndeleteRequest) String() string {
 func (*UndeleteRequest) ProtoMessage() {}
 
 func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[156]
+	mi := &file_wire_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14139,7 +14320,7 @@ func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteRequest.ProtoReflect.Descriptor instead.
 func (*UndeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{156}
+	return file_wire_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *UndeleteRequest) GetCall() *Call {
@@ -14200,7 +14381,7 @@ type UndeleteAnswer struct {
 
 func (x *UndeleteAnswer) Reset() {
 	*x = UndeleteAnswer{}
-	mi := &file_wire_proto_msgTypes[157]
+	mi := &file_wire_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14212,7 +14393,7 @@ func (x *UndeleteAnswer) String() string {
 func (*UndeleteAnswer) ProtoMessage() {}
 
 func (x *UndeleteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[157]
+	mi := &file_wire_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14225,7 +14406,7 @@ func (x *UndeleteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteAnswer.ProtoReflect.Descriptor instead.
 func (*UndeleteAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{157}
+	return file_wire_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *UndeleteAnswer) GetVersion() *Version {
@@ -14280,7 +14461,7 @@ type TrashListRequest struct {
 
 func (x *TrashListRequest) Reset() {
 	*x = TrashListRequest{}
-	mi := &file_wire_proto_msgTypes[158]
+	mi := &file_wire_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14292,7 +14473,7 @@ func (x *TrashListRequest) String() string {
 func (*TrashListRequest) ProtoMessage() {}
 
 func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[158]
+	mi := &file_wire_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14305,7 +14486,7 @@ func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListRequest.ProtoReflect.Descriptor instead.
 func (*TrashListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{158}
+	return file_wire_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *TrashListRequest) GetBucket() string {
@@ -14372,7 +14553,7 @@ type TrashListAnswer struct {
 
 func (x *TrashListAnswer) Reset() {
 	*x = TrashListAnswer{}
-	mi := &file_wire_proto_msgTypes[159]
+	mi := &file_wire_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14384,7 +14565,7 @@ func (x *TrashListAnswer) String() string {
 func (*TrashListAnswer) ProtoMessage() {}
 
 func (x *TrashListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[159]
+	mi := &file_wire_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14397,7 +14578,7 @@ func (x *TrashListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListAnswer.ProtoReflect.Descriptor instead.
 func (*TrashListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{159}
+	return file_wire_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *TrashListAnswer) GetObjects() []*TrashedObject {
@@ -14452,7 +14633,7 @@ type TrashEmptyRequest struct {
 
 func (x *TrashEmptyRequest) Reset() {
 	*x = TrashEmptyRequest{}
-	mi := &file_wire_proto_msgTypes[160]
+	mi := &file_wire_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14464,7 +14645,7 @@ func (x *TrashEmptyRequest) String() string {
 func (*TrashEmptyRequest) ProtoMessage() {}
 
 func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[160]
+	mi := &file_wire_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14477,7 +14658,7 @@ func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyRequest.ProtoReflect.Descriptor instead.
 func (*TrashEmptyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{160}
+	return file_wire_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *TrashEmptyRequest) GetBucket() string {
@@ -14530,7 +14711,7 @@ type TrashEmptyAnswer struct {
 
 func (x *TrashEmptyAnswer) Reset() {
 	*x = TrashEmptyAnswer{}
-	mi := &file_wire_proto_msgTypes[161]
+	mi := &file_wire_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14542,7 +14723,7 @@ func (x *TrashEmptyAnswer) String() string {
 func (*TrashEmptyAnswer) ProtoMessage() {}
 
 func (x *TrashEmptyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[161]
+	mi := &file_wire_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14555,7 +14736,7 @@ func (x *TrashEmptyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyAnswer.ProtoReflect.Descriptor instead.
 func (*TrashEmptyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{161}
+	return file_wire_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *TrashEmptyAnswer) GetEmptied() uint32 {
@@ -14610,7 +14791,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_wire_proto_msgTypes[162]
+	mi := &file_wire_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14622,7 +14803,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[162]
+	mi := &file_wire_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14635,7 +14816,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{162}
+	return file_wire_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Snapshot) GetName() string {
@@ -14686,7 +14867,7 @@ type SnapshotRef struct {
 
 func (x *SnapshotRef) Reset() {
 	*x = SnapshotRef{}
-	mi := &file_wire_proto_msgTypes[163]
+	mi := &file_wire_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14698,7 +14879,7 @@ func (x *SnapshotRef) String() string {
 func (*SnapshotRef) ProtoMessage() {}
 
 func (x *SnapshotRef) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[163]
+	mi := &file_wire_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14711,7 +14892,7 @@ func (x *SnapshotRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRef.ProtoReflect.Descriptor instead.
 func (*SnapshotRef) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{163}
+	return file_wire_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *SnapshotRef) GetBucket() string {
@@ -14750,7 +14931,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_wire_proto_msgTypes[164]
+	mi := &file_wire_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14762,7 +14943,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[164]
+	mi := &file_wire_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14775,7 +14956,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{164}
+	return file_wire_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *SnapshotSchedule) GetEveryMs() uint64 {
@@ -14831,7 +15012,7 @@ type CopyPastRequest struct {
 
 func (x *CopyPastRequest) Reset() {
 	*x = CopyPastRequest{}
-	mi := &file_wire_proto_msgTypes[165]
+	mi := &file_wire_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14843,7 +15024,7 @@ func (x *CopyPastRequest) String() string {
 func (*CopyPastRequest) ProtoMessage() {}
 
 func (x *CopyPastRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[165]
+	mi := &file_wire_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14856,7 +15037,7 @@ func (x *CopyPastRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPastRequest.ProtoReflect.Descriptor instead.
 func (*CopyPastRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{165}
+	return file_wire_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *CopyPastRequest) GetCall() *Call {
@@ -14920,7 +15101,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_wire_proto_msgTypes[166]
+	mi := &file_wire_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14932,7 +15113,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[166]
+	mi := &file_wire_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14945,7 +15126,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{166}
+	return file_wire_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *Restore) GetKeepsNew() bool {
@@ -14975,7 +15156,7 @@ type SnapshotCreateRequest struct {
 
 func (x *SnapshotCreateRequest) Reset() {
 	*x = SnapshotCreateRequest{}
-	mi := &file_wire_proto_msgTypes[167]
+	mi := &file_wire_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14987,7 +15168,7 @@ func (x *SnapshotCreateRequest) String() string {
 func (*SnapshotCreateRequest) ProtoMessage() {}
 
 func (x *SnapshotCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[167]
+	mi := &file_wire_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15000,7 +15181,7 @@ func (x *SnapshotCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotCreateRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{167}
+	return file_wire_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *SnapshotCreateRequest) GetCall() *Call {
@@ -15042,7 +15223,7 @@ type SnapshotDeleteRequest struct {
 
 func (x *SnapshotDeleteRequest) Reset() {
 	*x = SnapshotDeleteRequest{}
-	mi := &file_wire_proto_msgTypes[168]
+	mi := &file_wire_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15054,7 +15235,7 @@ func (x *SnapshotDeleteRequest) String() string {
 func (*SnapshotDeleteRequest) ProtoMessage() {}
 
 func (x *SnapshotDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[168]
+	mi := &file_wire_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15067,7 +15248,7 @@ func (x *SnapshotDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotDeleteRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{168}
+	return file_wire_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *SnapshotDeleteRequest) GetCall() *Call {
@@ -15102,7 +15283,7 @@ type SnapshotAnswer struct {
 
 func (x *SnapshotAnswer) Reset() {
 	*x = SnapshotAnswer{}
-	mi := &file_wire_proto_msgTypes[169]
+	mi := &file_wire_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15114,7 +15295,7 @@ func (x *SnapshotAnswer) String() string {
 func (*SnapshotAnswer) ProtoMessage() {}
 
 func (x *SnapshotAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[169]
+	mi := &file_wire_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15127,7 +15308,7 @@ func (x *SnapshotAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAnswer.ProtoReflect.Descriptor instead.
 func (*SnapshotAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{169}
+	return file_wire_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *SnapshotAnswer) GetSnapshot() *Snapshot {
@@ -15157,7 +15338,7 @@ type SnapshotListRequest struct {
 
 func (x *SnapshotListRequest) Reset() {
 	*x = SnapshotListRequest{}
-	mi := &file_wire_proto_msgTypes[170]
+	mi := &file_wire_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15169,7 +15350,7 @@ func (x *SnapshotListRequest) String() string {
 func (*SnapshotListRequest) ProtoMessage() {}
 
 func (x *SnapshotListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[170]
+	mi := &file_wire_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15182,7 +15363,7 @@ func (x *SnapshotListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotListRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{170}
+	return file_wire_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *SnapshotListRequest) GetBucket() string {
@@ -15228,7 +15409,7 @@ type SnapshotListAnswer struct {
 
 func (x *SnapshotListAnswer) Reset() {
 	*x = SnapshotListAnswer{}
-	mi := &file_wire_proto_msgTypes[171]
+	mi := &file_wire_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15240,7 +15421,7 @@ func (x *SnapshotListAnswer) String() string {
 func (*SnapshotListAnswer) ProtoMessage() {}
 
 func (x *SnapshotListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[171]
+	mi := &file_wire_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15253,7 +15434,7 @@ func (x *SnapshotListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotListAnswer.ProtoReflect.Descriptor instead.
 func (*SnapshotListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{171}
+	return file_wire_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *SnapshotListAnswer) GetSnapshots() []*Snapshot {
@@ -15297,7 +15478,7 @@ type PastVersionRequest struct {
 
 func (x *PastVersionRequest) Reset() {
 	*x = PastVersionRequest{}
-	mi := &file_wire_proto_msgTypes[172]
+	mi := &file_wire_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15309,7 +15490,7 @@ func (x *PastVersionRequest) String() string {
 func (*PastVersionRequest) ProtoMessage() {}
 
 func (x *PastVersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[172]
+	mi := &file_wire_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15322,7 +15503,7 @@ func (x *PastVersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastVersionRequest.ProtoReflect.Descriptor instead.
 func (*PastVersionRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{172}
+	return file_wire_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *PastVersionRequest) GetBucket() string {
@@ -15366,7 +15547,7 @@ type PastVersionAnswer struct {
 
 func (x *PastVersionAnswer) Reset() {
 	*x = PastVersionAnswer{}
-	mi := &file_wire_proto_msgTypes[173]
+	mi := &file_wire_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15378,7 +15559,7 @@ func (x *PastVersionAnswer) String() string {
 func (*PastVersionAnswer) ProtoMessage() {}
 
 func (x *PastVersionAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[173]
+	mi := &file_wire_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15391,7 +15572,7 @@ func (x *PastVersionAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastVersionAnswer.ProtoReflect.Descriptor instead.
 func (*PastVersionAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{173}
+	return file_wire_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *PastVersionAnswer) GetAt() *Version {
@@ -15460,7 +15641,7 @@ type BucketInfo struct {
 
 func (x *BucketInfo) Reset() {
 	*x = BucketInfo{}
-	mi := &file_wire_proto_msgTypes[174]
+	mi := &file_wire_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15472,7 +15653,7 @@ func (x *BucketInfo) String() string {
 func (*BucketInfo) ProtoMessage() {}
 
 func (x *BucketInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[174]
+	mi := &file_wire_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15485,7 +15666,7 @@ func (x *BucketInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketInfo.ProtoReflect.Descriptor instead.
 func (*BucketInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{174}
+	return file_wire_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *BucketInfo) GetBucket() string {
@@ -15641,7 +15822,7 @@ type PublicAccessBlock struct {
 
 func (x *PublicAccessBlock) Reset() {
 	*x = PublicAccessBlock{}
-	mi := &file_wire_proto_msgTypes[175]
+	mi := &file_wire_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15653,7 +15834,7 @@ func (x *PublicAccessBlock) String() string {
 func (*PublicAccessBlock) ProtoMessage() {}
 
 func (x *PublicAccessBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[175]
+	mi := &file_wire_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15666,7 +15847,7 @@ func (x *PublicAccessBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublicAccessBlock.ProtoReflect.Descriptor instead.
 func (*PublicAccessBlock) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{175}
+	return file_wire_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *PublicAccessBlock) GetBlockPublicAcls() bool {
@@ -15713,7 +15894,7 @@ type BucketSetting struct {
 
 func (x *BucketSetting) Reset() {
 	*x = BucketSetting{}
-	mi := &file_wire_proto_msgTypes[176]
+	mi := &file_wire_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15725,7 +15906,7 @@ func (x *BucketSetting) String() string {
 func (*BucketSetting) ProtoMessage() {}
 
 func (x *BucketSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[176]
+	mi := &file_wire_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15738,7 +15919,7 @@ func (x *BucketSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetting.ProtoReflect.Descriptor instead.
 func (*BucketSetting) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{176}
+	return file_wire_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *BucketSetting) GetKind() SettingKind {
@@ -15806,7 +15987,7 @@ type BucketChange struct {
 
 func (x *BucketChange) Reset() {
 	*x = BucketChange{}
-	mi := &file_wire_proto_msgTypes[177]
+	mi := &file_wire_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15818,7 +15999,7 @@ func (x *BucketChange) String() string {
 func (*BucketChange) ProtoMessage() {}
 
 func (x *BucketChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[177]
+	mi := &file_wire_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15831,7 +16012,7 @@ func (x *BucketChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChange.ProtoReflect.Descriptor instead.
 func (*BucketChange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{177}
+	return file_wire_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *BucketChange) GetOwner() string {
@@ -15924,7 +16105,7 @@ type BucketCreateRequest struct {
 
 func (x *BucketCreateRequest) Reset() {
 	*x = BucketCreateRequest{}
-	mi := &file_wire_proto_msgTypes[178]
+	mi := &file_wire_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15936,7 +16117,7 @@ func (x *BucketCreateRequest) String() string {
 func (*BucketCreateRequest) ProtoMessage() {}
 
 func (x *BucketCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[178]
+	mi := &file_wire_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15949,7 +16130,7 @@ func (x *BucketCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketCreateRequest.ProtoReflect.Descriptor instead.
 func (*BucketCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{178}
+	return file_wire_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *BucketCreateRequest) GetCall() *Call {
@@ -15988,7 +16169,7 @@ type BucketUpdateRequest struct {
 
 func (x *BucketUpdateRequest) Reset() {
 	*x = BucketUpdateRequest{}
-	mi := &file_wire_proto_msgTypes[179]
+	mi := &file_wire_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16000,7 +16181,7 @@ func (x *BucketUpdateRequest) String() string {
 func (*BucketUpdateRequest) ProtoMessage() {}
 
 func (x *BucketUpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[179]
+	mi := &file_wire_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16013,7 +16194,7 @@ func (x *BucketUpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketUpdateRequest.ProtoReflect.Descriptor instead.
 func (*BucketUpdateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{179}
+	return file_wire_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *BucketUpdateRequest) GetCall() *Call {
@@ -16058,7 +16239,7 @@ type BucketDeleteRequest struct {
 
 func (x *BucketDeleteRequest) Reset() {
 	*x = BucketDeleteRequest{}
-	mi := &file_wire_proto_msgTypes[180]
+	mi := &file_wire_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16070,7 +16251,7 @@ func (x *BucketDeleteRequest) String() string {
 func (*BucketDeleteRequest) ProtoMessage() {}
 
 func (x *BucketDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[180]
+	mi := &file_wire_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16083,7 +16264,7 @@ func (x *BucketDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketDeleteRequest.ProtoReflect.Descriptor instead.
 func (*BucketDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{180}
+	return file_wire_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *BucketDeleteRequest) GetCall() *Call {
@@ -16120,7 +16301,7 @@ type BucketChangeAnswer struct {
 
 func (x *BucketChangeAnswer) Reset() {
 	*x = BucketChangeAnswer{}
-	mi := &file_wire_proto_msgTypes[181]
+	mi := &file_wire_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16132,7 +16313,7 @@ func (x *BucketChangeAnswer) String() string {
 func (*BucketChangeAnswer) ProtoMessage() {}
 
 func (x *BucketChangeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[181]
+	mi := &file_wire_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16145,7 +16326,7 @@ func (x *BucketChangeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChangeAnswer.ProtoReflect.Descriptor instead.
 func (*BucketChangeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{181}
+	return file_wire_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *BucketChangeAnswer) GetBucket() *BucketInfo {
@@ -16183,7 +16364,7 @@ type BucketAdoptRequest struct {
 
 func (x *BucketAdoptRequest) Reset() {
 	*x = BucketAdoptRequest{}
-	mi := &file_wire_proto_msgTypes[182]
+	mi := &file_wire_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16195,7 +16376,7 @@ func (x *BucketAdoptRequest) String() string {
 func (*BucketAdoptRequest) ProtoMessage() {}
 
 func (x *BucketAdoptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[182]
+	mi := &file_wire_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16208,7 +16389,7 @@ func (x *BucketAdoptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketAdoptRequest.ProtoReflect.Descriptor instead.
 func (*BucketAdoptRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{182}
+	return file_wire_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *BucketAdoptRequest) GetBucket() string {
@@ -16248,7 +16429,7 @@ type AdoptItem struct {
 
 func (x *AdoptItem) Reset() {
 	*x = AdoptItem{}
-	mi := &file_wire_proto_msgTypes[183]
+	mi := &file_wire_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16260,7 +16441,7 @@ func (x *AdoptItem) String() string {
 func (*AdoptItem) ProtoMessage() {}
 
 func (x *AdoptItem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[183]
+	mi := &file_wire_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16273,7 +16454,7 @@ func (x *AdoptItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptItem.ProtoReflect.Descriptor instead.
 func (*AdoptItem) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{183}
+	return file_wire_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *AdoptItem) GetSource() string {
@@ -16320,19 +16501,21 @@ func (x *AdoptItem) GetChange() *AttributeChange {
 
 // BucketListRequest asks for the buckets that exist, in the order of their names.
 type BucketListRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
-	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
-	Level         Level                  `protobuf:"varint,4,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
-	MinVersion    *Version               `protobuf:"bytes,5,opt,name=min_version,json=minVersion,proto3" json:"min_version,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Prefix     string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	After      string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	Limit      uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	Level      Level                  `protobuf:"varint,4,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
+	MinVersion *Version               `protobuf:"bytes,5,opt,name=min_version,json=minVersion,proto3" json:"min_version,omitempty"`
+	// Asks for has_hidden.
+	AskHidden     bool `protobuf:"varint,200,opt,name=ask_hidden,json=askHidden,proto3" json:"ask_hidden,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BucketListRequest) Reset() {
 	*x = BucketListRequest{}
-	mi := &file_wire_proto_msgTypes[184]
+	mi := &file_wire_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16344,7 +16527,7 @@ func (x *BucketListRequest) String() string {
 func (*BucketListRequest) ProtoMessage() {}
 
 func (x *BucketListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[184]
+	mi := &file_wire_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16357,7 +16540,7 @@ func (x *BucketListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketListRequest.ProtoReflect.Descriptor instead.
 func (*BucketListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{184}
+	return file_wire_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *BucketListRequest) GetPrefix() string {
@@ -16395,20 +16578,29 @@ func (x *BucketListRequest) GetMinVersion() *Version {
 	return nil
 }
 
+func (x *BucketListRequest) GetAskHidden() bool {
+	if x != nil {
+		return x.AskHidden
+	}
+	return false
+}
+
 type BucketListAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without settings, and only those that the key may list.
 	Buckets []*BucketInfo `protobuf:"bytes,1,rep,name=buckets,proto3" json:"buckets,omitempty"`
 	// Not empty: more follows.
-	Next          string   `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
-	Version       *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	Next    string   `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	Version *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	// The cluster has buckets that the key may not list, under any prefix. Older metaservers leave it out.
+	HasHidden     *bool `protobuf:"varint,200,opt,name=has_hidden,json=hasHidden,proto3,oneof" json:"has_hidden,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BucketListAnswer) Reset() {
 	*x = BucketListAnswer{}
-	mi := &file_wire_proto_msgTypes[185]
+	mi := &file_wire_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16420,7 +16612,7 @@ func (x *BucketListAnswer) String() string {
 func (*BucketListAnswer) ProtoMessage() {}
 
 func (x *BucketListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[185]
+	mi := &file_wire_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16433,7 +16625,7 @@ func (x *BucketListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketListAnswer.ProtoReflect.Descriptor instead.
 func (*BucketListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{185}
+	return file_wire_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *BucketListAnswer) GetBuckets() []*BucketInfo {
@@ -16457,6 +16649,13 @@ func (x *BucketListAnswer) GetVersion() *Version {
 	return nil
 }
 
+func (x *BucketListAnswer) GetHasHidden() bool {
+	if x != nil && x.HasHidden != nil {
+		return *x.HasHidden
+	}
+	return false
+}
+
 // Amount is a number of objects and the sum of their sizes.
 type Amount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -16468,7 +16667,7 @@ type Amount struct {
 
 func (x *Amount) Reset() {
 	*x = Amount{}
-	mi := &file_wire_proto_msgTypes[186]
+	mi := &file_wire_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16480,7 +16679,7 @@ func (x *Amount) String() string {
 func (*Amount) ProtoMessage() {}
 
 func (x *Amount) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[186]
+	mi := &file_wire_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16493,7 +16692,7 @@ func (x *Amount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Amount.ProtoReflect.Descriptor instead.
 func (*Amount) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{186}
+	return file_wire_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *Amount) GetObjects() uint64 {
@@ -16534,7 +16733,7 @@ type BucketUsage struct {
 
 func (x *BucketUsage) Reset() {
 	*x = BucketUsage{}
-	mi := &file_wire_proto_msgTypes[187]
+	mi := &file_wire_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16546,7 +16745,7 @@ func (x *BucketUsage) String() string {
 func (*BucketUsage) ProtoMessage() {}
 
 func (x *BucketUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[187]
+	mi := &file_wire_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16559,7 +16758,7 @@ func (x *BucketUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketUsage.ProtoReflect.Descriptor instead.
 func (*BucketUsage) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{187}
+	return file_wire_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *BucketUsage) GetBucket() string {
@@ -16667,7 +16866,7 @@ type FeedEvent struct {
 
 func (x *FeedEvent) Reset() {
 	*x = FeedEvent{}
-	mi := &file_wire_proto_msgTypes[188]
+	mi := &file_wire_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16679,7 +16878,7 @@ func (x *FeedEvent) String() string {
 func (*FeedEvent) ProtoMessage() {}
 
 func (x *FeedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[188]
+	mi := &file_wire_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16692,7 +16891,7 @@ func (x *FeedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedEvent.ProtoReflect.Descriptor instead.
 func (*FeedEvent) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{188}
+	return file_wire_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *FeedEvent) GetVersion() *Version {
@@ -16837,7 +17036,7 @@ type FeedRequest struct {
 
 func (x *FeedRequest) Reset() {
 	*x = FeedRequest{}
-	mi := &file_wire_proto_msgTypes[189]
+	mi := &file_wire_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16849,7 +17048,7 @@ func (x *FeedRequest) String() string {
 func (*FeedRequest) ProtoMessage() {}
 
 func (x *FeedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[189]
+	mi := &file_wire_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16862,7 +17061,7 @@ func (x *FeedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRequest.ProtoReflect.Descriptor instead.
 func (*FeedRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{189}
+	return file_wire_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *FeedRequest) GetBucket() string {
@@ -16913,7 +17112,7 @@ type FeedAnswer struct {
 
 func (x *FeedAnswer) Reset() {
 	*x = FeedAnswer{}
-	mi := &file_wire_proto_msgTypes[190]
+	mi := &file_wire_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16925,7 +17124,7 @@ func (x *FeedAnswer) String() string {
 func (*FeedAnswer) ProtoMessage() {}
 
 func (x *FeedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[190]
+	mi := &file_wire_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16938,7 +17137,7 @@ func (x *FeedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedAnswer.ProtoReflect.Descriptor instead.
 func (*FeedAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{190}
+	return file_wire_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *FeedAnswer) GetEvents() []*FeedEvent {
@@ -16973,7 +17172,7 @@ type FeedGetRequest struct {
 
 func (x *FeedGetRequest) Reset() {
 	*x = FeedGetRequest{}
-	mi := &file_wire_proto_msgTypes[191]
+	mi := &file_wire_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16985,7 +17184,7 @@ func (x *FeedGetRequest) String() string {
 func (*FeedGetRequest) ProtoMessage() {}
 
 func (x *FeedGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[191]
+	mi := &file_wire_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16998,7 +17197,7 @@ func (x *FeedGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedGetRequest.ProtoReflect.Descriptor instead.
 func (*FeedGetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{191}
+	return file_wire_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *FeedGetRequest) GetBucket() string {
@@ -17033,7 +17232,7 @@ type FeedInfo struct {
 
 func (x *FeedInfo) Reset() {
 	*x = FeedInfo{}
-	mi := &file_wire_proto_msgTypes[192]
+	mi := &file_wire_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17045,7 +17244,7 @@ func (x *FeedInfo) String() string {
 func (*FeedInfo) ProtoMessage() {}
 
 func (x *FeedInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[192]
+	mi := &file_wire_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17058,7 +17257,7 @@ func (x *FeedInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedInfo.ProtoReflect.Descriptor instead.
 func (*FeedInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{192}
+	return file_wire_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *FeedInfo) GetBucket() string {
@@ -17133,7 +17332,7 @@ type FeedReader struct {
 
 func (x *FeedReader) Reset() {
 	*x = FeedReader{}
-	mi := &file_wire_proto_msgTypes[193]
+	mi := &file_wire_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17145,7 +17344,7 @@ func (x *FeedReader) String() string {
 func (*FeedReader) ProtoMessage() {}
 
 func (x *FeedReader) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[193]
+	mi := &file_wire_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17158,7 +17357,7 @@ func (x *FeedReader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedReader.ProtoReflect.Descriptor instead.
 func (*FeedReader) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{193}
+	return file_wire_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *FeedReader) GetName() string {
@@ -17205,7 +17404,7 @@ type FeedLag struct {
 
 func (x *FeedLag) Reset() {
 	*x = FeedLag{}
-	mi := &file_wire_proto_msgTypes[194]
+	mi := &file_wire_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17217,7 +17416,7 @@ func (x *FeedLag) String() string {
 func (*FeedLag) ProtoMessage() {}
 
 func (x *FeedLag) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[194]
+	mi := &file_wire_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17230,7 +17429,7 @@ func (x *FeedLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedLag.ProtoReflect.Descriptor instead.
 func (*FeedLag) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{194}
+	return file_wire_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *FeedLag) GetEvents() uint64 {
@@ -17276,7 +17475,7 @@ type FeedReaderRequest struct {
 
 func (x *FeedReaderRequest) Reset() {
 	*x = FeedReaderRequest{}
-	mi := &file_wire_proto_msgTypes[195]
+	mi := &file_wire_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17288,7 +17487,7 @@ func (x *FeedReaderRequest) String() string {
 func (*FeedReaderRequest) ProtoMessage() {}
 
 func (x *FeedReaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[195]
+	mi := &file_wire_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17301,7 +17500,7 @@ func (x *FeedReaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedReaderRequest.ProtoReflect.Descriptor instead.
 func (*FeedReaderRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{195}
+	return file_wire_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *FeedReaderRequest) GetBucket() string {
@@ -17348,7 +17547,7 @@ type FeedReaderAnswer struct {
 
 func (x *FeedReaderAnswer) Reset() {
 	*x = FeedReaderAnswer{}
-	mi := &file_wire_proto_msgTypes[196]
+	mi := &file_wire_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17360,7 +17559,7 @@ func (x *FeedReaderAnswer) String() string {
 func (*FeedReaderAnswer) ProtoMessage() {}
 
 func (x *FeedReaderAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[196]
+	mi := &file_wire_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17373,7 +17572,7 @@ func (x *FeedReaderAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedReaderAnswer.ProtoReflect.Descriptor instead.
 func (*FeedReaderAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{196}
+	return file_wire_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *FeedReaderAnswer) GetVersion() *Version {
@@ -17400,7 +17599,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_wire_proto_msgTypes[197]
+	mi := &file_wire_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17412,7 +17611,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[197]
+	mi := &file_wire_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17425,7 +17624,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{197}
+	return file_wire_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *Webhook) GetName() string {
@@ -17473,7 +17672,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_wire_proto_msgTypes[198]
+	mi := &file_wire_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17485,7 +17684,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[198]
+	mi := &file_wire_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17498,7 +17697,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{198}
+	return file_wire_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *Notifications) GetRules() []*NotificationRule {
@@ -17525,7 +17724,7 @@ type NotificationRule struct {
 
 func (x *NotificationRule) Reset() {
 	*x = NotificationRule{}
-	mi := &file_wire_proto_msgTypes[199]
+	mi := &file_wire_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17537,7 +17736,7 @@ func (x *NotificationRule) String() string {
 func (*NotificationRule) ProtoMessage() {}
 
 func (x *NotificationRule) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[199]
+	mi := &file_wire_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17550,7 +17749,7 @@ func (x *NotificationRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotificationRule.ProtoReflect.Descriptor instead.
 func (*NotificationRule) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{199}
+	return file_wire_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *NotificationRule) GetId() string {
@@ -17608,7 +17807,7 @@ type WebhookSetRequest struct {
 
 func (x *WebhookSetRequest) Reset() {
 	*x = WebhookSetRequest{}
-	mi := &file_wire_proto_msgTypes[200]
+	mi := &file_wire_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17620,7 +17819,7 @@ func (x *WebhookSetRequest) String() string {
 func (*WebhookSetRequest) ProtoMessage() {}
 
 func (x *WebhookSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[200]
+	mi := &file_wire_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17633,7 +17832,7 @@ func (x *WebhookSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSetRequest.ProtoReflect.Descriptor instead.
 func (*WebhookSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{200}
+	return file_wire_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *WebhookSetRequest) GetWebhook() *Webhook {
@@ -17666,7 +17865,7 @@ type WebhookRemoveRequest struct {
 
 func (x *WebhookRemoveRequest) Reset() {
 	*x = WebhookRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[201]
+	mi := &file_wire_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17678,7 +17877,7 @@ func (x *WebhookRemoveRequest) String() string {
 func (*WebhookRemoveRequest) ProtoMessage() {}
 
 func (x *WebhookRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[201]
+	mi := &file_wire_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17691,7 +17890,7 @@ func (x *WebhookRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRemoveRequest.ProtoReflect.Descriptor instead.
 func (*WebhookRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{201}
+	return file_wire_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *WebhookRemoveRequest) GetName() string {
@@ -17713,7 +17912,7 @@ type WebhookSkipRequest struct {
 
 func (x *WebhookSkipRequest) Reset() {
 	*x = WebhookSkipRequest{}
-	mi := &file_wire_proto_msgTypes[202]
+	mi := &file_wire_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17725,7 +17924,7 @@ func (x *WebhookSkipRequest) String() string {
 func (*WebhookSkipRequest) ProtoMessage() {}
 
 func (x *WebhookSkipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[202]
+	mi := &file_wire_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17738,7 +17937,7 @@ func (x *WebhookSkipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSkipRequest.ProtoReflect.Descriptor instead.
 func (*WebhookSkipRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{202}
+	return file_wire_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *WebhookSkipRequest) GetName() string {
@@ -17774,7 +17973,7 @@ type WebhookChangeAnswer struct {
 
 func (x *WebhookChangeAnswer) Reset() {
 	*x = WebhookChangeAnswer{}
-	mi := &file_wire_proto_msgTypes[203]
+	mi := &file_wire_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17786,7 +17985,7 @@ func (x *WebhookChangeAnswer) String() string {
 func (*WebhookChangeAnswer) ProtoMessage() {}
 
 func (x *WebhookChangeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[203]
+	mi := &file_wire_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17799,7 +17998,7 @@ func (x *WebhookChangeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookChangeAnswer.ProtoReflect.Descriptor instead.
 func (*WebhookChangeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{203}
+	return file_wire_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *WebhookChangeAnswer) GetChanged() bool {
@@ -17831,7 +18030,7 @@ type WebhookListRequest struct {
 
 func (x *WebhookListRequest) Reset() {
 	*x = WebhookListRequest{}
-	mi := &file_wire_proto_msgTypes[204]
+	mi := &file_wire_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17843,7 +18042,7 @@ func (x *WebhookListRequest) String() string {
 func (*WebhookListRequest) ProtoMessage() {}
 
 func (x *WebhookListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[204]
+	mi := &file_wire_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17856,7 +18055,7 @@ func (x *WebhookListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookListRequest.ProtoReflect.Descriptor instead.
 func (*WebhookListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{204}
+	return file_wire_proto_rawDescGZIP(), []int{205}
 }
 
 type WebhookListAnswer struct {
@@ -17869,7 +18068,7 @@ type WebhookListAnswer struct {
 
 func (x *WebhookListAnswer) Reset() {
 	*x = WebhookListAnswer{}
-	mi := &file_wire_proto_msgTypes[205]
+	mi := &file_wire_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17881,7 +18080,7 @@ func (x *WebhookListAnswer) String() string {
 func (*WebhookListAnswer) ProtoMessage() {}
 
 func (x *WebhookListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[205]
+	mi := &file_wire_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17894,7 +18093,7 @@ func (x *WebhookListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookListAnswer.ProtoReflect.Descriptor instead.
 func (*WebhookListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{205}
+	return file_wire_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *WebhookListAnswer) GetWebhooks() []*WebhookInfo {
@@ -17922,7 +18121,7 @@ type WebhookInfo struct {
 
 func (x *WebhookInfo) Reset() {
 	*x = WebhookInfo{}
-	mi := &file_wire_proto_msgTypes[206]
+	mi := &file_wire_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17934,7 +18133,7 @@ func (x *WebhookInfo) String() string {
 func (*WebhookInfo) ProtoMessage() {}
 
 func (x *WebhookInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[206]
+	mi := &file_wire_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17947,7 +18146,7 @@ func (x *WebhookInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookInfo.ProtoReflect.Descriptor instead.
 func (*WebhookInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{206}
+	return file_wire_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *WebhookInfo) GetWebhook() *Webhook {
@@ -17991,7 +18190,7 @@ type DeliveryInfo struct {
 
 func (x *DeliveryInfo) Reset() {
 	*x = DeliveryInfo{}
-	mi := &file_wire_proto_msgTypes[207]
+	mi := &file_wire_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18003,7 +18202,7 @@ func (x *DeliveryInfo) String() string {
 func (*DeliveryInfo) ProtoMessage() {}
 
 func (x *DeliveryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[207]
+	mi := &file_wire_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18016,7 +18215,7 @@ func (x *DeliveryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliveryInfo.ProtoReflect.Descriptor instead.
 func (*DeliveryInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{207}
+	return file_wire_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *DeliveryInfo) GetBucket() string {
@@ -18079,7 +18278,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_wire_proto_msgTypes[208]
+	mi := &file_wire_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18091,7 +18290,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[208]
+	mi := &file_wire_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18104,7 +18303,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{208}
+	return file_wire_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *UsageRequest) GetBucket() string {
@@ -18143,7 +18342,7 @@ type UsageAnswer struct {
 
 func (x *UsageAnswer) Reset() {
 	*x = UsageAnswer{}
-	mi := &file_wire_proto_msgTypes[209]
+	mi := &file_wire_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18155,7 +18354,7 @@ func (x *UsageAnswer) String() string {
 func (*UsageAnswer) ProtoMessage() {}
 
 func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[209]
+	mi := &file_wire_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18168,7 +18367,7 @@ func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageAnswer.ProtoReflect.Descriptor instead.
 func (*UsageAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{209}
+	return file_wire_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *UsageAnswer) GetBuckets() []*BucketUsage {
@@ -18211,7 +18410,7 @@ type QuotaCheckRequest struct {
 
 func (x *QuotaCheckRequest) Reset() {
 	*x = QuotaCheckRequest{}
-	mi := &file_wire_proto_msgTypes[210]
+	mi := &file_wire_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18223,7 +18422,7 @@ func (x *QuotaCheckRequest) String() string {
 func (*QuotaCheckRequest) ProtoMessage() {}
 
 func (x *QuotaCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[210]
+	mi := &file_wire_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18236,7 +18435,7 @@ func (x *QuotaCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaCheckRequest.ProtoReflect.Descriptor instead.
 func (*QuotaCheckRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{210}
+	return file_wire_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *QuotaCheckRequest) GetBucket() string {
@@ -18269,7 +18468,7 @@ type QuotaCheckAnswer struct {
 
 func (x *QuotaCheckAnswer) Reset() {
 	*x = QuotaCheckAnswer{}
-	mi := &file_wire_proto_msgTypes[211]
+	mi := &file_wire_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18281,7 +18480,7 @@ func (x *QuotaCheckAnswer) String() string {
 func (*QuotaCheckAnswer) ProtoMessage() {}
 
 func (x *QuotaCheckAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[211]
+	mi := &file_wire_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18294,7 +18493,7 @@ func (x *QuotaCheckAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaCheckAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaCheckAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{211}
+	return file_wire_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *QuotaCheckAnswer) GetVersion() *Version {
@@ -18324,7 +18523,7 @@ type BucketSetRequest struct {
 
 func (x *BucketSetRequest) Reset() {
 	*x = BucketSetRequest{}
-	mi := &file_wire_proto_msgTypes[212]
+	mi := &file_wire_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18336,7 +18535,7 @@ func (x *BucketSetRequest) String() string {
 func (*BucketSetRequest) ProtoMessage() {}
 
 func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[212]
+	mi := &file_wire_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18349,7 +18548,7 @@ func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetRequest.ProtoReflect.Descriptor instead.
 func (*BucketSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{212}
+	return file_wire_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *BucketSetRequest) GetBucket() string {
@@ -18411,7 +18610,7 @@ type BucketSetAnswer struct {
 
 func (x *BucketSetAnswer) Reset() {
 	*x = BucketSetAnswer{}
-	mi := &file_wire_proto_msgTypes[213]
+	mi := &file_wire_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18423,7 +18622,7 @@ func (x *BucketSetAnswer) String() string {
 func (*BucketSetAnswer) ProtoMessage() {}
 
 func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[213]
+	mi := &file_wire_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18436,7 +18635,7 @@ func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{213}
+	return file_wire_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *BucketSetAnswer) GetBucket() *BucketInfo {
@@ -18466,7 +18665,7 @@ type BucketGetRequest struct {
 
 func (x *BucketGetRequest) Reset() {
 	*x = BucketGetRequest{}
-	mi := &file_wire_proto_msgTypes[214]
+	mi := &file_wire_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18478,7 +18677,7 @@ func (x *BucketGetRequest) String() string {
 func (*BucketGetRequest) ProtoMessage() {}
 
 func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[214]
+	mi := &file_wire_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18491,7 +18690,7 @@ func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetRequest.ProtoReflect.Descriptor instead.
 func (*BucketGetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{214}
+	return file_wire_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *BucketGetRequest) GetBucket() string {
@@ -18534,7 +18733,7 @@ type BucketGetAnswer struct {
 
 func (x *BucketGetAnswer) Reset() {
 	*x = BucketGetAnswer{}
-	mi := &file_wire_proto_msgTypes[215]
+	mi := &file_wire_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18546,7 +18745,7 @@ func (x *BucketGetAnswer) String() string {
 func (*BucketGetAnswer) ProtoMessage() {}
 
 func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[215]
+	mi := &file_wire_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18559,7 +18758,7 @@ func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketGetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{215}
+	return file_wire_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *BucketGetAnswer) GetBucket() *BucketInfo {
@@ -18596,7 +18795,7 @@ type DeletePrefixRequest struct {
 
 func (x *DeletePrefixRequest) Reset() {
 	*x = DeletePrefixRequest{}
-	mi := &file_wire_proto_msgTypes[216]
+	mi := &file_wire_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18608,7 +18807,7 @@ func (x *DeletePrefixRequest) String() string {
 func (*DeletePrefixRequest) ProtoMessage() {}
 
 func (x *DeletePrefixRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[216]
+	mi := &file_wire_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18621,7 +18820,7 @@ func (x *DeletePrefixRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePrefixRequest.ProtoReflect.Descriptor instead.
 func (*DeletePrefixRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{216}
+	return file_wire_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *DeletePrefixRequest) GetCall() *Call {
@@ -18655,7 +18854,7 @@ type DeletePrefixAnswer struct {
 
 func (x *DeletePrefixAnswer) Reset() {
 	*x = DeletePrefixAnswer{}
-	mi := &file_wire_proto_msgTypes[217]
+	mi := &file_wire_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18667,7 +18866,7 @@ func (x *DeletePrefixAnswer) String() string {
 func (*DeletePrefixAnswer) ProtoMessage() {}
 
 func (x *DeletePrefixAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[217]
+	mi := &file_wire_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18680,7 +18879,7 @@ func (x *DeletePrefixAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePrefixAnswer.ProtoReflect.Descriptor instead.
 func (*DeletePrefixAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{217}
+	return file_wire_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *DeletePrefixAnswer) GetJob() *Version {
@@ -18706,7 +18905,7 @@ type CopyPrefixRequest struct {
 
 func (x *CopyPrefixRequest) Reset() {
 	*x = CopyPrefixRequest{}
-	mi := &file_wire_proto_msgTypes[218]
+	mi := &file_wire_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18718,7 +18917,7 @@ func (x *CopyPrefixRequest) String() string {
 func (*CopyPrefixRequest) ProtoMessage() {}
 
 func (x *CopyPrefixRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[218]
+	mi := &file_wire_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18731,7 +18930,7 @@ func (x *CopyPrefixRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPrefixRequest.ProtoReflect.Descriptor instead.
 func (*CopyPrefixRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{218}
+	return file_wire_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *CopyPrefixRequest) GetCall() *Call {
@@ -18786,7 +18985,7 @@ type CopyPrefixAnswer struct {
 
 func (x *CopyPrefixAnswer) Reset() {
 	*x = CopyPrefixAnswer{}
-	mi := &file_wire_proto_msgTypes[219]
+	mi := &file_wire_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18798,7 +18997,7 @@ func (x *CopyPrefixAnswer) String() string {
 func (*CopyPrefixAnswer) ProtoMessage() {}
 
 func (x *CopyPrefixAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[219]
+	mi := &file_wire_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18811,7 +19010,7 @@ func (x *CopyPrefixAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPrefixAnswer.ProtoReflect.Descriptor instead.
 func (*CopyPrefixAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{219}
+	return file_wire_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *CopyPrefixAnswer) GetJob() *Version {
@@ -18851,7 +19050,7 @@ type PrefixCopy struct {
 
 func (x *PrefixCopy) Reset() {
 	*x = PrefixCopy{}
-	mi := &file_wire_proto_msgTypes[220]
+	mi := &file_wire_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18863,7 +19062,7 @@ func (x *PrefixCopy) String() string {
 func (*PrefixCopy) ProtoMessage() {}
 
 func (x *PrefixCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[220]
+	mi := &file_wire_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18876,7 +19075,7 @@ func (x *PrefixCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCopy.ProtoReflect.Descriptor instead.
 func (*PrefixCopy) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{220}
+	return file_wire_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *PrefixCopy) GetToBucket() string {
@@ -18984,7 +19183,7 @@ type CopyFailure struct {
 
 func (x *CopyFailure) Reset() {
 	*x = CopyFailure{}
-	mi := &file_wire_proto_msgTypes[221]
+	mi := &file_wire_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18996,7 +19195,7 @@ func (x *CopyFailure) String() string {
 func (*CopyFailure) ProtoMessage() {}
 
 func (x *CopyFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[221]
+	mi := &file_wire_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19009,7 +19208,7 @@ func (x *CopyFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFailure.ProtoReflect.Descriptor instead.
 func (*CopyFailure) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{221}
+	return file_wire_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *CopyFailure) GetName() string {
@@ -19040,7 +19239,7 @@ type PrefixListRequest struct {
 
 func (x *PrefixListRequest) Reset() {
 	*x = PrefixListRequest{}
-	mi := &file_wire_proto_msgTypes[222]
+	mi := &file_wire_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19052,7 +19251,7 @@ func (x *PrefixListRequest) String() string {
 func (*PrefixListRequest) ProtoMessage() {}
 
 func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[222]
+	mi := &file_wire_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19065,7 +19264,7 @@ func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListRequest.ProtoReflect.Descriptor instead.
 func (*PrefixListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{222}
+	return file_wire_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *PrefixListRequest) GetEnded() bool {
@@ -19119,7 +19318,7 @@ type PrefixJobInfo struct {
 
 func (x *PrefixJobInfo) Reset() {
 	*x = PrefixJobInfo{}
-	mi := &file_wire_proto_msgTypes[223]
+	mi := &file_wire_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19131,7 +19330,7 @@ func (x *PrefixJobInfo) String() string {
 func (*PrefixJobInfo) ProtoMessage() {}
 
 func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[223]
+	mi := &file_wire_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19144,7 +19343,7 @@ func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJobInfo.ProtoReflect.Descriptor instead.
 func (*PrefixJobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{223}
+	return file_wire_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *PrefixJobInfo) GetJob() *Version {
@@ -19256,7 +19455,7 @@ type PrefixListAnswer struct {
 
 func (x *PrefixListAnswer) Reset() {
 	*x = PrefixListAnswer{}
-	mi := &file_wire_proto_msgTypes[224]
+	mi := &file_wire_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19268,7 +19467,7 @@ func (x *PrefixListAnswer) String() string {
 func (*PrefixListAnswer) ProtoMessage() {}
 
 func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[224]
+	mi := &file_wire_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19281,7 +19480,7 @@ func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{224}
+	return file_wire_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *PrefixListAnswer) GetJobs() []*PrefixJobInfo {
@@ -19307,7 +19506,7 @@ type PrefixCancelRequest struct {
 
 func (x *PrefixCancelRequest) Reset() {
 	*x = PrefixCancelRequest{}
-	mi := &file_wire_proto_msgTypes[225]
+	mi := &file_wire_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19319,7 +19518,7 @@ func (x *PrefixCancelRequest) String() string {
 func (*PrefixCancelRequest) ProtoMessage() {}
 
 func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[225]
+	mi := &file_wire_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19332,7 +19531,7 @@ func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelRequest.ProtoReflect.Descriptor instead.
 func (*PrefixCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{225}
+	return file_wire_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *PrefixCancelRequest) GetJob() *Version {
@@ -19351,7 +19550,7 @@ type PrefixCancelAnswer struct {
 
 func (x *PrefixCancelAnswer) Reset() {
 	*x = PrefixCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[226]
+	mi := &file_wire_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19363,7 +19562,7 @@ func (x *PrefixCancelAnswer) String() string {
 func (*PrefixCancelAnswer) ProtoMessage() {}
 
 func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[226]
+	mi := &file_wire_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19376,7 +19575,7 @@ func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{226}
+	return file_wire_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *PrefixCancelAnswer) GetVersion() *Version {
@@ -19452,7 +19651,7 @@ type AuditRow struct {
 
 func (x *AuditRow) Reset() {
 	*x = AuditRow{}
-	mi := &file_wire_proto_msgTypes[227]
+	mi := &file_wire_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19464,7 +19663,7 @@ func (x *AuditRow) String() string {
 func (*AuditRow) ProtoMessage() {}
 
 func (x *AuditRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[227]
+	mi := &file_wire_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19477,7 +19676,7 @@ func (x *AuditRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRow.ProtoReflect.Descriptor instead.
 func (*AuditRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{227}
+	return file_wire_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *AuditRow) GetVersion() *Version {
@@ -19702,7 +19901,7 @@ type AuditSetting struct {
 
 func (x *AuditSetting) Reset() {
 	*x = AuditSetting{}
-	mi := &file_wire_proto_msgTypes[228]
+	mi := &file_wire_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19714,7 +19913,7 @@ func (x *AuditSetting) String() string {
 func (*AuditSetting) ProtoMessage() {}
 
 func (x *AuditSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[228]
+	mi := &file_wire_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19727,7 +19926,7 @@ func (x *AuditSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditSetting.ProtoReflect.Descriptor instead.
 func (*AuditSetting) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{228}
+	return file_wire_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *AuditSetting) GetName() string {
@@ -19770,7 +19969,7 @@ type AuditObject struct {
 
 func (x *AuditObject) Reset() {
 	*x = AuditObject{}
-	mi := &file_wire_proto_msgTypes[229]
+	mi := &file_wire_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19782,7 +19981,7 @@ func (x *AuditObject) String() string {
 func (*AuditObject) ProtoMessage() {}
 
 func (x *AuditObject) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[229]
+	mi := &file_wire_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19795,7 +19994,7 @@ func (x *AuditObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditObject.ProtoReflect.Descriptor instead.
 func (*AuditObject) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{229}
+	return file_wire_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *AuditObject) GetName() string {
@@ -19858,7 +20057,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_wire_proto_msgTypes[230]
+	mi := &file_wire_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19870,7 +20069,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[230]
+	mi := &file_wire_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19883,7 +20082,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{230}
+	return file_wire_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *AuditRequest) GetAfter() *Version {
@@ -19958,7 +20157,7 @@ type AuditAnswer struct {
 
 func (x *AuditAnswer) Reset() {
 	*x = AuditAnswer{}
-	mi := &file_wire_proto_msgTypes[231]
+	mi := &file_wire_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19970,7 +20169,7 @@ func (x *AuditAnswer) String() string {
 func (*AuditAnswer) ProtoMessage() {}
 
 func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[231]
+	mi := &file_wire_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19983,7 +20182,7 @@ func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditAnswer.ProtoReflect.Descriptor instead.
 func (*AuditAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{231}
+	return file_wire_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *AuditAnswer) GetRows() []*AuditRow {
@@ -20043,7 +20242,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_wire_proto_msgTypes[232]
+	mi := &file_wire_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20055,7 +20254,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[232]
+	mi := &file_wire_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20068,7 +20267,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{232}
+	return file_wire_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *Grant) GetVerbs() uint32 {
@@ -20119,7 +20318,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_wire_proto_msgTypes[233]
+	mi := &file_wire_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20131,7 +20330,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[233]
+	mi := &file_wire_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20144,7 +20343,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{233}
+	return file_wire_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *KeyInfo) GetId() string {
@@ -20251,7 +20450,7 @@ type KeyCreateRequest struct {
 
 func (x *KeyCreateRequest) Reset() {
 	*x = KeyCreateRequest{}
-	mi := &file_wire_proto_msgTypes[234]
+	mi := &file_wire_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20263,7 +20462,7 @@ func (x *KeyCreateRequest) String() string {
 func (*KeyCreateRequest) ProtoMessage() {}
 
 func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[234]
+	mi := &file_wire_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20276,7 +20475,7 @@ func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateRequest.ProtoReflect.Descriptor instead.
 func (*KeyCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{234}
+	return file_wire_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *KeyCreateRequest) GetName() string {
@@ -20340,7 +20539,7 @@ type KeyCreateAnswer struct {
 
 func (x *KeyCreateAnswer) Reset() {
 	*x = KeyCreateAnswer{}
-	mi := &file_wire_proto_msgTypes[235]
+	mi := &file_wire_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20352,7 +20551,7 @@ func (x *KeyCreateAnswer) String() string {
 func (*KeyCreateAnswer) ProtoMessage() {}
 
 func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[235]
+	mi := &file_wire_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20365,7 +20564,7 @@ func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCreateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{235}
+	return file_wire_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *KeyCreateAnswer) GetKey() *KeyInfo {
@@ -20419,7 +20618,7 @@ type KeyImportRequest struct {
 
 func (x *KeyImportRequest) Reset() {
 	*x = KeyImportRequest{}
-	mi := &file_wire_proto_msgTypes[236]
+	mi := &file_wire_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20431,7 +20630,7 @@ func (x *KeyImportRequest) String() string {
 func (*KeyImportRequest) ProtoMessage() {}
 
 func (x *KeyImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[236]
+	mi := &file_wire_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20444,7 +20643,7 @@ func (x *KeyImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyImportRequest.ProtoReflect.Descriptor instead.
 func (*KeyImportRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{236}
+	return file_wire_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *KeyImportRequest) GetId() string {
@@ -20531,6 +20730,506 @@ func (x *KeyImportRequest) GetKeepGrants() bool {
 	return false
 }
 
+type KeyExportRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Lists the keys above this id, without secrets; or with revoked, the ids of revoked keys.
+	After   string `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	Revoked bool   `protobuf:"varint,2,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	// Asks for one key with its secret instead. The audit log records that.
+	Id            string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyExportRequest) Reset() {
+	*x = KeyExportRequest{}
+	mi := &file_wire_proto_msgTypes[238]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyExportRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyExportRequest) ProtoMessage() {}
+
+func (x *KeyExportRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[238]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyExportRequest.ProtoReflect.Descriptor instead.
+func (*KeyExportRequest) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{238}
+}
+
+func (x *KeyExportRequest) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *KeyExportRequest) GetRevoked() bool {
+	if x != nil {
+		return x.Revoked
+	}
+	return false
+}
+
+func (x *KeyExportRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+type KeyExportAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Keys          []*KeyInfo             `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	Secret        string                 `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyExportAnswer) Reset() {
+	*x = KeyExportAnswer{}
+	mi := &file_wire_proto_msgTypes[239]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyExportAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyExportAnswer) ProtoMessage() {}
+
+func (x *KeyExportAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[239]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyExportAnswer.ProtoReflect.Descriptor instead.
+func (*KeyExportAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{239}
+}
+
+func (x *KeyExportAnswer) GetKeys() []*KeyInfo {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *KeyExportAnswer) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *KeyExportAnswer) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+// StandbyKey is a key of another cluster. It is not valid here until it is promoted.
+type StandbyKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As that cluster describes it. A revoked key has only its id.
+	Key           *KeyInfo `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Revoked       bool     `protobuf:"varint,2,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	Source        []byte   `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StandbyKey) Reset() {
+	*x = StandbyKey{}
+	mi := &file_wire_proto_msgTypes[240]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StandbyKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StandbyKey) ProtoMessage() {}
+
+func (x *StandbyKey) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[240]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StandbyKey.ProtoReflect.Descriptor instead.
+func (*StandbyKey) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{240}
+}
+
+func (x *StandbyKey) GetKey() *KeyInfo {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *StandbyKey) GetRevoked() bool {
+	if x != nil {
+		return x.Revoked
+	}
+	return false
+}
+
+func (x *StandbyKey) GetSource() []byte {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+type KeyStandbyRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Standby *StandbyKey            `protobuf:"bytes,1,opt,name=standby,proto3" json:"standby,omitempty"`
+	Secret  string                 `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	// Forget the standby key with this id.
+	Remove        bool `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyStandbyRequest) Reset() {
+	*x = KeyStandbyRequest{}
+	mi := &file_wire_proto_msgTypes[241]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyStandbyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyStandbyRequest) ProtoMessage() {}
+
+func (x *KeyStandbyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[241]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyStandbyRequest.ProtoReflect.Descriptor instead.
+func (*KeyStandbyRequest) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{241}
+}
+
+func (x *KeyStandbyRequest) GetStandby() *StandbyKey {
+	if x != nil {
+		return x.Standby
+	}
+	return nil
+}
+
+func (x *KeyStandbyRequest) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+func (x *KeyStandbyRequest) GetRemove() bool {
+	if x != nil {
+		return x.Remove
+	}
+	return false
+}
+
+type KeyStandbyAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       *Version               `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyStandbyAnswer) Reset() {
+	*x = KeyStandbyAnswer{}
+	mi := &file_wire_proto_msgTypes[242]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyStandbyAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyStandbyAnswer) ProtoMessage() {}
+
+func (x *KeyStandbyAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[242]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyStandbyAnswer.ProtoReflect.Descriptor instead.
+func (*KeyStandbyAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{242}
+}
+
+func (x *KeyStandbyAnswer) GetVersion() *Version {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+type KeyStandbyListRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         string                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyStandbyListRequest) Reset() {
+	*x = KeyStandbyListRequest{}
+	mi := &file_wire_proto_msgTypes[243]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyStandbyListRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyStandbyListRequest) ProtoMessage() {}
+
+func (x *KeyStandbyListRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[243]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyStandbyListRequest.ProtoReflect.Descriptor instead.
+func (*KeyStandbyListRequest) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{243}
+}
+
+func (x *KeyStandbyListRequest) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+type KeyStandbyListAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Keys          []*StandbyKey          `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyStandbyListAnswer) Reset() {
+	*x = KeyStandbyListAnswer{}
+	mi := &file_wire_proto_msgTypes[244]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyStandbyListAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyStandbyListAnswer) ProtoMessage() {}
+
+func (x *KeyStandbyListAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[244]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyStandbyListAnswer.ProtoReflect.Descriptor instead.
+func (*KeyStandbyListAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{244}
+}
+
+func (x *KeyStandbyListAnswer) GetKeys() []*StandbyKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *KeyStandbyListAnswer) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+type KeyPromoteRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The source has known this cluster's keys up to this version, so it may replace or revoke them.
+	Rejoined *Version `protobuf:"bytes,2,opt,name=rejoined,proto3" json:"rejoined,omitempty"`
+	// Replace or revoke any key with this id, and accept a revoked id.
+	Overwrite     bool `protobuf:"varint,3,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
+	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyPromoteRequest) Reset() {
+	*x = KeyPromoteRequest{}
+	mi := &file_wire_proto_msgTypes[245]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyPromoteRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyPromoteRequest) ProtoMessage() {}
+
+func (x *KeyPromoteRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[245]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyPromoteRequest.ProtoReflect.Descriptor instead.
+func (*KeyPromoteRequest) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{245}
+}
+
+func (x *KeyPromoteRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *KeyPromoteRequest) GetRejoined() *Version {
+	if x != nil {
+		return x.Rejoined
+	}
+	return nil
+}
+
+func (x *KeyPromoteRequest) GetOverwrite() bool {
+	if x != nil {
+		return x.Overwrite
+	}
+	return false
+}
+
+func (x *KeyPromoteRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type KeyPromoteAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "added", "changed", "revoked", "unchanged", "expired", or "kept" if this cluster's own decision stands.
+	Outcome       string `protobuf:"bytes,1,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyPromoteAnswer) Reset() {
+	*x = KeyPromoteAnswer{}
+	mi := &file_wire_proto_msgTypes[246]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyPromoteAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyPromoteAnswer) ProtoMessage() {}
+
+func (x *KeyPromoteAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[246]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyPromoteAnswer.ProtoReflect.Descriptor instead.
+func (*KeyPromoteAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{246}
+}
+
+func (x *KeyPromoteAnswer) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
 type KeyImportAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key as it is now, and as it was; absent if there is none.
@@ -20545,7 +21244,7 @@ type KeyImportAnswer struct {
 
 func (x *KeyImportAnswer) Reset() {
 	*x = KeyImportAnswer{}
-	mi := &file_wire_proto_msgTypes[237]
+	mi := &file_wire_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20557,7 +21256,7 @@ func (x *KeyImportAnswer) String() string {
 func (*KeyImportAnswer) ProtoMessage() {}
 
 func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[237]
+	mi := &file_wire_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20570,7 +21269,7 @@ func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyImportAnswer.ProtoReflect.Descriptor instead.
 func (*KeyImportAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{237}
+	return file_wire_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *KeyImportAnswer) GetKey() *KeyInfo {
@@ -20615,7 +21314,7 @@ type KeyListRequest struct {
 
 func (x *KeyListRequest) Reset() {
 	*x = KeyListRequest{}
-	mi := &file_wire_proto_msgTypes[238]
+	mi := &file_wire_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20627,7 +21326,7 @@ func (x *KeyListRequest) String() string {
 func (*KeyListRequest) ProtoMessage() {}
 
 func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[238]
+	mi := &file_wire_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20640,7 +21339,7 @@ func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{238}
+	return file_wire_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *KeyListRequest) GetId() string {
@@ -20675,7 +21374,7 @@ type KeyListAnswer struct {
 
 func (x *KeyListAnswer) Reset() {
 	*x = KeyListAnswer{}
-	mi := &file_wire_proto_msgTypes[239]
+	mi := &file_wire_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20687,7 +21386,7 @@ func (x *KeyListAnswer) String() string {
 func (*KeyListAnswer) ProtoMessage() {}
 
 func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[239]
+	mi := &file_wire_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20700,7 +21399,7 @@ func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListAnswer.ProtoReflect.Descriptor instead.
 func (*KeyListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{239}
+	return file_wire_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *KeyListAnswer) GetKeys() []*KeyInfo {
@@ -20741,7 +21440,7 @@ type KeyRotateRequest struct {
 
 func (x *KeyRotateRequest) Reset() {
 	*x = KeyRotateRequest{}
-	mi := &file_wire_proto_msgTypes[240]
+	mi := &file_wire_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20753,7 +21452,7 @@ func (x *KeyRotateRequest) String() string {
 func (*KeyRotateRequest) ProtoMessage() {}
 
 func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[240]
+	mi := &file_wire_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20766,7 +21465,7 @@ func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateRequest.ProtoReflect.Descriptor instead.
 func (*KeyRotateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{240}
+	return file_wire_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *KeyRotateRequest) GetId() string {
@@ -20808,7 +21507,7 @@ type KeyRotateAnswer struct {
 
 func (x *KeyRotateAnswer) Reset() {
 	*x = KeyRotateAnswer{}
-	mi := &file_wire_proto_msgTypes[241]
+	mi := &file_wire_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20820,7 +21519,7 @@ func (x *KeyRotateAnswer) String() string {
 func (*KeyRotateAnswer) ProtoMessage() {}
 
 func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[241]
+	mi := &file_wire_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20833,7 +21532,7 @@ func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRotateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{241}
+	return file_wire_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *KeyRotateAnswer) GetKey() *KeyInfo {
@@ -20872,7 +21571,7 @@ type KeySigningRequest struct {
 
 func (x *KeySigningRequest) Reset() {
 	*x = KeySigningRequest{}
-	mi := &file_wire_proto_msgTypes[242]
+	mi := &file_wire_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20884,7 +21583,7 @@ func (x *KeySigningRequest) String() string {
 func (*KeySigningRequest) ProtoMessage() {}
 
 func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[242]
+	mi := &file_wire_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20897,7 +21596,7 @@ func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningRequest.ProtoReflect.Descriptor instead.
 func (*KeySigningRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{242}
+	return file_wire_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *KeySigningRequest) GetId() string {
@@ -20940,7 +21639,7 @@ type KeySigningAnswer struct {
 
 func (x *KeySigningAnswer) Reset() {
 	*x = KeySigningAnswer{}
-	mi := &file_wire_proto_msgTypes[243]
+	mi := &file_wire_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20952,7 +21651,7 @@ func (x *KeySigningAnswer) String() string {
 func (*KeySigningAnswer) ProtoMessage() {}
 
 func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[243]
+	mi := &file_wire_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20965,7 +21664,7 @@ func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningAnswer.ProtoReflect.Descriptor instead.
 func (*KeySigningAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{243}
+	return file_wire_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *KeySigningAnswer) GetKey() *KeyInfo {
@@ -21007,7 +21706,7 @@ type KeyTicketRequest struct {
 
 func (x *KeyTicketRequest) Reset() {
 	*x = KeyTicketRequest{}
-	mi := &file_wire_proto_msgTypes[244]
+	mi := &file_wire_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21019,7 +21718,7 @@ func (x *KeyTicketRequest) String() string {
 func (*KeyTicketRequest) ProtoMessage() {}
 
 func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[244]
+	mi := &file_wire_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21032,7 +21731,7 @@ func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketRequest.ProtoReflect.Descriptor instead.
 func (*KeyTicketRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{244}
+	return file_wire_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *KeyTicketRequest) GetId() string {
@@ -21088,7 +21787,7 @@ type KeyTicketAnswer struct {
 
 func (x *KeyTicketAnswer) Reset() {
 	*x = KeyTicketAnswer{}
-	mi := &file_wire_proto_msgTypes[245]
+	mi := &file_wire_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21100,7 +21799,7 @@ func (x *KeyTicketAnswer) String() string {
 func (*KeyTicketAnswer) ProtoMessage() {}
 
 func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[245]
+	mi := &file_wire_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21113,7 +21812,7 @@ func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketAnswer.ProtoReflect.Descriptor instead.
 func (*KeyTicketAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{245}
+	return file_wire_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *KeyTicketAnswer) GetOutcome() KeyTicketAnswer_Outcome {
@@ -21175,7 +21874,7 @@ type KeyOwnersRequest struct {
 
 func (x *KeyOwnersRequest) Reset() {
 	*x = KeyOwnersRequest{}
-	mi := &file_wire_proto_msgTypes[246]
+	mi := &file_wire_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21187,7 +21886,7 @@ func (x *KeyOwnersRequest) String() string {
 func (*KeyOwnersRequest) ProtoMessage() {}
 
 func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[246]
+	mi := &file_wire_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21200,7 +21899,7 @@ func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersRequest.ProtoReflect.Descriptor instead.
 func (*KeyOwnersRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{246}
+	return file_wire_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *KeyOwnersRequest) GetOwners() []string {
@@ -21220,7 +21919,7 @@ type KeyOwnersAnswer struct {
 
 func (x *KeyOwnersAnswer) Reset() {
 	*x = KeyOwnersAnswer{}
-	mi := &file_wire_proto_msgTypes[247]
+	mi := &file_wire_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21232,7 +21931,7 @@ func (x *KeyOwnersAnswer) String() string {
 func (*KeyOwnersAnswer) ProtoMessage() {}
 
 func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[247]
+	mi := &file_wire_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21245,7 +21944,7 @@ func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersAnswer.ProtoReflect.Descriptor instead.
 func (*KeyOwnersAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{247}
+	return file_wire_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *KeyOwnersAnswer) GetUnknown() []string {
@@ -21270,7 +21969,7 @@ type KeyVerifyRequest struct {
 
 func (x *KeyVerifyRequest) Reset() {
 	*x = KeyVerifyRequest{}
-	mi := &file_wire_proto_msgTypes[248]
+	mi := &file_wire_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21282,7 +21981,7 @@ func (x *KeyVerifyRequest) String() string {
 func (*KeyVerifyRequest) ProtoMessage() {}
 
 func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[248]
+	mi := &file_wire_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21295,7 +21994,7 @@ func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyRequest.ProtoReflect.Descriptor instead.
 func (*KeyVerifyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{248}
+	return file_wire_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *KeyVerifyRequest) GetId() string {
@@ -21329,7 +22028,7 @@ type KeyVerifyAnswer struct {
 
 func (x *KeyVerifyAnswer) Reset() {
 	*x = KeyVerifyAnswer{}
-	mi := &file_wire_proto_msgTypes[249]
+	mi := &file_wire_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21341,7 +22040,7 @@ func (x *KeyVerifyAnswer) String() string {
 func (*KeyVerifyAnswer) ProtoMessage() {}
 
 func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[249]
+	mi := &file_wire_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21354,7 +22053,7 @@ func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyAnswer.ProtoReflect.Descriptor instead.
 func (*KeyVerifyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{249}
+	return file_wire_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *KeyVerifyAnswer) GetValid() bool {
@@ -21385,7 +22084,7 @@ type KeyCanRequest struct {
 
 func (x *KeyCanRequest) Reset() {
 	*x = KeyCanRequest{}
-	mi := &file_wire_proto_msgTypes[250]
+	mi := &file_wire_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21397,7 +22096,7 @@ func (x *KeyCanRequest) String() string {
 func (*KeyCanRequest) ProtoMessage() {}
 
 func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[250]
+	mi := &file_wire_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21410,7 +22109,7 @@ func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanRequest.ProtoReflect.Descriptor instead.
 func (*KeyCanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{250}
+	return file_wire_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *KeyCanRequest) GetId() string {
@@ -21480,7 +22179,7 @@ type KeyCanAnswer struct {
 
 func (x *KeyCanAnswer) Reset() {
 	*x = KeyCanAnswer{}
-	mi := &file_wire_proto_msgTypes[251]
+	mi := &file_wire_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21492,7 +22191,7 @@ func (x *KeyCanAnswer) String() string {
 func (*KeyCanAnswer) ProtoMessage() {}
 
 func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[251]
+	mi := &file_wire_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21505,7 +22204,7 @@ func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{251}
+	return file_wire_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *KeyCanAnswer) GetAllowed() bool {
@@ -21559,7 +22258,7 @@ type KeyRevokeRequest struct {
 
 func (x *KeyRevokeRequest) Reset() {
 	*x = KeyRevokeRequest{}
-	mi := &file_wire_proto_msgTypes[252]
+	mi := &file_wire_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21571,7 +22270,7 @@ func (x *KeyRevokeRequest) String() string {
 func (*KeyRevokeRequest) ProtoMessage() {}
 
 func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[252]
+	mi := &file_wire_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21584,7 +22283,7 @@ func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeRequest.ProtoReflect.Descriptor instead.
 func (*KeyRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{252}
+	return file_wire_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *KeyRevokeRequest) GetId() string {
@@ -21603,7 +22302,7 @@ type KeyRevokeAnswer struct {
 
 func (x *KeyRevokeAnswer) Reset() {
 	*x = KeyRevokeAnswer{}
-	mi := &file_wire_proto_msgTypes[253]
+	mi := &file_wire_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21615,7 +22314,7 @@ func (x *KeyRevokeAnswer) String() string {
 func (*KeyRevokeAnswer) ProtoMessage() {}
 
 func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[253]
+	mi := &file_wire_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21628,7 +22327,7 @@ func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRevokeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{253}
+	return file_wire_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *KeyRevokeAnswer) GetVersion() *Version {
@@ -21651,7 +22350,7 @@ type NodeChange struct {
 
 func (x *NodeChange) Reset() {
 	*x = NodeChange{}
-	mi := &file_wire_proto_msgTypes[254]
+	mi := &file_wire_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21663,7 +22362,7 @@ func (x *NodeChange) String() string {
 func (*NodeChange) ProtoMessage() {}
 
 func (x *NodeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[254]
+	mi := &file_wire_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21676,7 +22375,7 @@ func (x *NodeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChange.ProtoReflect.Descriptor instead.
 func (*NodeChange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{254}
+	return file_wire_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *NodeChange) GetNode() uint32 {
@@ -21718,7 +22417,7 @@ type NodeListRequest struct {
 
 func (x *NodeListRequest) Reset() {
 	*x = NodeListRequest{}
-	mi := &file_wire_proto_msgTypes[255]
+	mi := &file_wire_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21730,7 +22429,7 @@ func (x *NodeListRequest) String() string {
 func (*NodeListRequest) ProtoMessage() {}
 
 func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[255]
+	mi := &file_wire_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21743,7 +22442,7 @@ func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListRequest.ProtoReflect.Descriptor instead.
 func (*NodeListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{255}
+	return file_wire_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *NodeListRequest) GetLevel() Level {
@@ -21792,7 +22491,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_wire_proto_msgTypes[256]
+	mi := &file_wire_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21804,7 +22503,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[256]
+	mi := &file_wire_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21817,7 +22516,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{256}
+	return file_wire_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *NodeInfo) GetNode() *BlockNode {
@@ -21942,7 +22641,7 @@ type NodeListAnswer struct {
 
 func (x *NodeListAnswer) Reset() {
 	*x = NodeListAnswer{}
-	mi := &file_wire_proto_msgTypes[257]
+	mi := &file_wire_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21954,7 +22653,7 @@ func (x *NodeListAnswer) String() string {
 func (*NodeListAnswer) ProtoMessage() {}
 
 func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[257]
+	mi := &file_wire_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21967,7 +22666,7 @@ func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListAnswer.ProtoReflect.Descriptor instead.
 func (*NodeListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{257}
+	return file_wire_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *NodeListAnswer) GetNodes() []*NodeInfo {
@@ -21996,7 +22695,7 @@ type NodeStopRequest struct {
 
 func (x *NodeStopRequest) Reset() {
 	*x = NodeStopRequest{}
-	mi := &file_wire_proto_msgTypes[258]
+	mi := &file_wire_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22008,7 +22707,7 @@ func (x *NodeStopRequest) String() string {
 func (*NodeStopRequest) ProtoMessage() {}
 
 func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[258]
+	mi := &file_wire_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22021,7 +22720,7 @@ func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopRequest.ProtoReflect.Descriptor instead.
 func (*NodeStopRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{258}
+	return file_wire_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *NodeStopRequest) GetNode() uint32 {
@@ -22054,7 +22753,7 @@ type NodeStopAnswer struct {
 
 func (x *NodeStopAnswer) Reset() {
 	*x = NodeStopAnswer{}
-	mi := &file_wire_proto_msgTypes[259]
+	mi := &file_wire_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22066,7 +22765,7 @@ func (x *NodeStopAnswer) String() string {
 func (*NodeStopAnswer) ProtoMessage() {}
 
 func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[259]
+	mi := &file_wire_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22079,7 +22778,7 @@ func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopAnswer.ProtoReflect.Descriptor instead.
 func (*NodeStopAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{259}
+	return file_wire_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *NodeStopAnswer) GetMayStop() bool {
@@ -22130,7 +22829,7 @@ type NodeSetRequest struct {
 
 func (x *NodeSetRequest) Reset() {
 	*x = NodeSetRequest{}
-	mi := &file_wire_proto_msgTypes[260]
+	mi := &file_wire_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22142,7 +22841,7 @@ func (x *NodeSetRequest) String() string {
 func (*NodeSetRequest) ProtoMessage() {}
 
 func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[260]
+	mi := &file_wire_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22155,7 +22854,7 @@ func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetRequest.ProtoReflect.Descriptor instead.
 func (*NodeSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{260}
+	return file_wire_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *NodeSetRequest) GetNode() uint32 {
@@ -22188,7 +22887,7 @@ type NodeSetAnswer struct {
 
 func (x *NodeSetAnswer) Reset() {
 	*x = NodeSetAnswer{}
-	mi := &file_wire_proto_msgTypes[261]
+	mi := &file_wire_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22200,7 +22899,7 @@ func (x *NodeSetAnswer) String() string {
 func (*NodeSetAnswer) ProtoMessage() {}
 
 func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[261]
+	mi := &file_wire_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22213,7 +22912,7 @@ func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetAnswer.ProtoReflect.Descriptor instead.
 func (*NodeSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{261}
+	return file_wire_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *NodeSetAnswer) GetVersion() *Version {
@@ -22233,7 +22932,7 @@ type NodeRemoveRequest struct {
 
 func (x *NodeRemoveRequest) Reset() {
 	*x = NodeRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[262]
+	mi := &file_wire_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22245,7 +22944,7 @@ func (x *NodeRemoveRequest) String() string {
 func (*NodeRemoveRequest) ProtoMessage() {}
 
 func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[262]
+	mi := &file_wire_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22258,7 +22957,7 @@ func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveRequest.ProtoReflect.Descriptor instead.
 func (*NodeRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{262}
+	return file_wire_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *NodeRemoveRequest) GetNode() uint32 {
@@ -22284,7 +22983,7 @@ type NodeRemoveAnswer struct {
 
 func (x *NodeRemoveAnswer) Reset() {
 	*x = NodeRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[263]
+	mi := &file_wire_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22296,7 +22995,7 @@ func (x *NodeRemoveAnswer) String() string {
 func (*NodeRemoveAnswer) ProtoMessage() {}
 
 func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[263]
+	mi := &file_wire_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22309,7 +23008,7 @@ func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*NodeRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{263}
+	return file_wire_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *NodeRemoveAnswer) GetVersion() *Version {
@@ -22329,7 +23028,7 @@ type LayoutPlanRequest struct {
 
 func (x *LayoutPlanRequest) Reset() {
 	*x = LayoutPlanRequest{}
-	mi := &file_wire_proto_msgTypes[264]
+	mi := &file_wire_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22341,7 +23040,7 @@ func (x *LayoutPlanRequest) String() string {
 func (*LayoutPlanRequest) ProtoMessage() {}
 
 func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[264]
+	mi := &file_wire_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22354,7 +23053,7 @@ func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanRequest.ProtoReflect.Descriptor instead.
 func (*LayoutPlanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{264}
+	return file_wire_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *LayoutPlanRequest) GetChanges() []*NodeChange {
@@ -22389,7 +23088,7 @@ type LayoutPlanAnswer struct {
 
 func (x *LayoutPlanAnswer) Reset() {
 	*x = LayoutPlanAnswer{}
-	mi := &file_wire_proto_msgTypes[265]
+	mi := &file_wire_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22401,7 +23100,7 @@ func (x *LayoutPlanAnswer) String() string {
 func (*LayoutPlanAnswer) ProtoMessage() {}
 
 func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[265]
+	mi := &file_wire_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22414,7 +23113,7 @@ func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutPlanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{265}
+	return file_wire_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *LayoutPlanAnswer) GetLayoutVersion() uint64 {
@@ -22517,7 +23216,7 @@ type LayoutShare struct {
 
 func (x *LayoutShare) Reset() {
 	*x = LayoutShare{}
-	mi := &file_wire_proto_msgTypes[266]
+	mi := &file_wire_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22529,7 +23228,7 @@ func (x *LayoutShare) String() string {
 func (*LayoutShare) ProtoMessage() {}
 
 func (x *LayoutShare) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[266]
+	mi := &file_wire_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22542,7 +23241,7 @@ func (x *LayoutShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutShare.ProtoReflect.Descriptor instead.
 func (*LayoutShare) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{266}
+	return file_wire_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *LayoutShare) GetNode() uint32 {
@@ -22607,7 +23306,7 @@ type LayoutApplyRequest struct {
 
 func (x *LayoutApplyRequest) Reset() {
 	*x = LayoutApplyRequest{}
-	mi := &file_wire_proto_msgTypes[267]
+	mi := &file_wire_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22619,7 +23318,7 @@ func (x *LayoutApplyRequest) String() string {
 func (*LayoutApplyRequest) ProtoMessage() {}
 
 func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[267]
+	mi := &file_wire_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22632,7 +23331,7 @@ func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyRequest.ProtoReflect.Descriptor instead.
 func (*LayoutApplyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{267}
+	return file_wire_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *LayoutApplyRequest) GetIfLayoutVersion() uint64 {
@@ -22681,7 +23380,7 @@ type LayoutApplyAnswer struct {
 
 func (x *LayoutApplyAnswer) Reset() {
 	*x = LayoutApplyAnswer{}
-	mi := &file_wire_proto_msgTypes[268]
+	mi := &file_wire_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22693,7 +23392,7 @@ func (x *LayoutApplyAnswer) String() string {
 func (*LayoutApplyAnswer) ProtoMessage() {}
 
 func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[268]
+	mi := &file_wire_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22706,7 +23405,7 @@ func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutApplyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{268}
+	return file_wire_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *LayoutApplyAnswer) GetLayoutVersion() uint64 {
@@ -22738,7 +23437,7 @@ type LayoutHistoryRequest struct {
 
 func (x *LayoutHistoryRequest) Reset() {
 	*x = LayoutHistoryRequest{}
-	mi := &file_wire_proto_msgTypes[269]
+	mi := &file_wire_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22750,7 +23449,7 @@ func (x *LayoutHistoryRequest) String() string {
 func (*LayoutHistoryRequest) ProtoMessage() {}
 
 func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[269]
+	mi := &file_wire_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22763,7 +23462,7 @@ func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryRequest.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{269}
+	return file_wire_proto_rawDescGZIP(), []int{279}
 }
 
 type LayoutHistoryAnswer struct {
@@ -22775,7 +23474,7 @@ type LayoutHistoryAnswer struct {
 
 func (x *LayoutHistoryAnswer) Reset() {
 	*x = LayoutHistoryAnswer{}
-	mi := &file_wire_proto_msgTypes[270]
+	mi := &file_wire_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22787,7 +23486,7 @@ func (x *LayoutHistoryAnswer) String() string {
 func (*LayoutHistoryAnswer) ProtoMessage() {}
 
 func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[270]
+	mi := &file_wire_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22800,7 +23499,7 @@ func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{270}
+	return file_wire_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *LayoutHistoryAnswer) GetLayouts() []*LayoutEvent {
@@ -22827,7 +23526,7 @@ type LayoutEvent struct {
 
 func (x *LayoutEvent) Reset() {
 	*x = LayoutEvent{}
-	mi := &file_wire_proto_msgTypes[271]
+	mi := &file_wire_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22839,7 +23538,7 @@ func (x *LayoutEvent) String() string {
 func (*LayoutEvent) ProtoMessage() {}
 
 func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[271]
+	mi := &file_wire_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22852,7 +23551,7 @@ func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutEvent.ProtoReflect.Descriptor instead.
 func (*LayoutEvent) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{271}
+	return file_wire_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *LayoutEvent) GetLayoutVersion() uint64 {
@@ -22914,7 +23613,7 @@ type JobListRequest struct {
 
 func (x *JobListRequest) Reset() {
 	*x = JobListRequest{}
-	mi := &file_wire_proto_msgTypes[272]
+	mi := &file_wire_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22926,7 +23625,7 @@ func (x *JobListRequest) String() string {
 func (*JobListRequest) ProtoMessage() {}
 
 func (x *JobListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[272]
+	mi := &file_wire_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22939,7 +23638,7 @@ func (x *JobListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListRequest.ProtoReflect.Descriptor instead.
 func (*JobListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{272}
+	return file_wire_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *JobListRequest) GetEnded() bool {
@@ -22976,7 +23675,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_wire_proto_msgTypes[273]
+	mi := &file_wire_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22988,7 +23687,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[273]
+	mi := &file_wire_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23001,7 +23700,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{273}
+	return file_wire_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *JobInfo) GetId() string {
@@ -23112,7 +23811,7 @@ type JobListAnswer struct {
 
 func (x *JobListAnswer) Reset() {
 	*x = JobListAnswer{}
-	mi := &file_wire_proto_msgTypes[274]
+	mi := &file_wire_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23124,7 +23823,7 @@ func (x *JobListAnswer) String() string {
 func (*JobListAnswer) ProtoMessage() {}
 
 func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[274]
+	mi := &file_wire_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23137,7 +23836,7 @@ func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListAnswer.ProtoReflect.Descriptor instead.
 func (*JobListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{274}
+	return file_wire_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *JobListAnswer) GetJobs() []*JobInfo {
@@ -23163,7 +23862,7 @@ type JobCancelRequest struct {
 
 func (x *JobCancelRequest) Reset() {
 	*x = JobCancelRequest{}
-	mi := &file_wire_proto_msgTypes[275]
+	mi := &file_wire_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23175,7 +23874,7 @@ func (x *JobCancelRequest) String() string {
 func (*JobCancelRequest) ProtoMessage() {}
 
 func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[275]
+	mi := &file_wire_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23188,7 +23887,7 @@ func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelRequest.ProtoReflect.Descriptor instead.
 func (*JobCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{275}
+	return file_wire_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *JobCancelRequest) GetId() string {
@@ -23207,7 +23906,7 @@ type JobCancelAnswer struct {
 
 func (x *JobCancelAnswer) Reset() {
 	*x = JobCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[276]
+	mi := &file_wire_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23219,7 +23918,7 @@ func (x *JobCancelAnswer) String() string {
 func (*JobCancelAnswer) ProtoMessage() {}
 
 func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[276]
+	mi := &file_wire_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23232,7 +23931,7 @@ func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelAnswer.ProtoReflect.Descriptor instead.
 func (*JobCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{276}
+	return file_wire_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *JobCancelAnswer) GetVersion() *Version {
@@ -23251,7 +23950,7 @@ type MemberListRequest struct {
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_wire_proto_msgTypes[277]
+	mi := &file_wire_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23263,7 +23962,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[277]
+	mi := &file_wire_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23276,7 +23975,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{277}
+	return file_wire_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *MemberListRequest) GetLevel() Level {
@@ -23301,7 +24000,7 @@ type MemberListAnswer struct {
 
 func (x *MemberListAnswer) Reset() {
 	*x = MemberListAnswer{}
-	mi := &file_wire_proto_msgTypes[278]
+	mi := &file_wire_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23313,7 +24012,7 @@ func (x *MemberListAnswer) String() string {
 func (*MemberListAnswer) ProtoMessage() {}
 
 func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[278]
+	mi := &file_wire_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23326,7 +24025,7 @@ func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListAnswer.ProtoReflect.Descriptor instead.
 func (*MemberListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{278}
+	return file_wire_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *MemberListAnswer) GetMembers() []*MetaMember {
@@ -23363,7 +24062,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[279]
+	mi := &file_wire_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23375,7 +24074,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[279]
+	mi := &file_wire_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23388,7 +24087,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{279}
+	return file_wire_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *MemberRemoveRequest) GetId() string {
@@ -23418,7 +24117,7 @@ type MemberRemoveAnswer struct {
 
 func (x *MemberRemoveAnswer) Reset() {
 	*x = MemberRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[280]
+	mi := &file_wire_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23430,7 +24129,7 @@ func (x *MemberRemoveAnswer) String() string {
 func (*MemberRemoveAnswer) ProtoMessage() {}
 
 func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[280]
+	mi := &file_wire_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23443,7 +24142,7 @@ func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*MemberRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{280}
+	return file_wire_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *MemberRemoveAnswer) GetVoters() uint32 {
@@ -23478,7 +24177,7 @@ type MemberTransferRequest struct {
 
 func (x *MemberTransferRequest) Reset() {
 	*x = MemberTransferRequest{}
-	mi := &file_wire_proto_msgTypes[281]
+	mi := &file_wire_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23490,7 +24189,7 @@ func (x *MemberTransferRequest) String() string {
 func (*MemberTransferRequest) ProtoMessage() {}
 
 func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[281]
+	mi := &file_wire_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23503,7 +24202,7 @@ func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferRequest.ProtoReflect.Descriptor instead.
 func (*MemberTransferRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{281}
+	return file_wire_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *MemberTransferRequest) GetTo() string {
@@ -23524,7 +24223,7 @@ type MemberTransferAnswer struct {
 
 func (x *MemberTransferAnswer) Reset() {
 	*x = MemberTransferAnswer{}
-	mi := &file_wire_proto_msgTypes[282]
+	mi := &file_wire_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23536,7 +24235,7 @@ func (x *MemberTransferAnswer) String() string {
 func (*MemberTransferAnswer) ProtoMessage() {}
 
 func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[282]
+	mi := &file_wire_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23549,7 +24248,7 @@ func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferAnswer.ProtoReflect.Descriptor instead.
 func (*MemberTransferAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{282}
+	return file_wire_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *MemberTransferAnswer) GetFrom() string {
@@ -23576,7 +24275,7 @@ type FindingsRequest struct {
 
 func (x *FindingsRequest) Reset() {
 	*x = FindingsRequest{}
-	mi := &file_wire_proto_msgTypes[283]
+	mi := &file_wire_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23588,7 +24287,7 @@ func (x *FindingsRequest) String() string {
 func (*FindingsRequest) ProtoMessage() {}
 
 func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[283]
+	mi := &file_wire_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23601,7 +24300,7 @@ func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsRequest.ProtoReflect.Descriptor instead.
 func (*FindingsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{283}
+	return file_wire_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *FindingsRequest) GetLevel() Level {
@@ -23628,7 +24327,7 @@ type FindingsAnswer struct {
 
 func (x *FindingsAnswer) Reset() {
 	*x = FindingsAnswer{}
-	mi := &file_wire_proto_msgTypes[284]
+	mi := &file_wire_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23640,7 +24339,7 @@ func (x *FindingsAnswer) String() string {
 func (*FindingsAnswer) ProtoMessage() {}
 
 func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[284]
+	mi := &file_wire_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23653,7 +24352,7 @@ func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsAnswer.ProtoReflect.Descriptor instead.
 func (*FindingsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{284}
+	return file_wire_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *FindingsAnswer) GetFindings() []*Finding {
@@ -23709,7 +24408,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_proto_msgTypes[285]
+	mi := &file_wire_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23721,7 +24420,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[285]
+	mi := &file_wire_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23734,7 +24433,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{285}
+	return file_wire_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *Survival) GetText() string {
@@ -23785,7 +24484,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_proto_msgTypes[286]
+	mi := &file_wire_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23797,7 +24496,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[286]
+	mi := &file_wire_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23810,7 +24509,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{286}
+	return file_wire_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -23849,7 +24548,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_proto_msgTypes[287]
+	mi := &file_wire_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23861,7 +24560,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[287]
+	mi := &file_wire_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23874,7 +24573,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{287}
+	return file_wire_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -23918,7 +24617,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_wire_proto_msgTypes[288]
+	mi := &file_wire_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23930,7 +24629,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[288]
+	mi := &file_wire_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23943,7 +24642,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{288}
+	return file_wire_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *BatchRequest) GetPath() string {
@@ -23970,7 +24669,7 @@ type BatchAnswer struct {
 
 func (x *BatchAnswer) Reset() {
 	*x = BatchAnswer{}
-	mi := &file_wire_proto_msgTypes[289]
+	mi := &file_wire_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23982,7 +24681,7 @@ func (x *BatchAnswer) String() string {
 func (*BatchAnswer) ProtoMessage() {}
 
 func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[289]
+	mi := &file_wire_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23995,7 +24694,7 @@ func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchAnswer.ProtoReflect.Descriptor instead.
 func (*BatchAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{289}
+	return file_wire_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *BatchAnswer) GetOutcomes() []*BatchOutcome {
@@ -24022,7 +24721,7 @@ type BatchOutcome struct {
 
 func (x *BatchOutcome) Reset() {
 	*x = BatchOutcome{}
-	mi := &file_wire_proto_msgTypes[290]
+	mi := &file_wire_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24034,7 +24733,7 @@ func (x *BatchOutcome) String() string {
 func (*BatchOutcome) ProtoMessage() {}
 
 func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[290]
+	mi := &file_wire_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24047,7 +24746,7 @@ func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOutcome.ProtoReflect.Descriptor instead.
 func (*BatchOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{290}
+	return file_wire_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *BatchOutcome) GetAnswer() []byte {
@@ -24383,7 +25082,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12&\n" +
 	"\x04from\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x04from\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x16\n" +
-	"\x06remove\x18\x04 \x01(\bR\x06remove\"\xe1\x02\n" +
+	"\x06remove\x18\x04 \x01(\bR\x06remove\"\x87\x03\n" +
 	"\rImportRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x12\n" +
@@ -24393,7 +25092,8 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"attributes\x18\x06 \x01(\v2\x1a.ashlar.v1.AttributeChangeR\n" +
 	"attributes\x12)\n" +
-	"\x04lock\x18\a \x01(\v2\x15.ashlar.v1.LockChangeR\x04lock\":\n" +
+	"\x04lock\x18\a \x01(\v2\x15.ashlar.v1.LockChangeR\x04lock\x12\x1a\n" +
+	"\x05owner\x18\xc8\x01 \x01(\tH\x00R\x05owner\x88\x01\x01\":\n" +
 	"\x04Step\x12\n" +
 	"\n" +
 	"\x06CURSOR\x10\x00\x12\n" +
@@ -24402,7 +25102,8 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"\x06DELETE\x10\x02\x12\x0e\n" +
 	"\n" +
-	"ATTRIBUTES\x10\x03\"<\n" +
+	"ATTRIBUTES\x10\x03B\b\n" +
+	"\x06_owner\"<\n" +
 	"\fImportAnswer\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xa2\x01\n" +
 	"\fImportCursor\x12\x16\n" +
@@ -24410,7 +25111,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12,\n" +
 	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\"\n" +
-	"\rmoved_unix_ms\x18\x05 \x01(\x03R\vmovedUnixMs\"\x9c\x04\n" +
+	"\rmoved_unix_ms\x18\x05 \x01(\x03R\vmovedUnixMs\"\xf1\x04\n" +
 	"\aReplica\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\fR\x06source\x127\n" +
@@ -24425,9 +25126,12 @@ const file_wire_proto_rawDesc = "" +
 	" \x01(\bR\tcomparing\x12\x14\n" +
 	"\x05after\x18\v \x01(\tR\x05after\x12.\n" +
 	"\bcomplete\x18\f \x01(\v2\x12.ashlar.v1.VersionR\bcomplete\x120\n" +
-	"\x06report\x18\r \x01(\v2\x18.ashlar.v1.ReplicaReportR\x06report\x12\x16\n" +
+	"\x06report\x18\r \x01(\v2\x18.ashlar.v1.ReplicaReportR\x06report\x12\x17\n" +
+	"\x06purges\x18\xc8\x01 \x01(\bR\x06purges\x12\x1b\n" +
+	"\bthorough\x18\xc9\x01 \x01(\bR\bthorough\x12\x1d\n" +
+	"\tunchecked\x18\xca\x01 \x01(\bR\tunchecked\x12\x16\n" +
 	"\x06bucket\x18\x0e \x01(\tR\x06bucket\x12(\n" +
-	"\x10reported_unix_ms\x18\x0f \x01(\x03R\x0ereportedUnixMs\"\x86\x02\n" +
+	"\x10reported_unix_ms\x18\x0f \x01(\x03R\x0ereportedUnixMs\"\xb4\x02\n" +
 	"\rReplicaReport\x12\x14\n" +
 	"\x05phase\x18\x01 \x01(\tR\x05phase\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x19\n" +
@@ -24436,7 +25140,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x0fpending_changes\x18\x05 \x01(\x04R\x0ependingChanges\x12#\n" +
 	"\rpending_bytes\x18\x06 \x01(\x04R\fpendingBytes\x12\x1c\n" +
 	"\tconflicts\x18\a \x01(\x04R\tconflicts\x12\x1a\n" +
-	"\bfailures\x18\b \x01(\x04R\bfailures\"\xce\x01\n" +
+	"\bfailures\x18\b \x01(\x04R\bfailures\x12\x15\n" +
+	"\x05lacks\x18\xc8\x01 \x03(\tR\x05lacks\x12\x15\n" +
+	"\x05notes\x18\xc9\x01 \x03(\tR\x05notes\"\xe7\x01\n" +
 	"\vReplicaLane\x12\x12\n" +
 	"\x04pass\x18\x01 \x01(\x04R\x04pass\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12.\n" +
@@ -24444,7 +25150,15 @@ const file_wire_proto_rawDesc = "" +
 	"\tconflicts\x18\x04 \x01(\x04R\tconflicts\x12\x1a\n" +
 	"\bfailures\x18\x05 \x01(\x04R\bfailures\x12\x19\n" +
 	"\bleft_out\x18\x06 \x01(\tR\aleftOut\x12\x10\n" +
-	"\x03why\x18\a \x01(\tR\x03why\"m\n" +
+	"\x03why\x18\a \x01(\tR\x03why\x12\x17\n" +
+	"\x06hidden\x18\xc8\x01 \x01(\x04R\x06hidden\"\xd4\x01\n" +
+	"\aStandby\x12-\n" +
+	"\x06source\x18\x01 \x01(\v2\x15.ashlar.v1.BucketInfoR\x06source\x120\n" +
+	"\aunknown\x18\x02 \x03(\x0e2\x16.ashlar.v1.SettingKindR\aunknown\x12\x16\n" +
+	"\x06shared\x18\x03 \x03(\fR\x06shared\x12\x1a\n" +
+	"\bpromoted\x18\x04 \x01(\bR\bpromoted\x12\x18\n" +
+	"\apending\x18\x05 \x03(\tR\apending\x12\x1a\n" +
+	"\bthorough\x18\x06 \x01(\bR\bthorough\"m\n" +
 	"\x11CursorListRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12!\n" +
 	"\fafter_bucket\x18\x02 \x01(\tR\vafterBucket\x12\x1d\n" +
@@ -24561,7 +25275,7 @@ const file_wire_proto_rawDesc = "" +
 	"version_id\x18\n" +
 	" \x01(\tR\tversionId\x12\x18\n" +
 	"\amarkers\x18\v \x01(\bR\amarkers\x12\"\n" +
-	"\x02at\x18P \x01(\v2\x12.ashlar.v1.VersionR\x02at\"\xec\x05\n" +
+	"\x02at\x18P \x01(\v2\x12.ashlar.v1.VersionR\x02at\"\xae\x06\n" +
 	"\n" +
 	"ObjectInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
@@ -24591,7 +25305,11 @@ const file_wire_proto_rawDesc = "" +
 	"noncurrent\x18\x1f \x01(\bR\n" +
 	"noncurrent\x12,\n" +
 	"\x12noncurrent_unix_ms\x18  \x01(\x03R\x10noncurrentUnixMs\x12)\n" +
-	"\x04lock\x182 \x01(\v2\x15.ashlar.v1.ObjectLockR\x04lock\x12\x1a\n" +
+	"\x04lock\x182 \x01(\v2\x15.ashlar.v1.ObjectLockR\x04lock\x12 \n" +
+	"\vlock_hidden\x18\xc8\x01 \x01(\bR\n" +
+	"lockHidden\x12\x1e\n" +
+	"\n" +
+	"acl_hidden\x18\xc9\x01 \x01(\bR\taclHidden\x12\x1a\n" +
 	"\bimported\x18F \x01(\bR\bimported\x12\x12\n" +
 	"\x04code\x18d \x01(\rR\x04code\"e\n" +
 	"\x04Copy\x12\x14\n" +
@@ -25432,18 +26150,23 @@ const file_wire_proto_rawDesc = "" +
 	"\asetting\x18\x03 \x01(\v2\x18.ashlar.v1.BucketSettingR\asetting\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12*\n" +
 	"\x06origin\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\x06origin\x122\n" +
-	"\x06change\x18\x06 \x01(\v2\x1a.ashlar.v1.AttributeChangeR\x06change\"\xb4\x01\n" +
+	"\x06change\x18\x06 \x01(\v2\x1a.ashlar.v1.AttributeChangeR\x06change\"\xd4\x01\n" +
 	"\x11BucketListRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12&\n" +
 	"\x05level\x18\x04 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x123\n" +
 	"\vmin_version\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\n" +
-	"minVersion\"\x85\x01\n" +
+	"minVersion\x12\x1e\n" +
+	"\n" +
+	"ask_hidden\x18\xc8\x01 \x01(\bR\taskHidden\"\xb9\x01\n" +
 	"\x10BucketListAnswer\x12/\n" +
 	"\abuckets\x18\x01 \x03(\v2\x15.ashlar.v1.BucketInfoR\abuckets\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12,\n" +
-	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"8\n" +
+	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
+	"\n" +
+	"has_hidden\x18\xc8\x01 \x01(\bH\x00R\thasHidden\x88\x01\x01B\r\n" +
+	"\v_has_hidden\"8\n" +
 	"\x06Amount\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\x04R\aobjects\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xbf\x03\n" +
@@ -25794,7 +26517,38 @@ const file_wire_proto_rawDesc = "" +
 	"\vkeep_grants\x18+ \x01(\bR\n" +
 	"keepGrantsB\b\n" +
 	"\x06_ownerB\t\n" +
-	"\a_policy\"\xab\x01\n" +
+	"\a_policy\"R\n" +
+	"\x10KeyExportRequest\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\tR\x05after\x12\x18\n" +
+	"\arevoked\x18\x02 \x01(\bR\arevoked\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\"e\n" +
+	"\x0fKeyExportAnswer\x12&\n" +
+	"\x04keys\x18\x01 \x03(\v2\x12.ashlar.v1.KeyInfoR\x04keys\x12\x12\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12\x16\n" +
+	"\x06secret\x18\x03 \x01(\tR\x06secret\"d\n" +
+	"\n" +
+	"StandbyKey\x12$\n" +
+	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12\x18\n" +
+	"\arevoked\x18\x02 \x01(\bR\arevoked\x12\x16\n" +
+	"\x06source\x18\x03 \x01(\fR\x06source\"t\n" +
+	"\x11KeyStandbyRequest\x12/\n" +
+	"\astandby\x18\x01 \x01(\v2\x15.ashlar.v1.StandbyKeyR\astandby\x12\x16\n" +
+	"\x06secret\x18\x02 \x01(\tR\x06secret\x12\x16\n" +
+	"\x06remove\x18\x03 \x01(\bR\x06remove\"@\n" +
+	"\x10KeyStandbyAnswer\x12,\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"-\n" +
+	"\x15KeyStandbyListRequest\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\tR\x05after\"U\n" +
+	"\x14KeyStandbyListAnswer\x12)\n" +
+	"\x04keys\x18\x01 \x03(\v2\x15.ashlar.v1.StandbyKeyR\x04keys\x12\x12\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\x8a\x01\n" +
+	"\x11KeyPromoteRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
+	"\brejoined\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\brejoined\x12\x1c\n" +
+	"\toverwrite\x18\x03 \x01(\bR\toverwrite\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\",\n" +
+	"\x10KeyPromoteAnswer\x12\x18\n" +
+	"\aoutcome\x18\x01 \x01(\tR\aoutcome\"\xab\x01\n" +
 	"\x0fKeyImportAnswer\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12*\n" +
 	"\x06before\x18\x02 \x01(\v2\x12.ashlar.v1.KeyInfoR\x06before\x12\x18\n" +
@@ -26157,7 +26911,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x15BUCKET_STATE_IMPLICIT\x10\x02\x12\x17\n" +
 	"\x13BUCKET_STATE_MARKED\x10\x03\x12\x19\n" +
 	"\x15BUCKET_STATE_ADOPTING\x10\x04\x12\x18\n" +
-	"\x14BUCKET_STATE_CREATED\x10\x05*\x82\x02\n" +
+	"\x14BUCKET_STATE_CREATED\x10\x05*\x9c\x02\n" +
 	"\vSettingKind\x12\x18\n" +
 	"\x14SETTING_KIND_UNKNOWN\x10\x00\x12\x15\n" +
 	"\x11SETTING_KIND_TAGS\x10\x01\x12\x14\n" +
@@ -26167,7 +26921,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x16SETTING_KIND_OWNERSHIP\x10\x05\x12\x17\n" +
 	"\x13SETTING_KIND_POLICY\x10\x06\x12\x1a\n" +
 	"\x16SETTING_KIND_LIFECYCLE\x10\a\x12\x1e\n" +
-	"\x1aSETTING_KIND_NOTIFICATIONS\x10\b*\x95\x01\n" +
+	"\x1aSETTING_KIND_NOTIFICATIONS\x10\b\x12\x18\n" +
+	"\x14SETTING_KIND_STANDBY\x10\x14*\x95\x01\n" +
 	"\bFeedKind\x12\x15\n" +
 	"\x11FEED_KIND_UNKNOWN\x10\x00\x12\x11\n" +
 	"\rFEED_KIND_PUT\x10\x01\x12\x14\n" +
@@ -26182,7 +26937,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x14FEED_CHANGE_UNTAGGED\x10\x02\x12\x13\n" +
 	"\x0fFEED_CHANGE_ACL\x10\x04\x12\x19\n" +
 	"\x15FEED_CHANGE_RETENTION\x10\b\x12\x1a\n" +
-	"\x16FEED_CHANGE_LEGAL_HOLD\x10\x10*\xb6\f\n" +
+	"\x16FEED_CHANGE_LEGAL_HOLD\x10\x10*\xf1\f\n" +
 	"\tAuditKind\x12\x16\n" +
 	"\x12AUDIT_KIND_UNKNOWN\x10\x00\x12\x18\n" +
 	"\x14AUDIT_KIND_OVERWRITE\x10\x01\x12\x15\n" +
@@ -26238,7 +26993,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x16AUDIT_KIND_PREFIX_MOVE\x10 \x12\x1e\n" +
 	"\x1aAUDIT_KIND_BACKUP_RELEASED\x10!\x12\x1b\n" +
 	"\x17AUDIT_KIND_KEY_IMPORTED\x10\"\x12\x1a\n" +
-	"\x16AUDIT_KIND_KEY_CHANGED\x10#\x12\x15\n" +
+	"\x16AUDIT_KIND_KEY_CHANGED\x10#\x12\x1c\n" +
+	"\x17AUDIT_KIND_KEY_EXPORTED\x10\xc8\x01\x12\x1b\n" +
+	"\x16AUDIT_KIND_KEY_STANDBY\x10\xc9\x01\x12\x15\n" +
 	"\x11AUDIT_KIND_SEALED\x10n\x12\x18\n" +
 	"\x14AUDIT_KIND_DISSOLVED\x10oB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
@@ -26255,7 +27012,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_proto_enumTypes = make([]protoimpl.EnumInfo, 24)
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 291)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 301)
 var file_wire_proto_goTypes = []any{
 	(Level)(0),                       // 0: ashlar.v1.Level
 	(NodeState)(0),                   // 1: ashlar.v1.NodeState
@@ -26327,251 +27084,261 @@ var file_wire_proto_goTypes = []any{
 	(*Replica)(nil),                  // 67: ashlar.v1.Replica
 	(*ReplicaReport)(nil),            // 68: ashlar.v1.ReplicaReport
 	(*ReplicaLane)(nil),              // 69: ashlar.v1.ReplicaLane
-	(*CursorListRequest)(nil),        // 70: ashlar.v1.CursorListRequest
-	(*CursorListAnswer)(nil),         // 71: ashlar.v1.CursorListAnswer
-	(*LockAnswer)(nil),               // 72: ashlar.v1.LockAnswer
-	(*LockRefusal)(nil),              // 73: ashlar.v1.LockRefusal
-	(*DefaultRetention)(nil),         // 74: ashlar.v1.DefaultRetention
-	(*LastResortRequest)(nil),        // 75: ashlar.v1.LastResortRequest
-	(*LastResortAnswer)(nil),         // 76: ashlar.v1.LastResortAnswer
-	(*LockStatus)(nil),               // 77: ashlar.v1.LockStatus
-	(*FirstLockRequest)(nil),         // 78: ashlar.v1.FirstLockRequest
-	(*FirstLockAnswer)(nil),          // 79: ashlar.v1.FirstLockAnswer
-	(*Labels)(nil),                   // 80: ashlar.v1.Labels
-	(*ObjectVersion)(nil),            // 81: ashlar.v1.ObjectVersion
-	(*CommitAnswer)(nil),             // 82: ashlar.v1.CommitAnswer
-	(*UploadCreateRequest)(nil),      // 83: ashlar.v1.UploadCreateRequest
-	(*UploadCreateAnswer)(nil),       // 84: ashlar.v1.UploadCreateAnswer
-	(*UploadAppendRequest)(nil),      // 85: ashlar.v1.UploadAppendRequest
-	(*UploadAppendAnswer)(nil),       // 86: ashlar.v1.UploadAppendAnswer
-	(*UploadCopyRequest)(nil),        // 87: ashlar.v1.UploadCopyRequest
-	(*CopySource)(nil),               // 88: ashlar.v1.CopySource
-	(*UploadAbortRequest)(nil),       // 89: ashlar.v1.UploadAbortRequest
-	(*UploadAbortAnswer)(nil),        // 90: ashlar.v1.UploadAbortAnswer
-	(*HoldRequest)(nil),              // 91: ashlar.v1.HoldRequest
-	(*HoldReleaseRequest)(nil),       // 92: ashlar.v1.HoldReleaseRequest
-	(*HoldAnswer)(nil),               // 93: ashlar.v1.HoldAnswer
-	(*LookupRequest)(nil),            // 94: ashlar.v1.LookupRequest
-	(*ObjectInfo)(nil),               // 95: ashlar.v1.ObjectInfo
-	(*Copy)(nil),                     // 96: ashlar.v1.Copy
-	(*LookupAnswer)(nil),             // 97: ashlar.v1.LookupAnswer
-	(*ListRequest)(nil),              // 98: ashlar.v1.ListRequest
-	(*ListAnswer)(nil),               // 99: ashlar.v1.ListAnswer
-	(*FindRequest)(nil),              // 100: ashlar.v1.FindRequest
-	(*VersionListRequest)(nil),       // 101: ashlar.v1.VersionListRequest
-	(*VersionListAnswer)(nil),        // 102: ashlar.v1.VersionListAnswer
-	(*DeleteRequest)(nil),            // 103: ashlar.v1.DeleteRequest
-	(*DeleteItem)(nil),               // 104: ashlar.v1.DeleteItem
-	(*DeleteAnswer)(nil),             // 105: ashlar.v1.DeleteAnswer
-	(*DeletedVersion)(nil),           // 106: ashlar.v1.DeletedVersion
-	(*ClaimsRequest)(nil),            // 107: ashlar.v1.ClaimsRequest
-	(*ClaimsAnswer)(nil),             // 108: ashlar.v1.ClaimsAnswer
-	(*ReportRequest)(nil),            // 109: ashlar.v1.ReportRequest
-	(*ReportAnswer)(nil),             // 110: ashlar.v1.ReportAnswer
-	(*BlockListRequest)(nil),         // 111: ashlar.v1.BlockListRequest
-	(*ContentsRequest)(nil),          // 112: ashlar.v1.ContentsRequest
-	(*ContentsAnswer)(nil),           // 113: ashlar.v1.ContentsAnswer
-	(*ContentPage)(nil),              // 114: ashlar.v1.ContentPage
-	(*BlockListAnswer)(nil),          // 115: ashlar.v1.BlockListAnswer
-	(*DamagedRequest)(nil),           // 116: ashlar.v1.DamagedRequest
-	(*DamagedBlock)(nil),             // 117: ashlar.v1.DamagedBlock
-	(*DamagedAnswer)(nil),            // 118: ashlar.v1.DamagedAnswer
-	(*BlockInfoRequest)(nil),         // 119: ashlar.v1.BlockInfoRequest
-	(*BlockInfoAnswer)(nil),          // 120: ashlar.v1.BlockInfoAnswer
-	(*BlockCopy)(nil),                // 121: ashlar.v1.BlockCopy
-	(*DiskInfo)(nil),                 // 122: ashlar.v1.DiskInfo
-	(*RegisterRequest)(nil),          // 123: ashlar.v1.RegisterRequest
-	(*RegisterAnswer)(nil),           // 124: ashlar.v1.RegisterAnswer
-	(*NodeKeysRequest)(nil),          // 125: ashlar.v1.NodeKeysRequest
-	(*NodeKeysAnswer)(nil),           // 126: ashlar.v1.NodeKeysAnswer
-	(*CertificateRevokeRequest)(nil), // 127: ashlar.v1.CertificateRevokeRequest
-	(*CertificateRevokeAnswer)(nil),  // 128: ashlar.v1.CertificateRevokeAnswer
-	(*AuthorityReplaceRequest)(nil),  // 129: ashlar.v1.AuthorityReplaceRequest
-	(*AuthorityReplaceAnswer)(nil),   // 130: ashlar.v1.AuthorityReplaceAnswer
-	(*CertificateUpdateRequest)(nil), // 131: ashlar.v1.CertificateUpdateRequest
-	(*CertificateUpdateAnswer)(nil),  // 132: ashlar.v1.CertificateUpdateAnswer
-	(*CertificateHttpsRequest)(nil),  // 133: ashlar.v1.CertificateHttpsRequest
-	(*CertificateHttpsAnswer)(nil),   // 134: ashlar.v1.CertificateHttpsAnswer
-	(*AuthorityChange)(nil),          // 135: ashlar.v1.AuthorityChange
-	(*ClusterStatusRequest)(nil),     // 136: ashlar.v1.ClusterStatusRequest
-	(*Counters)(nil),                 // 137: ashlar.v1.Counters
-	(*MetaMember)(nil),               // 138: ashlar.v1.MetaMember
-	(*ClusterStatus)(nil),            // 139: ashlar.v1.ClusterStatus
-	(*Ack)(nil),                      // 140: ashlar.v1.Ack
-	(*TouchRequest)(nil),             // 141: ashlar.v1.TouchRequest
-	(*TouchAnswer)(nil),              // 142: ashlar.v1.TouchAnswer
-	(*InventoryItem)(nil),            // 143: ashlar.v1.InventoryItem
-	(*InventoryPage)(nil),            // 144: ashlar.v1.InventoryPage
-	(*DiskStatus)(nil),               // 145: ashlar.v1.DiskStatus
-	(*ForgetDiskRequest)(nil),        // 146: ashlar.v1.ForgetDiskRequest
-	(*ForgetDiskAnswer)(nil),         // 147: ashlar.v1.ForgetDiskAnswer
-	(*BlockserverStatus)(nil),        // 148: ashlar.v1.BlockserverStatus
-	(*Order)(nil),                    // 149: ashlar.v1.Order
-	(*OrdersRequest)(nil),            // 150: ashlar.v1.OrdersRequest
-	(*OrderAnswer)(nil),              // 151: ashlar.v1.OrderAnswer
-	(*OrdersAnswer)(nil),             // 152: ashlar.v1.OrdersAnswer
-	(*ExplainRequest)(nil),           // 153: ashlar.v1.ExplainRequest
-	(*ExplainAnswer)(nil),            // 154: ashlar.v1.ExplainAnswer
-	(*Holder)(nil),                   // 155: ashlar.v1.Holder
-	(*WorkRow)(nil),                  // 156: ashlar.v1.WorkRow
-	(*WorkListRequest)(nil),          // 157: ashlar.v1.WorkListRequest
-	(*WorkListAnswer)(nil),           // 158: ashlar.v1.WorkListAnswer
-	(*WorkBackupRequest)(nil),        // 159: ashlar.v1.WorkBackupRequest
-	(*WorkBackupAnswer)(nil),         // 160: ashlar.v1.WorkBackupAnswer
-	(*WorkSettings)(nil),             // 161: ashlar.v1.WorkSettings
-	(*WorkRetryRequest)(nil),         // 162: ashlar.v1.WorkRetryRequest
-	(*WorkRetryAnswer)(nil),          // 163: ashlar.v1.WorkRetryAnswer
-	(*WorkSetRequest)(nil),           // 164: ashlar.v1.WorkSetRequest
-	(*WorkSetAnswer)(nil),            // 165: ashlar.v1.WorkSetAnswer
-	(*ClusterSetRequest)(nil),        // 166: ashlar.v1.ClusterSetRequest
-	(*ClusterSetAnswer)(nil),         // 167: ashlar.v1.ClusterSetAnswer
-	(*RedundancySettings)(nil),       // 168: ashlar.v1.RedundancySettings
-	(*WorkPlanRequest)(nil),          // 169: ashlar.v1.WorkPlanRequest
-	(*WorkPlanAnswer)(nil),           // 170: ashlar.v1.WorkPlanAnswer
-	(*WorkWaiting)(nil),              // 171: ashlar.v1.WorkWaiting
-	(*Recipe)(nil),                   // 172: ashlar.v1.Recipe
-	(*RecipePiece)(nil),              // 173: ashlar.v1.RecipePiece
-	(*RecipeRequest)(nil),            // 174: ashlar.v1.RecipeRequest
-	(*RecipeAnswer)(nil),             // 175: ashlar.v1.RecipeAnswer
-	(*StripeInfo)(nil),               // 176: ashlar.v1.StripeInfo
-	(*PieceInfo)(nil),                // 177: ashlar.v1.PieceInfo
-	(*CodeUse)(nil),                  // 178: ashlar.v1.CodeUse
-	(*TrashedObject)(nil),            // 179: ashlar.v1.TrashedObject
-	(*UndeleteRequest)(nil),          // 180: ashlar.v1.UndeleteRequest
-	(*UndeleteAnswer)(nil),           // 181: ashlar.v1.UndeleteAnswer
-	(*TrashListRequest)(nil),         // 182: ashlar.v1.TrashListRequest
-	(*TrashListAnswer)(nil),          // 183: ashlar.v1.TrashListAnswer
-	(*TrashEmptyRequest)(nil),        // 184: ashlar.v1.TrashEmptyRequest
-	(*TrashEmptyAnswer)(nil),         // 185: ashlar.v1.TrashEmptyAnswer
-	(*Snapshot)(nil),                 // 186: ashlar.v1.Snapshot
-	(*SnapshotRef)(nil),              // 187: ashlar.v1.SnapshotRef
-	(*SnapshotSchedule)(nil),         // 188: ashlar.v1.SnapshotSchedule
-	(*CopyPastRequest)(nil),          // 189: ashlar.v1.CopyPastRequest
-	(*Restore)(nil),                  // 190: ashlar.v1.Restore
-	(*SnapshotCreateRequest)(nil),    // 191: ashlar.v1.SnapshotCreateRequest
-	(*SnapshotDeleteRequest)(nil),    // 192: ashlar.v1.SnapshotDeleteRequest
-	(*SnapshotAnswer)(nil),           // 193: ashlar.v1.SnapshotAnswer
-	(*SnapshotListRequest)(nil),      // 194: ashlar.v1.SnapshotListRequest
-	(*SnapshotListAnswer)(nil),       // 195: ashlar.v1.SnapshotListAnswer
-	(*PastVersionRequest)(nil),       // 196: ashlar.v1.PastVersionRequest
-	(*PastVersionAnswer)(nil),        // 197: ashlar.v1.PastVersionAnswer
-	(*BucketInfo)(nil),               // 198: ashlar.v1.BucketInfo
-	(*PublicAccessBlock)(nil),        // 199: ashlar.v1.PublicAccessBlock
-	(*BucketSetting)(nil),            // 200: ashlar.v1.BucketSetting
-	(*BucketChange)(nil),             // 201: ashlar.v1.BucketChange
-	(*BucketCreateRequest)(nil),      // 202: ashlar.v1.BucketCreateRequest
-	(*BucketUpdateRequest)(nil),      // 203: ashlar.v1.BucketUpdateRequest
-	(*BucketDeleteRequest)(nil),      // 204: ashlar.v1.BucketDeleteRequest
-	(*BucketChangeAnswer)(nil),       // 205: ashlar.v1.BucketChangeAnswer
-	(*BucketAdoptRequest)(nil),       // 206: ashlar.v1.BucketAdoptRequest
-	(*AdoptItem)(nil),                // 207: ashlar.v1.AdoptItem
-	(*BucketListRequest)(nil),        // 208: ashlar.v1.BucketListRequest
-	(*BucketListAnswer)(nil),         // 209: ashlar.v1.BucketListAnswer
-	(*Amount)(nil),                   // 210: ashlar.v1.Amount
-	(*BucketUsage)(nil),              // 211: ashlar.v1.BucketUsage
-	(*FeedEvent)(nil),                // 212: ashlar.v1.FeedEvent
-	(*FeedRequest)(nil),              // 213: ashlar.v1.FeedRequest
-	(*FeedAnswer)(nil),               // 214: ashlar.v1.FeedAnswer
-	(*FeedGetRequest)(nil),           // 215: ashlar.v1.FeedGetRequest
-	(*FeedInfo)(nil),                 // 216: ashlar.v1.FeedInfo
-	(*FeedReader)(nil),               // 217: ashlar.v1.FeedReader
-	(*FeedLag)(nil),                  // 218: ashlar.v1.FeedLag
-	(*FeedReaderRequest)(nil),        // 219: ashlar.v1.FeedReaderRequest
-	(*FeedReaderAnswer)(nil),         // 220: ashlar.v1.FeedReaderAnswer
-	(*Webhook)(nil),                  // 221: ashlar.v1.Webhook
-	(*Notifications)(nil),            // 222: ashlar.v1.Notifications
-	(*NotificationRule)(nil),         // 223: ashlar.v1.NotificationRule
-	(*WebhookSetRequest)(nil),        // 224: ashlar.v1.WebhookSetRequest
-	(*WebhookRemoveRequest)(nil),     // 225: ashlar.v1.WebhookRemoveRequest
-	(*WebhookSkipRequest)(nil),       // 226: ashlar.v1.WebhookSkipRequest
-	(*WebhookChangeAnswer)(nil),      // 227: ashlar.v1.WebhookChangeAnswer
-	(*WebhookListRequest)(nil),       // 228: ashlar.v1.WebhookListRequest
-	(*WebhookListAnswer)(nil),        // 229: ashlar.v1.WebhookListAnswer
-	(*WebhookInfo)(nil),              // 230: ashlar.v1.WebhookInfo
-	(*DeliveryInfo)(nil),             // 231: ashlar.v1.DeliveryInfo
-	(*UsageRequest)(nil),             // 232: ashlar.v1.UsageRequest
-	(*UsageAnswer)(nil),              // 233: ashlar.v1.UsageAnswer
-	(*QuotaCheckRequest)(nil),        // 234: ashlar.v1.QuotaCheckRequest
-	(*QuotaCheckAnswer)(nil),         // 235: ashlar.v1.QuotaCheckAnswer
-	(*BucketSetRequest)(nil),         // 236: ashlar.v1.BucketSetRequest
-	(*BucketSetAnswer)(nil),          // 237: ashlar.v1.BucketSetAnswer
-	(*BucketGetRequest)(nil),         // 238: ashlar.v1.BucketGetRequest
-	(*BucketGetAnswer)(nil),          // 239: ashlar.v1.BucketGetAnswer
-	(*DeletePrefixRequest)(nil),      // 240: ashlar.v1.DeletePrefixRequest
-	(*DeletePrefixAnswer)(nil),       // 241: ashlar.v1.DeletePrefixAnswer
-	(*CopyPrefixRequest)(nil),        // 242: ashlar.v1.CopyPrefixRequest
-	(*CopyPrefixAnswer)(nil),         // 243: ashlar.v1.CopyPrefixAnswer
-	(*PrefixCopy)(nil),               // 244: ashlar.v1.PrefixCopy
-	(*CopyFailure)(nil),              // 245: ashlar.v1.CopyFailure
-	(*PrefixListRequest)(nil),        // 246: ashlar.v1.PrefixListRequest
-	(*PrefixJobInfo)(nil),            // 247: ashlar.v1.PrefixJobInfo
-	(*PrefixListAnswer)(nil),         // 248: ashlar.v1.PrefixListAnswer
-	(*PrefixCancelRequest)(nil),      // 249: ashlar.v1.PrefixCancelRequest
-	(*PrefixCancelAnswer)(nil),       // 250: ashlar.v1.PrefixCancelAnswer
-	(*AuditRow)(nil),                 // 251: ashlar.v1.AuditRow
-	(*AuditSetting)(nil),             // 252: ashlar.v1.AuditSetting
-	(*AuditObject)(nil),              // 253: ashlar.v1.AuditObject
-	(*AuditRequest)(nil),             // 254: ashlar.v1.AuditRequest
-	(*AuditAnswer)(nil),              // 255: ashlar.v1.AuditAnswer
-	(*Grant)(nil),                    // 256: ashlar.v1.Grant
-	(*KeyInfo)(nil),                  // 257: ashlar.v1.KeyInfo
-	(*KeyCreateRequest)(nil),         // 258: ashlar.v1.KeyCreateRequest
-	(*KeyCreateAnswer)(nil),          // 259: ashlar.v1.KeyCreateAnswer
-	(*KeyImportRequest)(nil),         // 260: ashlar.v1.KeyImportRequest
-	(*KeyImportAnswer)(nil),          // 261: ashlar.v1.KeyImportAnswer
-	(*KeyListRequest)(nil),           // 262: ashlar.v1.KeyListRequest
-	(*KeyListAnswer)(nil),            // 263: ashlar.v1.KeyListAnswer
-	(*KeyRotateRequest)(nil),         // 264: ashlar.v1.KeyRotateRequest
-	(*KeyRotateAnswer)(nil),          // 265: ashlar.v1.KeyRotateAnswer
-	(*KeySigningRequest)(nil),        // 266: ashlar.v1.KeySigningRequest
-	(*KeySigningAnswer)(nil),         // 267: ashlar.v1.KeySigningAnswer
-	(*KeyTicketRequest)(nil),         // 268: ashlar.v1.KeyTicketRequest
-	(*KeyTicketAnswer)(nil),          // 269: ashlar.v1.KeyTicketAnswer
-	(*KeyOwnersRequest)(nil),         // 270: ashlar.v1.KeyOwnersRequest
-	(*KeyOwnersAnswer)(nil),          // 271: ashlar.v1.KeyOwnersAnswer
-	(*KeyVerifyRequest)(nil),         // 272: ashlar.v1.KeyVerifyRequest
-	(*KeyVerifyAnswer)(nil),          // 273: ashlar.v1.KeyVerifyAnswer
-	(*KeyCanRequest)(nil),            // 274: ashlar.v1.KeyCanRequest
-	(*KeyCanAnswer)(nil),             // 275: ashlar.v1.KeyCanAnswer
-	(*KeyRevokeRequest)(nil),         // 276: ashlar.v1.KeyRevokeRequest
-	(*KeyRevokeAnswer)(nil),          // 277: ashlar.v1.KeyRevokeAnswer
-	(*NodeChange)(nil),               // 278: ashlar.v1.NodeChange
-	(*NodeListRequest)(nil),          // 279: ashlar.v1.NodeListRequest
-	(*NodeInfo)(nil),                 // 280: ashlar.v1.NodeInfo
-	(*NodeListAnswer)(nil),           // 281: ashlar.v1.NodeListAnswer
-	(*NodeStopRequest)(nil),          // 282: ashlar.v1.NodeStopRequest
-	(*NodeStopAnswer)(nil),           // 283: ashlar.v1.NodeStopAnswer
-	(*NodeSetRequest)(nil),           // 284: ashlar.v1.NodeSetRequest
-	(*NodeSetAnswer)(nil),            // 285: ashlar.v1.NodeSetAnswer
-	(*NodeRemoveRequest)(nil),        // 286: ashlar.v1.NodeRemoveRequest
-	(*NodeRemoveAnswer)(nil),         // 287: ashlar.v1.NodeRemoveAnswer
-	(*LayoutPlanRequest)(nil),        // 288: ashlar.v1.LayoutPlanRequest
-	(*LayoutPlanAnswer)(nil),         // 289: ashlar.v1.LayoutPlanAnswer
-	(*LayoutShare)(nil),              // 290: ashlar.v1.LayoutShare
-	(*LayoutApplyRequest)(nil),       // 291: ashlar.v1.LayoutApplyRequest
-	(*LayoutApplyAnswer)(nil),        // 292: ashlar.v1.LayoutApplyAnswer
-	(*LayoutHistoryRequest)(nil),     // 293: ashlar.v1.LayoutHistoryRequest
-	(*LayoutHistoryAnswer)(nil),      // 294: ashlar.v1.LayoutHistoryAnswer
-	(*LayoutEvent)(nil),              // 295: ashlar.v1.LayoutEvent
-	(*JobListRequest)(nil),           // 296: ashlar.v1.JobListRequest
-	(*JobInfo)(nil),                  // 297: ashlar.v1.JobInfo
-	(*JobListAnswer)(nil),            // 298: ashlar.v1.JobListAnswer
-	(*JobCancelRequest)(nil),         // 299: ashlar.v1.JobCancelRequest
-	(*JobCancelAnswer)(nil),          // 300: ashlar.v1.JobCancelAnswer
-	(*MemberListRequest)(nil),        // 301: ashlar.v1.MemberListRequest
-	(*MemberListAnswer)(nil),         // 302: ashlar.v1.MemberListAnswer
-	(*MemberRemoveRequest)(nil),      // 303: ashlar.v1.MemberRemoveRequest
-	(*MemberRemoveAnswer)(nil),       // 304: ashlar.v1.MemberRemoveAnswer
-	(*MemberTransferRequest)(nil),    // 305: ashlar.v1.MemberTransferRequest
-	(*MemberTransferAnswer)(nil),     // 306: ashlar.v1.MemberTransferAnswer
-	(*FindingsRequest)(nil),          // 307: ashlar.v1.FindingsRequest
-	(*FindingsAnswer)(nil),           // 308: ashlar.v1.FindingsAnswer
-	(*Survival)(nil),                 // 309: ashlar.v1.Survival
-	(*LossOutcome)(nil),              // 310: ashlar.v1.LossOutcome
-	(*Finding)(nil),                  // 311: ashlar.v1.Finding
-	(*BatchRequest)(nil),             // 312: ashlar.v1.BatchRequest
-	(*BatchAnswer)(nil),              // 313: ashlar.v1.BatchAnswer
-	(*BatchOutcome)(nil),             // 314: ashlar.v1.BatchOutcome
+	(*Standby)(nil),                  // 70: ashlar.v1.Standby
+	(*CursorListRequest)(nil),        // 71: ashlar.v1.CursorListRequest
+	(*CursorListAnswer)(nil),         // 72: ashlar.v1.CursorListAnswer
+	(*LockAnswer)(nil),               // 73: ashlar.v1.LockAnswer
+	(*LockRefusal)(nil),              // 74: ashlar.v1.LockRefusal
+	(*DefaultRetention)(nil),         // 75: ashlar.v1.DefaultRetention
+	(*LastResortRequest)(nil),        // 76: ashlar.v1.LastResortRequest
+	(*LastResortAnswer)(nil),         // 77: ashlar.v1.LastResortAnswer
+	(*LockStatus)(nil),               // 78: ashlar.v1.LockStatus
+	(*FirstLockRequest)(nil),         // 79: ashlar.v1.FirstLockRequest
+	(*FirstLockAnswer)(nil),          // 80: ashlar.v1.FirstLockAnswer
+	(*Labels)(nil),                   // 81: ashlar.v1.Labels
+	(*ObjectVersion)(nil),            // 82: ashlar.v1.ObjectVersion
+	(*CommitAnswer)(nil),             // 83: ashlar.v1.CommitAnswer
+	(*UploadCreateRequest)(nil),      // 84: ashlar.v1.UploadCreateRequest
+	(*UploadCreateAnswer)(nil),       // 85: ashlar.v1.UploadCreateAnswer
+	(*UploadAppendRequest)(nil),      // 86: ashlar.v1.UploadAppendRequest
+	(*UploadAppendAnswer)(nil),       // 87: ashlar.v1.UploadAppendAnswer
+	(*UploadCopyRequest)(nil),        // 88: ashlar.v1.UploadCopyRequest
+	(*CopySource)(nil),               // 89: ashlar.v1.CopySource
+	(*UploadAbortRequest)(nil),       // 90: ashlar.v1.UploadAbortRequest
+	(*UploadAbortAnswer)(nil),        // 91: ashlar.v1.UploadAbortAnswer
+	(*HoldRequest)(nil),              // 92: ashlar.v1.HoldRequest
+	(*HoldReleaseRequest)(nil),       // 93: ashlar.v1.HoldReleaseRequest
+	(*HoldAnswer)(nil),               // 94: ashlar.v1.HoldAnswer
+	(*LookupRequest)(nil),            // 95: ashlar.v1.LookupRequest
+	(*ObjectInfo)(nil),               // 96: ashlar.v1.ObjectInfo
+	(*Copy)(nil),                     // 97: ashlar.v1.Copy
+	(*LookupAnswer)(nil),             // 98: ashlar.v1.LookupAnswer
+	(*ListRequest)(nil),              // 99: ashlar.v1.ListRequest
+	(*ListAnswer)(nil),               // 100: ashlar.v1.ListAnswer
+	(*FindRequest)(nil),              // 101: ashlar.v1.FindRequest
+	(*VersionListRequest)(nil),       // 102: ashlar.v1.VersionListRequest
+	(*VersionListAnswer)(nil),        // 103: ashlar.v1.VersionListAnswer
+	(*DeleteRequest)(nil),            // 104: ashlar.v1.DeleteRequest
+	(*DeleteItem)(nil),               // 105: ashlar.v1.DeleteItem
+	(*DeleteAnswer)(nil),             // 106: ashlar.v1.DeleteAnswer
+	(*DeletedVersion)(nil),           // 107: ashlar.v1.DeletedVersion
+	(*ClaimsRequest)(nil),            // 108: ashlar.v1.ClaimsRequest
+	(*ClaimsAnswer)(nil),             // 109: ashlar.v1.ClaimsAnswer
+	(*ReportRequest)(nil),            // 110: ashlar.v1.ReportRequest
+	(*ReportAnswer)(nil),             // 111: ashlar.v1.ReportAnswer
+	(*BlockListRequest)(nil),         // 112: ashlar.v1.BlockListRequest
+	(*ContentsRequest)(nil),          // 113: ashlar.v1.ContentsRequest
+	(*ContentsAnswer)(nil),           // 114: ashlar.v1.ContentsAnswer
+	(*ContentPage)(nil),              // 115: ashlar.v1.ContentPage
+	(*BlockListAnswer)(nil),          // 116: ashlar.v1.BlockListAnswer
+	(*DamagedRequest)(nil),           // 117: ashlar.v1.DamagedRequest
+	(*DamagedBlock)(nil),             // 118: ashlar.v1.DamagedBlock
+	(*DamagedAnswer)(nil),            // 119: ashlar.v1.DamagedAnswer
+	(*BlockInfoRequest)(nil),         // 120: ashlar.v1.BlockInfoRequest
+	(*BlockInfoAnswer)(nil),          // 121: ashlar.v1.BlockInfoAnswer
+	(*BlockCopy)(nil),                // 122: ashlar.v1.BlockCopy
+	(*DiskInfo)(nil),                 // 123: ashlar.v1.DiskInfo
+	(*RegisterRequest)(nil),          // 124: ashlar.v1.RegisterRequest
+	(*RegisterAnswer)(nil),           // 125: ashlar.v1.RegisterAnswer
+	(*NodeKeysRequest)(nil),          // 126: ashlar.v1.NodeKeysRequest
+	(*NodeKeysAnswer)(nil),           // 127: ashlar.v1.NodeKeysAnswer
+	(*CertificateRevokeRequest)(nil), // 128: ashlar.v1.CertificateRevokeRequest
+	(*CertificateRevokeAnswer)(nil),  // 129: ashlar.v1.CertificateRevokeAnswer
+	(*AuthorityReplaceRequest)(nil),  // 130: ashlar.v1.AuthorityReplaceRequest
+	(*AuthorityReplaceAnswer)(nil),   // 131: ashlar.v1.AuthorityReplaceAnswer
+	(*CertificateUpdateRequest)(nil), // 132: ashlar.v1.CertificateUpdateRequest
+	(*CertificateUpdateAnswer)(nil),  // 133: ashlar.v1.CertificateUpdateAnswer
+	(*CertificateHttpsRequest)(nil),  // 134: ashlar.v1.CertificateHttpsRequest
+	(*CertificateHttpsAnswer)(nil),   // 135: ashlar.v1.CertificateHttpsAnswer
+	(*AuthorityChange)(nil),          // 136: ashlar.v1.AuthorityChange
+	(*ClusterStatusRequest)(nil),     // 137: ashlar.v1.ClusterStatusRequest
+	(*Counters)(nil),                 // 138: ashlar.v1.Counters
+	(*MetaMember)(nil),               // 139: ashlar.v1.MetaMember
+	(*ClusterStatus)(nil),            // 140: ashlar.v1.ClusterStatus
+	(*Ack)(nil),                      // 141: ashlar.v1.Ack
+	(*TouchRequest)(nil),             // 142: ashlar.v1.TouchRequest
+	(*TouchAnswer)(nil),              // 143: ashlar.v1.TouchAnswer
+	(*InventoryItem)(nil),            // 144: ashlar.v1.InventoryItem
+	(*InventoryPage)(nil),            // 145: ashlar.v1.InventoryPage
+	(*DiskStatus)(nil),               // 146: ashlar.v1.DiskStatus
+	(*ForgetDiskRequest)(nil),        // 147: ashlar.v1.ForgetDiskRequest
+	(*ForgetDiskAnswer)(nil),         // 148: ashlar.v1.ForgetDiskAnswer
+	(*BlockserverStatus)(nil),        // 149: ashlar.v1.BlockserverStatus
+	(*Order)(nil),                    // 150: ashlar.v1.Order
+	(*OrdersRequest)(nil),            // 151: ashlar.v1.OrdersRequest
+	(*OrderAnswer)(nil),              // 152: ashlar.v1.OrderAnswer
+	(*OrdersAnswer)(nil),             // 153: ashlar.v1.OrdersAnswer
+	(*ExplainRequest)(nil),           // 154: ashlar.v1.ExplainRequest
+	(*ExplainAnswer)(nil),            // 155: ashlar.v1.ExplainAnswer
+	(*Holder)(nil),                   // 156: ashlar.v1.Holder
+	(*WorkRow)(nil),                  // 157: ashlar.v1.WorkRow
+	(*WorkListRequest)(nil),          // 158: ashlar.v1.WorkListRequest
+	(*WorkListAnswer)(nil),           // 159: ashlar.v1.WorkListAnswer
+	(*WorkBackupRequest)(nil),        // 160: ashlar.v1.WorkBackupRequest
+	(*WorkBackupAnswer)(nil),         // 161: ashlar.v1.WorkBackupAnswer
+	(*WorkSettings)(nil),             // 162: ashlar.v1.WorkSettings
+	(*WorkRetryRequest)(nil),         // 163: ashlar.v1.WorkRetryRequest
+	(*WorkRetryAnswer)(nil),          // 164: ashlar.v1.WorkRetryAnswer
+	(*WorkSetRequest)(nil),           // 165: ashlar.v1.WorkSetRequest
+	(*WorkSetAnswer)(nil),            // 166: ashlar.v1.WorkSetAnswer
+	(*ClusterSetRequest)(nil),        // 167: ashlar.v1.ClusterSetRequest
+	(*ClusterSetAnswer)(nil),         // 168: ashlar.v1.ClusterSetAnswer
+	(*RedundancySettings)(nil),       // 169: ashlar.v1.RedundancySettings
+	(*WorkPlanRequest)(nil),          // 170: ashlar.v1.WorkPlanRequest
+	(*WorkPlanAnswer)(nil),           // 171: ashlar.v1.WorkPlanAnswer
+	(*WorkWaiting)(nil),              // 172: ashlar.v1.WorkWaiting
+	(*Recipe)(nil),                   // 173: ashlar.v1.Recipe
+	(*RecipePiece)(nil),              // 174: ashlar.v1.RecipePiece
+	(*RecipeRequest)(nil),            // 175: ashlar.v1.RecipeRequest
+	(*RecipeAnswer)(nil),             // 176: ashlar.v1.RecipeAnswer
+	(*StripeInfo)(nil),               // 177: ashlar.v1.StripeInfo
+	(*PieceInfo)(nil),                // 178: ashlar.v1.PieceInfo
+	(*CodeUse)(nil),                  // 179: ashlar.v1.CodeUse
+	(*TrashedObject)(nil),            // 180: ashlar.v1.TrashedObject
+	(*UndeleteRequest)(nil),          // 181: ashlar.v1.UndeleteRequest
+	(*UndeleteAnswer)(nil),           // 182: ashlar.v1.UndeleteAnswer
+	(*TrashListRequest)(nil),         // 183: ashlar.v1.TrashListRequest
+	(*TrashListAnswer)(nil),          // 184: ashlar.v1.TrashListAnswer
+	(*TrashEmptyRequest)(nil),        // 185: ashlar.v1.TrashEmptyRequest
+	(*TrashEmptyAnswer)(nil),         // 186: ashlar.v1.TrashEmptyAnswer
+	(*Snapshot)(nil),                 // 187: ashlar.v1.Snapshot
+	(*SnapshotRef)(nil),              // 188: ashlar.v1.SnapshotRef
+	(*SnapshotSchedule)(nil),         // 189: ashlar.v1.SnapshotSchedule
+	(*CopyPastRequest)(nil),          // 190: ashlar.v1.CopyPastRequest
+	(*Restore)(nil),                  // 191: ashlar.v1.Restore
+	(*SnapshotCreateRequest)(nil),    // 192: ashlar.v1.SnapshotCreateRequest
+	(*SnapshotDeleteRequest)(nil),    // 193: ashlar.v1.SnapshotDeleteRequest
+	(*SnapshotAnswer)(nil),           // 194: ashlar.v1.SnapshotAnswer
+	(*SnapshotListRequest)(nil),      // 195: ashlar.v1.SnapshotListRequest
+	(*SnapshotListAnswer)(nil),       // 196: ashlar.v1.SnapshotListAnswer
+	(*PastVersionRequest)(nil),       // 197: ashlar.v1.PastVersionRequest
+	(*PastVersionAnswer)(nil),        // 198: ashlar.v1.PastVersionAnswer
+	(*BucketInfo)(nil),               // 199: ashlar.v1.BucketInfo
+	(*PublicAccessBlock)(nil),        // 200: ashlar.v1.PublicAccessBlock
+	(*BucketSetting)(nil),            // 201: ashlar.v1.BucketSetting
+	(*BucketChange)(nil),             // 202: ashlar.v1.BucketChange
+	(*BucketCreateRequest)(nil),      // 203: ashlar.v1.BucketCreateRequest
+	(*BucketUpdateRequest)(nil),      // 204: ashlar.v1.BucketUpdateRequest
+	(*BucketDeleteRequest)(nil),      // 205: ashlar.v1.BucketDeleteRequest
+	(*BucketChangeAnswer)(nil),       // 206: ashlar.v1.BucketChangeAnswer
+	(*BucketAdoptRequest)(nil),       // 207: ashlar.v1.BucketAdoptRequest
+	(*AdoptItem)(nil),                // 208: ashlar.v1.AdoptItem
+	(*BucketListRequest)(nil),        // 209: ashlar.v1.BucketListRequest
+	(*BucketListAnswer)(nil),         // 210: ashlar.v1.BucketListAnswer
+	(*Amount)(nil),                   // 211: ashlar.v1.Amount
+	(*BucketUsage)(nil),              // 212: ashlar.v1.BucketUsage
+	(*FeedEvent)(nil),                // 213: ashlar.v1.FeedEvent
+	(*FeedRequest)(nil),              // 214: ashlar.v1.FeedRequest
+	(*FeedAnswer)(nil),               // 215: ashlar.v1.FeedAnswer
+	(*FeedGetRequest)(nil),           // 216: ashlar.v1.FeedGetRequest
+	(*FeedInfo)(nil),                 // 217: ashlar.v1.FeedInfo
+	(*FeedReader)(nil),               // 218: ashlar.v1.FeedReader
+	(*FeedLag)(nil),                  // 219: ashlar.v1.FeedLag
+	(*FeedReaderRequest)(nil),        // 220: ashlar.v1.FeedReaderRequest
+	(*FeedReaderAnswer)(nil),         // 221: ashlar.v1.FeedReaderAnswer
+	(*Webhook)(nil),                  // 222: ashlar.v1.Webhook
+	(*Notifications)(nil),            // 223: ashlar.v1.Notifications
+	(*NotificationRule)(nil),         // 224: ashlar.v1.NotificationRule
+	(*WebhookSetRequest)(nil),        // 225: ashlar.v1.WebhookSetRequest
+	(*WebhookRemoveRequest)(nil),     // 226: ashlar.v1.WebhookRemoveRequest
+	(*WebhookSkipRequest)(nil),       // 227: ashlar.v1.WebhookSkipRequest
+	(*WebhookChangeAnswer)(nil),      // 228: ashlar.v1.WebhookChangeAnswer
+	(*WebhookListRequest)(nil),       // 229: ashlar.v1.WebhookListRequest
+	(*WebhookListAnswer)(nil),        // 230: ashlar.v1.WebhookListAnswer
+	(*WebhookInfo)(nil),              // 231: ashlar.v1.WebhookInfo
+	(*DeliveryInfo)(nil),             // 232: ashlar.v1.DeliveryInfo
+	(*UsageRequest)(nil),             // 233: ashlar.v1.UsageRequest
+	(*UsageAnswer)(nil),              // 234: ashlar.v1.UsageAnswer
+	(*QuotaCheckRequest)(nil),        // 235: ashlar.v1.QuotaCheckRequest
+	(*QuotaCheckAnswer)(nil),         // 236: ashlar.v1.QuotaCheckAnswer
+	(*BucketSetRequest)(nil),         // 237: ashlar.v1.BucketSetRequest
+	(*BucketSetAnswer)(nil),          // 238: ashlar.v1.BucketSetAnswer
+	(*BucketGetRequest)(nil),         // 239: ashlar.v1.BucketGetRequest
+	(*BucketGetAnswer)(nil),          // 240: ashlar.v1.BucketGetAnswer
+	(*DeletePrefixRequest)(nil),      // 241: ashlar.v1.DeletePrefixRequest
+	(*DeletePrefixAnswer)(nil),       // 242: ashlar.v1.DeletePrefixAnswer
+	(*CopyPrefixRequest)(nil),        // 243: ashlar.v1.CopyPrefixRequest
+	(*CopyPrefixAnswer)(nil),         // 244: ashlar.v1.CopyPrefixAnswer
+	(*PrefixCopy)(nil),               // 245: ashlar.v1.PrefixCopy
+	(*CopyFailure)(nil),              // 246: ashlar.v1.CopyFailure
+	(*PrefixListRequest)(nil),        // 247: ashlar.v1.PrefixListRequest
+	(*PrefixJobInfo)(nil),            // 248: ashlar.v1.PrefixJobInfo
+	(*PrefixListAnswer)(nil),         // 249: ashlar.v1.PrefixListAnswer
+	(*PrefixCancelRequest)(nil),      // 250: ashlar.v1.PrefixCancelRequest
+	(*PrefixCancelAnswer)(nil),       // 251: ashlar.v1.PrefixCancelAnswer
+	(*AuditRow)(nil),                 // 252: ashlar.v1.AuditRow
+	(*AuditSetting)(nil),             // 253: ashlar.v1.AuditSetting
+	(*AuditObject)(nil),              // 254: ashlar.v1.AuditObject
+	(*AuditRequest)(nil),             // 255: ashlar.v1.AuditRequest
+	(*AuditAnswer)(nil),              // 256: ashlar.v1.AuditAnswer
+	(*Grant)(nil),                    // 257: ashlar.v1.Grant
+	(*KeyInfo)(nil),                  // 258: ashlar.v1.KeyInfo
+	(*KeyCreateRequest)(nil),         // 259: ashlar.v1.KeyCreateRequest
+	(*KeyCreateAnswer)(nil),          // 260: ashlar.v1.KeyCreateAnswer
+	(*KeyImportRequest)(nil),         // 261: ashlar.v1.KeyImportRequest
+	(*KeyExportRequest)(nil),         // 262: ashlar.v1.KeyExportRequest
+	(*KeyExportAnswer)(nil),          // 263: ashlar.v1.KeyExportAnswer
+	(*StandbyKey)(nil),               // 264: ashlar.v1.StandbyKey
+	(*KeyStandbyRequest)(nil),        // 265: ashlar.v1.KeyStandbyRequest
+	(*KeyStandbyAnswer)(nil),         // 266: ashlar.v1.KeyStandbyAnswer
+	(*KeyStandbyListRequest)(nil),    // 267: ashlar.v1.KeyStandbyListRequest
+	(*KeyStandbyListAnswer)(nil),     // 268: ashlar.v1.KeyStandbyListAnswer
+	(*KeyPromoteRequest)(nil),        // 269: ashlar.v1.KeyPromoteRequest
+	(*KeyPromoteAnswer)(nil),         // 270: ashlar.v1.KeyPromoteAnswer
+	(*KeyImportAnswer)(nil),          // 271: ashlar.v1.KeyImportAnswer
+	(*KeyListRequest)(nil),           // 272: ashlar.v1.KeyListRequest
+	(*KeyListAnswer)(nil),            // 273: ashlar.v1.KeyListAnswer
+	(*KeyRotateRequest)(nil),         // 274: ashlar.v1.KeyRotateRequest
+	(*KeyRotateAnswer)(nil),          // 275: ashlar.v1.KeyRotateAnswer
+	(*KeySigningRequest)(nil),        // 276: ashlar.v1.KeySigningRequest
+	(*KeySigningAnswer)(nil),         // 277: ashlar.v1.KeySigningAnswer
+	(*KeyTicketRequest)(nil),         // 278: ashlar.v1.KeyTicketRequest
+	(*KeyTicketAnswer)(nil),          // 279: ashlar.v1.KeyTicketAnswer
+	(*KeyOwnersRequest)(nil),         // 280: ashlar.v1.KeyOwnersRequest
+	(*KeyOwnersAnswer)(nil),          // 281: ashlar.v1.KeyOwnersAnswer
+	(*KeyVerifyRequest)(nil),         // 282: ashlar.v1.KeyVerifyRequest
+	(*KeyVerifyAnswer)(nil),          // 283: ashlar.v1.KeyVerifyAnswer
+	(*KeyCanRequest)(nil),            // 284: ashlar.v1.KeyCanRequest
+	(*KeyCanAnswer)(nil),             // 285: ashlar.v1.KeyCanAnswer
+	(*KeyRevokeRequest)(nil),         // 286: ashlar.v1.KeyRevokeRequest
+	(*KeyRevokeAnswer)(nil),          // 287: ashlar.v1.KeyRevokeAnswer
+	(*NodeChange)(nil),               // 288: ashlar.v1.NodeChange
+	(*NodeListRequest)(nil),          // 289: ashlar.v1.NodeListRequest
+	(*NodeInfo)(nil),                 // 290: ashlar.v1.NodeInfo
+	(*NodeListAnswer)(nil),           // 291: ashlar.v1.NodeListAnswer
+	(*NodeStopRequest)(nil),          // 292: ashlar.v1.NodeStopRequest
+	(*NodeStopAnswer)(nil),           // 293: ashlar.v1.NodeStopAnswer
+	(*NodeSetRequest)(nil),           // 294: ashlar.v1.NodeSetRequest
+	(*NodeSetAnswer)(nil),            // 295: ashlar.v1.NodeSetAnswer
+	(*NodeRemoveRequest)(nil),        // 296: ashlar.v1.NodeRemoveRequest
+	(*NodeRemoveAnswer)(nil),         // 297: ashlar.v1.NodeRemoveAnswer
+	(*LayoutPlanRequest)(nil),        // 298: ashlar.v1.LayoutPlanRequest
+	(*LayoutPlanAnswer)(nil),         // 299: ashlar.v1.LayoutPlanAnswer
+	(*LayoutShare)(nil),              // 300: ashlar.v1.LayoutShare
+	(*LayoutApplyRequest)(nil),       // 301: ashlar.v1.LayoutApplyRequest
+	(*LayoutApplyAnswer)(nil),        // 302: ashlar.v1.LayoutApplyAnswer
+	(*LayoutHistoryRequest)(nil),     // 303: ashlar.v1.LayoutHistoryRequest
+	(*LayoutHistoryAnswer)(nil),      // 304: ashlar.v1.LayoutHistoryAnswer
+	(*LayoutEvent)(nil),              // 305: ashlar.v1.LayoutEvent
+	(*JobListRequest)(nil),           // 306: ashlar.v1.JobListRequest
+	(*JobInfo)(nil),                  // 307: ashlar.v1.JobInfo
+	(*JobListAnswer)(nil),            // 308: ashlar.v1.JobListAnswer
+	(*JobCancelRequest)(nil),         // 309: ashlar.v1.JobCancelRequest
+	(*JobCancelAnswer)(nil),          // 310: ashlar.v1.JobCancelAnswer
+	(*MemberListRequest)(nil),        // 311: ashlar.v1.MemberListRequest
+	(*MemberListAnswer)(nil),         // 312: ashlar.v1.MemberListAnswer
+	(*MemberRemoveRequest)(nil),      // 313: ashlar.v1.MemberRemoveRequest
+	(*MemberRemoveAnswer)(nil),       // 314: ashlar.v1.MemberRemoveAnswer
+	(*MemberTransferRequest)(nil),    // 315: ashlar.v1.MemberTransferRequest
+	(*MemberTransferAnswer)(nil),     // 316: ashlar.v1.MemberTransferAnswer
+	(*FindingsRequest)(nil),          // 317: ashlar.v1.FindingsRequest
+	(*FindingsAnswer)(nil),           // 318: ashlar.v1.FindingsAnswer
+	(*Survival)(nil),                 // 319: ashlar.v1.Survival
+	(*LossOutcome)(nil),              // 320: ashlar.v1.LossOutcome
+	(*Finding)(nil),                  // 321: ashlar.v1.Finding
+	(*BatchRequest)(nil),             // 322: ashlar.v1.BatchRequest
+	(*BatchAnswer)(nil),              // 323: ashlar.v1.BatchAnswer
+	(*BatchOutcome)(nil),             // 324: ashlar.v1.BatchOutcome
 }
 var file_wire_proto_depIdxs = []int32{
 	15,  // 0: ashlar.v1.Precondition.kind:type_name -> ashlar.v1.Precondition.Kind
@@ -26593,10 +27360,10 @@ var file_wire_proto_depIdxs = []int32{
 	27,  // 16: ashlar.v1.CommitRequest.user_metadata:type_name -> ashlar.v1.Meta
 	26,  // 17: ashlar.v1.CommitRequest.blocks:type_name -> ashlar.v1.Blocks
 	25,  // 18: ashlar.v1.CommitRequest.claims:type_name -> ashlar.v1.Claim
-	81,  // 19: ashlar.v1.CommitRequest.removes:type_name -> ashlar.v1.ObjectVersion
-	80,  // 20: ashlar.v1.CommitRequest.labels:type_name -> ashlar.v1.Labels
+	82,  // 19: ashlar.v1.CommitRequest.removes:type_name -> ashlar.v1.ObjectVersion
+	81,  // 20: ashlar.v1.CommitRequest.labels:type_name -> ashlar.v1.Labels
 	45,  // 21: ashlar.v1.CommitRequest.attributes:type_name -> ashlar.v1.Attributes
-	81,  // 22: ashlar.v1.CommitRequest.attributes_from:type_name -> ashlar.v1.ObjectVersion
+	82,  // 22: ashlar.v1.CommitRequest.attributes_from:type_name -> ashlar.v1.ObjectVersion
 	44,  // 23: ashlar.v1.CommitRequest.in_bucket:type_name -> ashlar.v1.BucketCondition
 	60,  // 24: ashlar.v1.CommitRequest.lock:type_name -> ashlar.v1.LockChange
 	62,  // 25: ashlar.v1.CommitRequest.import:type_name -> ashlar.v1.Import
@@ -26641,366 +27408,374 @@ var file_wire_proto_depIdxs = []int32{
 	24,  // 64: ashlar.v1.Replica.complete:type_name -> ashlar.v1.Version
 	68,  // 65: ashlar.v1.Replica.report:type_name -> ashlar.v1.ReplicaReport
 	24,  // 66: ashlar.v1.ReplicaLane.position:type_name -> ashlar.v1.Version
-	66,  // 67: ashlar.v1.CursorListAnswer.cursors:type_name -> ashlar.v1.ImportCursor
-	24,  // 68: ashlar.v1.LockAnswer.version:type_name -> ashlar.v1.Version
-	58,  // 69: ashlar.v1.LockRefusal.lock:type_name -> ashlar.v1.ObjectLock
-	3,   // 70: ashlar.v1.DefaultRetention.mode:type_name -> ashlar.v1.LockMode
-	24,  // 71: ashlar.v1.LastResortAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 72: ashlar.v1.LockStatus.first:type_name -> ashlar.v1.Version
-	24,  // 73: ashlar.v1.FirstLockRequest.first:type_name -> ashlar.v1.Version
-	24,  // 74: ashlar.v1.Labels.origin:type_name -> ashlar.v1.Version
-	24,  // 75: ashlar.v1.ObjectVersion.version:type_name -> ashlar.v1.Version
-	24,  // 76: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 77: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
-	29,  // 78: ashlar.v1.UploadCreateRequest.call:type_name -> ashlar.v1.Call
-	24,  // 79: ashlar.v1.UploadCreateAnswer.version:type_name -> ashlar.v1.Version
-	29,  // 80: ashlar.v1.UploadAppendRequest.call:type_name -> ashlar.v1.Call
-	26,  // 81: ashlar.v1.UploadAppendRequest.blocks:type_name -> ashlar.v1.Blocks
-	25,  // 82: ashlar.v1.UploadAppendRequest.claims:type_name -> ashlar.v1.Claim
-	24,  // 83: ashlar.v1.UploadAppendAnswer.version:type_name -> ashlar.v1.Version
-	29,  // 84: ashlar.v1.UploadCopyRequest.call:type_name -> ashlar.v1.Call
-	88,  // 85: ashlar.v1.UploadCopyRequest.sources:type_name -> ashlar.v1.CopySource
-	24,  // 86: ashlar.v1.CopySource.version:type_name -> ashlar.v1.Version
-	24,  // 87: ashlar.v1.CopySource.at:type_name -> ashlar.v1.Version
-	29,  // 88: ashlar.v1.UploadAbortRequest.call:type_name -> ashlar.v1.Call
-	24,  // 89: ashlar.v1.UploadAbortAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 90: ashlar.v1.HoldRequest.version:type_name -> ashlar.v1.Version
-	26,  // 91: ashlar.v1.HoldRequest.blocks:type_name -> ashlar.v1.Blocks
-	24,  // 92: ashlar.v1.HoldRequest.at:type_name -> ashlar.v1.Version
-	24,  // 93: ashlar.v1.HoldAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 94: ashlar.v1.LookupRequest.level:type_name -> ashlar.v1.Level
-	24,  // 95: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
-	24,  // 96: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
-	24,  // 97: ashlar.v1.LookupRequest.at:type_name -> ashlar.v1.Version
-	24,  // 98: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
-	27,  // 99: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
-	80,  // 100: ashlar.v1.ObjectInfo.labels:type_name -> ashlar.v1.Labels
-	45,  // 101: ashlar.v1.ObjectInfo.attributes:type_name -> ashlar.v1.Attributes
-	24,  // 102: ashlar.v1.ObjectInfo.first:type_name -> ashlar.v1.Version
-	58,  // 103: ashlar.v1.ObjectInfo.lock:type_name -> ashlar.v1.ObjectLock
-	95,  // 104: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
-	26,  // 105: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
-	96,  // 106: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
-	24,  // 107: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 108: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
-	0,   // 109: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
-	24,  // 110: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
-	24,  // 111: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
-	95,  // 112: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
-	24,  // 113: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 114: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
-	0,   // 115: ashlar.v1.FindRequest.level:type_name -> ashlar.v1.Level
-	24,  // 116: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
-	27,  // 117: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
-	0,   // 118: ashlar.v1.VersionListRequest.level:type_name -> ashlar.v1.Level
-	24,  // 119: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
-	95,  // 120: ashlar.v1.VersionListAnswer.versions:type_name -> ashlar.v1.ObjectInfo
-	24,  // 121: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
-	29,  // 122: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
-	104, // 123: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
-	28,  // 124: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
-	24,  // 125: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
-	106, // 126: ashlar.v1.DeleteAnswer.versions:type_name -> ashlar.v1.DeletedVersion
-	73,  // 127: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
-	26,  // 128: ashlar.v1.ClaimsRequest.blocks:type_name -> ashlar.v1.Blocks
-	25,  // 129: ashlar.v1.ClaimsRequest.claims:type_name -> ashlar.v1.Claim
-	24,  // 130: ashlar.v1.ClaimsAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 131: ashlar.v1.BlockListRequest.level:type_name -> ashlar.v1.Level
-	114, // 132: ashlar.v1.ContentsAnswer.pages:type_name -> ashlar.v1.ContentPage
-	155, // 133: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
-	97,  // 134: ashlar.v1.ContentPage.content:type_name -> ashlar.v1.LookupAnswer
-	120, // 135: ashlar.v1.BlockListAnswer.blocks:type_name -> ashlar.v1.BlockInfoAnswer
-	24,  // 136: ashlar.v1.BlockListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 137: ashlar.v1.BlockListAnswer.floor:type_name -> ashlar.v1.Version
-	155, // 138: ashlar.v1.DamagedAnswer.objects:type_name -> ashlar.v1.Holder
-	117, // 139: ashlar.v1.DamagedAnswer.blocks:type_name -> ashlar.v1.DamagedBlock
-	0,   // 140: ashlar.v1.BlockInfoRequest.level:type_name -> ashlar.v1.Level
-	24,  // 141: ashlar.v1.BlockInfoAnswer.floor:type_name -> ashlar.v1.Version
-	121, // 142: ashlar.v1.BlockInfoAnswer.copies:type_name -> ashlar.v1.BlockCopy
-	121, // 143: ashlar.v1.BlockInfoAnswer.drops:type_name -> ashlar.v1.BlockCopy
-	24,  // 144: ashlar.v1.BlockInfoAnswer.version:type_name -> ashlar.v1.Version
-	176, // 145: ashlar.v1.BlockInfoAnswer.stripes:type_name -> ashlar.v1.StripeInfo
-	24,  // 146: ashlar.v1.BlockCopy.version:type_name -> ashlar.v1.Version
-	122, // 147: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
-	24,  // 148: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
-	24,  // 149: ashlar.v1.RegisterRequest.first_lock:type_name -> ashlar.v1.Version
-	24,  // 150: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 151: ashlar.v1.CertificateRevokeAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 152: ashlar.v1.AuthorityReplaceAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 153: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	24,  // 154: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	24,  // 155: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	24,  // 156: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
-	137, // 157: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
-	138, // 158: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	31,  // 159: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	24,  // 160: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	135, // 161: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	77,  // 162: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	178, // 163: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	24,  // 164: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
-	24,  // 165: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
-	140, // 166: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
-	24,  // 167: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
-	143, // 168: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
-	32,  // 169: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
-	145, // 170: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
-	24,  // 171: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
-	24,  // 172: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
-	4,   // 173: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
-	24,  // 174: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
-	172, // 175: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
-	149, // 176: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
-	5,   // 177: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
-	140, // 178: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
-	172, // 179: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
-	151, // 180: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
-	120, // 181: ashlar.v1.ExplainAnswer.block:type_name -> ashlar.v1.BlockInfoAnswer
-	155, // 182: ashlar.v1.ExplainAnswer.holders:type_name -> ashlar.v1.Holder
-	156, // 183: ashlar.v1.ExplainAnswer.work:type_name -> ashlar.v1.WorkRow
-	24,  // 184: ashlar.v1.Holder.version:type_name -> ashlar.v1.Version
-	156, // 185: ashlar.v1.WorkListAnswer.rows:type_name -> ashlar.v1.WorkRow
-	161, // 186: ashlar.v1.WorkListAnswer.settings:type_name -> ashlar.v1.WorkSettings
-	24,  // 187: ashlar.v1.WorkListAnswer.watermark:type_name -> ashlar.v1.Version
-	24,  // 188: ashlar.v1.WorkListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 189: ashlar.v1.WorkListAnswer.backup_pins_after:type_name -> ashlar.v1.Version
-	24,  // 190: ashlar.v1.WorkBackupRequest.asked:type_name -> ashlar.v1.Version
-	24,  // 191: ashlar.v1.WorkBackupAnswer.asked:type_name -> ashlar.v1.Version
-	24,  // 192: ashlar.v1.WorkBackupAnswer.backup:type_name -> ashlar.v1.Version
-	24,  // 193: ashlar.v1.WorkRetryAnswer.version:type_name -> ashlar.v1.Version
-	161, // 194: ashlar.v1.WorkSetAnswer.settings:type_name -> ashlar.v1.WorkSettings
-	24,  // 195: ashlar.v1.WorkSetAnswer.version:type_name -> ashlar.v1.Version
-	168, // 196: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
-	168, // 197: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	24,  // 198: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	171, // 199: ashlar.v1.WorkPlanAnswer.waiting:type_name -> ashlar.v1.WorkWaiting
-	173, // 200: ashlar.v1.Recipe.pieces:type_name -> ashlar.v1.RecipePiece
-	0,   // 201: ashlar.v1.RecipeRequest.level:type_name -> ashlar.v1.Level
-	172, // 202: ashlar.v1.RecipeAnswer.recipes:type_name -> ashlar.v1.Recipe
-	24,  // 203: ashlar.v1.RecipeAnswer.version:type_name -> ashlar.v1.Version
-	6,   // 204: ashlar.v1.StripeInfo.state:type_name -> ashlar.v1.StripeState
-	177, // 205: ashlar.v1.StripeInfo.pieces:type_name -> ashlar.v1.PieceInfo
-	121, // 206: ashlar.v1.PieceInfo.copy:type_name -> ashlar.v1.BlockCopy
-	7,   // 207: ashlar.v1.PieceInfo.use:type_name -> ashlar.v1.PieceUse
-	95,  // 208: ashlar.v1.TrashedObject.object:type_name -> ashlar.v1.ObjectInfo
-	8,   // 209: ashlar.v1.TrashedObject.cause:type_name -> ashlar.v1.TrashCause
-	29,  // 210: ashlar.v1.UndeleteRequest.call:type_name -> ashlar.v1.Call
-	24,  // 211: ashlar.v1.UndeleteRequest.version:type_name -> ashlar.v1.Version
-	28,  // 212: ashlar.v1.UndeleteRequest.precondition:type_name -> ashlar.v1.Precondition
-	24,  // 213: ashlar.v1.UndeleteAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 214: ashlar.v1.UndeleteAnswer.undeleted:type_name -> ashlar.v1.Version
-	24,  // 215: ashlar.v1.UndeleteAnswer.replaced_version:type_name -> ashlar.v1.Version
-	24,  // 216: ashlar.v1.TrashListRequest.after_version:type_name -> ashlar.v1.Version
-	0,   // 217: ashlar.v1.TrashListRequest.level:type_name -> ashlar.v1.Level
-	24,  // 218: ashlar.v1.TrashListRequest.min_version:type_name -> ashlar.v1.Version
-	179, // 219: ashlar.v1.TrashListAnswer.objects:type_name -> ashlar.v1.TrashedObject
-	24,  // 220: ashlar.v1.TrashListAnswer.next_version:type_name -> ashlar.v1.Version
-	24,  // 221: ashlar.v1.TrashListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 222: ashlar.v1.TrashEmptyRequest.after_version:type_name -> ashlar.v1.Version
-	29,  // 223: ashlar.v1.TrashEmptyRequest.call:type_name -> ashlar.v1.Call
-	24,  // 224: ashlar.v1.TrashEmptyAnswer.next_version:type_name -> ashlar.v1.Version
-	24,  // 225: ashlar.v1.TrashEmptyAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 226: ashlar.v1.Snapshot.at:type_name -> ashlar.v1.Version
-	24,  // 227: ashlar.v1.SnapshotRef.at:type_name -> ashlar.v1.Version
-	29,  // 228: ashlar.v1.CopyPastRequest.call:type_name -> ashlar.v1.Call
-	24,  // 229: ashlar.v1.CopyPastRequest.at:type_name -> ashlar.v1.Version
-	190, // 230: ashlar.v1.CopyPastRequest.restore:type_name -> ashlar.v1.Restore
-	29,  // 231: ashlar.v1.SnapshotCreateRequest.call:type_name -> ashlar.v1.Call
-	24,  // 232: ashlar.v1.SnapshotCreateRequest.at:type_name -> ashlar.v1.Version
-	29,  // 233: ashlar.v1.SnapshotDeleteRequest.call:type_name -> ashlar.v1.Call
-	186, // 234: ashlar.v1.SnapshotAnswer.snapshot:type_name -> ashlar.v1.Snapshot
-	24,  // 235: ashlar.v1.SnapshotAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 236: ashlar.v1.SnapshotListRequest.level:type_name -> ashlar.v1.Level
-	24,  // 237: ashlar.v1.SnapshotListRequest.min_version:type_name -> ashlar.v1.Version
-	186, // 238: ashlar.v1.SnapshotListAnswer.snapshots:type_name -> ashlar.v1.Snapshot
-	24,  // 239: ashlar.v1.SnapshotListAnswer.horizon:type_name -> ashlar.v1.Version
-	24,  // 240: ashlar.v1.SnapshotListAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 241: ashlar.v1.PastVersionRequest.level:type_name -> ashlar.v1.Level
-	24,  // 242: ashlar.v1.PastVersionRequest.min_version:type_name -> ashlar.v1.Version
-	24,  // 243: ashlar.v1.PastVersionAnswer.at:type_name -> ashlar.v1.Version
-	24,  // 244: ashlar.v1.PastVersionAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 245: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
-	10,  // 246: ashlar.v1.BucketInfo.state:type_name -> ashlar.v1.BucketState
-	24,  // 247: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
-	200, // 248: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
-	24,  // 249: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
-	9,   // 250: ashlar.v1.BucketInfo.versioning:type_name -> ashlar.v1.Versioning
-	210, // 251: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
-	74,  // 252: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
-	187, // 253: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
-	188, // 254: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	11,  // 255: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
-	24,  // 256: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
-	28,  // 257: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
-	200, // 258: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
-	9,   // 259: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
-	74,  // 260: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
-	187, // 261: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
-	188, // 262: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	29,  // 263: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
-	201, // 264: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
-	29,  // 265: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
-	201, // 266: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
-	24,  // 267: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
-	29,  // 268: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
-	24,  // 269: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
-	198, // 270: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24,  // 271: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
-	18,  // 272: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
-	207, // 273: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
-	24,  // 274: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
-	200, // 275: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
-	24,  // 276: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
-	55,  // 277: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
-	0,   // 278: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
-	24,  // 279: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
-	198, // 280: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
-	24,  // 281: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
-	210, // 282: ashlar.v1.BucketUsage.quota:type_name -> ashlar.v1.Amount
-	210, // 283: ashlar.v1.BucketUsage.total:type_name -> ashlar.v1.Amount
-	210, // 284: ashlar.v1.BucketUsage.current:type_name -> ashlar.v1.Amount
-	210, // 285: ashlar.v1.BucketUsage.noncurrent:type_name -> ashlar.v1.Amount
-	210, // 286: ashlar.v1.BucketUsage.delete_markers:type_name -> ashlar.v1.Amount
-	210, // 287: ashlar.v1.BucketUsage.trash:type_name -> ashlar.v1.Amount
-	210, // 288: ashlar.v1.BucketUsage.uploads:type_name -> ashlar.v1.Amount
-	210, // 289: ashlar.v1.BucketUsage.puts:type_name -> ashlar.v1.Amount
-	210, // 290: ashlar.v1.BucketUsage.snapshots:type_name -> ashlar.v1.Amount
-	24,  // 291: ashlar.v1.FeedEvent.version:type_name -> ashlar.v1.Version
-	12,  // 292: ashlar.v1.FeedEvent.kind:type_name -> ashlar.v1.FeedKind
-	24,  // 293: ashlar.v1.FeedEvent.first:type_name -> ashlar.v1.Version
-	8,   // 294: ashlar.v1.FeedEvent.cause:type_name -> ashlar.v1.TrashCause
-	212, // 295: ashlar.v1.FeedEvent.promoted:type_name -> ashlar.v1.FeedEvent
-	24,  // 296: ashlar.v1.FeedRequest.after:type_name -> ashlar.v1.Version
-	212, // 297: ashlar.v1.FeedAnswer.events:type_name -> ashlar.v1.FeedEvent
-	24,  // 298: ashlar.v1.FeedAnswer.cursor:type_name -> ashlar.v1.Version
-	24,  // 299: ashlar.v1.FeedGetRequest.lag_of:type_name -> ashlar.v1.Version
-	24,  // 300: ashlar.v1.FeedInfo.cursor:type_name -> ashlar.v1.Version
-	24,  // 301: ashlar.v1.FeedInfo.oldest:type_name -> ashlar.v1.Version
-	217, // 302: ashlar.v1.FeedInfo.readers:type_name -> ashlar.v1.FeedReader
-	218, // 303: ashlar.v1.FeedInfo.lag:type_name -> ashlar.v1.FeedLag
-	24,  // 304: ashlar.v1.FeedReader.cursor:type_name -> ashlar.v1.Version
-	218, // 305: ashlar.v1.FeedReader.lag:type_name -> ashlar.v1.FeedLag
-	19,  // 306: ashlar.v1.FeedReaderRequest.step:type_name -> ashlar.v1.FeedReaderRequest.Step
-	24,  // 307: ashlar.v1.FeedReaderRequest.cursor:type_name -> ashlar.v1.Version
-	24,  // 308: ashlar.v1.FeedReaderAnswer.version:type_name -> ashlar.v1.Version
-	223, // 309: ashlar.v1.Notifications.rules:type_name -> ashlar.v1.NotificationRule
-	221, // 310: ashlar.v1.WebhookSetRequest.webhook:type_name -> ashlar.v1.Webhook
-	24,  // 311: ashlar.v1.WebhookSkipRequest.upto:type_name -> ashlar.v1.Version
-	221, // 312: ashlar.v1.WebhookChangeAnswer.before:type_name -> ashlar.v1.Webhook
-	230, // 313: ashlar.v1.WebhookListAnswer.webhooks:type_name -> ashlar.v1.WebhookInfo
-	24,  // 314: ashlar.v1.WebhookListAnswer.version:type_name -> ashlar.v1.Version
-	221, // 315: ashlar.v1.WebhookInfo.webhook:type_name -> ashlar.v1.Webhook
-	231, // 316: ashlar.v1.WebhookInfo.deliveries:type_name -> ashlar.v1.DeliveryInfo
-	24,  // 317: ashlar.v1.DeliveryInfo.cursor:type_name -> ashlar.v1.Version
-	218, // 318: ashlar.v1.DeliveryInfo.lag:type_name -> ashlar.v1.FeedLag
-	24,  // 319: ashlar.v1.DeliveryInfo.failed:type_name -> ashlar.v1.Version
-	0,   // 320: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
-	24,  // 321: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
-	211, // 322: ashlar.v1.UsageAnswer.buckets:type_name -> ashlar.v1.BucketUsage
-	24,  // 323: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 324: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 325: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
-	198, // 326: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24,  // 327: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 328: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
-	24,  // 329: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
-	11,  // 330: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
-	198, // 331: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24,  // 332: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
-	29,  // 333: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
-	24,  // 334: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
-	29,  // 335: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
-	24,  // 336: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
-	245, // 337: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
-	24,  // 338: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
-	190, // 339: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
-	24,  // 340: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
-	24,  // 341: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
-	24,  // 342: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
-	244, // 343: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
-	247, // 344: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
-	24,  // 345: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 346: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
-	24,  // 347: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 348: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
-	14,  // 349: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
-	253, // 350: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
-	24,  // 351: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
-	24,  // 352: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
-	252, // 353: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
-	278, // 354: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 355: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
-	24,  // 356: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
-	24,  // 357: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
-	14,  // 358: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
-	0,   // 359: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
-	251, // 360: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
-	24,  // 361: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
-	24,  // 362: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
-	24,  // 363: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
-	256, // 364: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
-	24,  // 365: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
-	24,  // 366: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
-	256, // 367: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
-	257, // 368: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 369: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
-	256, // 370: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
-	257, // 371: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
-	257, // 372: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
-	24,  // 373: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
-	257, // 374: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	24,  // 375: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 376: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
-	257, // 377: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 378: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
-	257, // 379: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 380: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
-	20,  // 381: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
-	256, // 382: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
-	24,  // 383: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
-	27,  // 384: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
-	24,  // 385: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 386: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
-	21,  // 387: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
-	0,   // 388: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
-	31,  // 389: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
-	280, // 390: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
-	24,  // 391: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 392: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
-	1,   // 393: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
-	24,  // 394: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 395: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
-	278, // 396: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
-	278, // 397: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
-	290, // 398: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
-	278, // 399: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 400: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
-	295, // 401: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
-	278, // 402: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 403: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
-	24,  // 404: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
-	297, // 405: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
-	24,  // 406: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 407: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 408: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	138, // 409: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	0,   // 410: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	311, // 411: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	24,  // 412: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	309, // 413: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	309, // 414: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	310, // 415: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	310, // 416: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	310, // 417: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	310, // 418: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	22,  // 419: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	23,  // 420: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	314, // 421: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
-	422, // [422:422] is the sub-list for method output_type
-	422, // [422:422] is the sub-list for method input_type
-	422, // [422:422] is the sub-list for extension type_name
-	422, // [422:422] is the sub-list for extension extendee
-	0,   // [0:422] is the sub-list for field type_name
+	199, // 67: ashlar.v1.Standby.source:type_name -> ashlar.v1.BucketInfo
+	11,  // 68: ashlar.v1.Standby.unknown:type_name -> ashlar.v1.SettingKind
+	66,  // 69: ashlar.v1.CursorListAnswer.cursors:type_name -> ashlar.v1.ImportCursor
+	24,  // 70: ashlar.v1.LockAnswer.version:type_name -> ashlar.v1.Version
+	58,  // 71: ashlar.v1.LockRefusal.lock:type_name -> ashlar.v1.ObjectLock
+	3,   // 72: ashlar.v1.DefaultRetention.mode:type_name -> ashlar.v1.LockMode
+	24,  // 73: ashlar.v1.LastResortAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 74: ashlar.v1.LockStatus.first:type_name -> ashlar.v1.Version
+	24,  // 75: ashlar.v1.FirstLockRequest.first:type_name -> ashlar.v1.Version
+	24,  // 76: ashlar.v1.Labels.origin:type_name -> ashlar.v1.Version
+	24,  // 77: ashlar.v1.ObjectVersion.version:type_name -> ashlar.v1.Version
+	24,  // 78: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 79: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
+	29,  // 80: ashlar.v1.UploadCreateRequest.call:type_name -> ashlar.v1.Call
+	24,  // 81: ashlar.v1.UploadCreateAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 82: ashlar.v1.UploadAppendRequest.call:type_name -> ashlar.v1.Call
+	26,  // 83: ashlar.v1.UploadAppendRequest.blocks:type_name -> ashlar.v1.Blocks
+	25,  // 84: ashlar.v1.UploadAppendRequest.claims:type_name -> ashlar.v1.Claim
+	24,  // 85: ashlar.v1.UploadAppendAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 86: ashlar.v1.UploadCopyRequest.call:type_name -> ashlar.v1.Call
+	89,  // 87: ashlar.v1.UploadCopyRequest.sources:type_name -> ashlar.v1.CopySource
+	24,  // 88: ashlar.v1.CopySource.version:type_name -> ashlar.v1.Version
+	24,  // 89: ashlar.v1.CopySource.at:type_name -> ashlar.v1.Version
+	29,  // 90: ashlar.v1.UploadAbortRequest.call:type_name -> ashlar.v1.Call
+	24,  // 91: ashlar.v1.UploadAbortAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 92: ashlar.v1.HoldRequest.version:type_name -> ashlar.v1.Version
+	26,  // 93: ashlar.v1.HoldRequest.blocks:type_name -> ashlar.v1.Blocks
+	24,  // 94: ashlar.v1.HoldRequest.at:type_name -> ashlar.v1.Version
+	24,  // 95: ashlar.v1.HoldAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 96: ashlar.v1.LookupRequest.level:type_name -> ashlar.v1.Level
+	24,  // 97: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
+	24,  // 98: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
+	24,  // 99: ashlar.v1.LookupRequest.at:type_name -> ashlar.v1.Version
+	24,  // 100: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
+	27,  // 101: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
+	81,  // 102: ashlar.v1.ObjectInfo.labels:type_name -> ashlar.v1.Labels
+	45,  // 103: ashlar.v1.ObjectInfo.attributes:type_name -> ashlar.v1.Attributes
+	24,  // 104: ashlar.v1.ObjectInfo.first:type_name -> ashlar.v1.Version
+	58,  // 105: ashlar.v1.ObjectInfo.lock:type_name -> ashlar.v1.ObjectLock
+	96,  // 106: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
+	26,  // 107: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
+	97,  // 108: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
+	24,  // 109: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 110: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
+	0,   // 111: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 112: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
+	24,  // 113: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
+	96,  // 114: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
+	24,  // 115: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 116: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
+	0,   // 117: ashlar.v1.FindRequest.level:type_name -> ashlar.v1.Level
+	24,  // 118: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
+	27,  // 119: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
+	0,   // 120: ashlar.v1.VersionListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 121: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
+	96,  // 122: ashlar.v1.VersionListAnswer.versions:type_name -> ashlar.v1.ObjectInfo
+	24,  // 123: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 124: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
+	105, // 125: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
+	28,  // 126: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
+	24,  // 127: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
+	107, // 128: ashlar.v1.DeleteAnswer.versions:type_name -> ashlar.v1.DeletedVersion
+	74,  // 129: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
+	26,  // 130: ashlar.v1.ClaimsRequest.blocks:type_name -> ashlar.v1.Blocks
+	25,  // 131: ashlar.v1.ClaimsRequest.claims:type_name -> ashlar.v1.Claim
+	24,  // 132: ashlar.v1.ClaimsAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 133: ashlar.v1.BlockListRequest.level:type_name -> ashlar.v1.Level
+	115, // 134: ashlar.v1.ContentsAnswer.pages:type_name -> ashlar.v1.ContentPage
+	156, // 135: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
+	98,  // 136: ashlar.v1.ContentPage.content:type_name -> ashlar.v1.LookupAnswer
+	121, // 137: ashlar.v1.BlockListAnswer.blocks:type_name -> ashlar.v1.BlockInfoAnswer
+	24,  // 138: ashlar.v1.BlockListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 139: ashlar.v1.BlockListAnswer.floor:type_name -> ashlar.v1.Version
+	156, // 140: ashlar.v1.DamagedAnswer.objects:type_name -> ashlar.v1.Holder
+	118, // 141: ashlar.v1.DamagedAnswer.blocks:type_name -> ashlar.v1.DamagedBlock
+	0,   // 142: ashlar.v1.BlockInfoRequest.level:type_name -> ashlar.v1.Level
+	24,  // 143: ashlar.v1.BlockInfoAnswer.floor:type_name -> ashlar.v1.Version
+	122, // 144: ashlar.v1.BlockInfoAnswer.copies:type_name -> ashlar.v1.BlockCopy
+	122, // 145: ashlar.v1.BlockInfoAnswer.drops:type_name -> ashlar.v1.BlockCopy
+	24,  // 146: ashlar.v1.BlockInfoAnswer.version:type_name -> ashlar.v1.Version
+	177, // 147: ashlar.v1.BlockInfoAnswer.stripes:type_name -> ashlar.v1.StripeInfo
+	24,  // 148: ashlar.v1.BlockCopy.version:type_name -> ashlar.v1.Version
+	123, // 149: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
+	24,  // 150: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
+	24,  // 151: ashlar.v1.RegisterRequest.first_lock:type_name -> ashlar.v1.Version
+	24,  // 152: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 153: ashlar.v1.CertificateRevokeAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 154: ashlar.v1.AuthorityReplaceAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 155: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	24,  // 156: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	24,  // 157: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	24,  // 158: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	138, // 159: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
+	139, // 160: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
+	31,  // 161: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	24,  // 162: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	136, // 163: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	78,  // 164: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	179, // 165: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	24,  // 166: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
+	24,  // 167: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
+	141, // 168: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
+	24,  // 169: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
+	144, // 170: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
+	32,  // 171: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
+	146, // 172: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
+	24,  // 173: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
+	24,  // 174: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
+	4,   // 175: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
+	24,  // 176: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
+	173, // 177: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
+	150, // 178: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
+	5,   // 179: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
+	141, // 180: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
+	173, // 181: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
+	152, // 182: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
+	121, // 183: ashlar.v1.ExplainAnswer.block:type_name -> ashlar.v1.BlockInfoAnswer
+	156, // 184: ashlar.v1.ExplainAnswer.holders:type_name -> ashlar.v1.Holder
+	157, // 185: ashlar.v1.ExplainAnswer.work:type_name -> ashlar.v1.WorkRow
+	24,  // 186: ashlar.v1.Holder.version:type_name -> ashlar.v1.Version
+	157, // 187: ashlar.v1.WorkListAnswer.rows:type_name -> ashlar.v1.WorkRow
+	162, // 188: ashlar.v1.WorkListAnswer.settings:type_name -> ashlar.v1.WorkSettings
+	24,  // 189: ashlar.v1.WorkListAnswer.watermark:type_name -> ashlar.v1.Version
+	24,  // 190: ashlar.v1.WorkListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 191: ashlar.v1.WorkListAnswer.backup_pins_after:type_name -> ashlar.v1.Version
+	24,  // 192: ashlar.v1.WorkBackupRequest.asked:type_name -> ashlar.v1.Version
+	24,  // 193: ashlar.v1.WorkBackupAnswer.asked:type_name -> ashlar.v1.Version
+	24,  // 194: ashlar.v1.WorkBackupAnswer.backup:type_name -> ashlar.v1.Version
+	24,  // 195: ashlar.v1.WorkRetryAnswer.version:type_name -> ashlar.v1.Version
+	162, // 196: ashlar.v1.WorkSetAnswer.settings:type_name -> ashlar.v1.WorkSettings
+	24,  // 197: ashlar.v1.WorkSetAnswer.version:type_name -> ashlar.v1.Version
+	169, // 198: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
+	169, // 199: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
+	24,  // 200: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	172, // 201: ashlar.v1.WorkPlanAnswer.waiting:type_name -> ashlar.v1.WorkWaiting
+	174, // 202: ashlar.v1.Recipe.pieces:type_name -> ashlar.v1.RecipePiece
+	0,   // 203: ashlar.v1.RecipeRequest.level:type_name -> ashlar.v1.Level
+	173, // 204: ashlar.v1.RecipeAnswer.recipes:type_name -> ashlar.v1.Recipe
+	24,  // 205: ashlar.v1.RecipeAnswer.version:type_name -> ashlar.v1.Version
+	6,   // 206: ashlar.v1.StripeInfo.state:type_name -> ashlar.v1.StripeState
+	178, // 207: ashlar.v1.StripeInfo.pieces:type_name -> ashlar.v1.PieceInfo
+	122, // 208: ashlar.v1.PieceInfo.copy:type_name -> ashlar.v1.BlockCopy
+	7,   // 209: ashlar.v1.PieceInfo.use:type_name -> ashlar.v1.PieceUse
+	96,  // 210: ashlar.v1.TrashedObject.object:type_name -> ashlar.v1.ObjectInfo
+	8,   // 211: ashlar.v1.TrashedObject.cause:type_name -> ashlar.v1.TrashCause
+	29,  // 212: ashlar.v1.UndeleteRequest.call:type_name -> ashlar.v1.Call
+	24,  // 213: ashlar.v1.UndeleteRequest.version:type_name -> ashlar.v1.Version
+	28,  // 214: ashlar.v1.UndeleteRequest.precondition:type_name -> ashlar.v1.Precondition
+	24,  // 215: ashlar.v1.UndeleteAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 216: ashlar.v1.UndeleteAnswer.undeleted:type_name -> ashlar.v1.Version
+	24,  // 217: ashlar.v1.UndeleteAnswer.replaced_version:type_name -> ashlar.v1.Version
+	24,  // 218: ashlar.v1.TrashListRequest.after_version:type_name -> ashlar.v1.Version
+	0,   // 219: ashlar.v1.TrashListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 220: ashlar.v1.TrashListRequest.min_version:type_name -> ashlar.v1.Version
+	180, // 221: ashlar.v1.TrashListAnswer.objects:type_name -> ashlar.v1.TrashedObject
+	24,  // 222: ashlar.v1.TrashListAnswer.next_version:type_name -> ashlar.v1.Version
+	24,  // 223: ashlar.v1.TrashListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 224: ashlar.v1.TrashEmptyRequest.after_version:type_name -> ashlar.v1.Version
+	29,  // 225: ashlar.v1.TrashEmptyRequest.call:type_name -> ashlar.v1.Call
+	24,  // 226: ashlar.v1.TrashEmptyAnswer.next_version:type_name -> ashlar.v1.Version
+	24,  // 227: ashlar.v1.TrashEmptyAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 228: ashlar.v1.Snapshot.at:type_name -> ashlar.v1.Version
+	24,  // 229: ashlar.v1.SnapshotRef.at:type_name -> ashlar.v1.Version
+	29,  // 230: ashlar.v1.CopyPastRequest.call:type_name -> ashlar.v1.Call
+	24,  // 231: ashlar.v1.CopyPastRequest.at:type_name -> ashlar.v1.Version
+	191, // 232: ashlar.v1.CopyPastRequest.restore:type_name -> ashlar.v1.Restore
+	29,  // 233: ashlar.v1.SnapshotCreateRequest.call:type_name -> ashlar.v1.Call
+	24,  // 234: ashlar.v1.SnapshotCreateRequest.at:type_name -> ashlar.v1.Version
+	29,  // 235: ashlar.v1.SnapshotDeleteRequest.call:type_name -> ashlar.v1.Call
+	187, // 236: ashlar.v1.SnapshotAnswer.snapshot:type_name -> ashlar.v1.Snapshot
+	24,  // 237: ashlar.v1.SnapshotAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 238: ashlar.v1.SnapshotListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 239: ashlar.v1.SnapshotListRequest.min_version:type_name -> ashlar.v1.Version
+	187, // 240: ashlar.v1.SnapshotListAnswer.snapshots:type_name -> ashlar.v1.Snapshot
+	24,  // 241: ashlar.v1.SnapshotListAnswer.horizon:type_name -> ashlar.v1.Version
+	24,  // 242: ashlar.v1.SnapshotListAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 243: ashlar.v1.PastVersionRequest.level:type_name -> ashlar.v1.Level
+	24,  // 244: ashlar.v1.PastVersionRequest.min_version:type_name -> ashlar.v1.Version
+	24,  // 245: ashlar.v1.PastVersionAnswer.at:type_name -> ashlar.v1.Version
+	24,  // 246: ashlar.v1.PastVersionAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 247: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
+	10,  // 248: ashlar.v1.BucketInfo.state:type_name -> ashlar.v1.BucketState
+	24,  // 249: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
+	201, // 250: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
+	24,  // 251: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
+	9,   // 252: ashlar.v1.BucketInfo.versioning:type_name -> ashlar.v1.Versioning
+	211, // 253: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
+	75,  // 254: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
+	188, // 255: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
+	189, // 256: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	11,  // 257: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
+	24,  // 258: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
+	28,  // 259: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
+	201, // 260: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
+	9,   // 261: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
+	75,  // 262: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
+	188, // 263: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
+	189, // 264: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	29,  // 265: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
+	202, // 266: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
+	29,  // 267: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
+	202, // 268: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
+	24,  // 269: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
+	29,  // 270: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
+	24,  // 271: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
+	199, // 272: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 273: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
+	18,  // 274: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
+	208, // 275: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
+	24,  // 276: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
+	201, // 277: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
+	24,  // 278: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
+	55,  // 279: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
+	0,   // 280: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 281: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
+	199, // 282: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
+	24,  // 283: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
+	211, // 284: ashlar.v1.BucketUsage.quota:type_name -> ashlar.v1.Amount
+	211, // 285: ashlar.v1.BucketUsage.total:type_name -> ashlar.v1.Amount
+	211, // 286: ashlar.v1.BucketUsage.current:type_name -> ashlar.v1.Amount
+	211, // 287: ashlar.v1.BucketUsage.noncurrent:type_name -> ashlar.v1.Amount
+	211, // 288: ashlar.v1.BucketUsage.delete_markers:type_name -> ashlar.v1.Amount
+	211, // 289: ashlar.v1.BucketUsage.trash:type_name -> ashlar.v1.Amount
+	211, // 290: ashlar.v1.BucketUsage.uploads:type_name -> ashlar.v1.Amount
+	211, // 291: ashlar.v1.BucketUsage.puts:type_name -> ashlar.v1.Amount
+	211, // 292: ashlar.v1.BucketUsage.snapshots:type_name -> ashlar.v1.Amount
+	24,  // 293: ashlar.v1.FeedEvent.version:type_name -> ashlar.v1.Version
+	12,  // 294: ashlar.v1.FeedEvent.kind:type_name -> ashlar.v1.FeedKind
+	24,  // 295: ashlar.v1.FeedEvent.first:type_name -> ashlar.v1.Version
+	8,   // 296: ashlar.v1.FeedEvent.cause:type_name -> ashlar.v1.TrashCause
+	213, // 297: ashlar.v1.FeedEvent.promoted:type_name -> ashlar.v1.FeedEvent
+	24,  // 298: ashlar.v1.FeedRequest.after:type_name -> ashlar.v1.Version
+	213, // 299: ashlar.v1.FeedAnswer.events:type_name -> ashlar.v1.FeedEvent
+	24,  // 300: ashlar.v1.FeedAnswer.cursor:type_name -> ashlar.v1.Version
+	24,  // 301: ashlar.v1.FeedGetRequest.lag_of:type_name -> ashlar.v1.Version
+	24,  // 302: ashlar.v1.FeedInfo.cursor:type_name -> ashlar.v1.Version
+	24,  // 303: ashlar.v1.FeedInfo.oldest:type_name -> ashlar.v1.Version
+	218, // 304: ashlar.v1.FeedInfo.readers:type_name -> ashlar.v1.FeedReader
+	219, // 305: ashlar.v1.FeedInfo.lag:type_name -> ashlar.v1.FeedLag
+	24,  // 306: ashlar.v1.FeedReader.cursor:type_name -> ashlar.v1.Version
+	219, // 307: ashlar.v1.FeedReader.lag:type_name -> ashlar.v1.FeedLag
+	19,  // 308: ashlar.v1.FeedReaderRequest.step:type_name -> ashlar.v1.FeedReaderRequest.Step
+	24,  // 309: ashlar.v1.FeedReaderRequest.cursor:type_name -> ashlar.v1.Version
+	24,  // 310: ashlar.v1.FeedReaderAnswer.version:type_name -> ashlar.v1.Version
+	224, // 311: ashlar.v1.Notifications.rules:type_name -> ashlar.v1.NotificationRule
+	222, // 312: ashlar.v1.WebhookSetRequest.webhook:type_name -> ashlar.v1.Webhook
+	24,  // 313: ashlar.v1.WebhookSkipRequest.upto:type_name -> ashlar.v1.Version
+	222, // 314: ashlar.v1.WebhookChangeAnswer.before:type_name -> ashlar.v1.Webhook
+	231, // 315: ashlar.v1.WebhookListAnswer.webhooks:type_name -> ashlar.v1.WebhookInfo
+	24,  // 316: ashlar.v1.WebhookListAnswer.version:type_name -> ashlar.v1.Version
+	222, // 317: ashlar.v1.WebhookInfo.webhook:type_name -> ashlar.v1.Webhook
+	232, // 318: ashlar.v1.WebhookInfo.deliveries:type_name -> ashlar.v1.DeliveryInfo
+	24,  // 319: ashlar.v1.DeliveryInfo.cursor:type_name -> ashlar.v1.Version
+	219, // 320: ashlar.v1.DeliveryInfo.lag:type_name -> ashlar.v1.FeedLag
+	24,  // 321: ashlar.v1.DeliveryInfo.failed:type_name -> ashlar.v1.Version
+	0,   // 322: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
+	24,  // 323: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
+	212, // 324: ashlar.v1.UsageAnswer.buckets:type_name -> ashlar.v1.BucketUsage
+	24,  // 325: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 326: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 327: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
+	199, // 328: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 329: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 330: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
+	24,  // 331: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
+	11,  // 332: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
+	199, // 333: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 334: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 335: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
+	24,  // 336: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
+	29,  // 337: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
+	24,  // 338: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
+	246, // 339: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
+	24,  // 340: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
+	191, // 341: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
+	24,  // 342: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
+	24,  // 343: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
+	24,  // 344: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
+	245, // 345: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
+	248, // 346: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
+	24,  // 347: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 348: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
+	24,  // 349: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 350: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
+	14,  // 351: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
+	254, // 352: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
+	24,  // 353: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
+	24,  // 354: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
+	253, // 355: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
+	288, // 356: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 357: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
+	24,  // 358: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
+	24,  // 359: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
+	14,  // 360: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
+	0,   // 361: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
+	252, // 362: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
+	24,  // 363: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
+	24,  // 364: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
+	24,  // 365: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
+	257, // 366: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
+	24,  // 367: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
+	24,  // 368: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
+	257, // 369: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
+	258, // 370: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 371: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
+	257, // 372: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
+	258, // 373: ashlar.v1.KeyExportAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	258, // 374: ashlar.v1.StandbyKey.key:type_name -> ashlar.v1.KeyInfo
+	264, // 375: ashlar.v1.KeyStandbyRequest.standby:type_name -> ashlar.v1.StandbyKey
+	24,  // 376: ashlar.v1.KeyStandbyAnswer.version:type_name -> ashlar.v1.Version
+	264, // 377: ashlar.v1.KeyStandbyListAnswer.keys:type_name -> ashlar.v1.StandbyKey
+	24,  // 378: ashlar.v1.KeyPromoteRequest.rejoined:type_name -> ashlar.v1.Version
+	258, // 379: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
+	258, // 380: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
+	24,  // 381: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
+	258, // 382: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	24,  // 383: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 384: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
+	258, // 385: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 386: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
+	258, // 387: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 388: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
+	20,  // 389: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
+	257, // 390: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
+	24,  // 391: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
+	27,  // 392: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
+	24,  // 393: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 394: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
+	21,  // 395: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
+	0,   // 396: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
+	31,  // 397: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
+	290, // 398: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
+	24,  // 399: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 400: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
+	1,   // 401: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
+	24,  // 402: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 403: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
+	288, // 404: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
+	288, // 405: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
+	300, // 406: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
+	288, // 407: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 408: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
+	305, // 409: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
+	288, // 410: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 411: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
+	24,  // 412: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
+	307, // 413: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
+	24,  // 414: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 415: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 416: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	139, // 417: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	0,   // 418: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	321, // 419: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	24,  // 420: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	319, // 421: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	319, // 422: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	320, // 423: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	320, // 424: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	320, // 425: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	320, // 426: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	22,  // 427: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	23,  // 428: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	324, // 429: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
+	430, // [430:430] is the sub-list for method output_type
+	430, // [430:430] is the sub-list for method input_type
+	430, // [430:430] is the sub-list for extension type_name
+	430, // [430:430] is the sub-list for extension extendee
+	0,   // [0:430] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -27011,20 +27786,22 @@ func file_wire_proto_init() {
 	file_wire_proto_msgTypes[6].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[24].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[36].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[76].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[115].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[140].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[162].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[177].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[212].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[236].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[40].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[77].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[116].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[141].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[163].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[178].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[186].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[213].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[237].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      24,
-			NumMessages:   291,
+			NumMessages:   301,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

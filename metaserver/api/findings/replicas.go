@@ -2,6 +2,7 @@ package findings
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,9 +20,10 @@ const (
 // judgeReplicas finds buckets that do not follow their source. It goes by the age of the last success, so a replicator
 // that has ended or hangs is found too.
 func (j *judge) judgeReplicas() {
-	var failed, late, incomplete, first []string
+	var failed, late, incomplete, first, lacks, notes []string
 	for _, replica := range j.Replicas {
 		r, bucket := replica.GetReport(), replica.GetBucket()
+		lacks, notes = append(lacks, r.GetLacks()...), append(notes, r.GetNotes()...)
 		if n := r.GetConflicts() + r.GetFailures(); n > 0 {
 			incomplete = append(incomplete, fmt.Sprintf("%s (%d)", bucket, n))
 		}
@@ -47,6 +49,13 @@ func (j *judge) judgeReplicas() {
 	}
 	if len(incomplete) > 0 {
 		j.add(warning, "replica-incomplete", status+" names some, and says what helps", "replication has left out changes: %s", nameSome(incomplete, maxNamed))
+	}
+	// Each bucket repeats what is about the whole source.
+	if lacks = slices.Compact(slices.Sorted(slices.Values(lacks))); len(lacks) > 0 {
+		j.add(warning, "replica-lacks", status+" lists all of it", "the second site is incomplete: %s", nameSome(lacks, 1))
+	}
+	if notes = slices.Compact(slices.Sorted(slices.Values(notes))); len(notes) > 0 {
+		j.add(note, "replica-leaves-out", status+" lists all of it", "a failover would not bring everything: %s", nameSome(notes, 1))
 	}
 	if len(first) > 0 {
 		j.add(note, "replica-first-copy", status+" shows the progress", "the first copy from the source is not finished: %s", nameSome(first, maxNamed))

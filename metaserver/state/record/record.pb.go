@@ -74,7 +74,7 @@ func (x Block_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Block_Phase.Descriptor instead.
 func (Block_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{97, 0}
+	return file_record_proto_rawDescGZIP(), []int{100, 0}
 }
 
 type Sweep_State int32
@@ -126,7 +126,7 @@ func (x Sweep_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Sweep_State.Descriptor instead.
 func (Sweep_State) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{112, 0}
+	return file_record_proto_rawDescGZIP(), []int{115, 0}
 }
 
 type PrefixJob_State int32
@@ -175,7 +175,7 @@ func (x PrefixJob_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PrefixJob_State.Descriptor instead.
 func (PrefixJob_State) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{129, 0}
+	return file_record_proto_rawDescGZIP(), []int{132, 0}
 }
 
 // Entry is one log entry: commands applied in order in one atomic batch.
@@ -326,6 +326,8 @@ type Command struct {
 	//	*Command_CompleteBackup
 	//	*Command_ReleaseBackup
 	//	*Command_ImportKey
+	//	*Command_PutStandbyKey
+	//	*Command_NoteKeyExport
 	//	*Command_SetRedundancy
 	//	*Command_AddStripes
 	//	*Command_PlacePieces
@@ -1182,6 +1184,24 @@ func (x *Command) GetImportKey() *ImportKey {
 	return nil
 }
 
+func (x *Command) GetPutStandbyKey() *PutStandbyKey {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutStandbyKey); ok {
+			return x.PutStandbyKey
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetNoteKeyExport() *NoteKeyExport {
+	if x != nil {
+		if x, ok := x.Body.(*Command_NoteKeyExport); ok {
+			return x.NoteKeyExport
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetSetRedundancy() *SetRedundancy {
 	if x != nil {
 		if x, ok := x.Body.(*Command_SetRedundancy); ok {
@@ -1609,6 +1629,15 @@ type Command_ImportKey struct {
 	ImportKey *ImportKey `protobuf:"bytes,130,opt,name=import_key,json=importKey,proto3,oneof"`
 }
 
+type Command_PutStandbyKey struct {
+	// 400 and 401 need feature level 4.
+	PutStandbyKey *PutStandbyKey `protobuf:"bytes,400,opt,name=put_standby_key,json=putStandbyKey,proto3,oneof"`
+}
+
+type Command_NoteKeyExport struct {
+	NoteKeyExport *NoteKeyExport `protobuf:"bytes,401,opt,name=note_key_export,json=noteKeyExport,proto3,oneof"`
+}
+
 type Command_SetRedundancy struct {
 	SetRedundancy *SetRedundancy `protobuf:"bytes,110,opt,name=set_redundancy,json=setRedundancy,proto3,oneof"`
 }
@@ -1804,6 +1833,10 @@ func (*Command_CompleteBackup) isCommand_Body() {}
 func (*Command_ReleaseBackup) isCommand_Body() {}
 
 func (*Command_ImportKey) isCommand_Body() {}
+
+func (*Command_PutStandbyKey) isCommand_Body() {}
+
+func (*Command_NoteKeyExport) isCommand_Body() {}
 
 func (*Command_SetRedundancy) isCommand_Body() {}
 
@@ -6249,6 +6282,157 @@ func (x *ImportKey) GetPolicy() string {
 	return ""
 }
 
+// StandbyKey is a key of another cluster that waits for a promotion.
+type StandbyKey struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Standby *pb.StandbyKey         `protobuf:"bytes,1,opt,name=standby,proto3" json:"standby,omitempty"`
+	// Empty for a revoked key.
+	Sealed        []byte `protobuf:"bytes,2,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StandbyKey) Reset() {
+	*x = StandbyKey{}
+	mi := &file_record_proto_msgTypes[74]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StandbyKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StandbyKey) ProtoMessage() {}
+
+func (x *StandbyKey) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[74]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StandbyKey.ProtoReflect.Descriptor instead.
+func (*StandbyKey) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{74}
+}
+
+func (x *StandbyKey) GetStandby() *pb.StandbyKey {
+	if x != nil {
+		return x.Standby
+	}
+	return nil
+}
+
+func (x *StandbyKey) GetSealed() []byte {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
+}
+
+type PutStandbyKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Not set: the row is removed.
+	Row           *StandbyKey `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutStandbyKey) Reset() {
+	*x = PutStandbyKey{}
+	mi := &file_record_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutStandbyKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutStandbyKey) ProtoMessage() {}
+
+func (x *PutStandbyKey) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutStandbyKey.ProtoReflect.Descriptor instead.
+func (*PutStandbyKey) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{75}
+}
+
+func (x *PutStandbyKey) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *PutStandbyKey) GetRow() *StandbyKey {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+type NoteKeyExport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NoteKeyExport) Reset() {
+	*x = NoteKeyExport{}
+	mi := &file_record_proto_msgTypes[76]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NoteKeyExport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NoteKeyExport) ProtoMessage() {}
+
+func (x *NoteKeyExport) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[76]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NoteKeyExport.ProtoReflect.Descriptor instead.
+func (*NoteKeyExport) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{76}
+}
+
+func (x *NoteKeyExport) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 // AccessCheck says on what the proposer has allowed a command (state/accesscheck.go).
 type AccessCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6268,7 +6452,7 @@ type AccessCheck struct {
 
 func (x *AccessCheck) Reset() {
 	*x = AccessCheck{}
-	mi := &file_record_proto_msgTypes[74]
+	mi := &file_record_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6280,7 +6464,7 @@ func (x *AccessCheck) String() string {
 func (*AccessCheck) ProtoMessage() {}
 
 func (x *AccessCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[74]
+	mi := &file_record_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6293,7 +6477,7 @@ func (x *AccessCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessCheck.ProtoReflect.Descriptor instead.
 func (*AccessCheck) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{74}
+	return file_record_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *AccessCheck) GetAt() *pb.Version {
@@ -6351,7 +6535,7 @@ type CheckedObject struct {
 
 func (x *CheckedObject) Reset() {
 	*x = CheckedObject{}
-	mi := &file_record_proto_msgTypes[75]
+	mi := &file_record_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6363,7 +6547,7 @@ func (x *CheckedObject) String() string {
 func (*CheckedObject) ProtoMessage() {}
 
 func (x *CheckedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[75]
+	mi := &file_record_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6376,7 +6560,7 @@ func (x *CheckedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedObject.ProtoReflect.Descriptor instead.
 func (*CheckedObject) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{75}
+	return file_record_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CheckedObject) GetBucket() string {
@@ -6421,7 +6605,7 @@ type RotateKey struct {
 
 func (x *RotateKey) Reset() {
 	*x = RotateKey{}
-	mi := &file_record_proto_msgTypes[76]
+	mi := &file_record_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6433,7 +6617,7 @@ func (x *RotateKey) String() string {
 func (*RotateKey) ProtoMessage() {}
 
 func (x *RotateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[76]
+	mi := &file_record_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6446,7 +6630,7 @@ func (x *RotateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKey.ProtoReflect.Descriptor instead.
 func (*RotateKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{76}
+	return file_record_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RotateKey) GetId() string {
@@ -6486,7 +6670,7 @@ type RemoveKey struct {
 
 func (x *RemoveKey) Reset() {
 	*x = RemoveKey{}
-	mi := &file_record_proto_msgTypes[77]
+	mi := &file_record_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6498,7 +6682,7 @@ func (x *RemoveKey) String() string {
 func (*RemoveKey) ProtoMessage() {}
 
 func (x *RemoveKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[77]
+	mi := &file_record_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6511,7 +6695,7 @@ func (x *RemoveKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveKey.ProtoReflect.Descriptor instead.
 func (*RemoveKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{77}
+	return file_record_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RemoveKey) GetId() string {
@@ -6531,7 +6715,7 @@ type NoteKeyUses struct {
 
 func (x *NoteKeyUses) Reset() {
 	*x = NoteKeyUses{}
-	mi := &file_record_proto_msgTypes[78]
+	mi := &file_record_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6543,7 +6727,7 @@ func (x *NoteKeyUses) String() string {
 func (*NoteKeyUses) ProtoMessage() {}
 
 func (x *NoteKeyUses) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[78]
+	mi := &file_record_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6556,7 +6740,7 @@ func (x *NoteKeyUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteKeyUses.ProtoReflect.Descriptor instead.
 func (*NoteKeyUses) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{78}
+	return file_record_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *NoteKeyUses) GetUses() []*KeyUse {
@@ -6576,7 +6760,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_record_proto_msgTypes[79]
+	mi := &file_record_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6588,7 +6772,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[79]
+	mi := &file_record_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6601,7 +6785,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{79}
+	return file_record_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *KeyUse) GetId() string {
@@ -6651,7 +6835,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_record_proto_msgTypes[80]
+	mi := &file_record_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6663,7 +6847,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[80]
+	mi := &file_record_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6676,7 +6860,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{80}
+	return file_record_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Result) GetKind() uint32 {
@@ -6956,7 +7140,7 @@ type EffectResult struct {
 
 func (x *EffectResult) Reset() {
 	*x = EffectResult{}
-	mi := &file_record_proto_msgTypes[81]
+	mi := &file_record_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6968,7 +7152,7 @@ func (x *EffectResult) String() string {
 func (*EffectResult) ProtoMessage() {}
 
 func (x *EffectResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[81]
+	mi := &file_record_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6981,7 +7165,7 @@ func (x *EffectResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EffectResult.ProtoReflect.Descriptor instead.
 func (*EffectResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{81}
+	return file_record_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *EffectResult) GetApplied() uint32 {
@@ -7014,7 +7198,7 @@ type EmptyTrashResult struct {
 
 func (x *EmptyTrashResult) Reset() {
 	*x = EmptyTrashResult{}
-	mi := &file_record_proto_msgTypes[82]
+	mi := &file_record_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7026,7 +7210,7 @@ func (x *EmptyTrashResult) String() string {
 func (*EmptyTrashResult) ProtoMessage() {}
 
 func (x *EmptyTrashResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[82]
+	mi := &file_record_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7039,7 +7223,7 @@ func (x *EmptyTrashResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EmptyTrashResult.ProtoReflect.Descriptor instead.
 func (*EmptyTrashResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{82}
+	return file_record_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *EmptyTrashResult) GetApplied() uint32 {
@@ -7093,7 +7277,7 @@ type PrefixStepResult struct {
 
 func (x *PrefixStepResult) Reset() {
 	*x = PrefixStepResult{}
-	mi := &file_record_proto_msgTypes[83]
+	mi := &file_record_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7105,7 +7289,7 @@ func (x *PrefixStepResult) String() string {
 func (*PrefixStepResult) ProtoMessage() {}
 
 func (x *PrefixStepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[83]
+	mi := &file_record_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7118,7 +7302,7 @@ func (x *PrefixStepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixStepResult.ProtoReflect.Descriptor instead.
 func (*PrefixStepResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{83}
+	return file_record_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *PrefixStepResult) GetStale() bool {
@@ -7159,7 +7343,7 @@ type UnreferenceResult struct {
 
 func (x *UnreferenceResult) Reset() {
 	*x = UnreferenceResult{}
-	mi := &file_record_proto_msgTypes[84]
+	mi := &file_record_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7171,7 +7355,7 @@ func (x *UnreferenceResult) String() string {
 func (*UnreferenceResult) ProtoMessage() {}
 
 func (x *UnreferenceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[84]
+	mi := &file_record_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7184,7 +7368,7 @@ func (x *UnreferenceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreferenceResult.ProtoReflect.Descriptor instead.
 func (*UnreferenceResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{84}
+	return file_record_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *UnreferenceResult) GetApplied() uint32 {
@@ -7215,7 +7399,7 @@ type DigestResult struct {
 
 func (x *DigestResult) Reset() {
 	*x = DigestResult{}
-	mi := &file_record_proto_msgTypes[85]
+	mi := &file_record_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7227,7 +7411,7 @@ func (x *DigestResult) String() string {
 func (*DigestResult) ProtoMessage() {}
 
 func (x *DigestResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[85]
+	mi := &file_record_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7240,7 +7424,7 @@ func (x *DigestResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResult.ProtoReflect.Descriptor instead.
 func (*DigestResult) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{85}
+	return file_record_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DigestResult) GetMark() *pb.Version {
@@ -7378,14 +7562,16 @@ type Cluster struct {
 	// Some bucket has had a block size.
 	BlockSizesUsed bool `protobuf:"varint,140,opt,name=block_sizes_used,json=blockSizesUsed,proto3" json:"block_sizes_used,omitempty"`
 	// The last version at which a piece of any stripe got a node.
-	PiecePlaced   *pb.Version `protobuf:"bytes,101,opt,name=piece_placed,json=piecePlaced,proto3" json:"piece_placed,omitempty"`
+	PiecePlaced *pb.Version `protobuf:"bytes,101,opt,name=piece_placed,json=piecePlaced,proto3" json:"piece_placed,omitempty"`
+	// From feature level 4 on: the rows of StandbyKey.
+	StandbyKeys   uint32 `protobuf:"varint,200,opt,name=standby_keys,json=standbyKeys,proto3" json:"standby_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_record_proto_msgTypes[86]
+	mi := &file_record_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7397,7 +7583,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[86]
+	mi := &file_record_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7410,7 +7596,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{86}
+	return file_record_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Cluster) GetCluster() []byte {
@@ -7826,6 +8012,13 @@ func (x *Cluster) GetPiecePlaced() *pb.Version {
 	return nil
 }
 
+func (x *Cluster) GetStandbyKeys() uint32 {
+	if x != nil {
+		return x.StandbyKeys
+	}
+	return 0
+}
+
 // BackupPin says which garbage the automatic backups may name (reclamation.md, Backup).
 type BackupPin struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7842,7 +8035,7 @@ type BackupPin struct {
 
 func (x *BackupPin) Reset() {
 	*x = BackupPin{}
-	mi := &file_record_proto_msgTypes[87]
+	mi := &file_record_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7854,7 +8047,7 @@ func (x *BackupPin) String() string {
 func (*BackupPin) ProtoMessage() {}
 
 func (x *BackupPin) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[87]
+	mi := &file_record_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7867,7 +8060,7 @@ func (x *BackupPin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPin.ProtoReflect.Descriptor instead.
 func (*BackupPin) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{87}
+	return file_record_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *BackupPin) GetAfter() *pb.Version {
@@ -7909,7 +8102,7 @@ type Locks struct {
 
 func (x *Locks) Reset() {
 	*x = Locks{}
-	mi := &file_record_proto_msgTypes[88]
+	mi := &file_record_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7921,7 +8114,7 @@ func (x *Locks) String() string {
 func (*Locks) ProtoMessage() {}
 
 func (x *Locks) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[88]
+	mi := &file_record_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7934,7 +8127,7 @@ func (x *Locks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Locks.ProtoReflect.Descriptor instead.
 func (*Locks) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{88}
+	return file_record_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Locks) GetBuckets() uint32 {
@@ -7989,7 +8182,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_record_proto_msgTypes[89]
+	mi := &file_record_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8001,7 +8194,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[89]
+	mi := &file_record_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8014,7 +8207,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{89}
+	return file_record_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Suspect) GetNode() uint32 {
@@ -8044,7 +8237,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_record_proto_msgTypes[90]
+	mi := &file_record_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8056,7 +8249,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[90]
+	mi := &file_record_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8069,7 +8262,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{90}
+	return file_record_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Work) GetAttempts() uint32 {
@@ -8135,7 +8328,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_record_proto_msgTypes[91]
+	mi := &file_record_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8147,7 +8340,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[91]
+	mi := &file_record_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8160,7 +8353,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{91}
+	return file_record_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Object) GetVersion() *pb.Version {
@@ -8327,7 +8520,7 @@ type Imported struct {
 
 func (x *Imported) Reset() {
 	*x = Imported{}
-	mi := &file_record_proto_msgTypes[92]
+	mi := &file_record_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8339,7 +8532,7 @@ func (x *Imported) String() string {
 func (*Imported) ProtoMessage() {}
 
 func (x *Imported) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[92]
+	mi := &file_record_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8352,7 +8545,7 @@ func (x *Imported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Imported.ProtoReflect.Descriptor instead.
 func (*Imported) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{92}
+	return file_record_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Imported) GetId() string {
@@ -8376,7 +8569,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_record_proto_msgTypes[93]
+	mi := &file_record_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8388,7 +8581,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[93]
+	mi := &file_record_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8401,7 +8594,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{93}
+	return file_record_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Lock) GetMode() pb.LockMode {
@@ -8445,7 +8638,7 @@ type Replacement struct {
 
 func (x *Replacement) Reset() {
 	*x = Replacement{}
-	mi := &file_record_proto_msgTypes[94]
+	mi := &file_record_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8457,7 +8650,7 @@ func (x *Replacement) String() string {
 func (*Replacement) ProtoMessage() {}
 
 func (x *Replacement) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[94]
+	mi := &file_record_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8470,7 +8663,7 @@ func (x *Replacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replacement.ProtoReflect.Descriptor instead.
 func (*Replacement) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{94}
+	return file_record_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Replacement) GetVersion() *pb.Version {
@@ -8512,7 +8705,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_record_proto_msgTypes[95]
+	mi := &file_record_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8524,7 +8717,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[95]
+	mi := &file_record_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8537,7 +8730,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{95}
+	return file_record_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Upload) GetSession() []byte {
@@ -8604,7 +8797,7 @@ type UploadPage struct {
 
 func (x *UploadPage) Reset() {
 	*x = UploadPage{}
-	mi := &file_record_proto_msgTypes[96]
+	mi := &file_record_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8616,7 +8809,7 @@ func (x *UploadPage) String() string {
 func (*UploadPage) ProtoMessage() {}
 
 func (x *UploadPage) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[96]
+	mi := &file_record_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8629,7 +8822,7 @@ func (x *UploadPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPage.ProtoReflect.Descriptor instead.
 func (*UploadPage) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{96}
+	return file_record_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *UploadPage) GetBlocks() *pb.Blocks {
@@ -8692,7 +8885,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_record_proto_msgTypes[97]
+	mi := &file_record_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8704,7 +8897,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[97]
+	mi := &file_record_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8717,7 +8910,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{97}
+	return file_record_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Block) GetRefs() uint64 {
@@ -8823,7 +9016,7 @@ type Level struct {
 
 func (x *Level) Reset() {
 	*x = Level{}
-	mi := &file_record_proto_msgTypes[98]
+	mi := &file_record_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8835,7 +9028,7 @@ func (x *Level) String() string {
 func (*Level) ProtoMessage() {}
 
 func (x *Level) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[98]
+	mi := &file_record_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8848,7 +9041,7 @@ func (x *Level) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Level.ProtoReflect.Descriptor instead.
 func (*Level) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{98}
+	return file_record_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Level) GetRedundancy() uint32 {
@@ -8882,7 +9075,7 @@ type StripeLink struct {
 
 func (x *StripeLink) Reset() {
 	*x = StripeLink{}
-	mi := &file_record_proto_msgTypes[99]
+	mi := &file_record_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8894,7 +9087,7 @@ func (x *StripeLink) String() string {
 func (*StripeLink) ProtoMessage() {}
 
 func (x *StripeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[99]
+	mi := &file_record_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8907,7 +9100,7 @@ func (x *StripeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripeLink.ProtoReflect.Descriptor instead.
 func (*StripeLink) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{99}
+	return file_record_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *StripeLink) GetStripe() uint64 {
@@ -8969,7 +9162,7 @@ type Stripe struct {
 
 func (x *Stripe) Reset() {
 	*x = Stripe{}
-	mi := &file_record_proto_msgTypes[100]
+	mi := &file_record_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8981,7 +9174,7 @@ func (x *Stripe) String() string {
 func (*Stripe) ProtoMessage() {}
 
 func (x *Stripe) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[100]
+	mi := &file_record_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8994,7 +9187,7 @@ func (x *Stripe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stripe.ProtoReflect.Descriptor instead.
 func (*Stripe) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{100}
+	return file_record_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Stripe) GetCode() uint32 {
@@ -9058,7 +9251,7 @@ type Piece struct {
 
 func (x *Piece) Reset() {
 	*x = Piece{}
-	mi := &file_record_proto_msgTypes[101]
+	mi := &file_record_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9070,7 +9263,7 @@ func (x *Piece) String() string {
 func (*Piece) ProtoMessage() {}
 
 func (x *Piece) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[101]
+	mi := &file_record_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9083,7 +9276,7 @@ func (x *Piece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Piece.ProtoReflect.Descriptor instead.
 func (*Piece) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{101}
+	return file_record_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Piece) GetHash() []byte {
@@ -9146,7 +9339,7 @@ type Held struct {
 
 func (x *Held) Reset() {
 	*x = Held{}
-	mi := &file_record_proto_msgTypes[102]
+	mi := &file_record_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9158,7 +9351,7 @@ func (x *Held) String() string {
 func (*Held) ProtoMessage() {}
 
 func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[102]
+	mi := &file_record_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9171,7 +9364,7 @@ func (x *Held) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Held.ProtoReflect.Descriptor instead.
 func (*Held) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{102}
+	return file_record_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Held) GetNode() uint32 {
@@ -9220,7 +9413,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_record_proto_msgTypes[103]
+	mi := &file_record_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9232,7 +9425,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[103]
+	mi := &file_record_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9245,7 +9438,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{103}
+	return file_record_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Session) GetHighest() uint64 {
@@ -9364,7 +9557,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_record_proto_msgTypes[104]
+	mi := &file_record_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9376,7 +9569,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[104]
+	mi := &file_record_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9389,7 +9582,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{104}
+	return file_record_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Node) GetIdentity() []byte {
@@ -9552,7 +9745,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_record_proto_msgTypes[105]
+	mi := &file_record_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9564,7 +9757,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[105]
+	mi := &file_record_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9577,7 +9770,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{105}
+	return file_record_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Disk) GetDisk() []byte {
@@ -9623,7 +9816,7 @@ type MetaMember struct {
 
 func (x *MetaMember) Reset() {
 	*x = MetaMember{}
-	mi := &file_record_proto_msgTypes[106]
+	mi := &file_record_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9635,7 +9828,7 @@ func (x *MetaMember) String() string {
 func (*MetaMember) ProtoMessage() {}
 
 func (x *MetaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[106]
+	mi := &file_record_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9648,7 +9841,7 @@ func (x *MetaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetaMember.ProtoReflect.Descriptor instead.
 func (*MetaMember) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{106}
+	return file_record_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *MetaMember) GetId() string {
@@ -9713,7 +9906,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_record_proto_msgTypes[107]
+	mi := &file_record_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9725,7 +9918,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[107]
+	mi := &file_record_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9738,7 +9931,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{107}
+	return file_record_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Job) GetBlocks() *pb.Blocks {
@@ -9805,7 +9998,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_record_proto_msgTypes[108]
+	mi := &file_record_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9817,7 +10010,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[108]
+	mi := &file_record_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9830,7 +10023,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{108}
+	return file_record_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Hold) GetBucket() string {
@@ -9908,7 +10101,7 @@ type ReleaseHold struct {
 
 func (x *ReleaseHold) Reset() {
 	*x = ReleaseHold{}
-	mi := &file_record_proto_msgTypes[109]
+	mi := &file_record_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9920,7 +10113,7 @@ func (x *ReleaseHold) String() string {
 func (*ReleaseHold) ProtoMessage() {}
 
 func (x *ReleaseHold) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[109]
+	mi := &file_record_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9933,7 +10126,7 @@ func (x *ReleaseHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHold.ProtoReflect.Descriptor instead.
 func (*ReleaseHold) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{109}
+	return file_record_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ReleaseHold) GetHold() []byte {
@@ -9982,7 +10175,7 @@ type Layout struct {
 
 func (x *Layout) Reset() {
 	*x = Layout{}
-	mi := &file_record_proto_msgTypes[110]
+	mi := &file_record_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9994,7 +10187,7 @@ func (x *Layout) String() string {
 func (*Layout) ProtoMessage() {}
 
 func (x *Layout) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[110]
+	mi := &file_record_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10007,7 +10200,7 @@ func (x *Layout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layout.ProtoReflect.Descriptor instead.
 func (*Layout) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{110}
+	return file_record_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Layout) GetLayoutVersion() uint64 {
@@ -10099,7 +10292,7 @@ type OwnTable struct {
 
 func (x *OwnTable) Reset() {
 	*x = OwnTable{}
-	mi := &file_record_proto_msgTypes[111]
+	mi := &file_record_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10111,7 +10304,7 @@ func (x *OwnTable) String() string {
 func (*OwnTable) ProtoMessage() {}
 
 func (x *OwnTable) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[111]
+	mi := &file_record_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10124,7 +10317,7 @@ func (x *OwnTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnTable.ProtoReflect.Descriptor instead.
 func (*OwnTable) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{111}
+	return file_record_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *OwnTable) GetRedundancy() uint32 {
@@ -10179,7 +10372,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_record_proto_msgTypes[112]
+	mi := &file_record_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10191,7 +10384,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[112]
+	mi := &file_record_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10204,7 +10397,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{112}
+	return file_record_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Sweep) GetCause() uint32 {
@@ -10367,7 +10560,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_record_proto_msgTypes[113]
+	mi := &file_record_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10379,7 +10572,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[113]
+	mi := &file_record_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10392,7 +10585,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{113}
+	return file_record_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Bucket) GetTrashKeepMs() uint64 {
@@ -10578,7 +10771,7 @@ type LifecycleStart struct {
 
 func (x *LifecycleStart) Reset() {
 	*x = LifecycleStart{}
-	mi := &file_record_proto_msgTypes[114]
+	mi := &file_record_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10590,7 +10783,7 @@ func (x *LifecycleStart) String() string {
 func (*LifecycleStart) ProtoMessage() {}
 
 func (x *LifecycleStart) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[114]
+	mi := &file_record_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10603,7 +10796,7 @@ func (x *LifecycleStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LifecycleStart.ProtoReflect.Descriptor instead.
 func (*LifecycleStart) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{114}
+	return file_record_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *LifecycleStart) GetVersion() *pb.Version {
@@ -10645,7 +10838,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_record_proto_msgTypes[115]
+	mi := &file_record_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10657,7 +10850,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[115]
+	mi := &file_record_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10670,7 +10863,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{115}
+	return file_record_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Setting) GetValue() []byte {
@@ -10698,7 +10891,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_record_proto_msgTypes[116]
+	mi := &file_record_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10710,7 +10903,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[116]
+	mi := &file_record_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10723,7 +10916,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{116}
+	return file_record_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Usage) GetNumbers() []uint64 {
@@ -10754,7 +10947,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_record_proto_msgTypes[117]
+	mi := &file_record_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10766,7 +10959,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[117]
+	mi := &file_record_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10779,7 +10972,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{117}
+	return file_record_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *JoinToken) GetRole() string {
@@ -10854,7 +11047,7 @@ type ReplaceAuthority struct {
 
 func (x *ReplaceAuthority) Reset() {
 	*x = ReplaceAuthority{}
-	mi := &file_record_proto_msgTypes[118]
+	mi := &file_record_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10866,7 +11059,7 @@ func (x *ReplaceAuthority) String() string {
 func (*ReplaceAuthority) ProtoMessage() {}
 
 func (x *ReplaceAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[118]
+	mi := &file_record_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10879,7 +11072,7 @@ func (x *ReplaceAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthority.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthority) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{118}
+	return file_record_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ReplaceAuthority) GetCertificates() [][]byte {
@@ -10930,7 +11123,7 @@ type DropOldAuthority struct {
 
 func (x *DropOldAuthority) Reset() {
 	*x = DropOldAuthority{}
-	mi := &file_record_proto_msgTypes[119]
+	mi := &file_record_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10942,7 +11135,7 @@ func (x *DropOldAuthority) String() string {
 func (*DropOldAuthority) ProtoMessage() {}
 
 func (x *DropOldAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[119]
+	mi := &file_record_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10955,7 +11148,7 @@ func (x *DropOldAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropOldAuthority.ProtoReflect.Descriptor instead.
 func (*DropOldAuthority) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{119}
+	return file_record_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *DropOldAuthority) GetIfVersion() *pb.Version {
@@ -10999,7 +11192,7 @@ type Authorities struct {
 
 func (x *Authorities) Reset() {
 	*x = Authorities{}
-	mi := &file_record_proto_msgTypes[120]
+	mi := &file_record_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11011,7 +11204,7 @@ func (x *Authorities) String() string {
 func (*Authorities) ProtoMessage() {}
 
 func (x *Authorities) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[120]
+	mi := &file_record_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11024,7 +11217,7 @@ func (x *Authorities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorities.ProtoReflect.Descriptor instead.
 func (*Authorities) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{120}
+	return file_record_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Authorities) GetCertificates() [][]byte {
@@ -11075,7 +11268,7 @@ type RecoveryKey struct {
 
 func (x *RecoveryKey) Reset() {
 	*x = RecoveryKey{}
-	mi := &file_record_proto_msgTypes[121]
+	mi := &file_record_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11087,7 +11280,7 @@ func (x *RecoveryKey) String() string {
 func (*RecoveryKey) ProtoMessage() {}
 
 func (x *RecoveryKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[121]
+	mi := &file_record_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11100,7 +11293,7 @@ func (x *RecoveryKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryKey.ProtoReflect.Descriptor instead.
 func (*RecoveryKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{121}
+	return file_record_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *RecoveryKey) GetPublicKey() []byte {
@@ -11130,7 +11323,7 @@ type Secrets struct {
 
 func (x *Secrets) Reset() {
 	*x = Secrets{}
-	mi := &file_record_proto_msgTypes[122]
+	mi := &file_record_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11142,7 +11335,7 @@ func (x *Secrets) String() string {
 func (*Secrets) ProtoMessage() {}
 
 func (x *Secrets) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[122]
+	mi := &file_record_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11155,7 +11348,7 @@ func (x *Secrets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secrets.ProtoReflect.Descriptor instead.
 func (*Secrets) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{122}
+	return file_record_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Secrets) GetAuthority() []byte {
@@ -11198,7 +11391,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_record_proto_msgTypes[123]
+	mi := &file_record_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11210,7 +11403,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[123]
+	mi := &file_record_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11223,7 +11416,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{123}
+	return file_record_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Key) GetName() string {
@@ -11342,7 +11535,7 @@ type Trashed struct {
 
 func (x *Trashed) Reset() {
 	*x = Trashed{}
-	mi := &file_record_proto_msgTypes[124]
+	mi := &file_record_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11354,7 +11547,7 @@ func (x *Trashed) String() string {
 func (*Trashed) ProtoMessage() {}
 
 func (x *Trashed) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[124]
+	mi := &file_record_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11367,7 +11560,7 @@ func (x *Trashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trashed.ProtoReflect.Descriptor instead.
 func (*Trashed) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{124}
+	return file_record_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Trashed) GetObject() *Object {
@@ -11430,7 +11623,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_record_proto_msgTypes[125]
+	mi := &file_record_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11442,7 +11635,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[125]
+	mi := &file_record_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11455,7 +11648,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{125}
+	return file_record_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Span) GetObject() *Object {
@@ -11512,7 +11705,7 @@ type Timeline struct {
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_record_proto_msgTypes[126]
+	mi := &file_record_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11524,7 +11717,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[126]
+	mi := &file_record_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11537,7 +11730,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{126}
+	return file_record_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Timeline) GetHorizon() *Moment {
@@ -11565,7 +11758,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_record_proto_msgTypes[127]
+	mi := &file_record_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11577,7 +11770,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[127]
+	mi := &file_record_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11590,7 +11783,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{127}
+	return file_record_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Moment) GetVersion() *pb.Version {
@@ -11624,7 +11817,7 @@ type Past struct {
 
 func (x *Past) Reset() {
 	*x = Past{}
-	mi := &file_record_proto_msgTypes[128]
+	mi := &file_record_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11636,7 +11829,7 @@ func (x *Past) String() string {
 func (*Past) ProtoMessage() {}
 
 func (x *Past) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[128]
+	mi := &file_record_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11649,7 +11842,7 @@ func (x *Past) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Past.ProtoReflect.Descriptor instead.
 func (*Past) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{128}
+	return file_record_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *Past) GetSince() *Moment {
@@ -11723,7 +11916,7 @@ type PrefixJob struct {
 
 func (x *PrefixJob) Reset() {
 	*x = PrefixJob{}
-	mi := &file_record_proto_msgTypes[129]
+	mi := &file_record_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11735,7 +11928,7 @@ func (x *PrefixJob) String() string {
 func (*PrefixJob) ProtoMessage() {}
 
 func (x *PrefixJob) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[129]
+	mi := &file_record_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11748,7 +11941,7 @@ func (x *PrefixJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJob.ProtoReflect.Descriptor instead.
 func (*PrefixJob) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{129}
+	return file_record_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *PrefixJob) GetBucket() string {
@@ -11881,7 +12074,7 @@ type PendingCopy struct {
 
 func (x *PendingCopy) Reset() {
 	*x = PendingCopy{}
-	mi := &file_record_proto_msgTypes[130]
+	mi := &file_record_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11893,7 +12086,7 @@ func (x *PendingCopy) String() string {
 func (*PendingCopy) ProtoMessage() {}
 
 func (x *PendingCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[130]
+	mi := &file_record_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11906,7 +12099,7 @@ func (x *PendingCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingCopy.ProtoReflect.Descriptor instead.
 func (*PendingCopy) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{130}
+	return file_record_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *PendingCopy) GetVersion() *pb.Version {
@@ -11944,7 +12137,7 @@ const file_record_proto_rawDesc = "" +
 	"\frecord.proto\x12\x10ashlar.record.v1\x1a\n" +
 	"wire.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xee1\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\x863\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -12051,7 +12244,9 @@ const file_record_proto_rawDesc = "" +
 	"\x0fcomplete_backup\x18e \x01(\v2 .ashlar.record.v1.CompleteBackupH\x00R\x0ecompleteBackup\x12H\n" +
 	"\x0erelease_backup\x18f \x01(\v2\x1f.ashlar.record.v1.ReleaseBackupH\x00R\rreleaseBackup\x12=\n" +
 	"\n" +
-	"import_key\x18\x82\x01 \x01(\v2\x1b.ashlar.record.v1.ImportKeyH\x00R\timportKey\x12H\n" +
+	"import_key\x18\x82\x01 \x01(\v2\x1b.ashlar.record.v1.ImportKeyH\x00R\timportKey\x12J\n" +
+	"\x0fput_standby_key\x18\x90\x03 \x01(\v2\x1f.ashlar.record.v1.PutStandbyKeyH\x00R\rputStandbyKey\x12J\n" +
+	"\x0fnote_key_export\x18\x91\x03 \x01(\v2\x1f.ashlar.record.v1.NoteKeyExportH\x00R\rnoteKeyExport\x12H\n" +
 	"\x0eset_redundancy\x18n \x01(\v2\x1f.ashlar.record.v1.SetRedundancyH\x00R\rsetRedundancy\x12@\n" +
 	"\vadd_stripes\x18\xac\x02 \x01(\v2\x1c.ashlar.record.v1.AddStripesH\x00R\n" +
 	"addStripes\x12C\n" +
@@ -12376,7 +12571,16 @@ const file_record_proto_rawDesc = "" +
 	"if_version\x18\a \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x12\x16\n" +
 	"\x06revive\x18\b \x01(\bR\x06revive\x12\x14\n" +
 	"\x05owner\x18( \x01(\tR\x05owner\x12\x16\n" +
-	"\x06policy\x18) \x01(\tR\x06policy\"\xfa\x01\n" +
+	"\x06policy\x18) \x01(\tR\x06policy\"U\n" +
+	"\n" +
+	"StandbyKey\x12/\n" +
+	"\astandby\x18\x01 \x01(\v2\x15.ashlar.v1.StandbyKeyR\astandby\x12\x16\n" +
+	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"O\n" +
+	"\rPutStandbyKey\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
+	"\x03row\x18\x02 \x01(\v2\x1c.ashlar.record.v1.StandbyKeyR\x03row\"\x1f\n" +
+	"\rNoteKeyExport\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xfa\x01\n" +
 	"\vAccessCheck\x12\"\n" +
 	"\x02at\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12\x18\n" +
 	"\abuckets\x18\x02 \x03(\tR\abuckets\x129\n" +
@@ -12450,7 +12654,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04mark\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x04mark\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x1a\n" +
 	"\bmismatch\x18\x03 \x01(\bR\bmismatch\x12\x14\n" +
-	"\x05index\x18\x04 \x01(\x04R\x05index\"\xa2\x13\n" +
+	"\x05index\x18\x04 \x01(\x04R\x05index\"\xc6\x13\n" +
 	"\aCluster\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1e\n" +
 	"\n" +
@@ -12521,7 +12725,8 @@ const file_record_proto_rawDesc = "" +
 	"\x11scheduled_buckets\x18\x85\x02 \x01(\rR\x10scheduledBuckets\x12(\n" +
 	"\x05codes\x18d \x03(\v2\x12.ashlar.v1.CodeUseR\x05codes\x12)\n" +
 	"\x10block_sizes_used\x18\x8c\x01 \x01(\bR\x0eblockSizesUsed\x125\n" +
-	"\fpiece_placed\x18e \x01(\v2\x12.ashlar.v1.VersionR\vpiecePlaced\"\x7f\n" +
+	"\fpiece_placed\x18e \x01(\v2\x12.ashlar.v1.VersionR\vpiecePlaced\x12\"\n" +
+	"\fstandby_keys\x18\xc8\x01 \x01(\rR\vstandbyKeys\"\x7f\n" +
 	"\tBackupPin\x12(\n" +
 	"\x05after\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x05after\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12,\n" +
@@ -12949,7 +13154,7 @@ func file_record_proto_rawDescGZIP() []byte {
 }
 
 var file_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 131)
+var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 134)
 var file_record_proto_goTypes = []any{
 	(Block_Phase)(0),                    // 0: ashlar.record.v1.Block.Phase
 	(Sweep_State)(0),                    // 1: ashlar.record.v1.Sweep.State
@@ -13028,142 +13233,146 @@ var file_record_proto_goTypes = []any{
 	(*RemoveJoinToken)(nil),             // 74: ashlar.record.v1.RemoveJoinToken
 	(*PutKey)(nil),                      // 75: ashlar.record.v1.PutKey
 	(*ImportKey)(nil),                   // 76: ashlar.record.v1.ImportKey
-	(*AccessCheck)(nil),                 // 77: ashlar.record.v1.AccessCheck
-	(*CheckedObject)(nil),               // 78: ashlar.record.v1.CheckedObject
-	(*RotateKey)(nil),                   // 79: ashlar.record.v1.RotateKey
-	(*RemoveKey)(nil),                   // 80: ashlar.record.v1.RemoveKey
-	(*NoteKeyUses)(nil),                 // 81: ashlar.record.v1.NoteKeyUses
-	(*KeyUse)(nil),                      // 82: ashlar.record.v1.KeyUse
-	(*Result)(nil),                      // 83: ashlar.record.v1.Result
-	(*EffectResult)(nil),                // 84: ashlar.record.v1.EffectResult
-	(*EmptyTrashResult)(nil),            // 85: ashlar.record.v1.EmptyTrashResult
-	(*PrefixStepResult)(nil),            // 86: ashlar.record.v1.PrefixStepResult
-	(*UnreferenceResult)(nil),           // 87: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 88: ashlar.record.v1.DigestResult
-	(*Cluster)(nil),                     // 89: ashlar.record.v1.Cluster
-	(*BackupPin)(nil),                   // 90: ashlar.record.v1.BackupPin
-	(*Locks)(nil),                       // 91: ashlar.record.v1.Locks
-	(*Suspect)(nil),                     // 92: ashlar.record.v1.Suspect
-	(*Work)(nil),                        // 93: ashlar.record.v1.Work
-	(*Object)(nil),                      // 94: ashlar.record.v1.Object
-	(*Imported)(nil),                    // 95: ashlar.record.v1.Imported
-	(*Lock)(nil),                        // 96: ashlar.record.v1.Lock
-	(*Replacement)(nil),                 // 97: ashlar.record.v1.Replacement
-	(*Upload)(nil),                      // 98: ashlar.record.v1.Upload
-	(*UploadPage)(nil),                  // 99: ashlar.record.v1.UploadPage
-	(*Block)(nil),                       // 100: ashlar.record.v1.Block
-	(*Level)(nil),                       // 101: ashlar.record.v1.Level
-	(*StripeLink)(nil),                  // 102: ashlar.record.v1.StripeLink
-	(*Stripe)(nil),                      // 103: ashlar.record.v1.Stripe
-	(*Piece)(nil),                       // 104: ashlar.record.v1.Piece
-	(*Held)(nil),                        // 105: ashlar.record.v1.Held
-	(*Session)(nil),                     // 106: ashlar.record.v1.Session
-	(*Node)(nil),                        // 107: ashlar.record.v1.Node
-	(*Disk)(nil),                        // 108: ashlar.record.v1.Disk
-	(*MetaMember)(nil),                  // 109: ashlar.record.v1.MetaMember
-	(*Job)(nil),                         // 110: ashlar.record.v1.Job
-	(*Hold)(nil),                        // 111: ashlar.record.v1.Hold
-	(*ReleaseHold)(nil),                 // 112: ashlar.record.v1.ReleaseHold
-	(*Layout)(nil),                      // 113: ashlar.record.v1.Layout
-	(*OwnTable)(nil),                    // 114: ashlar.record.v1.OwnTable
-	(*Sweep)(nil),                       // 115: ashlar.record.v1.Sweep
-	(*Bucket)(nil),                      // 116: ashlar.record.v1.Bucket
-	(*LifecycleStart)(nil),              // 117: ashlar.record.v1.LifecycleStart
-	(*Setting)(nil),                     // 118: ashlar.record.v1.Setting
-	(*Usage)(nil),                       // 119: ashlar.record.v1.Usage
-	(*JoinToken)(nil),                   // 120: ashlar.record.v1.JoinToken
-	(*ReplaceAuthority)(nil),            // 121: ashlar.record.v1.ReplaceAuthority
-	(*DropOldAuthority)(nil),            // 122: ashlar.record.v1.DropOldAuthority
-	(*Authorities)(nil),                 // 123: ashlar.record.v1.Authorities
-	(*RecoveryKey)(nil),                 // 124: ashlar.record.v1.RecoveryKey
-	(*Secrets)(nil),                     // 125: ashlar.record.v1.Secrets
-	(*Key)(nil),                         // 126: ashlar.record.v1.Key
-	(*Trashed)(nil),                     // 127: ashlar.record.v1.Trashed
-	(*Span)(nil),                        // 128: ashlar.record.v1.Span
-	(*Timeline)(nil),                    // 129: ashlar.record.v1.Timeline
-	(*Moment)(nil),                      // 130: ashlar.record.v1.Moment
-	(*Past)(nil),                        // 131: ashlar.record.v1.Past
-	(*PrefixJob)(nil),                   // 132: ashlar.record.v1.PrefixJob
-	(*PendingCopy)(nil),                 // 133: ashlar.record.v1.PendingCopy
-	(*pb.Version)(nil),                  // 134: ashlar.v1.Version
-	(*pb.CommitRequest)(nil),            // 135: ashlar.v1.CommitRequest
-	(*pb.DeleteRequest)(nil),            // 136: ashlar.v1.DeleteRequest
-	(*pb.UploadAppendRequest)(nil),      // 137: ashlar.v1.UploadAppendRequest
-	(*pb.UploadAbortRequest)(nil),       // 138: ashlar.v1.UploadAbortRequest
-	(*pb.ClaimsRequest)(nil),            // 139: ashlar.v1.ClaimsRequest
-	(*pb.RegisterRequest)(nil),          // 140: ashlar.v1.RegisterRequest
-	(*pb.FeedReaderRequest)(nil),        // 141: ashlar.v1.FeedReaderRequest
-	(*pb.WebhookRemoveRequest)(nil),     // 142: ashlar.v1.WebhookRemoveRequest
-	(*pb.WebhookSkipRequest)(nil),       // 143: ashlar.v1.WebhookSkipRequest
-	(*pb.BucketCreateRequest)(nil),      // 144: ashlar.v1.BucketCreateRequest
-	(*pb.BucketUpdateRequest)(nil),      // 145: ashlar.v1.BucketUpdateRequest
-	(*pb.BucketDeleteRequest)(nil),      // 146: ashlar.v1.BucketDeleteRequest
-	(*pb.BucketAdoptRequest)(nil),       // 147: ashlar.v1.BucketAdoptRequest
-	(*pb.AttributesRequest)(nil),        // 148: ashlar.v1.AttributesRequest
-	(*pb.UndeleteRequest)(nil),          // 149: ashlar.v1.UndeleteRequest
-	(*pb.LockRequest)(nil),              // 150: ashlar.v1.LockRequest
-	(*pb.LastResortRequest)(nil),        // 151: ashlar.v1.LastResortRequest
-	(*pb.ImportRequest)(nil),            // 152: ashlar.v1.ImportRequest
-	(*pb.SnapshotCreateRequest)(nil),    // 153: ashlar.v1.SnapshotCreateRequest
-	(*pb.SnapshotDeleteRequest)(nil),    // 154: ashlar.v1.SnapshotDeleteRequest
-	(*pb.CopyPastRequest)(nil),          // 155: ashlar.v1.CopyPastRequest
-	(*pb.DeletePrefixRequest)(nil),      // 156: ashlar.v1.DeletePrefixRequest
-	(*pb.UploadCopyRequest)(nil),        // 157: ashlar.v1.UploadCopyRequest
-	(*pb.CertificateRevokeRequest)(nil), // 158: ashlar.v1.CertificateRevokeRequest
-	(*pb.CopyPrefixRequest)(nil),        // 159: ashlar.v1.CopyPrefixRequest
-	(*pb.HoldRequest)(nil),              // 160: ashlar.v1.HoldRequest
-	(*pb.ClusterSetRequest)(nil),        // 161: ashlar.v1.ClusterSetRequest
-	(*pb.Call)(nil),                     // 162: ashlar.v1.Call
-	(*pb.Ack)(nil),                      // 163: ashlar.v1.Ack
-	(*pb.TrashEmptyRequest)(nil),        // 164: ashlar.v1.TrashEmptyRequest
-	(*pb.FeedReader)(nil),               // 165: ashlar.v1.FeedReader
-	(*pb.FeedEvent)(nil),                // 166: ashlar.v1.FeedEvent
-	(*pb.Webhook)(nil),                  // 167: ashlar.v1.Webhook
-	(*pb.NotificationRule)(nil),         // 168: ashlar.v1.NotificationRule
-	(*pb.NodeChange)(nil),               // 169: ashlar.v1.NodeChange
-	(pb.NodeState)(0),                   // 170: ashlar.v1.NodeState
-	(*pb.LifecycleCursor)(nil),          // 171: ashlar.v1.LifecycleCursor
-	(pb.ExpiryAction)(0),                // 172: ashlar.v1.ExpiryAction
-	(*pb.Recipe)(nil),                   // 173: ashlar.v1.Recipe
-	(*pb.Grant)(nil),                    // 174: ashlar.v1.Grant
-	(*pb.CommitAnswer)(nil),             // 175: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 176: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 177: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 178: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 179: ashlar.v1.ClaimsAnswer
-	(*pb.UndeleteAnswer)(nil),           // 180: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 181: ashlar.v1.BucketChangeAnswer
-	(*pb.SnapshotAnswer)(nil),           // 182: ashlar.v1.SnapshotAnswer
-	(*pb.Counters)(nil),                 // 183: ashlar.v1.Counters
-	(*pb.CodeUse)(nil),                  // 184: ashlar.v1.CodeUse
-	(*pb.Meta)(nil),                     // 185: ashlar.v1.Meta
-	(*pb.Blocks)(nil),                   // 186: ashlar.v1.Blocks
-	(*pb.Labels)(nil),                   // 187: ashlar.v1.Labels
-	(*pb.Attributes)(nil),               // 188: ashlar.v1.Attributes
-	(pb.LockMode)(0),                    // 189: ashlar.v1.LockMode
-	(pb.StripeState)(0),                 // 190: ashlar.v1.StripeState
-	(pb.PieceUse)(0),                    // 191: ashlar.v1.PieceUse
-	(pb.Versioning)(0),                  // 192: ashlar.v1.Versioning
-	(*pb.DefaultRetention)(nil),         // 193: ashlar.v1.DefaultRetention
-	(*pb.SnapshotRef)(nil),              // 194: ashlar.v1.SnapshotRef
-	(*pb.SnapshotSchedule)(nil),         // 195: ashlar.v1.SnapshotSchedule
-	(pb.TrashCause)(0),                  // 196: ashlar.v1.TrashCause
-	(*pb.PrefixCopy)(nil),               // 197: ashlar.v1.PrefixCopy
+	(*StandbyKey)(nil),                  // 77: ashlar.record.v1.StandbyKey
+	(*PutStandbyKey)(nil),               // 78: ashlar.record.v1.PutStandbyKey
+	(*NoteKeyExport)(nil),               // 79: ashlar.record.v1.NoteKeyExport
+	(*AccessCheck)(nil),                 // 80: ashlar.record.v1.AccessCheck
+	(*CheckedObject)(nil),               // 81: ashlar.record.v1.CheckedObject
+	(*RotateKey)(nil),                   // 82: ashlar.record.v1.RotateKey
+	(*RemoveKey)(nil),                   // 83: ashlar.record.v1.RemoveKey
+	(*NoteKeyUses)(nil),                 // 84: ashlar.record.v1.NoteKeyUses
+	(*KeyUse)(nil),                      // 85: ashlar.record.v1.KeyUse
+	(*Result)(nil),                      // 86: ashlar.record.v1.Result
+	(*EffectResult)(nil),                // 87: ashlar.record.v1.EffectResult
+	(*EmptyTrashResult)(nil),            // 88: ashlar.record.v1.EmptyTrashResult
+	(*PrefixStepResult)(nil),            // 89: ashlar.record.v1.PrefixStepResult
+	(*UnreferenceResult)(nil),           // 90: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 91: ashlar.record.v1.DigestResult
+	(*Cluster)(nil),                     // 92: ashlar.record.v1.Cluster
+	(*BackupPin)(nil),                   // 93: ashlar.record.v1.BackupPin
+	(*Locks)(nil),                       // 94: ashlar.record.v1.Locks
+	(*Suspect)(nil),                     // 95: ashlar.record.v1.Suspect
+	(*Work)(nil),                        // 96: ashlar.record.v1.Work
+	(*Object)(nil),                      // 97: ashlar.record.v1.Object
+	(*Imported)(nil),                    // 98: ashlar.record.v1.Imported
+	(*Lock)(nil),                        // 99: ashlar.record.v1.Lock
+	(*Replacement)(nil),                 // 100: ashlar.record.v1.Replacement
+	(*Upload)(nil),                      // 101: ashlar.record.v1.Upload
+	(*UploadPage)(nil),                  // 102: ashlar.record.v1.UploadPage
+	(*Block)(nil),                       // 103: ashlar.record.v1.Block
+	(*Level)(nil),                       // 104: ashlar.record.v1.Level
+	(*StripeLink)(nil),                  // 105: ashlar.record.v1.StripeLink
+	(*Stripe)(nil),                      // 106: ashlar.record.v1.Stripe
+	(*Piece)(nil),                       // 107: ashlar.record.v1.Piece
+	(*Held)(nil),                        // 108: ashlar.record.v1.Held
+	(*Session)(nil),                     // 109: ashlar.record.v1.Session
+	(*Node)(nil),                        // 110: ashlar.record.v1.Node
+	(*Disk)(nil),                        // 111: ashlar.record.v1.Disk
+	(*MetaMember)(nil),                  // 112: ashlar.record.v1.MetaMember
+	(*Job)(nil),                         // 113: ashlar.record.v1.Job
+	(*Hold)(nil),                        // 114: ashlar.record.v1.Hold
+	(*ReleaseHold)(nil),                 // 115: ashlar.record.v1.ReleaseHold
+	(*Layout)(nil),                      // 116: ashlar.record.v1.Layout
+	(*OwnTable)(nil),                    // 117: ashlar.record.v1.OwnTable
+	(*Sweep)(nil),                       // 118: ashlar.record.v1.Sweep
+	(*Bucket)(nil),                      // 119: ashlar.record.v1.Bucket
+	(*LifecycleStart)(nil),              // 120: ashlar.record.v1.LifecycleStart
+	(*Setting)(nil),                     // 121: ashlar.record.v1.Setting
+	(*Usage)(nil),                       // 122: ashlar.record.v1.Usage
+	(*JoinToken)(nil),                   // 123: ashlar.record.v1.JoinToken
+	(*ReplaceAuthority)(nil),            // 124: ashlar.record.v1.ReplaceAuthority
+	(*DropOldAuthority)(nil),            // 125: ashlar.record.v1.DropOldAuthority
+	(*Authorities)(nil),                 // 126: ashlar.record.v1.Authorities
+	(*RecoveryKey)(nil),                 // 127: ashlar.record.v1.RecoveryKey
+	(*Secrets)(nil),                     // 128: ashlar.record.v1.Secrets
+	(*Key)(nil),                         // 129: ashlar.record.v1.Key
+	(*Trashed)(nil),                     // 130: ashlar.record.v1.Trashed
+	(*Span)(nil),                        // 131: ashlar.record.v1.Span
+	(*Timeline)(nil),                    // 132: ashlar.record.v1.Timeline
+	(*Moment)(nil),                      // 133: ashlar.record.v1.Moment
+	(*Past)(nil),                        // 134: ashlar.record.v1.Past
+	(*PrefixJob)(nil),                   // 135: ashlar.record.v1.PrefixJob
+	(*PendingCopy)(nil),                 // 136: ashlar.record.v1.PendingCopy
+	(*pb.Version)(nil),                  // 137: ashlar.v1.Version
+	(*pb.CommitRequest)(nil),            // 138: ashlar.v1.CommitRequest
+	(*pb.DeleteRequest)(nil),            // 139: ashlar.v1.DeleteRequest
+	(*pb.UploadAppendRequest)(nil),      // 140: ashlar.v1.UploadAppendRequest
+	(*pb.UploadAbortRequest)(nil),       // 141: ashlar.v1.UploadAbortRequest
+	(*pb.ClaimsRequest)(nil),            // 142: ashlar.v1.ClaimsRequest
+	(*pb.RegisterRequest)(nil),          // 143: ashlar.v1.RegisterRequest
+	(*pb.FeedReaderRequest)(nil),        // 144: ashlar.v1.FeedReaderRequest
+	(*pb.WebhookRemoveRequest)(nil),     // 145: ashlar.v1.WebhookRemoveRequest
+	(*pb.WebhookSkipRequest)(nil),       // 146: ashlar.v1.WebhookSkipRequest
+	(*pb.BucketCreateRequest)(nil),      // 147: ashlar.v1.BucketCreateRequest
+	(*pb.BucketUpdateRequest)(nil),      // 148: ashlar.v1.BucketUpdateRequest
+	(*pb.BucketDeleteRequest)(nil),      // 149: ashlar.v1.BucketDeleteRequest
+	(*pb.BucketAdoptRequest)(nil),       // 150: ashlar.v1.BucketAdoptRequest
+	(*pb.AttributesRequest)(nil),        // 151: ashlar.v1.AttributesRequest
+	(*pb.UndeleteRequest)(nil),          // 152: ashlar.v1.UndeleteRequest
+	(*pb.LockRequest)(nil),              // 153: ashlar.v1.LockRequest
+	(*pb.LastResortRequest)(nil),        // 154: ashlar.v1.LastResortRequest
+	(*pb.ImportRequest)(nil),            // 155: ashlar.v1.ImportRequest
+	(*pb.SnapshotCreateRequest)(nil),    // 156: ashlar.v1.SnapshotCreateRequest
+	(*pb.SnapshotDeleteRequest)(nil),    // 157: ashlar.v1.SnapshotDeleteRequest
+	(*pb.CopyPastRequest)(nil),          // 158: ashlar.v1.CopyPastRequest
+	(*pb.DeletePrefixRequest)(nil),      // 159: ashlar.v1.DeletePrefixRequest
+	(*pb.UploadCopyRequest)(nil),        // 160: ashlar.v1.UploadCopyRequest
+	(*pb.CertificateRevokeRequest)(nil), // 161: ashlar.v1.CertificateRevokeRequest
+	(*pb.CopyPrefixRequest)(nil),        // 162: ashlar.v1.CopyPrefixRequest
+	(*pb.HoldRequest)(nil),              // 163: ashlar.v1.HoldRequest
+	(*pb.ClusterSetRequest)(nil),        // 164: ashlar.v1.ClusterSetRequest
+	(*pb.Call)(nil),                     // 165: ashlar.v1.Call
+	(*pb.Ack)(nil),                      // 166: ashlar.v1.Ack
+	(*pb.TrashEmptyRequest)(nil),        // 167: ashlar.v1.TrashEmptyRequest
+	(*pb.FeedReader)(nil),               // 168: ashlar.v1.FeedReader
+	(*pb.FeedEvent)(nil),                // 169: ashlar.v1.FeedEvent
+	(*pb.Webhook)(nil),                  // 170: ashlar.v1.Webhook
+	(*pb.NotificationRule)(nil),         // 171: ashlar.v1.NotificationRule
+	(*pb.NodeChange)(nil),               // 172: ashlar.v1.NodeChange
+	(pb.NodeState)(0),                   // 173: ashlar.v1.NodeState
+	(*pb.LifecycleCursor)(nil),          // 174: ashlar.v1.LifecycleCursor
+	(pb.ExpiryAction)(0),                // 175: ashlar.v1.ExpiryAction
+	(*pb.Recipe)(nil),                   // 176: ashlar.v1.Recipe
+	(*pb.Grant)(nil),                    // 177: ashlar.v1.Grant
+	(*pb.StandbyKey)(nil),               // 178: ashlar.v1.StandbyKey
+	(*pb.CommitAnswer)(nil),             // 179: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 180: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 181: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 182: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 183: ashlar.v1.ClaimsAnswer
+	(*pb.UndeleteAnswer)(nil),           // 184: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 185: ashlar.v1.BucketChangeAnswer
+	(*pb.SnapshotAnswer)(nil),           // 186: ashlar.v1.SnapshotAnswer
+	(*pb.Counters)(nil),                 // 187: ashlar.v1.Counters
+	(*pb.CodeUse)(nil),                  // 188: ashlar.v1.CodeUse
+	(*pb.Meta)(nil),                     // 189: ashlar.v1.Meta
+	(*pb.Blocks)(nil),                   // 190: ashlar.v1.Blocks
+	(*pb.Labels)(nil),                   // 191: ashlar.v1.Labels
+	(*pb.Attributes)(nil),               // 192: ashlar.v1.Attributes
+	(pb.LockMode)(0),                    // 193: ashlar.v1.LockMode
+	(pb.StripeState)(0),                 // 194: ashlar.v1.StripeState
+	(pb.PieceUse)(0),                    // 195: ashlar.v1.PieceUse
+	(pb.Versioning)(0),                  // 196: ashlar.v1.Versioning
+	(*pb.DefaultRetention)(nil),         // 197: ashlar.v1.DefaultRetention
+	(*pb.SnapshotRef)(nil),              // 198: ashlar.v1.SnapshotRef
+	(*pb.SnapshotSchedule)(nil),         // 199: ashlar.v1.SnapshotSchedule
+	(pb.TrashCause)(0),                  // 200: ashlar.v1.TrashCause
+	(*pb.PrefixCopy)(nil),               // 201: ashlar.v1.PrefixCopy
 }
 var file_record_proto_depIdxs = []int32{
 	4,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
-	134, // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
+	137, // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
 	5,   // 2: ashlar.record.v1.Command.bootstrap:type_name -> ashlar.record.v1.Bootstrap
 	9,   // 3: ashlar.record.v1.Command.open_session:type_name -> ashlar.record.v1.OpenSession
 	10,  // 4: ashlar.record.v1.Command.close_session:type_name -> ashlar.record.v1.CloseSession
-	135, // 5: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
-	136, // 6: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
+	138, // 5: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
+	139, // 6: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
 	11,  // 7: ashlar.record.v1.Command.create_upload:type_name -> ashlar.record.v1.CreateUpload
-	137, // 8: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
-	138, // 9: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
+	140, // 8: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
+	141, // 9: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
 	12,  // 10: ashlar.record.v1.Command.unreference:type_name -> ashlar.record.v1.Unreference
-	139, // 11: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
-	140, // 12: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
+	142, // 11: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
+	143, // 12: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
 	14,  // 13: ashlar.record.v1.Command.put_meta_member:type_name -> ashlar.record.v1.PutMetaMember
 	15,  // 14: ashlar.record.v1.Command.remove_meta_member:type_name -> ashlar.record.v1.RemoveMetaMember
 	8,   // 15: ashlar.record.v1.Command.put_settings:type_name -> ashlar.record.v1.PutSettings
@@ -13183,30 +13392,30 @@ var file_record_proto_depIdxs = []int32{
 	33,  // 29: ashlar.record.v1.Command.reindex:type_name -> ashlar.record.v1.Reindex
 	36,  // 30: ashlar.record.v1.Command.put_bucket:type_name -> ashlar.record.v1.PutBucket
 	63,  // 31: ashlar.record.v1.Command.expire:type_name -> ashlar.record.v1.Expire
-	141, // 32: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
+	144, // 32: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
 	43,  // 33: ashlar.record.v1.Command.trim_feed:type_name -> ashlar.record.v1.TrimFeed
 	49,  // 34: ashlar.record.v1.Command.put_webhook:type_name -> ashlar.record.v1.Webhook
-	142, // 35: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
+	145, // 35: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
 	52,  // 36: ashlar.record.v1.Command.advance_delivery:type_name -> ashlar.record.v1.AdvanceDelivery
-	143, // 37: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
-	144, // 38: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
-	145, // 39: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
-	146, // 40: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
-	147, // 41: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
-	148, // 42: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
-	136, // 43: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
-	149, // 44: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
-	150, // 45: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
-	151, // 46: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
-	152, // 47: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
+	146, // 37: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
+	147, // 38: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
+	148, // 39: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
+	149, // 40: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
+	150, // 41: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
+	151, // 42: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
+	139, // 43: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
+	152, // 44: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
+	153, // 45: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
+	154, // 46: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
+	155, // 47: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
 	39,  // 48: ashlar.record.v1.Command.empty_trash:type_name -> ashlar.record.v1.EmptyTrash
-	153, // 49: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
-	154, // 50: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
+	156, // 49: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
+	157, // 50: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
 	46,  // 51: ashlar.record.v1.Command.trim_past:type_name -> ashlar.record.v1.TrimPast
-	155, // 52: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
+	158, // 52: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
 	44,  // 53: ashlar.record.v1.Command.run_schedule:type_name -> ashlar.record.v1.RunSchedule
 	53,  // 54: ashlar.record.v1.Command.count_usage:type_name -> ashlar.record.v1.CountUsage
-	156, // 55: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
+	159, // 55: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
 	54,  // 56: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
 	56,  // 57: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
 	57,  // 58: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
@@ -13219,219 +13428,223 @@ var file_record_proto_depIdxs = []int32{
 	73,  // 65: ashlar.record.v1.Command.use_join_token:type_name -> ashlar.record.v1.UseJoinToken
 	74,  // 66: ashlar.record.v1.Command.remove_join_token:type_name -> ashlar.record.v1.RemoveJoinToken
 	75,  // 67: ashlar.record.v1.Command.put_key:type_name -> ashlar.record.v1.PutKey
-	79,  // 68: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
-	80,  // 69: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
-	81,  // 70: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
-	157, // 71: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
-	158, // 72: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
-	121, // 73: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
-	122, // 74: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
-	124, // 75: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
-	159, // 76: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
+	82,  // 68: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
+	83,  // 69: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
+	84,  // 70: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
+	160, // 71: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
+	161, // 72: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
+	124, // 73: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
+	125, // 74: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
+	127, // 75: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
+	162, // 76: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
 	55,  // 77: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
-	160, // 78: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
-	112, // 79: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
+	163, // 78: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
+	115, // 79: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
 	17,  // 80: ashlar.record.v1.Command.begin_backup:type_name -> ashlar.record.v1.BeginBackup
 	18,  // 81: ashlar.record.v1.Command.complete_backup:type_name -> ashlar.record.v1.CompleteBackup
 	19,  // 82: ashlar.record.v1.Command.release_backup:type_name -> ashlar.record.v1.ReleaseBackup
 	76,  // 83: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
-	7,   // 84: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
-	66,  // 85: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
-	68,  // 86: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
-	71,  // 87: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
-	71,  // 88: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
-	71,  // 89: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
-	70,  // 90: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
-	38,  // 91: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
-	77,  // 92: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	6,   // 93: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
-	134, // 94: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
-	161, // 95: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
-	6,   // 96: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
-	134, // 97: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
-	162, // 98: ashlar.record.v1.CreateUpload.call:type_name -> ashlar.v1.Call
-	13,  // 99: ashlar.record.v1.Unreference.steps:type_name -> ashlar.record.v1.UnreferenceStep
-	134, // 100: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
-	109, // 101: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
-	134, // 102: ashlar.record.v1.CompleteBackup.begun:type_name -> ashlar.v1.Version
-	134, // 103: ashlar.record.v1.ReleaseBackup.if_version:type_name -> ashlar.v1.Version
-	134, // 104: ashlar.record.v1.NodeBlock.version:type_name -> ashlar.v1.Version
-	20,  // 105: ashlar.record.v1.Drop.items:type_name -> ashlar.record.v1.NodeBlock
-	23,  // 106: ashlar.record.v1.Deleted.items:type_name -> ashlar.record.v1.DeletedItem
-	20,  // 107: ashlar.record.v1.DeletedItem.order:type_name -> ashlar.record.v1.NodeBlock
-	163, // 108: ashlar.record.v1.DeletedItem.kept:type_name -> ashlar.v1.Ack
-	134, // 109: ashlar.record.v1.Reap.upto:type_name -> ashlar.v1.Version
-	20,  // 110: ashlar.record.v1.Lost.items:type_name -> ashlar.record.v1.NodeBlock
-	134, // 111: ashlar.record.v1.InventoryTaken.due:type_name -> ashlar.v1.Version
-	31,  // 112: ashlar.record.v1.Postpone.items:type_name -> ashlar.record.v1.PostponeItem
-	134, // 113: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
-	134, // 114: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
-	40,  // 115: ashlar.record.v1.EmptyTrash.items:type_name -> ashlar.record.v1.TrashItem
-	164, // 116: ashlar.record.v1.EmptyTrash.asked:type_name -> ashlar.v1.TrashEmptyRequest
-	134, // 117: ashlar.record.v1.EmptyTrash.next_version:type_name -> ashlar.v1.Version
-	134, // 118: ashlar.record.v1.TrashItem.version:type_name -> ashlar.v1.Version
-	134, // 119: ashlar.record.v1.Feed.floor:type_name -> ashlar.v1.Version
-	134, // 120: ashlar.record.v1.Feed.last:type_name -> ashlar.v1.Version
-	134, // 121: ashlar.record.v1.Feed.trimmed:type_name -> ashlar.v1.Version
-	165, // 122: ashlar.record.v1.Feed.readers:type_name -> ashlar.v1.FeedReader
-	166, // 123: ashlar.record.v1.FeedRow.event:type_name -> ashlar.v1.FeedEvent
-	47,  // 124: ashlar.record.v1.TrimPast.spans:type_name -> ashlar.record.v1.SpanItem
-	48,  // 125: ashlar.record.v1.TrimPast.released:type_name -> ashlar.record.v1.ReleasedPin
-	134, // 126: ashlar.record.v1.SpanItem.version:type_name -> ashlar.v1.Version
-	134, // 127: ashlar.record.v1.ReleasedPin.at:type_name -> ashlar.v1.Version
-	167, // 128: ashlar.record.v1.Webhook.target:type_name -> ashlar.v1.Webhook
-	134, // 129: ashlar.record.v1.Webhook.version:type_name -> ashlar.v1.Version
-	134, // 130: ashlar.record.v1.Delivery.cursor:type_name -> ashlar.v1.Version
-	51,  // 131: ashlar.record.v1.Delivery.periods:type_name -> ashlar.record.v1.RulePeriod
-	134, // 132: ashlar.record.v1.Delivery.changed:type_name -> ashlar.v1.Version
-	134, // 133: ashlar.record.v1.RulePeriod.after:type_name -> ashlar.v1.Version
-	168, // 134: ashlar.record.v1.RulePeriod.rules:type_name -> ashlar.v1.NotificationRule
-	134, // 135: ashlar.record.v1.AdvanceDelivery.cursor:type_name -> ashlar.v1.Version
-	134, // 136: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
-	134, // 137: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
-	134, // 138: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
-	169, // 139: ashlar.record.v1.ChangeLayout.changes:type_name -> ashlar.v1.NodeChange
-	170, // 140: ashlar.record.v1.SetNodeState.state:type_name -> ashlar.v1.NodeState
-	170, // 141: ashlar.record.v1.SetNodeState.if_state:type_name -> ashlar.v1.NodeState
-	64,  // 142: ashlar.record.v1.Expire.items:type_name -> ashlar.record.v1.ExpireItem
-	171, // 143: ashlar.record.v1.Expire.cursor:type_name -> ashlar.v1.LifecycleCursor
-	134, // 144: ashlar.record.v1.ExpireItem.first:type_name -> ashlar.v1.Version
-	172, // 145: ashlar.record.v1.ExpireResult.actions:type_name -> ashlar.v1.ExpiryAction
-	67,  // 146: ashlar.record.v1.AddStripes.stripes:type_name -> ashlar.record.v1.NewStripe
-	173, // 147: ashlar.record.v1.NewStripe.recipe:type_name -> ashlar.v1.Recipe
-	69,  // 148: ashlar.record.v1.PlacePieces.items:type_name -> ashlar.record.v1.PieceClaim
-	163, // 149: ashlar.record.v1.PieceClaim.ack:type_name -> ashlar.v1.Ack
-	174, // 150: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
-	174, // 151: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
-	134, // 152: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
-	134, // 153: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
-	78,  // 154: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
-	134, // 155: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
-	82,  // 156: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
-	134, // 157: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	175, // 158: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	176, // 159: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	177, // 160: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	178, // 161: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	179, // 162: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	87,  // 163: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	88,  // 164: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	84,  // 165: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	180, // 166: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	181, // 167: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	85,  // 168: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	182, // 169: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	45,  // 170: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	65,  // 171: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	86,  // 172: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	134, // 173: ashlar.record.v1.EmptyTrashResult.next_version:type_name -> ashlar.v1.Version
-	134, // 174: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
-	134, // 175: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	134, // 176: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	6,   // 177: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	134, // 178: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	183, // 179: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	134, // 180: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	92,  // 181: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	6,   // 182: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	134, // 183: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	134, // 184: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	134, // 185: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	134, // 186: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	131, // 187: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	134, // 188: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	90,  // 189: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	134, // 190: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	6,   // 191: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	134, // 192: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	134, // 193: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	91,  // 194: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	184, // 195: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	134, // 196: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
-	134, // 197: ashlar.record.v1.BackupPin.after:type_name -> ashlar.v1.Version
-	134, // 198: ashlar.record.v1.BackupPin.version:type_name -> ashlar.v1.Version
-	134, // 199: ashlar.record.v1.Locks.first:type_name -> ashlar.v1.Version
-	134, // 200: ashlar.record.v1.Suspect.below:type_name -> ashlar.v1.Version
-	134, // 201: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
-	185, // 202: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
-	186, // 203: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
-	187, // 204: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
-	188, // 205: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
-	134, // 206: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
-	134, // 207: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
-	97,  // 208: ashlar.record.v1.Object.replaced:type_name -> ashlar.record.v1.Replacement
-	134, // 209: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
-	96,  // 210: ashlar.record.v1.Object.lock:type_name -> ashlar.record.v1.Lock
-	95,  // 211: ashlar.record.v1.Object.imported:type_name -> ashlar.record.v1.Imported
-	189, // 212: ashlar.record.v1.Lock.mode:type_name -> ashlar.v1.LockMode
-	134, // 213: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
-	186, // 214: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
-	0,   // 215: ashlar.record.v1.Block.phase:type_name -> ashlar.record.v1.Block.Phase
-	134, // 216: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
-	105, // 217: ashlar.record.v1.Block.copies:type_name -> ashlar.record.v1.Held
-	105, // 218: ashlar.record.v1.Block.drops:type_name -> ashlar.record.v1.Held
-	101, // 219: ashlar.record.v1.Block.levels:type_name -> ashlar.record.v1.Level
-	134, // 220: ashlar.record.v1.Block.unreferenced_at:type_name -> ashlar.v1.Version
-	102, // 221: ashlar.record.v1.Block.stripes:type_name -> ashlar.record.v1.StripeLink
-	190, // 222: ashlar.record.v1.StripeLink.state:type_name -> ashlar.v1.StripeState
-	190, // 223: ashlar.record.v1.Stripe.state:type_name -> ashlar.v1.StripeState
-	104, // 224: ashlar.record.v1.Stripe.pieces:type_name -> ashlar.record.v1.Piece
-	134, // 225: ashlar.record.v1.Stripe.placed:type_name -> ashlar.v1.Version
-	191, // 226: ashlar.record.v1.Piece.use:type_name -> ashlar.v1.PieceUse
-	134, // 227: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
-	134, // 228: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
-	170, // 229: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
-	108, // 230: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
-	134, // 231: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
-	186, // 232: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
-	134, // 233: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
-	110, // 234: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
-	134, // 235: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
-	134, // 236: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
-	134, // 237: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
-	169, // 238: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
-	114, // 239: ashlar.record.v1.Layout.own:type_name -> ashlar.record.v1.OwnTable
-	1,   // 240: ashlar.record.v1.Sweep.state:type_name -> ashlar.record.v1.Sweep.State
-	134, // 241: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
-	134, // 242: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
-	134, // 243: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
-	134, // 244: ashlar.record.v1.Bucket.adopted:type_name -> ashlar.v1.Version
-	134, // 245: ashlar.record.v1.Bucket.created:type_name -> ashlar.v1.Version
-	117, // 246: ashlar.record.v1.Bucket.lifecycle:type_name -> ashlar.record.v1.LifecycleStart
-	192, // 247: ashlar.record.v1.Bucket.versioning:type_name -> ashlar.v1.Versioning
-	134, // 248: ashlar.record.v1.Bucket.access_changed:type_name -> ashlar.v1.Version
-	193, // 249: ashlar.record.v1.Bucket.default_retention:type_name -> ashlar.v1.DefaultRetention
-	194, // 250: ashlar.record.v1.Bucket.shows:type_name -> ashlar.v1.SnapshotRef
-	195, // 251: ashlar.record.v1.Bucket.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	134, // 252: ashlar.record.v1.LifecycleStart.version:type_name -> ashlar.v1.Version
-	171, // 253: ashlar.record.v1.LifecycleStart.cursor:type_name -> ashlar.v1.LifecycleCursor
-	134, // 254: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
-	134, // 255: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
-	134, // 256: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
-	134, // 257: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
-	174, // 258: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
-	134, // 259: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
-	134, // 260: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
-	94,  // 261: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
-	196, // 262: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
-	134, // 263: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
-	94,  // 264: ashlar.record.v1.Span.object:type_name -> ashlar.record.v1.Object
-	134, // 265: ashlar.record.v1.Span.ended:type_name -> ashlar.v1.Version
-	134, // 266: ashlar.record.v1.Span.pin:type_name -> ashlar.v1.Version
-	130, // 267: ashlar.record.v1.Timeline.horizon:type_name -> ashlar.record.v1.Moment
-	134, // 268: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
-	130, // 269: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
-	134, // 270: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
-	134, // 271: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
-	2,   // 272: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
-	134, // 273: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
-	197, // 274: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
-	134, // 275: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
-	276, // [276:276] is the sub-list for method output_type
-	276, // [276:276] is the sub-list for method input_type
-	276, // [276:276] is the sub-list for extension type_name
-	276, // [276:276] is the sub-list for extension extendee
-	0,   // [0:276] is the sub-list for field type_name
+	78,  // 84: ashlar.record.v1.Command.put_standby_key:type_name -> ashlar.record.v1.PutStandbyKey
+	79,  // 85: ashlar.record.v1.Command.note_key_export:type_name -> ashlar.record.v1.NoteKeyExport
+	7,   // 86: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
+	66,  // 87: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
+	68,  // 88: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
+	71,  // 89: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
+	71,  // 90: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
+	71,  // 91: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
+	70,  // 92: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
+	38,  // 93: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
+	80,  // 94: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	6,   // 95: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
+	137, // 96: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
+	164, // 97: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
+	6,   // 98: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
+	137, // 99: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
+	165, // 100: ashlar.record.v1.CreateUpload.call:type_name -> ashlar.v1.Call
+	13,  // 101: ashlar.record.v1.Unreference.steps:type_name -> ashlar.record.v1.UnreferenceStep
+	137, // 102: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
+	112, // 103: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
+	137, // 104: ashlar.record.v1.CompleteBackup.begun:type_name -> ashlar.v1.Version
+	137, // 105: ashlar.record.v1.ReleaseBackup.if_version:type_name -> ashlar.v1.Version
+	137, // 106: ashlar.record.v1.NodeBlock.version:type_name -> ashlar.v1.Version
+	20,  // 107: ashlar.record.v1.Drop.items:type_name -> ashlar.record.v1.NodeBlock
+	23,  // 108: ashlar.record.v1.Deleted.items:type_name -> ashlar.record.v1.DeletedItem
+	20,  // 109: ashlar.record.v1.DeletedItem.order:type_name -> ashlar.record.v1.NodeBlock
+	166, // 110: ashlar.record.v1.DeletedItem.kept:type_name -> ashlar.v1.Ack
+	137, // 111: ashlar.record.v1.Reap.upto:type_name -> ashlar.v1.Version
+	20,  // 112: ashlar.record.v1.Lost.items:type_name -> ashlar.record.v1.NodeBlock
+	137, // 113: ashlar.record.v1.InventoryTaken.due:type_name -> ashlar.v1.Version
+	31,  // 114: ashlar.record.v1.Postpone.items:type_name -> ashlar.record.v1.PostponeItem
+	137, // 115: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
+	137, // 116: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
+	40,  // 117: ashlar.record.v1.EmptyTrash.items:type_name -> ashlar.record.v1.TrashItem
+	167, // 118: ashlar.record.v1.EmptyTrash.asked:type_name -> ashlar.v1.TrashEmptyRequest
+	137, // 119: ashlar.record.v1.EmptyTrash.next_version:type_name -> ashlar.v1.Version
+	137, // 120: ashlar.record.v1.TrashItem.version:type_name -> ashlar.v1.Version
+	137, // 121: ashlar.record.v1.Feed.floor:type_name -> ashlar.v1.Version
+	137, // 122: ashlar.record.v1.Feed.last:type_name -> ashlar.v1.Version
+	137, // 123: ashlar.record.v1.Feed.trimmed:type_name -> ashlar.v1.Version
+	168, // 124: ashlar.record.v1.Feed.readers:type_name -> ashlar.v1.FeedReader
+	169, // 125: ashlar.record.v1.FeedRow.event:type_name -> ashlar.v1.FeedEvent
+	47,  // 126: ashlar.record.v1.TrimPast.spans:type_name -> ashlar.record.v1.SpanItem
+	48,  // 127: ashlar.record.v1.TrimPast.released:type_name -> ashlar.record.v1.ReleasedPin
+	137, // 128: ashlar.record.v1.SpanItem.version:type_name -> ashlar.v1.Version
+	137, // 129: ashlar.record.v1.ReleasedPin.at:type_name -> ashlar.v1.Version
+	170, // 130: ashlar.record.v1.Webhook.target:type_name -> ashlar.v1.Webhook
+	137, // 131: ashlar.record.v1.Webhook.version:type_name -> ashlar.v1.Version
+	137, // 132: ashlar.record.v1.Delivery.cursor:type_name -> ashlar.v1.Version
+	51,  // 133: ashlar.record.v1.Delivery.periods:type_name -> ashlar.record.v1.RulePeriod
+	137, // 134: ashlar.record.v1.Delivery.changed:type_name -> ashlar.v1.Version
+	137, // 135: ashlar.record.v1.RulePeriod.after:type_name -> ashlar.v1.Version
+	171, // 136: ashlar.record.v1.RulePeriod.rules:type_name -> ashlar.v1.NotificationRule
+	137, // 137: ashlar.record.v1.AdvanceDelivery.cursor:type_name -> ashlar.v1.Version
+	137, // 138: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
+	137, // 139: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
+	137, // 140: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
+	172, // 141: ashlar.record.v1.ChangeLayout.changes:type_name -> ashlar.v1.NodeChange
+	173, // 142: ashlar.record.v1.SetNodeState.state:type_name -> ashlar.v1.NodeState
+	173, // 143: ashlar.record.v1.SetNodeState.if_state:type_name -> ashlar.v1.NodeState
+	64,  // 144: ashlar.record.v1.Expire.items:type_name -> ashlar.record.v1.ExpireItem
+	174, // 145: ashlar.record.v1.Expire.cursor:type_name -> ashlar.v1.LifecycleCursor
+	137, // 146: ashlar.record.v1.ExpireItem.first:type_name -> ashlar.v1.Version
+	175, // 147: ashlar.record.v1.ExpireResult.actions:type_name -> ashlar.v1.ExpiryAction
+	67,  // 148: ashlar.record.v1.AddStripes.stripes:type_name -> ashlar.record.v1.NewStripe
+	176, // 149: ashlar.record.v1.NewStripe.recipe:type_name -> ashlar.v1.Recipe
+	69,  // 150: ashlar.record.v1.PlacePieces.items:type_name -> ashlar.record.v1.PieceClaim
+	166, // 151: ashlar.record.v1.PieceClaim.ack:type_name -> ashlar.v1.Ack
+	177, // 152: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
+	177, // 153: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
+	137, // 154: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
+	178, // 155: ashlar.record.v1.StandbyKey.standby:type_name -> ashlar.v1.StandbyKey
+	77,  // 156: ashlar.record.v1.PutStandbyKey.row:type_name -> ashlar.record.v1.StandbyKey
+	137, // 157: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
+	81,  // 158: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
+	137, // 159: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
+	85,  // 160: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
+	137, // 161: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	179, // 162: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	180, // 163: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	181, // 164: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	182, // 165: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	183, // 166: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	90,  // 167: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	91,  // 168: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	87,  // 169: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	184, // 170: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	185, // 171: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	88,  // 172: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	186, // 173: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	45,  // 174: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	65,  // 175: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	89,  // 176: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	137, // 177: ashlar.record.v1.EmptyTrashResult.next_version:type_name -> ashlar.v1.Version
+	137, // 178: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
+	137, // 179: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	137, // 180: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	6,   // 181: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	137, // 182: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	187, // 183: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	137, // 184: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	95,  // 185: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	6,   // 186: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	137, // 187: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	137, // 188: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	137, // 189: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	137, // 190: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	134, // 191: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	137, // 192: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	93,  // 193: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	137, // 194: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	6,   // 195: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	137, // 196: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	137, // 197: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	94,  // 198: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	188, // 199: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	137, // 200: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	137, // 201: ashlar.record.v1.BackupPin.after:type_name -> ashlar.v1.Version
+	137, // 202: ashlar.record.v1.BackupPin.version:type_name -> ashlar.v1.Version
+	137, // 203: ashlar.record.v1.Locks.first:type_name -> ashlar.v1.Version
+	137, // 204: ashlar.record.v1.Suspect.below:type_name -> ashlar.v1.Version
+	137, // 205: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
+	189, // 206: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
+	190, // 207: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
+	191, // 208: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
+	192, // 209: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
+	137, // 210: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
+	137, // 211: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
+	100, // 212: ashlar.record.v1.Object.replaced:type_name -> ashlar.record.v1.Replacement
+	137, // 213: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
+	99,  // 214: ashlar.record.v1.Object.lock:type_name -> ashlar.record.v1.Lock
+	98,  // 215: ashlar.record.v1.Object.imported:type_name -> ashlar.record.v1.Imported
+	193, // 216: ashlar.record.v1.Lock.mode:type_name -> ashlar.v1.LockMode
+	137, // 217: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
+	190, // 218: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
+	0,   // 219: ashlar.record.v1.Block.phase:type_name -> ashlar.record.v1.Block.Phase
+	137, // 220: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
+	108, // 221: ashlar.record.v1.Block.copies:type_name -> ashlar.record.v1.Held
+	108, // 222: ashlar.record.v1.Block.drops:type_name -> ashlar.record.v1.Held
+	104, // 223: ashlar.record.v1.Block.levels:type_name -> ashlar.record.v1.Level
+	137, // 224: ashlar.record.v1.Block.unreferenced_at:type_name -> ashlar.v1.Version
+	105, // 225: ashlar.record.v1.Block.stripes:type_name -> ashlar.record.v1.StripeLink
+	194, // 226: ashlar.record.v1.StripeLink.state:type_name -> ashlar.v1.StripeState
+	194, // 227: ashlar.record.v1.Stripe.state:type_name -> ashlar.v1.StripeState
+	107, // 228: ashlar.record.v1.Stripe.pieces:type_name -> ashlar.record.v1.Piece
+	137, // 229: ashlar.record.v1.Stripe.placed:type_name -> ashlar.v1.Version
+	195, // 230: ashlar.record.v1.Piece.use:type_name -> ashlar.v1.PieceUse
+	137, // 231: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
+	137, // 232: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
+	173, // 233: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
+	111, // 234: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
+	137, // 235: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
+	190, // 236: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
+	137, // 237: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
+	113, // 238: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
+	137, // 239: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
+	137, // 240: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
+	137, // 241: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
+	172, // 242: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
+	117, // 243: ashlar.record.v1.Layout.own:type_name -> ashlar.record.v1.OwnTable
+	1,   // 244: ashlar.record.v1.Sweep.state:type_name -> ashlar.record.v1.Sweep.State
+	137, // 245: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
+	137, // 246: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
+	137, // 247: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
+	137, // 248: ashlar.record.v1.Bucket.adopted:type_name -> ashlar.v1.Version
+	137, // 249: ashlar.record.v1.Bucket.created:type_name -> ashlar.v1.Version
+	120, // 250: ashlar.record.v1.Bucket.lifecycle:type_name -> ashlar.record.v1.LifecycleStart
+	196, // 251: ashlar.record.v1.Bucket.versioning:type_name -> ashlar.v1.Versioning
+	137, // 252: ashlar.record.v1.Bucket.access_changed:type_name -> ashlar.v1.Version
+	197, // 253: ashlar.record.v1.Bucket.default_retention:type_name -> ashlar.v1.DefaultRetention
+	198, // 254: ashlar.record.v1.Bucket.shows:type_name -> ashlar.v1.SnapshotRef
+	199, // 255: ashlar.record.v1.Bucket.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	137, // 256: ashlar.record.v1.LifecycleStart.version:type_name -> ashlar.v1.Version
+	174, // 257: ashlar.record.v1.LifecycleStart.cursor:type_name -> ashlar.v1.LifecycleCursor
+	137, // 258: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
+	137, // 259: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
+	137, // 260: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
+	137, // 261: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
+	177, // 262: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
+	137, // 263: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
+	137, // 264: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
+	97,  // 265: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
+	200, // 266: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
+	137, // 267: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
+	97,  // 268: ashlar.record.v1.Span.object:type_name -> ashlar.record.v1.Object
+	137, // 269: ashlar.record.v1.Span.ended:type_name -> ashlar.v1.Version
+	137, // 270: ashlar.record.v1.Span.pin:type_name -> ashlar.v1.Version
+	133, // 271: ashlar.record.v1.Timeline.horizon:type_name -> ashlar.record.v1.Moment
+	137, // 272: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
+	133, // 273: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
+	137, // 274: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
+	137, // 275: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
+	2,   // 276: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
+	137, // 277: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
+	201, // 278: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
+	137, // 279: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
+	280, // [280:280] is the sub-list for method output_type
+	280, // [280:280] is the sub-list for method input_type
+	280, // [280:280] is the sub-list for extension type_name
+	280, // [280:280] is the sub-list for extension extendee
+	0,   // [0:280] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -13522,6 +13735,8 @@ func file_record_proto_init() {
 		(*Command_CompleteBackup)(nil),
 		(*Command_ReleaseBackup)(nil),
 		(*Command_ImportKey)(nil),
+		(*Command_PutStandbyKey)(nil),
+		(*Command_NoteKeyExport)(nil),
 		(*Command_SetRedundancy)(nil),
 		(*Command_AddStripes)(nil),
 		(*Command_PlacePieces)(nil),
@@ -13531,8 +13746,8 @@ func file_record_proto_init() {
 		(*Command_LeaveOver)(nil),
 		(*Command_ConvertStep)(nil),
 	}
-	file_record_proto_msgTypes[74].OneofWrappers = []any{}
-	file_record_proto_msgTypes[80].OneofWrappers = []any{
+	file_record_proto_msgTypes[77].OneofWrappers = []any{}
+	file_record_proto_msgTypes[83].OneofWrappers = []any{
 		(*Result_Commit)(nil),
 		(*Result_Delete)(nil),
 		(*Result_CreateUpload)(nil),
@@ -13555,7 +13770,7 @@ func file_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_proto_rawDesc), len(file_record_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   131,
+			NumMessages:   134,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -40,13 +40,14 @@ func keyCreateCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create --allow VERBS:PLACE",
 		Short: "Make a key, and show its secret once",
-		Long: "create makes a key. Nobody can read its secret again later, so store it now.\n\n" +
+		Long: "create makes a key. No command shows its secret again, so store it now.\n\n" +
 			"--allow says what the key may do. Repeat it for more. The verbs are read, write, delete, list, or\n" +
 			"all of these. The place is a bucket, BUCKET/PREFIX, or * for all buckets. Admin keys, made with\n" +
 			"--allow admin, may do everything.\n\n" +
 			"These verbs are not part of all: purge (delete a version by its id), retain (set object locks), bypass\n" +
 			"(override governance mode), configure (policy, versioning, object lock and lifecycle of a bucket), and\n" +
-			"history (list and read versions, snapshots and the past).\n\n" +
+			"history (list and read versions, snapshots and the past). For a second site, --allow replicate reads\n" +
+			"the buckets of all owners, and --allow secrets the secrets of clients' keys.\n\n" +
 			"--policy gives the key a policy in S3's JSON, beside its grants or in their place. --owner puts it into\n" +
 			"a tenant of its own: * then means only the buckets of that owner.",
 		Example: "  ashlar key create --name backup --allow write,list:backups\n" +

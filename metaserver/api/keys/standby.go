@@ -1,0 +1,161 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Export lists keys for a second site, or returns one with its secret.
+func (v *Verbs) Export(ctx context.Context, q *pb.KeyExportRequest) (*pb.KeyExportAnswer, error) {
+	switch {
+	case q.GetId() != "":
+		return v.exportSecret(ctx, q.GetId())
+	case !q.GetRevoked():
+		list, err := v.List(ctx, &pb.KeyListRequest{After: q.GetAfter()})
+		return &pb.KeyExportAnswer{Keys: list.GetKeys(), More: list.GetMore()}, err
+	}
+	ans := &pb.KeyExportAnswer{}
+	return ans, v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, _ *record.Cluster, _ state.KeyTimes) error {
+		ids, more, err := state.ListRevokedKeys(r, q.GetAfter(), protocol.MaxKeyPage)
+		for _, id := range ids {
+			ans.Keys = append(ans.Keys, &pb.KeyInfo{Id: id})
+		}
+		ans.More = more
+		return err
+	})
+}
+
+func (v *Verbs) exportSecret(ctx context.Context, id string) (*pb.KeyExportAnswer, error) {
+	sealer, err := v.cfg.Sealer()
+	if err != nil {
+		return nil, err
+	}
+	noted, err := v.cfg.Propose(ctx, &record.Command{Body: &record.Command_NoteKeyExport{NoteKeyExport: &record.NoteKeyExport{Id: id}}})
+	if err != nil {
+		return nil, err
+	}
+	ans := &pb.KeyExportAnswer{}
+	return ans, v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, _ *record.Cluster, now state.KeyTimes) error {
+		k, err := state.FindKey(r, id)
+		if err != nil {
+			return err
+		}
+		if state.VersionFromPB(noted.GetVersion()).Less(state.VersionFromPB(k.Version)) {
+			return protocol.Errorf(protocol.Busy, "the key %s has changed while the request was on its way; send it again", id)
+		}
+		key, err := sealer.OpenKey(id, k.Sealed)
+		if err == nil {
+			ans.Keys, ans.Secret = []*pb.KeyInfo{describeKey(k, now)}, key.SecretText()
+		}
+		return err
+	})
+}
+
+// PutStandby stores a key of another cluster, with its secret sealed, or forgets it.
+func (v *Verbs) PutStandby(ctx context.Context, q *pb.KeyStandbyRequest) (*pb.KeyStandbyAnswer, error) {
+	info := q.GetStandby().GetKey()
+	put := &record.PutStandbyKey{Id: info.GetId()}
+	if !q.GetRemove() {
+		put.Row = &record.StandbyKey{Standby: q.GetStandby()}
+	}
+	if !q.GetRemove() && !q.GetStandby().GetRevoked() {
+		key, err := access.NewKey(put.Id, q.GetSecret())
+		if err = cmp.Or(err, checkPolicy(info.GetPolicy())); err != nil {
+			return nil, err
+		}
+		sealer, err := v.cfg.Sealer()
+		if err != nil {
+			return nil, err
+		}
+		put.Row.Sealed = sealer.SealKey(key)
+	}
+	res, err := v.cfg.Propose(ctx, &record.Command{Body: &record.Command_PutStandbyKey{PutStandbyKey: put}})
+	return &pb.KeyStandbyAnswer{Version: res.GetVersion()}, err
+}
+
+// ListStandby returns one page of the keys of other clusters, without their secrets.
+func (v *Verbs) ListStandby(ctx context.Context, q *pb.KeyStandbyListRequest) (ans *pb.KeyStandbyListAnswer, err error) {
+	err = v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, _ *record.Cluster, _ state.KeyTimes) (err error) {
+		ans, err = state.ListStandbyKeys(r, q)
+		return err
+	})
+	return ans, err
+}
+
+// Promote makes a standby key valid, or follows its revocation. The standby key stays, so the request can be repeated.
+func (v *Verbs) Promote(ctx context.Context, q *pb.KeyPromoteRequest) (*pb.KeyPromoteAnswer, error) {
+	ans := &pb.KeyPromoteAnswer{}
+	var change *record.Command
+	err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, _ *record.Cluster, now state.KeyTimes) (err error) {
+		ans.Outcome, change, err = v.planPromotion(r, q, now)
+		return err
+	})
+	if err == nil && change != nil && !q.GetDryRun() {
+		_, err = v.cfg.Propose(ctx, change)
+	}
+	return ans, err
+}
+
+// planPromotion returns the command that promotes a standby key, or nil if nothing changes.
+func (v *Verbs) planPromotion(r state.Reader, q *pb.KeyPromoteRequest, now state.KeyTimes) (outcome string, change *record.Command, err error) {
+	row, err := state.FindStandbyKey(r, q.GetId())
+	if err != nil {
+		return "", nil, err
+	}
+	own, err := state.FindKey(r, q.GetId())
+	exists := err == nil
+	if !exists && protocol.KindOf(err) != protocol.NotFound {
+		return "", nil, err
+	}
+	theirs := row.Standby.Key
+	expired := theirs.Ended || theirs.EndsUnixMs > 0 && theirs.EndsUnixMs <= now.UnixMs
+	// Operators and gateways must outlast a promotion, whatever the source says.
+	mayReplace := !state.GrantsFromPB(own.Grants).AllowSomewhere(access.OfCluster) &&
+		(q.GetOverwrite() || !state.VersionFromPB(q.GetRejoined()).Less(state.VersionFromPB(own.Version)))
+	switch {
+	case expired && (!exists || own.HasEnded(now)):
+		return protocol.KeyExpired, nil, nil
+	case row.Standby.Revoked && !exists:
+		return protocol.KeyUnchanged, nil, nil
+	case !exists && !q.GetOverwrite() && state.CheckNotRevoked(r, q.GetId()) != nil:
+		return protocol.KeyKept, nil, nil
+	case exists && !expired && !row.Standby.Revoked && v.isSameKey(own, row):
+		return protocol.KeyUnchanged, nil, nil
+	case exists && !mayReplace:
+		return protocol.KeyKept, nil, nil
+	case expired || row.Standby.Revoked:
+		return protocol.KeyRevoked, &record.Command{Body: &record.Command_RemoveKey{RemoveKey: &record.RemoveKey{Id: q.GetId()}}}, nil
+	}
+	put := &record.ImportKey{
+		Id: theirs.Id, Name: theirs.Name, Grants: theirs.Grants, Owner: theirs.Owner, Policy: theirs.Policy, Sealed: row.Sealed,
+		SetsEnd: true, IfVersion: own.Version, Revive: q.GetOverwrite(),
+	}
+	if theirs.EndsUnixMs > 0 {
+		put.KeepMs = min(uint64(theirs.EndsUnixMs-now.UnixMs), protocol.MaxKeyKeepMs)
+	}
+	if outcome = protocol.KeyAdded; exists {
+		outcome = protocol.KeyChanged
+	}
+	return outcome, &record.Command{Body: &record.Command_ImportKey{ImportKey: put}}, nil
+}
+
+// sameEndMs is how far apart two clusters may end the same key. Each dates the end by its own clock.
+const sameEndMs = 60_000
+
+func (v *Verbs) isSameKey(own state.ClientKey, row *record.StandbyKey) bool {
+	sealer, err := v.cfg.Sealer()
+	if err != nil {
+		return false
+	}
+	theirs := row.Standby.Key
+	key, err := sealer.OpenKey(own.ID, row.Sealed)
+	return err == nil && v.hasSecret(own, key.Secret) && own.Name == theirs.Name && own.Owner == theirs.Owner && own.Policy == theirs.Policy &&
+		slices.Equal(state.GrantsFromPB(own.Grants), state.GrantsFromPB(theirs.Grants)) && max(own.DueUnixMs-theirs.EndsUnixMs, theirs.EndsUnixMs-own.DueUnixMs) <= sameEndMs
+}

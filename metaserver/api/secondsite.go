@@ -1,0 +1,53 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// needsOfKeyExport takes operators, and keys with the grant secrets.
+func needsOfKeyExport(d *decider, _ access.Action, _ *pb.KeyExportRequest) error {
+	if d.caller.via == nil && d.caller.Grants.AllowSomewhere(access.Secrets) {
+		return nil
+	}
+	return d.refuseByGrants("read the keys of clients, which takes the grant secrets")
+}
+
+// hasHiddenBuckets reports whether the caller's list of buckets lacks one. It takes no prefix, or a key could find
+// out the names of other owners' buckets letter by letter.
+func (d *decider) hasHiddenBuckets(r state.Reader, viewer *access.Principal) (bool, error) {
+	for q := (&pb.BucketListRequest{}); ; {
+		page, err := state.ListBuckets(r, q, []access.BucketRange{{IsPrefix: true}})
+		if err != nil {
+			return false, err
+		}
+		if slices.ContainsFunc(page.GetBuckets(), func(b *pb.BucketInfo) bool { return !isClusterBucket(b) && !d.sees(viewer, b) }) {
+			return true, nil
+		}
+		if q.After = page.GetNext(); q.After == "" {
+			return false, nil
+		}
+	}
+}
+
+func isClusterBucket(b *pb.BucketInfo) bool {
+	return b.GetBucket() == protocol.BackupBucket || b.GetBucket() == protocol.GatewayBucket
+}
+
+// admitOlderRules lets a promotion bring a policy or an ACL together with the setting that refuses such new ones. The
+// source may have had them in that order.
+func admitOlderRules(after *access.Bucket, c *pb.BucketChange) {
+	if !slices.ContainsFunc(c.GetSettings(), func(s *pb.BucketSetting) bool { return s.GetKind() == pb.SettingKind_SETTING_KIND_STANDBY }) {
+		return
+	}
+	if slices.ContainsFunc(c.GetSettings(), isStored(pb.SettingKind_SETTING_KIND_PUBLIC_ACCESS_BLOCK)) {
+		after.BlockPublicACLs, after.BlockPublicPolicy = false, false
+	}
+	if slices.ContainsFunc(c.GetSettings(), isStored(pb.SettingKind_SETTING_KIND_OWNERSHIP)) {
+		after.Ownership = ""
+	}
+}

@@ -1,0 +1,138 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// A second site keeps the settings and the keys of its source in its own log, where they have no effect. So a promotion
+// works while the source is down, and nothing that arrives can delete or open anything before.
+
+const kindStandby = pb.SettingKind_SETTING_KIND_STANDBY
+
+var standbySetting = settingKind{
+	kind: kindStandby, name: "standby", maxSize: protocol.MaxStandbySize, decidesAccess: true,
+	validate: func(_ string, value []byte) error { return decodeSetting("standby", value, &pb.Standby{}) },
+}
+
+// guardSecondSite refuses the setting and the verbs of feature level 4 below it, with the kinds of error of those builds.
+func (a *applier) guardSecondSite(c *record.Command) error {
+	if a.level() >= 4 {
+		return nil
+	}
+	isOfSite := func(g *pb.Grant) bool { return access.Verbs(g.GetVerbs())&access.OfSite != 0 }
+	if slices.ContainsFunc(c.GetPutKey().GetGrants(), isOfSite) || slices.ContainsFunc(c.GetImportKey().GetGrants(), isOfSite) {
+		return protocol.Errorf(protocol.InvalidArgument, "the grants replicate and secrets need feature level 4, and the cluster is at %d; upgrade all metaservers", a.level())
+	}
+	change := cmp.Or(c.GetCreateBucket().GetChange(), c.GetUpdateBucket().GetChange())
+	if slices.ContainsFunc(change.GetSettings(), func(s *pb.BucketSetting) bool { return s.GetKind() == kindStandby }) {
+		return a.guardLevel(4)
+	}
+	return nil
+}
+
+func validatePutStandbyKey(q *record.PutStandbyKey) error {
+	if err := validateKeyID(q.Id); err != nil || q.Row == nil {
+		return err
+	}
+	s, key := q.Row.Standby, q.Row.Standby.GetKey()
+	switch {
+	case key.GetId() != q.Id || len(s.Source) != len(protocol.ID{}):
+		return protocol.Errorf(protocol.InvalidArgument, "a standby key has its id, and that of its cluster")
+	case s.Revoked && len(q.Row.Sealed) > 0:
+		return protocol.Errorf(protocol.InvalidArgument, "a revoked key has no secret")
+	case s.Revoked:
+		return nil
+	case GrantsFromPB(key.Grants).AllowSomewhere(access.OfCluster): // The source would be an operator here.
+		return protocol.Errorf(protocol.InvalidArgument, "the key %s has the grant admin, gateway, replicate or secrets, which holds only in its own cluster", q.Id)
+	}
+	return cmp.Or(validateKeyRights(key, 0), validateSealed(q.Row.Sealed))
+}
+
+// putStandbyKey stores, replaces or removes a standby key.
+func (a *applier) putStandbyKey(q *record.PutStandbyKey) *record.Result {
+	key := keyStandbyKey(q.Id)
+	exists := a.load(key, &record.StandbyKey{})
+	switch {
+	case q.Row == nil && !exists:
+		return a.success()
+	case q.Row == nil:
+		a.takeVersion()
+		a.cluster.StandbyKeys--
+		a.delete(key)
+		return a.success()
+	case !exists && a.cluster.StandbyKeys >= protocol.MaxKeys:
+		return a.refuse(protocol.LimitExceeded, "there are %d keys of other clusters, which is the limit", a.cluster.StandbyKeys)
+	case !exists:
+		a.cluster.StandbyKeys++
+	}
+	a.takeVersion()
+	a.store(key, q.Row)
+	a.auditKey(pb.AuditKind_AUDIT_KIND_KEY_STANDBY, q.Id)
+	return a.success()
+}
+
+func validateNoteKeyExport(q *record.NoteKeyExport) error { return validateKeyID(q.Id) }
+
+// noteKeyExport comes before a secret leaves the cluster, so that none leaves without an audit row.
+func (a *applier) noteKeyExport(q *record.NoteKeyExport) *record.Result {
+	row := &record.Key{}
+	if !a.load(keyClientKey(q.Id), row) {
+		return a.refuseMissingKey(q.Id)
+	}
+	if GrantsFromPB(row.Grants).AllowSomewhere(access.OfCluster) {
+		return a.refuse(protocol.Unauthorized, "the secret of the key %s never leaves the cluster, because it has the grant admin, gateway, replicate or secrets", q.Id)
+	}
+	a.takeVersion()
+	a.auditKey(pb.AuditKind_AUDIT_KIND_KEY_EXPORTED, q.Id)
+	return a.success()
+}
+
+// FindStandbyKey returns NotFound if no key of another cluster has this id.
+func FindStandbyKey(r Reader, id string) (*record.StandbyKey, error) {
+	row := &record.StandbyKey{}
+	found, err := load(r, keyStandbyKey(id), row)
+	if err == nil && !found {
+		err = protocol.Errorf(protocol.NotFound, "no key %s waits for a promotion", protocol.Quote(id))
+	}
+	return row, err
+}
+
+// ListStandbyKeys answers with one page of the keys of other clusters, by id and without their secrets.
+func ListStandbyKeys(r Reader, q *pb.KeyStandbyListRequest) (*pb.KeyStandbyListAnswer, error) {
+	ans := &pb.KeyStandbyListAnswer{}
+	return ans, scanRowsBetween(r, append(keyStandbyKey(q.After), 0), prefixEnd([]byte{tableStandbyKeys}), func(_ []byte, row *record.StandbyKey) bool {
+		if ans.More = len(ans.Keys) == protocol.MaxKeyPage; !ans.More {
+			ans.Keys = append(ans.Keys, row.Standby)
+		}
+		return !ans.More
+	})
+}
+
+// ListRevokedKeys returns up to limit ids of revoked keys above after, and whether there are more.
+func ListRevokedKeys(r Reader, after string, limit int) (ids []string, more bool, err error) {
+	err = r.Scan(append(keyRevokedKey(after), 0), prefixEnd([]byte{tableRevokedKeys}), func(key, _ []byte) bool {
+		if more = len(ids) == limit; !more {
+			ids = append(ids, string(key[1:]))
+		}
+		return !more
+	})
+	return ids, more, err
+}
+
+func checkStandbyKeys(w *world) error {
+	if int(w.cluster.StandbyKeys) != len(w.standbyKeys) {
+		return brokenInvariant("keys", "%d wait for a promotion, and the cluster counts %d", len(w.standbyKeys), w.cluster.StandbyKeys)
+	}
+	for _, k := range w.standbyKeys {
+		if err := validatePutStandbyKey(&record.PutStandbyKey{Id: string(k.key), Row: k.row}); err != nil {
+			return brokenInvariant("keys", "standby key %s: %v", k.key, err)
+		}
+	}
+	return nil
+}
