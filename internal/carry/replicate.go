@@ -1,32 +1,31 @@
 package carry
 
-var (
-	setAtTarget  = leftOut("the second site has its own settings", "set it there")
-	privateThere = leftOut("the second site is private", "allow the same with a bucket policy there")
-)
+import "github.com/ashlar/ashlar/protocol"
+
+var atPromotion = carriedOnly("at the promotion", "run `ashlar replicate promote`")
 
 // Replicate is `ashlar replicate`.
 var Replicate = &Path{
 	Name: "replicate",
 	Bucket: BucketVerdicts{
-		BucketOwner:       setAtTarget,
+		BucketOwner:       atPromotion,
 		Versioning:        carried,
 		ObjectLock:        carried,
-		DefaultRetention:  setAtTarget,
-		PublicAccessBlock: setAtTarget,
-		Ownership:         setAtTarget,
-		Policy:            setAtTarget,
-		BucketACL:         privateThere,
-		CORS:              setAtTarget,
-		BucketTags:        setAtTarget,
-		Lifecycle:         setAtTarget,
-		Notifications:     setAtTarget,
-		Quota:             setAtTarget,
-		Trash:             own("`--trash` sets that of the second site"),
-		SnapshotSchedule:  setAtTarget,
-		Feed:              own("each site has its own feed"),
+		DefaultRetention:  carried,
+		PublicAccessBlock: atPromotion,
+		Ownership:         atPromotion,
+		Policy:            atPromotion,
+		BucketACL:         atPromotion,
+		CORS:              atPromotion,
+		BucketTags:        atPromotion,
+		Lifecycle:         atPromotion,
+		Notifications:     carriedOnly("at the promotion, if the webhooks exist", "add them, and run `ashlar replicate promote`"),
+		Quota:             atPromotion,
+		Trash:             carriedOnly("at the promotion, if it is longer than `--trash`", atPromotion.Advice),
+		SnapshotSchedule:  atPromotion,
+		Feed:              atPromotion,
 		BucketRedundancy:  own("it depends on the nodes of each site"),
-		BlockSize:         setAtTarget,
+		BlockSize:         atPromotion,
 		Published:         leftOut("snapshots stay in their cluster", "take and publish one at the second site"),
 	},
 	Version: VersionVerdicts{
@@ -36,12 +35,19 @@ var Replicate = &Path{
 		Checksums:   carried,
 		Parts:       carried,
 		Tags:        carried,
-		ACL:         privateThere,
-		Owner:       leftOut("objects belong to the bucket's owner at the second site", "allow other owners with a bucket policy there"),
+		ACL:         carried,
+		Owner:       carried,
 		Retention:   carried,
 		LegalHold:   carried,
 		VersionID:   carried,
 		Date:        carried,
 		Redundancy:  ofTargetBucket,
 	},
+}
+
+// Fingerprint identifies the property with the value that x has. A second site stores it, to tell its source's settings
+// from its own.
+func (p *Property[T]) Fingerprint(x T) []byte {
+	sum := protocol.HashOf([]byte(p.Name + "\x00" + p.value(x)))
+	return sum[:]
 }

@@ -32,13 +32,13 @@ func replicateCommand(a *app.App) *cobra.Command {
 		Use:   "replicate",
 		Short: "Keep copies of another cluster's buckets in this one",
 		Long: "replicate copies buckets from another Ashlar cluster into this one, with their versions, ids, dates,\n" +
-			"tags and locks. It fetches only the blocks that this cluster lacks. It ends when it has caught up,\n" +
-			"or with --every it keeps running. You can stop it at any time: the next run goes on from there.\n\n" +
-			"Run it at the second site, as an operator. At the source it needs only a key that may list and read.\n" +
-			"What the source deletes or overwrites stays here as a version, or in the trash. Policies, lifecycle\n" +
-			"rules, ACLs and owners are not copied.\n\n" +
+			"tags, ACLs and locks. It fetches only the blocks that this cluster lacks. It ends when it has caught\n" +
+			"up, or with --every it keeps running. You can stop it at any time: the next run goes on from there.\n\n" +
+			"Run it at the second site, as an operator. At the source it needs a key with the grant replicate.\n" +
+			"What the source deletes or overwrites stays here as a version, or in the trash. Owners, policies,\n" +
+			"ACLs, lifecycle rules and keys have no effect here until `ashlar replicate promote`.\n\n" +
 			"An object that was written here is a conflict, and stays. It exits with 10 if a bucket has failed, or\n" +
-			"if changes are left out.",
+			"if something is missing here that should have arrived.",
 		Example: "  ashlar replicate --from-login site-a.pem --from-key site-a.key --dry-run\n" +
 			"  ashlar replicate --from-login site-a.pem --from-key site-a.key --every 5s\n" +
 			"  ashlar replicate --from 127.0.0.1:7400 --include photos --exclude photos/tmp/",
@@ -52,9 +52,11 @@ func replicateCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&f.DryRun, "dry-run", false, "only show what would be copied, and the conflicts")
 	flags.DurationVar(&f.Trash, "trash", replicate.DefaultTrash, "give new copies a trash that keeps objects for this `time`")
 	flags.StringVar(&f.Hold, "hold", "", "let the source's lifecycle rules wait for this replication, as the feed's reader with this `name`")
+	flags.BoolVar(&f.Keys, "keys", false, "also copy the keys of clients, with their secrets; the source's key needs the grant secrets")
+	flags.BoolVar(&f.VisibleOnly, "visible-only", false, "accept that the source has buckets which its key does not see")
 	flags.BoolVar(&f.Purge, "purge", false, "also delete the versions that the source deletes by their id, or by lifecycle rules")
 	flags.BoolVar(&f.Overwrite, "overwrite", false, "resolve conflicts: replace the objects that were written here")
-	flags.BoolVar(&f.Compare, "compare", false, "compare both sides again, and bring what is missing here")
+	flags.BoolVar(&f.Compare, "compare", false, "compare both sides again, read all objects here, and bring what is missing or damaged")
 	flags.BoolVar(&f.StartOver, "start-over", false, "go on although the source was restored from a backup, is another one, or the bucket was promoted")
 	flags.StringVar(&f.rejoin, "rejoin", "", "fail back: this cluster's objects up to the `version` from `ashlar replicate promote` are no conflicts")
 	flags.StringVar(&f.bwlimit, "bwlimit", "", "take at most this `rate` per second from the source, as in 10MiB")
@@ -153,11 +155,11 @@ func (f *replicateFlags) runOnce(ctx context.Context, a *app.App, from client.Co
 		return err
 	}
 	done := f.showProgress(a)
-	results, err := replicate.Run(ctx, f.Config)
+	outcome, err := replicate.Run(ctx, f.Config)
 	if done(); err != nil {
 		return err
 	}
-	return printReplicated(a, results, f.DryRun)
+	return printReplicated(a, outcome, f.DryRun)
 }
 
 // showProgress counts the changes of all buckets on a terminal.
@@ -175,27 +177,56 @@ func (f *replicateFlags) showProgress(a *app.App) (done func()) {
 	return count.Done
 }
 
-func printReplicated(a *app.App, results []replicate.Result, dryRun bool) (err error) {
+func printReplicated(a *app.App, outcome replicate.Outcome, dryRun bool) (err error) {
+	results := outcome.Buckets
 	switch {
 	case a.Screen.JSON:
-		err = a.Screen.PrintJSON(map[string]any{"dry_run": dryRun, "buckets": append([]replicate.Result{}, results...)})
+		err = a.Screen.PrintJSON(struct {
+			DryRun bool `json:"dry_run"`
+			replicate.Outcome
+		}{dryRun, outcome})
 	case len(results) == 0:
 		a.Screen.Printf("the source has no bucket that this key may list and the filters choose\n")
 	default:
 		err = printReplicatedTable(a, results, dryRun)
 	}
-	if failed := slices.DeleteFunc(slices.Clone(results), replicate.Result.IsComplete); err == nil && len(failed) > 0 {
-		return &app.Partial{Failed: len(failed), All: len(results)}
+	if !a.Screen.JSON {
+		printSurvey(a, outcome.Survey, dryRun)
+	}
+	lacks := len(outcome.Lacks.List())
+	if failed := lacks + len(slices.DeleteFunc(slices.Clone(results), replicate.Result.IsComplete)); err == nil && failed > 0 {
+		return &app.Partial{Failed: failed, All: lacks + len(results)}
 	}
 	return err
+}
+
+func printSurvey(a *app.App, s replicate.Survey, dryRun bool) {
+	if s.Keys > 0 {
+		a.Screen.Printf("keys that become valid here at the promotion: %d\n", s.Keys)
+	}
+	printLines(a, "incomplete: ", s.Lacks.List())
+	printLines(a, "note: ", s.Notes.List())
+	if dryRun {
+		a.Screen.Printf("nothing was changed; a run sends only those blocks of SIZE that this cluster lacks\n")
+	}
+}
+
+func printLines(a *app.App, prefix string, lines []string) {
+	for _, line := range lines {
+		a.Screen.Printf("%s%s\n", prefix, terminal.SafeName(line))
+	}
 }
 
 func printReplicatedTable(a *app.App, results []replicate.Result, dryRun bool) error {
 	rows := [][]string{{"BUCKET", "STATE", "VERSIONS", "SIZE", "SENT", "DELETES", "UPDATES", "LEFT OUT"}}
 	for _, r := range results {
 		phase, sent := r.Phase, terminal.FormatBytes(uint64(r.Sent))
-		if dryRun && phase == protocol.PhaseDone {
+		switch {
+		case phase != protocol.PhaseDone:
+		case dryRun:
 			phase, sent = "planned", "-"
+		case r.Lacks != "":
+			phase = "incomplete"
 		}
 		rows = append(rows, []string{
 			r.Bucket, phase, fmt.Sprint(r.Versions), terminal.FormatBytes(uint64(r.Bytes)), sent, fmt.Sprint(r.Deletes), fmt.Sprint(r.Updates), fmt.Sprint(r.Conflicts + r.Failures),
@@ -206,9 +237,11 @@ func printReplicatedTable(a *app.App, results []replicate.Result, dryRun bool) e
 	}
 	for _, r := range results {
 		printReplicaProblems(a, r.Bucket, r.Error, r.Conflicts, r.Failures)
-	}
-	if dryRun {
-		a.Screen.Printf("nothing was changed; a run sends only those blocks of SIZE that this cluster lacks\n")
+		if r.MendedBlocks > 0 && !dryRun {
+			a.Screen.Printf("%s: lost blocks that were mended from the source: %d\n", r.Bucket, r.MendedBlocks)
+		}
+		printLines(a, "incomplete: bucket "+r.Bucket+": ", r.Lacks.List())
+		printLines(a, "note: bucket "+r.Bucket+": ", r.Notes.List())
 	}
 	return nil
 }
@@ -221,6 +254,6 @@ func printReplicaProblems(a *app.App, bucket, reason string, conflicts, failures
 		a.Screen.Printf("%s: conflicts with objects that were written here: %d; --overwrite replaces them, or move them away and run with --compare\n", bucket, conflicts)
 	}
 	if failures > 0 {
-		a.Screen.Printf("%s: changes that could not be copied: %d; --compare tries again\n", bucket, failures)
+		a.Screen.Printf("%s: changes that could not be copied, or not whole: %d; `ashlar replicate status` names some, and --compare tries again\n", bucket, failures)
 	}
 }

@@ -28,44 +28,15 @@ func replicateStatusCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return printReplicas(a, all)
+				if a.Screen.JSON {
+					return a.Screen.PrintJSON(describeReplicas(all))
+				}
+				err = printReplicas(a, all)
+				printRejoins(a, all)
+				return err
 			})
 		},
 	}
-}
-
-func replicatePromoteCommand(a *app.App) *cobra.Command {
-	var all bool
-	cmd := &cobra.Command{
-		Use: "promote BUCKET... | --all", Short: "End the replication into buckets, for a failover",
-		Long: "promote ends the replication into buckets of this cluster. Afterwards no replicator can change them,\n" +
-			"also none that is still running. It does not need the source, and changes no object.\n\n" +
-			"It prints the version for `ashlar replicate --rejoin`, with which the old source follows this cluster.",
-		Example: "  ashlar replicate promote --all\n  ashlar replicate promote photos",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if all == (len(args) > 0) {
-				return protocol.Errorf(protocol.InvalidArgument, "name the buckets to promote, or give --all")
-			}
-			return withClient(cmd, a, func(c *client.Client) error {
-				replicas, err := replicate.ReadStatus(cmd.Context(), c)
-				for i := 0; all && i < len(replicas); i++ {
-					args = append(args, replicas[i].Bucket)
-				}
-				for i := 0; err == nil && i < len(args); i++ {
-					_, err = replicate.Promote(cmd.Context(), c, bucketArgument(args[i:]))
-				}
-				if err == nil {
-					replicas, err = replicate.ReadStatus(cmd.Context(), c)
-				}
-				if err != nil {
-					return err
-				}
-				return printReplicas(a, replicas)
-			})
-		},
-	}
-	cmd.Flags().BoolVar(&all, "all", false, "promote all replicated buckets")
-	return cmd
 }
 
 // rejoin tells a former source how it can follow this cluster.
@@ -86,11 +57,12 @@ func listRejoins(all []replicate.Status) []rejoin {
 	return rejoins
 }
 
+func describeReplicas(all []replicate.Status) map[string]any {
+	return map[string]any{"buckets": append([]replicate.Status{}, all...), "rejoin": listRejoins(all)}
+}
+
 func printReplicas(a *app.App, all []replicate.Status) error {
-	switch {
-	case a.Screen.JSON:
-		return a.Screen.PrintJSON(map[string]any{"buckets": append([]replicate.Status{}, all...), "rejoin": listRejoins(all)})
-	case len(all) == 0:
+	if len(all) == 0 {
 		a.Screen.Printf("no bucket of this cluster is replicated from another one; see `ashlar replicate --help`\n")
 		return nil
 	}
@@ -110,12 +82,24 @@ func printReplicas(a *app.App, all []replicate.Status) error {
 	if err := a.Screen.PrintTable(rows); err != nil {
 		return err
 	}
+	var lacks, notes []string
 	for _, s := range all {
-		printReplicaProblems(a, s.Bucket, s.Error, s.Conflicts, s.Failures)
+		lacks, notes = append(lacks, s.Lacks...), append(notes, s.Notes...)
+		if s.Phase != protocol.PhasePromoted {
+			printReplicaProblems(a, s.Bucket, s.Error, s.Conflicts, s.Failures)
+		} else if s.Error != "" {
+			a.Screen.Printf("%s: the last error before the promotion: %s\n", s.Bucket, terminal.SafeName(s.Error))
+		}
 		for _, l := range s.LeftOut {
 			a.Screen.Printf("  %s: %s\n", terminal.SafeName(l.Name), terminal.SafeName(l.Why))
 		}
 	}
+	printLines(a, "incomplete: ", slices.Compact(slices.Sorted(slices.Values(lacks))))
+	printLines(a, "note: ", slices.Compact(slices.Sorted(slices.Values(notes))))
+	return nil
+}
+
+func printRejoins(a *app.App, all []replicate.Status) {
 	for _, r := range listRejoins(all) {
 		if !r.Version.IsZero() {
 			a.Screen.Printf("to fail back, run this with your filters in cluster %s: ashlar replicate --rejoin %s\n", r.Source, r.Version)
@@ -124,5 +108,4 @@ func printReplicas(a *app.App, all []replicate.Status) error {
 			a.Screen.Printf("these buckets had never caught up, so replicate them back with --start-over instead of --rejoin: %s\n", strings.Join(r.Incomplete, ", "))
 		}
 	}
-	return nil
 }

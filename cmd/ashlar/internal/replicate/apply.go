@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
+	"slices"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -61,6 +62,7 @@ func (t *turn) commit(ctx context.Context, v version, next func() *pb.ReplicaLan
 		return send(m)
 	})
 	if err == nil {
+		t.hidden = nil
 		t.noteCommit()
 	}
 	return err
@@ -124,22 +126,36 @@ func (t *turn) statSource(ctx context.Context) (*client.Object, error) {
 	case err != nil:
 		return nil, atSource(err)
 	}
-	return &o, checkReadable(o)
+	return &o, t.checkReadable(o)
 }
 
-func checkReadable(o client.Object) error {
-	if o.TagsHidden {
-		return refuse("the source does not let this key read the tags; allow it s3:GetObjectVersionTagging")
+// checkReadable stops the bucket if a copy would lack its protection: lifecycle rules and policies go by tags.
+func (t *turn) checkReadable(o client.Object) error {
+	switch {
+	case o.TagsHidden:
+		return refuse("the source does not let this key read the tags; give it the grant replicate, or allow it s3:GetObjectVersionTagging")
+	case o.LockHidden:
+		return refuse("the source does not let this key read the lock; give it the grant replicate, or allow it s3:GetObjectRetention and s3:GetObjectLegalHold")
+	case o.ACLHidden && t.hasStandby:
+		t.noteHidden("ACL", "allow it s3:GetObjectVersionAcl")
 	}
 	return nil
+}
+
+// carried returns the properties that a version takes along. Without a standby, an ACL or an owner would open it here.
+func (b *bucket) carried() []*carry.VersionProperty {
+	return slices.DeleteFunc(carry.Replicate.Version.With(carry.Carried), func(p *carry.VersionProperty) bool {
+		return !b.hasStandby && (p == carry.ACL || p == carry.Owner)
+	})
 }
 
 // bringObject fetches the blocks at once, and commits in its turn.
 func (t *turn) bringObject(ctx context.Context) error {
 	var next *pb.ReplicaLane
 	var stats client.Stats
+	var pulled client.Object
 	ready := func(o client.Object) ([]client.Option, error) {
-		if err := checkReadable(o); err != nil {
+		if err := t.checkReadable(o); err != nil {
 			return nil, err
 		}
 		m, err := t.admit(ctx, t.step.version)
@@ -149,9 +165,10 @@ func (t *turn) bringObject(ctx context.Context) error {
 		if err != nil {
 			return nil, err
 		}
-		next = t.nextValue()
+		pulled, next = o, t.nextValue()
 		m.Cursor, err = t.lane.prepareMove(next)
-		return []client.Option{client.Importing(m), client.WithTags(o.Tags), client.WithLock(o.Lock.ToChange()), keepingETag(o)}, err
+		// Tags come even if there are none. Otherwise the source's metadata could name an owner.
+		return append(carry.Options(o, t.carried()...), client.Importing(m), client.WithTags(o.Tags), keepingETag(o)), err
 	}
 	stored, err := t.Target.Pull(ctx, t.Source, t.source(), t.name, t.step.name, ready,
 		client.WithStats(&stats), client.WithThrottle(t.awaitBandwidth), client.WithProgress(func(int64) { t.progress() }))
@@ -160,6 +177,10 @@ func (t *turn) bringObject(ctx context.Context) error {
 		t.lane.value, t.lane.version = next, stored.Version
 		t.noteCommit()
 		t.count(func(r *Result) { r.countBrought(t.step.version, stats) })
+		if t.hidden == nil { // A gateway may have swept the table just before the commit.
+			return t.pullPartTable(ctx, pulled)
+		}
+		t.hidden = nil
 	case next == nil && (kind == protocol.NotFound || kind == protocol.Changed || kind == protocol.DataLost):
 		// The target has errors of these kinds too, so only the source can say that the version is gone. A later event
 		// then says what has become of it.
@@ -171,12 +192,12 @@ func (t *turn) bringObject(ctx context.Context) error {
 	return err
 }
 
-// pullPartTable only warns if the key may not read the table. The object is whole without it.
+// pullPartTable brings a long table of parts, unless the target has it. The object is whole without it.
 func (t *turn) pullPartTable(ctx context.Context, o client.Object) error {
 	o.Bucket, o.Name = t.name, t.step.name // whatever the source says
 	err := s3.PullPartTable(ctx, t.Target, t.Source, o)
 	if errors.Is(err, client.ErrUnauthorized) {
-		t.log.Warn("S3 clients will see this multipart object as one part; allow the source's key read:"+s3.StateBucket+"/part-table/", "name", o.Name, "err", err)
+		t.noteHidden(carry.Parts.Name, "read:"+s3.StateBucket+"/"+protocol.PartTablePrefix)
 		return nil
 	}
 	return err
@@ -228,7 +249,7 @@ func (t *turn) uncover(ctx context.Context) error {
 	return err
 }
 
-// update copies the tags and the lock. It never shortens a retention.
+// update copies the attributes, the lock and the table of parts. It never shortens a retention.
 func (t *turn) update(ctx context.Context) error {
 	theirs, err := t.statSource(ctx)
 	if err = cmp.Or(err, t.await(ctx)); err != nil || theirs == nil || t.absent {
@@ -243,15 +264,18 @@ func (t *turn) update(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	var change client.AttributeChange
-	if !maps.Equal(theirs.Tags, ours.Tags) {
-		change = client.AttributeChange{ReplaceTags: true, Tags: theirs.Tags}
+	if !t.DryRun {
+		if err := t.pullPartTable(ctx, *theirs); err != nil {
+			return err
+		}
 	}
+	change, owner := t.changeOfAttributes(ours, *theirs)
 	lock := changeOfLock(ours.Lock, theirs.Lock)
-	if !change.ReplaceTags && lock == (client.LockChange{}) {
+	if !change.ReplaceTags && !change.ReplaceACL && owner == nil && lock == (client.LockChange{}) {
 		return nil
 	}
 	err = t.commit(ctx, t.step.version, t.nextValue, func(m client.Import) (client.Version, error) {
+		m.Owner = owner
 		if ours.Imported && ours.Lock.Mode == client.Governance && lock.Retention != nil && lock.Retention.Mode == client.Compliance {
 			if err := t.hardenLock(ctx, ours, lock.Retention); err != nil {
 				return client.Version{}, err
@@ -261,6 +285,24 @@ func (t *turn) update(ctx context.Context) error {
 	})
 	t.countIf(err, func(r *Result) { r.Updates++ })
 	return err
+}
+
+func (t *turn) changeOfAttributes(ours, theirs client.Object) (change client.AttributeChange, owner *string) {
+	// In a fail-back, their copy may lack an ACL or an owner only because it never got ours.
+	neverGot := theirs.Imported && !ours.Imported && !t.sourceIsThorough && t.head.GetComparing()
+	takes := func(p *carry.VersionProperty) bool {
+		return t.hasStandby && !p.Same(theirs, ours) && (p.Has(theirs) || !neverGot)
+	}
+	if !carry.Tags.Same(theirs, ours) {
+		change.ReplaceTags, change.Tags = true, theirs.Tags
+	}
+	if takes(carry.ACL) && !theirs.ACLHidden {
+		change.ReplaceACL, change.ACL = true, theirs.ACL
+	}
+	if takes(carry.Owner) {
+		owner = &theirs.Owner
+	}
+	return change, owner
 }
 
 func changeOfLock(ours, theirs client.Lock) (change client.LockChange) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -38,6 +39,15 @@ type bucket struct {
 	goal client.Version
 	// versioned says whether the source has versioning. absent is set in a dry run without a target bucket.
 	versioned, absent bool
+	// hasStandby says whether the target can keep settings and ACLs without effect. sourceIsThorough is pb.Standby.Thorough
+	// of the source.
+	hasStandby, sourceIsThorough bool
+	// settingsVersion is that of the source's settings which the target has.
+	settingsVersion client.Version
+	// settingsLack and damageLack make up Result.Lacks.
+	settingsLack, damageLack string
+	// mended is when this run has last checked the objects for lost blocks.
+	mended time.Time
 	// held is the cursor that the source's reader is known to have.
 	held client.Version
 	// window bounds the running steps.
@@ -112,6 +122,9 @@ func (b *bucket) takeTurn(ctx context.Context) (done bool, err error) {
 		defer func() { <-b.turns }()
 	case <-ctx.Done():
 		return false, ctx.Err()
+	}
+	if b.mustMend() { // It has its own limits, and may wait for copies.
+		return false, b.mend(ctx)
 	}
 	err = watchProgress(ctx, b.Stall, func(ctx context.Context, progress func()) (err error) {
 		switch b.progress = progress; {
@@ -218,8 +231,17 @@ func (b *bucket) storeLocked(ctx context.Context) error {
 	b.mu.Lock()
 	r := b.head.Report
 	r.Phase, r.Error, r.Conflicts, r.Failures, r.EveryMs = b.result.Phase, b.result.Error, b.result.Conflicts, b.result.Failures, uint64(b.Every.Milliseconds())
+	found, own := b.surveyed.Load(), "bucket "+b.name+": "
+	r.Lacks = slices.Concat(shortenAll(found.Lacks, "", maxLack), shortenAll(b.result.Lacks, own, maxLack))
+	r.Notes = slices.Concat(shortenAll(found.Notes, "", maxNote), shortenAll(b.result.Notes, own, maxNote))
 	b.mu.Unlock()
 	return b.storeHead(ctx, b.Target)
+}
+
+func (b *bucket) storedHeadVersion() client.Version {
+	b.storing.Lock()
+	defer b.storing.Unlock()
+	return b.headVersion
 }
 
 // isOwned reports whether the last attempt to store the head has succeeded.

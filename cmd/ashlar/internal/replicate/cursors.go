@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"hash/fnv"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -23,6 +24,9 @@ const (
 	laneCount = 16
 	// maxReason bounds the text of an error in a cursor, in bytes.
 	maxReason = 700
+	// maxLack and maxNote bound the other sentences of a report. A head has room for four of each.
+	maxLack = 290
+	maxNote = 190
 )
 
 func laneOf(name string) int {
@@ -101,6 +105,11 @@ func (c *cursors) countLeftOut() (conflicts, failures uint64) {
 	return conflicts, failures
 }
 
+// hasHidden reports whether the source has hidden a part of a version in the present pass.
+func (c *cursors) hasHidden() bool {
+	return slices.ContainsFunc(c.lanes[:], func(l lane) bool { return l.value.GetPass() == c.head.GetPass() && l.value.GetHidden() > 0 })
+}
+
 // move lets commit move the lane to next. commit returns the cursor's new version.
 func (l *lane) move(next *pb.ReplicaLane, commit func(*client.CursorMove) (client.Version, error)) error {
 	move, err := l.prepareMove(next)
@@ -124,12 +133,20 @@ func (l *lane) moveAlone(ctx context.Context, target *client.Client, bucket stri
 	return l.move(next, func(m *client.CursorMove) (client.Version, error) { return target.MoveCursor(ctx, bucket, *m) })
 }
 
-func reasonOf(err error) string {
-	text := err.Error()
-	if len(text) > maxReason {
-		text = fmt.Sprintf("%s ... %s", text[:maxReason/2], text[len(text)-maxReason/2+len(" ... "):])
+func reasonOf(err error) string { return shorten(err.Error(), maxReason) }
+
+func shorten(text string, most int) string {
+	if len(text) > most {
+		text = fmt.Sprintf("%s ... %s", text[:most/2], text[len(text)-most/2+len(" ... "):])
 	}
 	return strings.ToValidUTF8(text, "")
+}
+
+func shortenAll(lines Lines, prefix string, most int) (out []string) {
+	for _, line := range lines.List() {
+		out = append(out, shorten(prefix+line, most))
+	}
+	return out
 }
 
 func fromWire(v *pb.Version) client.Version {

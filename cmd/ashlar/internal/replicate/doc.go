@@ -2,7 +2,10 @@
 //
 // A bucket is replicated in passes. A pass takes a cursor of the source's change feed, compares both buckets, and brings
 // the versions up to that cursor. Then it follows the feed. A new pass begins only if the cursor has expired, the filter
-// has changed, or the operator asks for one.
+// has changed, the run can bring more than earlier ones, or the operator asks for one.
+//
+// Package carry says what is copied. Settings (settings.go) and keys (keys.go) wait in the target's log, without effect,
+// until a promotion (promote.go).
 //
 // All state lies in cursors of the target's bucket (cursors.go), so a replicator has no disk, and any other can go on.
 // Planning turns names or events into a batch of steps. Their blocks are fetched at the same time. Their commits go
@@ -13,10 +16,10 @@
 //   - Once: each commit moves its lane's cursor in the same log entry, from the version that this run has seen. So
 //     after a crash no step is repeated or lost, and of two runs only one can commit it.
 //   - Nothing is left out in silence: a change is skipped only if the source says that its version is gone, or if its
-//     lane records why.
+//     lane records why. What the source hides from the key stops the bucket, or is reported.
 //   - The source destroys nothing: its deletes by version id are followed only with Purge, and all else goes through
-//     the target's versions or its trash. It sets no policy, lifecycle rule, ACL or owner, and takes over no bucket
-//     that has objects. A source that has gone back in time stops the bucket.
+//     the target's versions or its trash. Before a promotion, none of its policies, lifecycle rules, ACLs, owners
+//     or keys has an effect. It takes over no bucket that has objects. A source that has gone back in time stops the bucket.
 //   - Conflicts: an object that was written at the target is replaced, hidden or deleted only on request.
 //   - Buckets are apart: an error of one never stops another.
 //   - Clocks only pace retries and date reports.

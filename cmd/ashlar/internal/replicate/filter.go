@@ -77,6 +77,11 @@ func (f Filter) namedBuckets() (names []string) {
 	return names
 }
 
+// namesAll reports whether f chooses only buckets that it names.
+func (f Filter) namesAll() bool {
+	return len(f.namedBuckets()) > 0 && !slices.ContainsFunc(f.rules, func(r rule) bool { return r.include && r.wildcard })
+}
+
 // selection is what a Filter chooses in one bucket. The longest prefix comes first, and the last is empty.
 type selection []choice
 

@@ -22,6 +22,9 @@ func (b *bucket) followBatch(ctx context.Context) (done bool, err error) {
 	case err != nil:
 		return false, atSource(err) // if the cursor has expired, plan begins a new pass
 	}
+	if err := b.refreshSettings(ctx); err != nil {
+		return false, err
+	}
 	var steps []step
 	for _, e := range page.Events {
 		if b.selection.includes(e.Name) && fromWire(b.lanes[laneOf(e.Name)].value.GetPosition()).Less(e.Version) {

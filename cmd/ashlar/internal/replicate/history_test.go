@@ -1,13 +1,9 @@
 package replicate
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -22,16 +18,7 @@ func testLostBlock(s *sites) {
 	lost := s.random(8 << 10)
 	s.put(s.source, "lost", lost)
 	s.put(s.source, "sound", s.random(8<<10))
-	digits := protocol.HashOf([]byte(lost)).String()
-	path := func(i int) string {
-		return filepath.Join(s.servers.BlockDir(i), "data", digits[:2], digits[2:4], digits)
-	}
-	for i := range s.servers.BlockEndpoints() {
-		wait.Until(s, "a copy", func() bool { _, err := os.Stat(path(i)); return !errors.Is(err, fs.ErrNotExist) })
-	}
-	for i := range s.servers.BlockEndpoints() {
-		s.must(os.Remove(path(i)))
-	}
+	s.loseBlock(lost)
 	if r := s.try(Config{}); r.Versions != 1 || r.Failures != 1 || r.Phase != protocol.PhaseDone {
 		s.Fatalf("%+v", r)
 	}
@@ -200,7 +187,7 @@ func testLifecycle(s *sites) {
 func testPromotedTooEarly(s *sites) {
 	s.put(s.source, "a", "1")
 	s.planned()
-	s.check(Promote(s.Context(), s.target, s.bucket))
+	s.promote(s.target)
 	if _, incomplete := RejoinVersion([]Status{s.status(s.target)}, s.source.Cluster().String()); !slices.Equal(incomplete, []string{s.bucket}) {
 		s.Errorf("incomplete: %q", incomplete)
 	}

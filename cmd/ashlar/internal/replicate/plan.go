@@ -38,12 +38,15 @@ func (b *bucket) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.goal, b.versioned = cmp.Or(b.goal, feed.Cursor), source.Versioning != client.VersioningOff
+	b.goal = cmp.Or(b.goal, feed.Cursor)
+	if b.hasStandby, err = hasLevel4(ctx, b.Target); err != nil {
+		return err
+	}
 	startsOver, err := b.checkSource(source, feed)
 	if err != nil {
 		return err
 	}
-	if err := b.prepareTarget(ctx, source); err != nil {
+	if err := b.prepareTarget(ctx); err != nil {
 		return err
 	}
 	if startsOver || b.needsPass(feed) {
@@ -51,6 +54,10 @@ func (b *bucket) plan(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := b.followSettings(ctx); err != nil {
+		return err
+	}
+	b.changeHead(func(head *pb.Replica) { head.Purges = head.Purges && b.Purge })
 	b.setPhase(protocol.PhaseWorking, nil)
 	if err := b.checkpoint(ctx); err != nil {
 		return err
@@ -165,19 +172,13 @@ func (b *bucket) checkHistory(present client.Version) error {
 	return nil
 }
 
-// prepareTarget gives the target a place for the source's versions and locks. It takes nothing away.
-func (b *bucket) prepareTarget(ctx context.Context, source client.Bucket) error {
+// prepareTarget makes sure that the target has a created bucket, with a trash at first.
+func (b *bucket) prepareTarget(ctx context.Context) error {
 	target, err := b.Target.Bucket(ctx, b.name)
 	if b.absent = target.State == client.BucketAbsent; err != nil || b.DryRun {
 		return err
 	}
 	var change client.BucketChange
-	if target.Versioning == client.VersioningOff {
-		change.Versioning = source.Versioning
-	}
-	if source.ObjectLock && !target.ObjectLock {
-		change.Versioning, change.ObjectLock = client.VersioningEnabled, true
-	}
 	if b.head == nil && target.TrashKeep == 0 && b.Trash > 0 {
 		change.TrashKeep = &b.Trash
 	}
@@ -201,6 +202,9 @@ func (b *bucket) needsPass(feed client.Feed) bool {
 	conflicts, _ := b.countLeftOut()
 	switch {
 	case b.rejoins(), b.head.GetPromoted(), !b.restarted && (b.Compare || b.Overwrite && conflicts > 0), !slices.Equal(b.head.GetFilter(), b.selection.hash()):
+		return true
+	case b.hasStandby && !b.head.GetThorough(), !b.restarted && (b.Purge && !b.head.GetPurges() || b.hasHidden()):
+		b.log.Info("this run may bring what earlier ones have left out; comparing both buckets")
 		return true
 	case !b.head.GetComparing() && fromWire(b.head.GetPosition()).Less(feed.Oldest):
 		// A comparison goes on even so. Otherwise one that takes longer than the feed keeps its events would never end.
@@ -232,6 +236,8 @@ func (b *bucket) beginPass(ctx context.Context, source client.Bucket, feed clien
 	}
 	head.Pass, head.Filter, head.Position = b.head.GetPass()+1, b.selection.hash(), toWire(feed.Cursor)
 	head.Comparing, head.After, head.Promoted = true, "", false
+	head.Purges, head.Thorough = b.Purge, b.hasStandby
+	head.Unchecked = head.Unchecked || !b.restarted && (b.Compare || b.rejoins() || b.StartOver)
 	// A key for a prefix may not ask for the usage, and the estimate is only shown.
 	if usage, err := b.Source.Usage(ctx, b.name); err == nil {
 		head.Report.PendingChanges = uint64(usage.Current.Objects + usage.Noncurrent.Objects + usage.DeleteMarkers)

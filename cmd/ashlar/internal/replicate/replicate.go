@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -41,11 +42,15 @@ type Config struct {
 	Every time.Duration
 	// DryRun changes nothing on either side, and counts what a run would do.
 	DryRun bool
-	// Purge follows deletes by version id.
+	// Keys also copies the keys of clients, for which Source needs the grant secrets.
+	Keys bool
+	// VisibleOnly accepts that the source has buckets which its key does not see.
+	VisibleOnly bool
+	// Purge follows deletes by version id, also those that earlier runs have not followed.
 	Purge bool
 	// Overwrite resolves conflicts for the source, also those of earlier runs.
 	Overwrite bool
-	// Compare begins a new pass.
+	// Compare begins a new pass. Like a new Rejoin, it also reads all objects here, and mends them from the source.
 	Compare bool
 	// StartOver goes on with a source that is another one than before, or was restored from a backup. It also ends
 	// a promotion.
@@ -81,18 +86,30 @@ type Result struct {
 	Versions int64 `json:"versions"`
 	Bytes    int64 `json:"bytes"`
 	Sent     int64 `json:"sent_bytes"`
-	// Deletes include delete markers. Updates are changes of tags and locks.
+	// Deletes include delete markers. Updates are changes of tags, ACLs, owners and locks.
 	Deletes int64 `json:"deletes"`
 	Updates int64 `json:"updates"`
 	// Conflicts and Failures count the changes that are left out, also by earlier runs of the same pass.
 	Conflicts uint64 `json:"conflicts"`
 	Failures  uint64 `json:"failures"`
-	Error     string `json:"error,omitempty"`
+	// MendedBlocks were lost here and have come from the source. DamagedObjects still cannot be read here.
+	MendedBlocks   uint64 `json:"mended_blocks,omitempty"`
+	DamagedObjects uint64 `json:"damaged_objects,omitempty"`
+	// Lacks and Notes are as in Survey.
+	Lacks Lines  `json:"lacks,omitempty"`
+	Notes Lines  `json:"notes,omitempty"`
+	Error string `json:"error,omitempty"`
 }
 
 // IsComplete reports whether the bucket has caught up, with nothing left out.
 func (r Result) IsComplete() bool {
-	return r.Phase == protocol.PhaseDone && r.Conflicts+r.Failures == 0
+	return r.Phase == protocol.PhaseDone && r.Conflicts+r.Failures == 0 && r.Lacks == ""
+}
+
+// Outcome is what a run has done. Its buckets are sorted by name.
+type Outcome struct {
+	Buckets []Result `json:"buckets"`
+	Survey
 }
 
 // replicator is what the buckets of a run share.
@@ -100,18 +117,25 @@ type replicator struct {
 	Config
 	turns    chan struct{}
 	throttle throttle
+	surveyed atomic.Pointer[Survey]
 }
 
-// Run replicates the chosen buckets, and returns a result for each, by name. Its error is about none of them.
-func Run(ctx context.Context, cfg Config) ([]Result, error) {
+func newReplicator(cfg Config) *replicator {
+	r := &replicator{Config: cfg, turns: make(chan struct{}, maxBatches), throttle: newThrottle(cfg.BytesPerSecond)}
+	r.surveyed.Store(&Survey{})
+	return r
+}
+
+// Run replicates the chosen buckets. Its error is about none of them.
+func Run(ctx context.Context, cfg Config) (Outcome, error) {
 	if cfg.Source.Cluster() == cfg.Target.Cluster() {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "the source and the target are the same cluster; --from names the other one")
+		return Outcome{}, protocol.Errorf(protocol.InvalidArgument, "the source and the target are the same cluster; --from names the other one")
 	}
 	cfg.Stall, cfg.Pause = cmp.Or(cfg.Stall, DefaultStall), cmp.Or(cfg.Pause, defaultPause)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	r := &replicator{Config: cfg, turns: make(chan struct{}, maxBatches), throttle: newThrottle(cfg.BytesPerSecond)}
+	r := newReplicator(cfg)
 	var running sync.WaitGroup
 	buckets := map[string]*bucket{}
 	err := r.watchBuckets(ctx, func(name string) {
@@ -122,14 +146,14 @@ func Run(ctx context.Context, cfg Config) ([]Result, error) {
 		}
 	})
 	running.Wait()
-	var results []Result
+	done := Outcome{Buckets: []Result{}, Survey: *r.surveyed.Load()}
 	for _, name := range slices.Sorted(maps.Keys(buckets)) {
-		results = append(results, buckets[name].result)
+		done.Buckets = append(done.Buckets, buckets[name].result)
 	}
 	if !r.isService() {
 		err = cmp.Or(err, ctx.Err())
 	}
-	return results, err
+	return done, err
 }
 
 func (r *replicator) isService() bool { return r.Every > 0 }
@@ -137,7 +161,7 @@ func (r *replicator) isService() bool { return r.Every > 0 }
 // watchBuckets passes the chosen buckets to start: once, or in a service again and again.
 func (r *replicator) watchBuckets(ctx context.Context, start func(name string)) error {
 	for failures, started := 0, false; ctx.Err() == nil; {
-		names, err := r.listBuckets(ctx)
+		names, err := r.survey(ctx)
 		pause := listPauses * r.Pause
 		switch {
 		case err == nil:
@@ -160,29 +184,6 @@ func (r *replicator) watchBuckets(ctx context.Context, start func(name string)) 
 		sleep.For(ctx, pause)
 	}
 	return nil
-}
-
-// listBuckets includes buckets that the source should have and has not, so that they are reported.
-func (r *replicator) listBuckets(ctx context.Context) ([]string, error) {
-	names := r.Filter.namedBuckets()
-	for b, err := range r.Source.ListBuckets(ctx) {
-		if err != nil {
-			return nil, atSource(err)
-		}
-		if b.Shows.Snapshot == "" { // A published snapshot has no feed.
-			names = append(names, b.Name)
-		}
-	}
-	all, err := r.Target.Cursors(ctx, "")
-	if err != nil {
-		return nil, err
-	}
-	for _, c := range all {
-		if head := (&pb.Replica{}); c.Name == protocol.ReplicaCursor && head.UnmarshalVT(c.Value) == nil && !head.GetPromoted() && r.isSourceOf(head) {
-			names = append(names, c.Bucket)
-		}
-	}
-	return slices.DeleteFunc(names, func(name string) bool { return isOwnBucket(name) || len(r.Filter.selectIn(name).roots()) == 0 }), nil
 }
 
 func (r *replicator) isSourceOf(head *pb.Replica) bool {

@@ -17,7 +17,9 @@ import (
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func TestReplicate(t *testing.T) {
@@ -74,8 +76,8 @@ func testKeepsEverything(s *sites) {
 	s.must(s.source.SetLock(ctx, s.bucket, "listed/held", client.LockChange{LegalHold: new(false)}))
 	s.replicate(Config{})
 	s.requireEqual()
-	if o, err := s.target.Stat(ctx, s.bucket, "listed/held"); err != nil || o.ACL != nil {
-		s.Errorf("the source has made an object public: %+v, %v", o, err)
+	if s.isPublic(s.target, "listed/held") || !s.isPublic(s.source, "listed/held") {
+		s.Error("the source has made an object public")
 	}
 	if r := s.replicate(Config{Compare: true}); r != (Result{Bucket: s.bucket, Phase: protocol.PhaseDone}) {
 		s.Errorf("a comparison of equal buckets has done %+v", r)
@@ -274,8 +276,12 @@ func testSourceTakesNoBucket(s *sites) {
 	s.replicate(Config{})
 	s.replicate(unnamed)
 	s.expect(s.target, "own", "local")
-	if o, err := s.target.Stat(s.Context(), s.bucket, "planted"); err != nil || o.Owner == "intruder" {
-		s.Errorf("%+v, %v", o, err)
+	intruder := s.createKey(s.target, &pb.KeyCreateRequest{Owner: "intruder", Grants: grants(access.Read)})
+	if s.mayRead(s.target, intruder.ID, "planted") {
+		s.Error("the source has given an object to another owner")
+	}
+	if s.promote(s.target); !s.mayRead(s.target, intruder.ID, "planted") {
+		s.Error("after the promotion, the owner cannot read its object")
 	}
 }
 
@@ -317,7 +323,8 @@ func testBucketsAreApart(s *sites) {
 	s.check(s.source.Put(ctx, "apart-quota", "a", strings.NewReader("too much")))
 	s.check(s.target.CreateBucket(ctx, "apart-quota", client.BucketChange{QuotaBytes: new(int64(1))}))
 	cfg := s.config(Config{Filter: s.filter("apart-* apart-absent "+s.bucket, "")})
-	results, err := Run(ctx, cfg)
+	done, err := Run(ctx, cfg)
+	results := done.Buckets
 	if err != nil || len(results) != 4 || !results[3].IsComplete() {
 		s.Fatalf("%+v, %v", results, err)
 	}
@@ -387,7 +394,7 @@ func testStaleRun(s *sites) {
 	for i, meanwhile := range []func(){
 		func() { s.replicate(Config{}) },
 		func() { s.expireFeed(); s.replicate(Config{}) },
-		func() { s.check(Promote(s.Context(), s.target, s.bucket)) },
+		func() { s.promote(s.target) },
 	} {
 		s.replicate(Config{})
 		o, stale := s.put(s.source, "a", "deleted soon"), s.planned()
@@ -412,8 +419,7 @@ func testFailOverAndBack(s *sites) {
 	s.replicate(Config{})
 	s.put(first, "both", "never replicated")
 
-	promoted, err := Promote(ctx, second, s.bucket)
-	s.must(err)
+	_, promoted := s.promote(second)
 	if r := s.try(Config{}); !strings.Contains(r.Error, "promoted") {
 		s.Errorf("%+v", r)
 	}
@@ -437,8 +443,7 @@ func testFailOverAndBack(s *sites) {
 	s.replicate(back)
 	s.requireEqual()
 
-	promoted, err = Promote(ctx, first, s.bucket)
-	s.must(err)
+	_, promoted = s.promote(first)
 	s.put(first, "new", "home again")
 	s.must(first.Delete(ctx, s.bucket, "replaced")) // the second site has written it
 	s.replicate(Config{Rejoin: promoted.Complete})

@@ -37,8 +37,10 @@ type sites struct {
 	readerKey              string
 	servers                *embedded.Cluster // of the source
 	targetAdmin            string
-	bucket                 string
-	rng                    *rand.Rand
+	// open returns a client of the source.
+	open   func(trust.Roles, access.Key) *client.Client
+	bucket string
+	rng    *rand.Rand
 }
 
 func startSites(t *testing.T) *sites {
@@ -72,13 +74,39 @@ func startSites(t *testing.T) *sites {
 		t.Cleanup(func() { _ = c.Close() })
 		return c
 	}
-	s.servers, s.source = servers, open(trust.Admin, access.Key{})
-	made, err := admin.New(s.source).CreateKey(t.Context(), &pb.KeyCreateRequest{Grants: []*pb.Grant{{Verbs: uint32(access.Read | access.List)}}})
+	s.servers, s.open, s.source = servers, open, open(trust.Admin, access.Key{})
+	key := s.createKey(s.source, &pb.KeyCreateRequest{Grants: grants(access.Read | access.List)})
+	s.reader, s.readerKey = open(trust.Client, key), key.ID
+	return s
+}
+
+func grants(verbs ...access.Verbs) (list []*pb.Grant) {
+	for _, v := range verbs {
+		list = append(list, &pb.Grant{Verbs: uint32(v)})
+	}
+	return list
+}
+
+func (s *sites) createKey(c *client.Client, q *pb.KeyCreateRequest) access.Key {
+	made, err := admin.New(c).CreateKey(s.Context(), q)
 	s.must(err)
 	key, err := access.NewKey(made.GetKey().GetId(), made.GetSecret())
 	s.must(err)
-	s.reader, s.readerKey = open(trust.Client, key), made.GetKey().GetId()
-	return s
+	return key
+}
+
+// withKey returns a client of the source with a new key.
+func (s *sites) withKey(q *pb.KeyCreateRequest) *client.Client {
+	return s.open(trust.Client, s.createKey(s.source, q))
+}
+
+// isPublic reports whether an anonymous client may read the object.
+func (s *sites) isPublic(c *client.Client, name string) bool { return s.mayRead(c, "", name) }
+
+func (s *sites) mayRead(c *client.Client, key, name string) bool {
+	ans, err := admin.New(c).KeyCan(s.Context(), &pb.KeyCanRequest{Id: key, Action: "s3:GetObject", Bucket: s.bucket, Name: name})
+	s.must(err)
+	return ans.GetAllowed()
 }
 
 // with runs a test with a new bucket at the source, which has a feed.
@@ -155,11 +183,19 @@ func (s *sites) filter(include, exclude string) Filter {
 // try returns the result of a run for one bucket.
 func (s *sites) try(cfg Config) Result {
 	s.Helper()
-	results, err := Run(s.Context(), s.config(cfg))
-	if err != nil || len(results) != 1 {
-		s.Fatalf("%+v, %v", results, err)
+	done, err := Run(s.Context(), s.config(cfg))
+	if err != nil || len(done.Buckets) != 1 || done.Lacks != "" {
+		s.Fatalf("%+v, %v", done, err)
 	}
-	return results[0]
+	return done.Buckets[0]
+}
+
+// promote promotes the test's bucket in c.
+func (s *sites) promote(c *client.Client) (Promotion, Status) {
+	s.Helper()
+	done, _, err := Promoter{Target: c}.Promote(s.Context(), s.bucket)
+	s.must(err)
+	return done[0], s.status(c)
 }
 
 func (s *sites) replicate(cfg Config) Result {
@@ -207,7 +243,7 @@ func (s *sites) expireFeed() {
 
 // planned returns a run that has read the cursors, and whose further steps are the test's.
 func (s *sites) planned() *bucket {
-	b := newBucket(&replicator{Config: s.config(Config{}), turns: make(chan struct{}, 1)}, s.bucket)
+	b := newBucket(newReplicator(s.config(Config{})), s.bucket)
 	s.check(b.takeTurn(s.Context()))
 	return b
 }

@@ -2,17 +2,12 @@ package replicate
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
-
-// maxPromoteRounds bounds how often Promote reads the cursors again, because a replicator has moved one.
-const maxPromoteRounds = 100
 
 // Status is what the target knows about the replication of a bucket.
 type Status struct {
@@ -35,9 +30,12 @@ type Status struct {
 	Failures       uint64 `json:"failures"`
 	// LeftOut has the last such change of each lane.
 	LeftOut []LeftOut `json:"left_out,omitempty"`
+	// Lacks and Notes are those of the last Survey and Result.
+	Lacks []string `json:"lacks,omitempty"`
+	Notes []string `json:"notes,omitempty"`
 }
 
-// LeftOut is a change that was not replicated.
+// LeftOut is a change or a setting that was not replicated.
 type LeftOut struct {
 	Name string `json:"name"`
 	Why  string `json:"why"`
@@ -69,63 +67,20 @@ func (c *cursors) describe() Status {
 	s := Status{
 		Bucket: c.bucket, Source: source.String(), Phase: r.GetPhase(), Error: r.GetError(), Reported: c.headMoved, Complete: fromWire(c.head.GetComplete()),
 		Comparing: c.head.GetComparing(), After: c.head.GetAfter(), PendingChanges: r.GetPendingChanges(), PendingBytes: r.GetPendingBytes(),
+		Lacks: r.GetLacks(), Notes: r.GetNotes(),
 	}
 	if r.GetCurrentUnixMs() != 0 {
 		s.Current = time.UnixMilli(r.GetCurrentUnixMs())
 	}
-	s.Conflicts, s.Failures = c.countLeftOut()
+	if s.Conflicts, s.Failures = c.countLeftOut(); c.head.GetPromoted() {
+		s.Conflicts, s.Failures = r.GetConflicts(), r.GetFailures()
+	}
 	for _, l := range c.lanes {
 		if l.value.GetPass() == c.head.GetPass() && l.value.GetLeftOut() != "" {
 			s.LeftOut = append(s.LeftOut, LeftOut{l.value.GetLeftOut(), l.value.GetWhy()})
 		}
 	}
 	return s
-}
-
-// Promote ends the replication into a bucket. Once it has returned, no replicator can commit there, also none that is
-// running, until one has a new Config.Rejoin, or StartOver. It can be repeated.
-func Promote(ctx context.Context, target *client.Client, bucket string) (s Status, err error) {
-	for range maxPromoteRounds {
-		if s, err = promoteOnce(ctx, target, bucket); !errors.Is(err, client.ErrChanged) {
-			break
-		}
-	}
-	return s, err
-}
-
-func promoteOnce(ctx context.Context, target *client.Client, bucket string) (Status, error) {
-	for {
-		c, err := readCursors(ctx, target, bucket)
-		switch {
-		case err != nil:
-			return Status{}, err
-		case c.head == nil:
-			return Status{}, protocol.Errorf(protocol.NotFound, "bucket %s is not replicated; `ashlar replicate status` lists those that are", bucket)
-		case c.head.GetPromoted():
-			return c.describe(), c.removeLanes(ctx, target)
-		}
-		// The lanes are read again afterwards. A replicator that makes one later fails at the head before it uses it.
-		c.head.Promoted, c.head.Report = true, &pb.ReplicaReport{Phase: protocol.PhasePromoted, CurrentUnixMs: c.head.GetReport().GetCurrentUnixMs()}
-		if err := c.storeHead(ctx, target); err != nil {
-			return Status{}, err
-		}
-	}
-}
-
-func (c *cursors) removeLanes(ctx context.Context, target *client.Client) error {
-	var changed error
-	for _, l := range c.lanes {
-		if l.version.IsZero() {
-			continue
-		}
-		_, err := target.MoveCursor(ctx, c.bucket, client.CursorMove{Name: l.name, From: l.version, Remove: true})
-		if errors.Is(err, client.ErrChanged) {
-			changed = err // One lane that is gone stops the replicator, so go on.
-		} else if err != nil {
-			return err
-		}
-	}
-	return changed
 }
 
 // RejoinVersion returns the Config.Rejoin for a cluster whose buckets were promoted here. It does not hold for the

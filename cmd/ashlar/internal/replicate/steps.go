@@ -29,7 +29,7 @@ const (
 	stepBring stepKind = iota
 	// stepDelete deletes a version.
 	stepDelete
-	// stepUpdate gives a version the tags and the lock that it has at the source now.
+	// stepUpdate gives a version the attributes and the lock that it has at the source now.
 	stepUpdate
 	// stepExpect is stepUpdate for a version that must be here already.
 	stepExpect
@@ -58,6 +58,8 @@ type turn struct {
 	lane *lane
 	// previous is closed when the step before it in the lane has succeeded. It is nil for the first.
 	previous <-chan struct{}
+	// hidden says what the source hides of the version, until the lane has recorded that. The rest is copied.
+	hidden error
 }
 
 // runSteps returns when all steps have ended. After an error, each lane has committed its steps up to some point.
@@ -127,7 +129,7 @@ func (t *turn) run(ctx context.Context) error {
 	switch {
 	case t.DryRun:
 		t.lane.value = next
-	case err != nil || fromWire(t.lane.value.GetPosition()).Less(t.step.endsEvent):
+	case err != nil || t.hidden != nil || fromWire(t.lane.value.GetPosition()).Less(t.step.endsEvent):
 		if err := t.lane.moveAlone(ctx, t.Target, t.name, next); err != nil {
 			return err
 		}
@@ -135,6 +137,12 @@ func (t *turn) run(ctx context.Context) error {
 	}
 	t.progress()
 	return nil
+}
+
+// noteHidden makes the lane's next move record that a part of the version is missing.
+func (t *turn) noteHidden(what, advice string) {
+	t.hidden = fmt.Errorf("the source does not let this key read its %s; give the key the grant replicate, or %s", what, advice)
+	t.log.Warn("a version is incomplete", "name", t.step.name, "version_id", t.step.id, "err", t.hidden)
 }
 
 // isLeftOut reports whether an error is about one change alone, and would come again.
@@ -146,6 +154,9 @@ func isLeftOut(err error) bool {
 // nextValue returns the lane's value after the step.
 func (t *turn) nextValue() *pb.ReplicaLane {
 	next := proto.CloneOf(t.lane.value)
+	if t.hidden != nil {
+		next.Failures, next.Hidden, next.LeftOut, next.Why = next.Failures+1, next.Hidden+1, t.step.name, reasonOf(t.hidden)
+	}
 	if t.step.endsName {
 		next.After = t.step.name
 	}

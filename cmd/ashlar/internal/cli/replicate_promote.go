@@ -1,0 +1,132 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+type promoteFlags struct {
+	replicate.Promoter
+	all bool
+}
+
+func replicatePromoteCommand(a *app.App) *cobra.Command {
+	var f promoteFlags
+	cmd := &cobra.Command{
+		Use: "promote BUCKET... | --all", Short: "End the replication into buckets and activate their settings, for a failover",
+		Long: "promote ends the replication into buckets of this cluster. Afterwards no replicator can change them,\n" +
+			"also none that is still running. It does not need the source.\n\n" +
+			"It activates the owners, policies, ACLs, lifecycle rules and other settings that the source had. The\n" +
+			"keys from `replicate --keys` follow with the last bucket of their source. What was set in this cluster\n" +
+			"stays. It exits with 10 if something could not be activated; repeat it when the cause is gone.\n\n" +
+			"It prints the version for `ashlar replicate --rejoin`, with which the old source follows this cluster.",
+		Example: "  ashlar replicate promote --all --dry-run\n  ashlar replicate promote photos",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if f.all == (len(args) > 0) {
+				return protocol.Errorf(protocol.InvalidArgument, "name the buckets to promote, or give --all")
+			}
+			return withClient(cmd, a, func(c *client.Client) error {
+				f.Target = c
+				return f.run(cmd.Context(), a, args)
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&f.all, "all", false, "promote all replicated buckets")
+	cmd.Flags().BoolVar(&f.DryRun, "dry-run", false, "only show what would be activated")
+	cmd.Flags().BoolVar(&f.Overwrite, "overwrite", false, "also replace the settings and keys that were made in this cluster")
+	return cmd
+}
+
+func (f *promoteFlags) run(ctx context.Context, a *app.App, args []string) error {
+	replicas, err := replicate.ReadStatus(ctx, f.Target)
+	if err != nil {
+		return err
+	}
+	var buckets []string
+	for i := range args {
+		buckets = append(buckets, bucketArgument(args[i:]))
+	}
+	for i := 0; f.all && i < len(replicas); i++ {
+		buckets = append(buckets, replicas[i].Bucket)
+	}
+	done, keys, err := f.Promote(ctx, buckets...)
+	if err == nil {
+		replicas, err = replicate.ReadStatus(ctx, f.Target)
+	}
+	switch {
+	case a.Screen.JSON && err == nil:
+		all := describeReplicas(replicas)
+		all["dry_run"], all["promotions"], all["keys"] = f.DryRun, append([]replicate.Promotion{}, done...), append([]replicate.KeyPromotion{}, keys...)
+		err = a.Screen.PrintJSON(all)
+	case a.Screen.JSON:
+	case err != nil:
+		f.printPromotions(a, done, keys)
+	default:
+		err = printReplicas(a, replicas)
+		f.printPromotions(a, done, keys)
+		printRejoins(a, replicas)
+	}
+	return cmp.Or(err, countFailedPromotions(done, keys))
+}
+
+func (f *promoteFlags) printPromotions(a *app.App, done []replicate.Promotion, keys []replicate.KeyPromotion) {
+	for _, p := range done {
+		if p.Unknown {
+			a.Screen.Printf("%s: no replicator has stored the source's settings; set its owner, policy, default retention, versioning and rules by hand\n", p.Bucket)
+		}
+		if len(p.Activated) > 0 {
+			a.Screen.Printf("%s: now as at the source: %s\n", p.Bucket, strings.Join(p.Activated, ", "))
+		}
+		if len(p.Kept) > 0 {
+			a.Screen.Printf("%s: kept as set here, unlike the source: %s; --overwrite takes the source's\n", p.Bucket, strings.Join(p.Kept, ", "))
+		}
+		for _, l := range p.Failed {
+			a.Screen.Printf("%s: not activated: %s: %s\n", p.Bucket, l.Name, terminal.SafeName(l.Why))
+		}
+	}
+	waiting := 0
+	for _, k := range keys {
+		if k.Outcome == replicate.KeyWaiting {
+			waiting++
+			continue
+		}
+		text := k.Outcome
+		if k.Why != "" {
+			text += "; " + k.Why
+		}
+		a.Screen.Printf("key %s: %s\n", terminal.SafeName(strings.TrimSpace(k.ID+" "+k.Name)), terminal.SafeName(text))
+	}
+	if waiting > 0 {
+		a.Screen.Printf("keys that are not valid until all buckets of their source are promoted: %d\n", waiting)
+	}
+	if f.DryRun {
+		a.Screen.Printf("nothing was changed\n")
+	}
+}
+
+func countFailedPromotions(done []replicate.Promotion, keys []replicate.KeyPromotion) error {
+	partial := &app.Partial{All: len(done) + len(keys)}
+	for _, p := range done {
+		if len(p.Failed) > 0 {
+			partial.Failed++
+		}
+	}
+	for _, k := range keys {
+		if k.Outcome == replicate.KeyFailed {
+			partial.Failed++
+		}
+	}
+	if partial.Failed == 0 {
+		return nil
+	}
+	return partial
+}

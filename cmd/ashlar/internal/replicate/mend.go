@@ -1,0 +1,58 @@
+package replicate
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/heal"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// mendEvery is how often a service tries again while objects stay damaged.
+	mendEvery = time.Hour
+	// maxLoggedDamage bounds the damaged objects of a bucket that the log names.
+	maxLoggedDamage = 100
+)
+
+// mustMend reports whether the objects are to be checked now. A comparison goes by listings, which do not show lost blocks.
+func (b *bucket) mustMend() bool {
+	switch {
+	case !b.planned || b.head.GetComparing() || b.absent:
+		return false
+	case b.head.GetUnchecked():
+		return b.mended.IsZero() || time.Since(b.mended) > mendEvery
+	}
+	return b.mended.IsZero() && !b.Rejoin.IsZero()
+}
+
+// mend reads the bucket's objects, and fetches their lost blocks from the source. A dry run, and a repeated Rejoin for which
+// clients wait, look only at the damage that the target knows of.
+func (b *bucket) mend(ctx context.Context) error {
+	b.setPhase(protocol.PhaseWorking, nil)
+	done, err := heal.Run(ctx, heal.Config{Cluster: b.Target, Site: b.Source, Buckets: []string{b.name}, DryRun: b.DryRun, Quick: b.DryRun || !b.head.GetUnchecked()})
+	var lack string
+	switch {
+	case protocol.KindOf(err) == protocol.Unsupported:
+		lack = "its objects were not checked for lost blocks: " + err.Error()
+	case err != nil:
+		return err
+	case done.DamagedObjects > 0:
+		for _, o := range done.Damaged[:min(len(done.Damaged), maxLoggedDamage)] {
+			b.log.Warn("an object is damaged here, and the source cannot mend it", "name", o.Name, "version_id", o.VersionID, "kind", o.Kind)
+		}
+		lack = fmt.Sprintf("objects that cannot be read here, and that the source cannot mend: %d, such as %s; `ashlar heal %s` lists them and takes other sources",
+			done.DamagedObjects, protocol.Quote(done.Damaged[0].Name), b.name)
+	case done.Err() != nil:
+		lack = done.Err().Error()
+	}
+	b.mended = time.Now()
+	b.changeHead(func(head *pb.Replica) { head.Unchecked = lack != "" })
+	b.count(func(r *Result) {
+		b.damageLack = lack
+		r.MendedBlocks, r.DamagedObjects, r.Lacks = r.MendedBlocks+done.MendedBlocks, done.DamagedObjects, joinLines(b.settingsLack, b.damageLack)
+	})
+	return b.checkpoint(ctx)
+}

@@ -1,0 +1,250 @@
+package replicate
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// maxPromoteRounds bounds how often a promotion reads again, because a replicator has changed what it had read.
+const maxPromoteRounds = 100
+
+// Promoter ends replications, and makes the settings and keys of their source active. It does not ask the source.
+type Promoter struct {
+	Target *client.Client
+	// Overwrite also replaces the settings and keys that were made at the target.
+	Overwrite bool
+	// DryRun changes nothing.
+	DryRun bool
+}
+
+// Promotion is what has become of the source's settings of one bucket, by their names.
+type Promotion struct {
+	Bucket string `json:"bucket"`
+	// Activated were set or removed as at the source. In Kept, the target's own value stays.
+	Activated []string  `json:"activated,omitempty"`
+	Kept      []string  `json:"kept,omitempty"`
+	Failed    []LeftOut `json:"failed,omitempty"`
+	// Unknown means that no replicator has stored the source's settings.
+	Unknown bool `json:"unknown,omitempty"`
+}
+
+// Promote promotes the buckets, and then the keys of each source that has no other bucket left. It can be repeated, and
+// then tries again what is not active yet. After an error it returns what it has done.
+func (p Promoter) Promote(ctx context.Context, buckets ...string) (done []Promotion, keys []KeyPromotion, err error) {
+	for _, bucket := range buckets {
+		one, err := repeatIfChanged(func() (Promotion, error) { return p.promoteBucket(ctx, bucket) })
+		if err != nil {
+			return done, nil, err
+		}
+		done = append(done, one)
+	}
+	keys, err = p.promoteKeys(ctx, buckets)
+	return done, keys, err
+}
+
+func repeatIfChanged[T any](try func() (T, error)) (result T, err error) {
+	for range maxPromoteRounds {
+		if result, err = try(); !errors.Is(err, client.ErrChanged) {
+			break
+		}
+	}
+	return result, err
+}
+
+func (p Promoter) promoteBucket(ctx context.Context, bucket string) (Promotion, error) {
+	head, err := p.endReplication(ctx, bucket)
+	if err != nil {
+		return Promotion{}, err
+	}
+	target, err := readSide(ctx, p.Target, bucket)
+	switch {
+	case err != nil:
+		return Promotion{}, err
+	case target.standby == nil && head == nil: // A bucket that has come back from the trash has no cursors.
+		return Promotion{}, protocol.Errorf(protocol.NotFound, "bucket %s is not replicated; `ashlar replicate status` lists those that are", bucket)
+	case target.standby == nil:
+		return Promotion{Bucket: bucket, Unknown: true}, nil
+	}
+	a := planActivation(target, p.Overwrite)
+	if !target.standby.GetPromoted() {
+		a.next.Thorough = head.GetThorough() && !head.GetComparing()
+	}
+	if p.DryRun {
+		a.noteActivated(a.chosen...)
+		return a.Promotion, nil
+	}
+	err = a.run(ctx, p.Target)
+	return a.Promotion, err
+}
+
+// endReplication returns the bucket's head, or nil if it has none. Afterwards no replicator can commit there, also none
+// that is running, until one has a new Config.Rejoin, or StartOver.
+func (p Promoter) endReplication(ctx context.Context, bucket string) (*pb.Replica, error) {
+	for {
+		c, err := readCursors(ctx, p.Target, bucket)
+		switch {
+		case err != nil:
+			return nil, err
+		case c.head == nil || p.DryRun:
+			return c.head, nil
+		case c.head.GetPromoted():
+			return c.head, c.removeLanes(ctx, p.Target)
+		}
+		// The lanes are read again afterwards. A replicator that makes one later fails at the head before it uses it.
+		last := c.head.GetReport()
+		c.head.Promoted, c.head.Report = true, &pb.ReplicaReport{Phase: protocol.PhasePromoted, Error: last.GetError(), CurrentUnixMs: last.GetCurrentUnixMs(), Lacks: last.GetLacks(), Notes: last.GetNotes()}
+		c.head.Report.Conflicts, c.head.Report.Failures = c.countLeftOut()
+		if err := c.storeHead(ctx, p.Target); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (c *cursors) removeLanes(ctx context.Context, target *client.Client) error {
+	var changed error
+	for _, l := range c.lanes {
+		if l.version.IsZero() {
+			continue
+		}
+		_, err := target.MoveCursor(ctx, c.bucket, client.CursorMove{Name: l.name, From: l.version, Remove: true})
+		if errors.Is(err, client.ErrChanged) {
+			changed = err // One lane that is gone stops the replicator, so go on.
+		} else if err != nil {
+			return err
+		}
+	}
+	return changed
+}
+
+// activation gives a bucket the settings of its standby.
+type activation struct {
+	Promotion
+	source client.Bucket
+	// version is that of the bucket's settings.
+	version client.Version
+	chosen  []*carry.BucketProperty
+	// next is the standby afterwards. Its pending settings include the chosen ones until they are active.
+	next *pb.Standby
+}
+
+func planActivation(target side, overwrite bool) *activation {
+	standby := target.standby
+	a := &activation{
+		Promotion: Promotion{Bucket: target.Name}, source: client.BucketFromWire(standby.GetSource()), version: target.Version,
+		next: &pb.Standby{Source: standby.GetSource(), Promoted: true, Thorough: standby.GetThorough()},
+	}
+	if standby.GetPromoted() {
+		a.next.Shared = standby.GetShared()
+	}
+	for _, p := range followed() {
+		switch {
+		case standby.GetPromoted() && !slices.Contains(standby.GetPending(), p.Name):
+		case slices.Contains(standby.GetUnknown(), carry.KindOf(p)):
+			a.Failed = append(a.Failed, LeftOut{p.Name, "the replicator could not read or store it; set it by hand if the source had it"})
+		case p.Same(a.source, target.Bucket):
+			a.next.Shared = append(a.next.Shared, p.Fingerprint(a.source))
+		case staysProtected(p, a.source, target.Bucket):
+		case overwrite || p == carry.Trash || !p.Has(target.Bucket) || !standby.GetPromoted() && isShared(standby, p, target.Bucket):
+			a.chosen, a.next.Pending = append(a.chosen, p), append(a.next.Pending, p.Name)
+		default:
+			a.Kept, a.next.Pending = append(a.Kept, p.Name), append(a.next.Pending, p.Name)
+		}
+	}
+	return a
+}
+
+// staysProtected reports whether the target has more of a protection than the source, and keeps it in any case.
+func staysProtected(p *carry.BucketProperty, source, target client.Bucket) bool {
+	switch p {
+	case carry.Trash:
+		return source.TrashKeep < target.TrashKeep
+	case carry.Versioning:
+		return source.Versioning == client.VersioningOff || target.ObjectLock
+	}
+	return p == carry.ObjectLock && target.ObjectLock
+}
+
+// run makes all that decides about access active in one log entry, so no client sees a part of it. If the cluster refuses
+// that entry, it goes on one by one, with limits before permissions.
+func (a *activation) run(ctx context.Context, target *client.Client) error {
+	// The first needs webhooks that may be missing here, and the second is a request of its own.
+	isApart := func(p *carry.BucketProperty) bool { return p == carry.Notifications || p == carry.Trash }
+	single := a.chosen
+	switch err := a.store(ctx, target, true, slices.DeleteFunc(slices.Clone(a.chosen), isApart)...); {
+	case err == nil:
+		single = slices.DeleteFunc(slices.Clone(a.chosen), func(p *carry.BucketProperty) bool { return !isApart(p) })
+	case !isRefused(err):
+		return err
+	}
+	if len(single) == 0 {
+		return nil
+	}
+	for _, p := range single {
+		if err := a.store(ctx, target, false, p); isRefused(err) {
+			a.Failed = append(a.Failed, LeftOut{p.Name, err.Error()})
+		} else if err != nil {
+			return err
+		}
+	}
+	return a.store(ctx, target, true)
+}
+
+// isRefused reports whether an error is about the value of a setting, and not about the cluster's state.
+func isRefused(err error) bool {
+	switch protocol.KindOf(err) {
+	case protocol.NotFound, protocol.PreconditionFailed, protocol.MalformedPolicy, protocol.ACLsDisabled, protocol.NeedsVersioning, protocol.NoObjectLock, protocol.LimitExceeded:
+		return true
+	}
+	return err != nil && isLasting(err)
+}
+
+// store makes properties active. withStandby also stores what is pending after that.
+func (a *activation) store(ctx context.Context, target *client.Client, withStandby bool, properties ...*carry.BucketProperty) error {
+	after := *a
+	after.next = proto.CloneOf(a.next)
+	after.noteActivated(properties...)
+	change := carry.Change(a.source, properties...)
+	if withStandby {
+		if err := addStandby(&change, keepPending(after.next)); err != nil {
+			return err
+		}
+	}
+	b, err := target.SetBucket(ctx, a.Bucket, change, client.IfVersion(a.version))
+	if err == nil {
+		after.version = b.Version
+		*a = after
+	}
+	return err
+}
+
+func (a *activation) noteActivated(properties ...*carry.BucketProperty) {
+	for _, p := range properties {
+		name := p.Name
+		if !p.Has(a.source) {
+			name = "no " + name
+		}
+		a.Activated, a.next.Shared = append(a.Activated, name), append(a.next.Shared, p.Fingerprint(a.source))
+		a.next.Pending = slices.DeleteFunc(a.next.Pending, func(name string) bool { return name == p.Name })
+	}
+}
+
+// keepPending returns s without the settings that are not pending. A log entry has no room for them twice.
+func keepPending(s *pb.Standby) *pb.Standby {
+	s = proto.CloneOf(s)
+	if len(s.GetPending()) == 0 {
+		s.Source = nil
+		return s
+	}
+	s.Source.Settings = slices.DeleteFunc(s.Source.Settings, func(one *pb.BucketSetting) bool {
+		return !slices.ContainsFunc(nameKinds([]pb.SettingKind{one.GetKind()}), func(name string) bool { return slices.Contains(s.GetPending(), name) })
+	})
+	return s
+}

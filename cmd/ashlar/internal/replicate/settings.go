@@ -1,0 +1,231 @@
+package replicate
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Settings that only protect follow the source at once. All others wait in the target bucket's pb.Standby for the
+// promotion. A setting that the target's operator has made stays, so the standby also says which ones are shared: the
+// source has had the same value.
+
+const kindStandby = pb.SettingKind_SETTING_KIND_STANDBY
+
+var errSettingsChanged = errors.New("the bucket has changed at one of the sites")
+
+// side is a bucket at one site, with its settings.
+type side struct {
+	client.Bucket
+	info *pb.BucketInfo
+	// standby is nil if it has none.
+	standby *pb.Standby
+	// unknown has the settings that the key may not read.
+	unknown []pb.SettingKind
+}
+
+// followed returns the properties that reach the target, at once or at the promotion.
+func followed() []*carry.BucketProperty {
+	return carry.Replicate.Bucket.With(carry.Carried, carry.Conditional)
+}
+
+func readSide(ctx context.Context, c *client.Client, bucket string) (s side, err error) {
+	kinds := []pb.SettingKind{kindStandby}
+	for _, p := range followed() {
+		if kind := carry.KindOf(p); kind != pb.SettingKind_SETTING_KIND_UNKNOWN {
+			kinds = append(kinds, kind)
+		}
+	}
+	if s.info, err = askBucket(ctx, c, bucket, kinds...); errors.Is(err, client.ErrUnauthorized) {
+		s.info, s.unknown, err = askEachSetting(ctx, c, bucket, kinds)
+	}
+	if err != nil {
+		return s, err
+	}
+	s.Bucket = client.BucketFromWire(s.info)
+	s.info.Settings = slices.DeleteFunc(s.info.Settings, func(one *pb.BucketSetting) bool { return one.GetKind() == kindStandby })
+	if stored, found := s.Setting(kindStandby); found {
+		s.standby = &pb.Standby{}
+		err = s.standby.UnmarshalVT(stored.Value)
+	}
+	return s, err
+}
+
+func askBucket(ctx context.Context, c *client.Client, bucket string, kinds ...pb.SettingKind) (*pb.BucketInfo, error) {
+	var ans pb.BucketGetAnswer
+	err := c.Ask(ctx, protocol.PathBucketGet, &pb.BucketGetRequest{Bucket: bucket, Settings: kinds}, &ans)
+	return cmp.Or(ans.GetBucket(), &pb.BucketInfo{}), err
+}
+
+func askEachSetting(ctx context.Context, c *client.Client, bucket string, kinds []pb.SettingKind) (info *pb.BucketInfo, unknown []pb.SettingKind, err error) {
+	if info, err = askBucket(ctx, c, bucket); err != nil {
+		return nil, nil, err
+	}
+	for _, kind := range kinds {
+		one, err := askBucket(ctx, c, bucket, kind)
+		switch {
+		case err == nil:
+			info.Settings = append(info.Settings, one.GetSettings()...)
+		case !errors.Is(err, client.ErrUnauthorized):
+			return nil, nil, err
+		case kind != kindStandby:
+			unknown = append(unknown, kind)
+		}
+	}
+	return info, unknown, nil
+}
+
+// isShared reports whether a standby says that both sites have had the value that b has.
+func isShared(standby *pb.Standby, p *carry.BucketProperty, b client.Bucket) bool {
+	return slices.ContainsFunc(standby.GetShared(), func(hash []byte) bool { return bytes.Equal(hash, p.Fingerprint(b)) })
+}
+
+// refreshSettings follows the source's settings if they have changed. It comes after a page of the feed is read, and
+// before its steps. So the target has the settings that they need, and that belong to the position.
+func (b *bucket) refreshSettings(ctx context.Context) error {
+	source, err := b.Source.Bucket(ctx, b.name)
+	if err != nil || source.Version == b.settingsVersion {
+		return atSource(err)
+	}
+	return b.followSettings(ctx)
+}
+
+// followSettings stores the source's settings in the standby, and gives the target those that only protect.
+func (b *bucket) followSettings(ctx context.Context) error {
+	source, err := readSide(ctx, b.Source, b.name)
+	if err != nil {
+		return atSource(err)
+	}
+	if !b.DryRun && source.Created != fromWire(b.head.GetSourceBucket()) {
+		return errSettingsChanged
+	}
+	target, err := readSide(ctx, b.Target, b.name)
+	if err != nil {
+		return err
+	}
+	next := &pb.Standby{Source: source.info, Unknown: source.unknown}
+	for _, p := range followed() {
+		wasOurs := source.standby.GetPromoted() && b.head.GetRejoined() != nil && isShared(source.standby, p, target.Bucket)
+		if p.Has(target.Bucket) && (p.Same(source.Bucket, target.Bucket) || isShared(target.standby, p, target.Bucket) || wasOurs) {
+			next.Shared = append(next.Shared, p.Fingerprint(target.Bucket))
+		}
+	}
+	change := carry.Change(source.Bucket, chooseAtOnce(source, target.Bucket, next)...)
+	// The source's newer rules may keep what these would delete.
+	if carry.Lifecycle.Has(target.Bucket) && isShared(next, carry.Lifecycle, target.Bucket) && !carry.Lifecycle.Same(source.Bucket, target.Bucket) &&
+		!slices.Contains(source.unknown, carry.KindOf(carry.Lifecycle)) {
+		b.log.Info("the source has changed its lifecycle rules, so the earlier ones end here")
+		change.Settings = &client.Settings{{Kind: carry.KindOf(carry.Lifecycle), Remove: true}}
+	}
+	fitStandby(next)
+	if !b.DryRun {
+		if err := b.storeSettings(ctx, target, change, next); err != nil {
+			return err
+		}
+	}
+	b.versioned, b.sourceIsThorough = source.Versioning != client.VersioningOff, source.standby.GetThorough()
+	if b.settingsVersion = source.Version; len(source.unknown) > 0 {
+		b.settingsVersion = client.Version{} // The key may get the right at any time.
+	}
+	return b.noteSettings(ctx, next)
+}
+
+// chooseAtOnce returns the properties that the target takes now, and adds them to the shared ones of next.
+func chooseAtOnce(source side, target client.Bucket, next *pb.Standby) (chosen []*carry.BucketProperty) {
+	if source.ObjectLock && !target.ObjectLock {
+		chosen = append(chosen, carry.ObjectLock)
+	}
+	for _, p := range carry.Replicate.Bucket.Differing(source.Bucket, target, carry.Carried) {
+		takes := !p.Has(target) || isShared(next, p, target)
+		switch p {
+		case carry.ObjectLock:
+			takes = false
+		case carry.Versioning:
+			takes = source.Versioning == client.VersioningEnabled || takes && source.Versioning == client.VersioningSuspended && !target.ObjectLock
+		}
+		if takes {
+			chosen, next.Shared = append(chosen, p), append(next.Shared, p.Fingerprint(source.Bucket))
+		}
+	}
+	return chosen
+}
+
+// fitStandby leaves out the largest settings, until the others fit into a log entry.
+func fitStandby(s *pb.Standby) {
+	for settings := &s.Source.Settings; s.SizeVT() > protocol.MaxStandbySize && len(*settings) > 0; {
+		largest := slices.MaxFunc(*settings, func(x, y *pb.BucketSetting) int { return len(x.GetValue()) - len(y.GetValue()) })
+		s.Unknown = append(s.Unknown, largest.GetKind())
+		*settings = slices.DeleteFunc(*settings, func(one *pb.BucketSetting) bool { return one == largest })
+	}
+}
+
+// storeSettings changes the target unless it has changed since it was read.
+func (b *bucket) storeSettings(ctx context.Context, target side, change client.BucketChange, next *pb.Standby) error {
+	if b.hasStandby && !proto.Equal(next, target.standby) {
+		if err := addStandby(&change, next); err != nil {
+			return err
+		}
+	}
+	if change == (client.BucketChange{}) {
+		return nil
+	}
+	// A promotion changes the head first, and then the bucket. So one of these two checks finds it.
+	if c, err := readCursors(ctx, b.Target, b.name); err != nil || c.head.GetPromoted() && c.headVersion != b.storedHeadVersion() {
+		return cmp.Or(err, errSettingsChanged)
+	}
+	_, err := b.Target.SetBucket(ctx, b.name, change, client.IfVersion(target.Version))
+	if errors.Is(err, client.ErrChanged) {
+		return errSettingsChanged
+	}
+	return err
+}
+
+func addStandby(change *client.BucketChange, s *pb.Standby) error {
+	value, err := s.MarshalVT()
+	change.Settings = cmp.Or(change.Settings, &client.Settings{})
+	*change.Settings = append(*change.Settings, client.Setting{Kind: kindStandby, Value: value})
+	return err
+}
+
+// noteSettings reports what the source's bucket has and the standby lacks.
+func (b *bucket) noteSettings(ctx context.Context, s *pb.Standby) error {
+	var lack, note string
+	if unknown := nameKinds(s.GetUnknown()); !b.hasStandby {
+		lack = "settings, owners and ACLs are not copied, because this cluster is below feature level 4; upgrade all metaservers"
+	} else if len(unknown) > 0 {
+		lack = fmt.Sprintf("hidden from the key, or too large: %s; give the key the grant replicate", strings.Join(unknown, ", "))
+	}
+	switch past, err := b.Source.Past(ctx, b.name); {
+	case errors.Is(err, client.ErrUnauthorized):
+		note = "snapshots are not copied, if it has any"
+	case err != nil:
+		return atSource(err)
+	case len(past.Snapshots) > 0 || s.GetSource().GetSnapshotSchedule() != nil:
+		note = "its snapshots are not copied; take some here with `ashlar snapshot`"
+	}
+	b.count(func(r *Result) {
+		b.settingsLack = lack
+		r.Lacks, r.Notes = joinLines(b.settingsLack, b.damageLack), joinLines(note)
+	})
+	return nil
+}
+
+func nameKinds(kinds []pb.SettingKind) (names []string) {
+	for _, p := range followed() {
+		if slices.Contains(kinds, carry.KindOf(p)) {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,152 @@
+package replicate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// maxNamed bounds the names in one sentence.
+const maxNamed = 3
+
+// Survey is what a run has found out about the source as a whole.
+type Survey struct {
+	// Lacks names what should have arrived and has not. Notes names what is left out by design.
+	Lacks Lines `json:"lacks,omitempty"`
+	Notes Lines `json:"notes,omitempty"`
+	// Keys counts the source's keys that wait here for a promotion.
+	Keys int `json:"keys,omitempty"`
+}
+
+// survey returns the chosen buckets, and copies the keys. It includes buckets that the source should have and has not,
+// so that they are reported.
+func (r *replicator) survey(ctx context.Context) (names []string, err error) {
+	names = r.Filter.namedBuckets()
+	var published []string
+	for b, err := range r.Source.ListBuckets(ctx) {
+		switch {
+		case err != nil:
+			return nil, atSource(err)
+		case !r.chooses(b.Name):
+		case carry.Published.Has(b): // It has no feed.
+			published = append(published, b.Name)
+		default:
+			names = append(names, b.Name)
+		}
+	}
+	heads, err := readHeads(ctx, r.Target)
+	if err != nil {
+		return nil, err
+	}
+	id := r.Source.Cluster()
+	source := describeFollowing(heads, id[:])
+	hiddenLack, hiddenNote, err := r.findHidden(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var publishedNote string
+	if len(published) > 0 {
+		publishedNote = fmt.Sprintf("published snapshots are not copied: %s; %s", nameSome(published), carry.Replicate.Bucket[carry.Published].Advice)
+	}
+	keys, keysLack, keysNote := r.surveyKeys(ctx, source)
+	found := &Survey{Lacks: joinLines(hiddenLack, keysLack), Notes: joinLines(hiddenNote, publishedNote, keysNote), Keys: keys}
+	if before := r.surveyed.Swap(found); r.isService() && found.Lacks != "" && found.Lacks != before.Lacks {
+		r.Logger.Warn("replication is incomplete", "lacks", string(found.Lacks))
+	}
+	return slices.DeleteFunc(append(names, source.replicated...), func(name string) bool { return !r.chooses(name) }), nil
+}
+
+func (r *replicator) chooses(bucket string) bool {
+	return !isOwnBucket(bucket) && len(r.Filter.selectIn(bucket).roots()) > 0
+}
+
+// findHidden asks whether the source has buckets that the key does not see, unless the filter names all that it wants.
+func (r *replicator) findHidden(ctx context.Context) (lack, note string, err error) {
+	var ans pb.BucketListAnswer
+	switch err := r.Source.Ask(ctx, protocol.PathBucketList, &pb.BucketListRequest{Limit: 1, AskHidden: true}, &ans); {
+	case err != nil:
+		return "", "", atSource(err)
+	case ans.HasHidden == nil:
+		return "", "the source is too old to say whether it hides other owners' buckets, legal holds or ACLs from this key; upgrade it", nil
+	case !ans.GetHasHidden() || r.Filter.namesAll():
+		return "", "", nil
+	case r.VisibleOnly:
+		return "", "the source has buckets that this key does not see, and they are not copied", nil
+	}
+	return "the source has buckets that this key does not see, such as those of other owners; use a key with the grant replicate, " +
+		"name the buckets with --include, or accept it with --visible-only", "", nil
+}
+
+func (r *replicator) surveyKeys(ctx context.Context, source following) (waiting int, lack, note string) {
+	switch {
+	case !r.Keys:
+		return 0, "", "access keys are not copied without --keys"
+	case source.promoted > 0 && len(source.replicated) == 0 && r.Rejoin.IsZero() && !r.StartOver:
+		return 0, "", "" // The buckets say why.
+	}
+	k, err := r.copyKeys(ctx, cmp.Or(r.Rejoin, source.rejoined))
+	if err != nil {
+		lack = "not all keys are copied: " + err.Error()
+	}
+	if len(k.ofCluster) > 0 {
+		note = "keys with the grant admin or gateway are not copied: " + nameSome(k.ofCluster)
+	}
+	return k.waiting, lack, note
+}
+
+// following is what the heads of a cluster say about one source.
+type following struct {
+	// replicated has the buckets that are not promoted, and promoted counts the others.
+	replicated []string
+	promoted   int
+	// rejoined is the newest Config.Rejoin.
+	rejoined client.Version
+}
+
+func describeFollowing(heads map[string]*pb.Replica, source []byte) (f following) {
+	for bucket, head := range heads {
+		switch {
+		case !slices.Equal(head.GetSource(), source):
+			continue
+		case head.GetPromoted():
+			f.promoted++
+		default:
+			f.replicated = append(f.replicated, bucket)
+		}
+		if v := fromWire(head.GetRejoined()); f.rejoined.Less(v) {
+			f.rejoined = v
+		}
+	}
+	return f
+}
+
+// readHeads returns the heads that it can decode, by bucket.
+func readHeads(ctx context.Context, target *client.Client) (map[string]*pb.Replica, error) {
+	all, err := target.Cursors(ctx, "")
+	heads := map[string]*pb.Replica{}
+	for _, c := range all {
+		if head := (&pb.Replica{}); c.Name == protocol.ReplicaCursor && head.UnmarshalVT(c.Value) == nil {
+			heads[c.Bucket] = head
+		}
+	}
+	return heads, err
+}
+
+func hasLevel4(ctx context.Context, c *client.Client) (bool, error) {
+	status, err := c.Status(ctx)
+	return status.GetFeatureLevel() >= 4, err
+}
+
+func nameSome(names []string) string {
+	if len(names) <= maxNamed {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s, and %d more", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
+}
