@@ -84,6 +84,11 @@ func FuzzJournal(f *testing.F) {
 	f.Add(s.encode(nil))
 	f.Add(append(s.encode(nil), s.encode(nil)...))
 	f.Fuzz(func(t *testing.T, in []byte) {
+		for _, file := range ListJournaled(in) {
+			if head := in[file.Offset-entryHeadSize : file.Offset+file.Length]; protocol.Hash(head[1:33]) != file.Hash {
+				t.Fatalf("%+v follows the entry of another block", file)
+			}
+		}
 		for _, b := range scanJournal(in, s.disk, 0) {
 			again := b.encode(nil)
 			if back, good := decodeBatch(append(make([]byte, b.offset), again...), b.offset, s.disk); !good || !reflect.DeepEqual(back, b) {

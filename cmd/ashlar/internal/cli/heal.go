@@ -89,7 +89,14 @@ func (f *healFlags) run(ctx context.Context, a *app.App, args []string) (err err
 	if err := f.print(a, result); err != nil {
 		return err
 	}
-	return result.Err()
+	switch err := result.Err(); {
+	case err == nil:
+		return nil
+	case result.DamagedObjects > 0:
+		return app.WithHint(err, "name all sources in one run, because their pieces together may decode a stripe")
+	default:
+		return app.WithHint(err, "start the nodes that are down; --wait waits longer")
+	}
 }
 
 // showProgress counts the checked blocks on a terminal, and the mended ones while they rise.

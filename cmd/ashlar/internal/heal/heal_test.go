@@ -49,6 +49,14 @@ func TestFilesMendEveryKindOfObject(t *testing.T) {
 	if !slices.Equal(namesOf(r.Damaged), all) || r.LostBlocks != uint64(len(lost)) || protocol.KindOf(r.Err()) != protocol.DataLost {
 		t.Fatalf("without a source: %+v", r)
 	}
+	var listed pb.DamagedAnswer
+	must(t, b.c.Ask(ctx, protocol.PathDamaged, &pb.DamagedRequest{}, &listed))
+	if len(listed.GetObjects()) != len(all) {
+		t.Fatalf("`scrub damaged` does not agree: %v", &listed)
+	}
+	if err := b.c.Ask(ctx, protocol.PathContents, &pb.ContentsRequest{After: []byte("short")}, &pb.ContentsAnswer{}); protocol.KindOf(err) != protocol.InvalidArgument {
+		t.Fatalf("a cursor that no page gave: %v", err)
+	}
 	if r := b.heal(Config{Buckets: []string{"vault"}, Quick: true}); !slices.Equal(namesOf(r.Damaged), []string{all[0], all[1], all[3]}) {
 		t.Fatalf("of one bucket: %+v", r)
 	}
