@@ -31,6 +31,8 @@ type PrefixCopy struct {
 	// Restore is set for a job of RestorePrefix. Deleted counts the objects that it has deleted.
 	Restore *Restore `json:"restore,omitempty"`
 	Deleted uint64   `json:"deleted,omitempty"`
+	// BucketReturn is set if the job restores a moment before its bucket was deleted.
+	BucketReturn *BucketReturn `json:"bucket_return,omitempty"`
 }
 
 // CopyFailure is an object that a job could not copy or move. It still has its old name.
@@ -105,6 +107,7 @@ func prefixCopyFromWire(c *pb.PrefixCopy) *PrefixCopy {
 	out := &PrefixCopy{
 		ToBucket: c.GetToBucket(), ToPrefix: c.GetToPrefix(), Moves: c.GetMoves(), Skipped: c.GetSkipped(), Failed: c.GetFailed(),
 		Pending: int(c.GetPending()), Waits: c.GetWaits(), At: versionFromWire(c.GetAt()), Lapsed: c.GetLapsed(), Deleted: c.GetDeleted(),
+		BucketReturn: bucketReturnFromWire(c.GetBucketReturn()),
 	}
 	if r := c.GetRestore(); r != nil {
 		out.Restore = &Restore{KeepNew: r.GetKeepsNew(), Undo: r.GetUndo()}

@@ -112,6 +112,7 @@ type options struct {
 	trashed *pb.Version
 	replace bool
 	keepID  bool
+	former  bool
 	due     *time.Time
 	// final returns more metadata when the whole content has been read.
 	final func() (map[string]string, error)
@@ -297,6 +298,12 @@ func StartAfterTrashed(name string, v Version) Option {
 // Trashed makes Undelete bring back version v instead of the newest one in the trash.
 func Trashed(v Version) Option {
 	return Option{"Trashed", verbUndelete, func(o *options) { o.trashed = versionToWire(v) }}
+}
+
+// Former makes ListDeleted, Undelete and EmptyTrash use what deleted buckets have left under a name that is used again,
+// instead of the bucket's own trash. It is for operators, and needs feature level 4.
+func Former() Option {
+	return Option{"Former", verbUndelete | verbListDeleted | verbEmptyTrash, func(o *options) { o.former = true }}
 }
 
 // Replacing lets Undelete replace a live object, which then goes to the trash itself.

@@ -17,11 +17,40 @@ type Restore struct {
 	Undo string `json:"undo,omitempty"`
 }
 
+// BucketReturn says what RestorePrefix has brought back of a deleted bucket, beside its current objects.
+type BucketReturn struct {
+	NoncurrentVersions uint64 `json:"noncurrent_versions"`
+	DeleteMarkers      uint64 `json:"delete_markers"`
+	// Missing says in sentences what could not come back. The restore is complete only if there are none.
+	Missing []string `json:"missing,omitempty"`
+}
+
+func bucketReturnFromWire(r *pb.BucketReturn) *BucketReturn {
+	if r == nil {
+		return nil
+	}
+	out := &BucketReturn{NoncurrentVersions: r.GetNoncurrentVersions(), DeleteMarkers: r.GetDeleteMarkers()}
+	if r.GetLacksVersions() {
+		out.Missing = append(out.Missing, "noncurrent versions or delete markers may be missing, because some had left the trash; `ashlar audit` names what was deleted for good")
+	}
+	if r.GetLacksNotifications() {
+		out.Missing = append(out.Missing, "the notification rules are missing, because the bucket can no longer use one of their webhooks; `ashlar webhook subscribe` sets new ones")
+	}
+	if r.GetLacksOldSettings() {
+		out.Missing = append(out.Missing, "the S3 settings are missing, because the bucket was deleted before it was adopted; set its tags, ACL and CORS rules again")
+	}
+	return out
+}
+
 // RestorePrefix starts a job that makes the objects of bucket whose names begin with prefix what they were at a
 // version, such as that of a snapshot. Each object that differs is written anew, without moving bytes, and not all at
 // the same moment. Objects that are written after the call stay.
 //
 // It fails as CopyPast does, and with ErrPreconditionFailed while another job changes these objects.
+//
+// From feature level 4 on, a deleted bucket comes back with the settings that it had at its deletion, and with the versions
+// and delete markers that it had at that version. Look at Copy.BucketReturn of the job. If another bucket has taken the name,
+// RestorePrefix fails with ErrBeyondHorizon.
 func (c *Client) RestorePrefix(ctx context.Context, bucket, prefix string, at Version, how Restore) (Version, error) {
 	return c.copyPast(ctx, bucket, prefix, at, bucket, prefix, &pb.Restore{KeepsNew: how.KeepNew, Undo: how.Undo})
 }

@@ -47,7 +47,7 @@ type Emptied struct {
 // Undelete brings an object back from the trash at a new version: the newest one of that
 // name, or the version that Trashed names. It fails with ErrNotFound if the trash has
 // none, and with ErrPreconditionFailed if there is a live object of that name and neither
-// Replacing nor IfVersion allows replacing it.
+// Replacing nor IfVersion allows replacing it. A deleted bucket comes back with the object.
 func (c *Client) Undelete(ctx context.Context, bucket, name string, opts ...Option) (Undeleted, error) {
 	o, err := applyOptions(verbUndelete, opts)
 	if err == nil {
@@ -61,6 +61,9 @@ func (c *Client) Undelete(ctx context.Context, bucket, name string, opts ...Opti
 			return Undeleted{}, err
 		}
 	}
+	if err := c.requireFormer(ctx, o.former); err != nil {
+		return Undeleted{}, err
+	}
 	precondition := o.precondition
 	if precondition == nil && o.replace {
 		precondition = &pb.Precondition{}
@@ -72,9 +75,17 @@ func (c *Client) Undelete(ctx context.Context, bucket, name string, opts ...Opti
 	defer end()
 	var ans pb.UndeleteAnswer
 	err = c.meta.Mutate(ctx, nil, protocol.PathUndelete, func(call *pb.Call) rpc.Message {
-		return &pb.UndeleteRequest{Call: call, Bucket: bucket, Name: name, Version: o.trashed, Precondition: precondition, KeepId: o.keepID}
+		return &pb.UndeleteRequest{Call: call, Bucket: bucket, Name: name, Version: o.trashed, Precondition: precondition, KeepId: o.keepID, Former: o.former}
 	}, &ans)
 	return Undeleted{versionFromWire(ans.GetVersion()), versionFromWire(ans.GetUndeleted()), versionFromWire(ans.GetReplacedVersion()), ans.GetVersionId()}, err
+}
+
+// requireFormer keeps older metaservers from taking the request for one about the bucket's own trash.
+func (c *Client) requireFormer(ctx context.Context, former bool) error {
+	if !former {
+		return nil
+	}
+	return c.requireLevel(ctx, 4, "requests about former buckets")
 }
 
 // ListDeleted iterates over the trash of bucket by name, and for each name from the
@@ -84,6 +95,9 @@ func (c *Client) Undelete(ctx context.Context, bucket, name string, opts ...Opti
 func (c *Client) ListDeleted(ctx context.Context, bucket string, opts ...Option) iter.Seq2[DeletedObject, error] {
 	return func(yield func(DeletedObject, error) bool) {
 		q, err := trashListRequest(verbListDeleted, bucket, opts)
+		if err == nil {
+			err = c.requireFormer(ctx, q.GetFormer())
+		}
 		for err == nil {
 			if q.GetLevel() == pb.Level_LEVEL_SESSION {
 				q.MinVersion = versionToWire(c.meta.HighestSeen())
@@ -118,7 +132,7 @@ func (c *Client) ListDeleted(ctx context.Context, bucket string, opts ...Option)
 
 func trashListRequest(v verb, bucket string, opts []Option) (*pb.TrashListRequest, error) {
 	o, err := applyListOptions(v, bucket, opts)
-	return &pb.TrashListRequest{Bucket: bucket, Prefix: o.prefix, After: o.startAfter, AfterVersion: o.trashed, Limit: uint32(o.pageSize), Level: o.level.toWire()}, err
+	return &pb.TrashListRequest{Bucket: bucket, Prefix: o.prefix, After: o.startAfter, AfterVersion: o.trashed, Limit: uint32(o.pageSize), Level: o.level.toWire(), Former: o.former}, err
 }
 
 // advanceCursor moves a cursor of the trash to the next page. The trash is sorted by name
@@ -150,6 +164,9 @@ func (c *Client) EmptyTrash(ctx context.Context, bucket string, opts ...Option) 
 	if err == nil {
 		err = protocol.CheckBucket(bucket)
 	}
+	if err == nil {
+		err = c.requireFormer(ctx, list.GetFormer())
+	}
 	if err != nil {
 		return out, err
 	}
@@ -158,7 +175,7 @@ func (c *Client) EmptyTrash(ctx context.Context, bucket string, opts ...Option) 
 		return out, err
 	}
 	defer end()
-	q := &pb.TrashEmptyRequest{Bucket: bucket, Prefix: list.GetPrefix()}
+	q := &pb.TrashEmptyRequest{Bucket: bucket, Prefix: list.GetPrefix(), Former: list.GetFormer()}
 	for err == nil {
 		var ans pb.TrashEmptyAnswer
 		err = c.meta.Mutate(ctx, nil, protocol.PathTrashEmpty, func(call *pb.Call) rpc.Message {

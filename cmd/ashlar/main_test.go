@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -69,6 +70,7 @@ func runScripts(t *testing.T, dir string, cfg embedded.Config) {
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"apply":    applyPlanned,
+			"capture":  captureOutput,
 			"random":   writeRandom,
 			"exits":    expectExit,
 			"waitfor":  waitFor,
@@ -76,6 +78,15 @@ func runScripts(t *testing.T, dir string, cfg embedded.Config) {
 			"fifo":     makeFIFO,
 		},
 	})
+}
+
+// captureOutput is `capture NAME REGEXP`. It sets a variable to the first group that matches the last standard output.
+func captureOutput(ts *testscript.TestScript, _ bool, args []string) {
+	found := regexp.MustCompile(args[1]).FindStringSubmatch(ts.ReadFile("stdout"))
+	if len(found) < 2 {
+		ts.Fatalf("the output has no %s", args[1])
+	}
+	ts.Setenv(args[0], found[1])
 }
 
 // inOrder runs scripts one after the other, because they share a cluster.

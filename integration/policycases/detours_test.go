@@ -135,8 +135,29 @@ func (c *cluster) testTrashOfDeletedBucket(t *testing.T) {
 	wantKind(t, "undelete a tenant's object", errorOf(app.Undelete(ctx, "tenant-bin", "secret")), protocol.NoSuchBucket)
 	wantKind(t, "take the name by a put", errorOf(app.Put(ctx, "tenant-bin", "a", strings.NewReader(Content))), protocol.NoSuchBucket)
 	wantKind(t, "take the name", errorOf(app.CreateBucket(ctx, "tenant-bin", client.BucketChange{})), protocol.BucketExists)
-	must(t, errorOf(tenant.CreateBucket(ctx, "tenant-bin", client.BucketChange{})))
 	must(t, errorOf(tenant.Undelete(ctx, "tenant-bin", "secret")))
+
+	// The policy comes back with the bucket.
+	must(t, errorOf(c.operator.Undelete(ctx, "bin", "secret")))
+	wantKind(t, "read what has come back", errorOf(app.Stat(ctx, "bin", "secret")), protocol.Unauthorized)
+
+	// A new bucket of the name gets nothing of the former one, not even for a key whose grants name it.
+	stored, err := tenant.Stat(ctx, "tenant-bin", "secret")
+	must(t, err)
+	must(t, tenant.Delete(ctx, "tenant-bin", "secret"))
+	must(t, errorOf(tenant.DeleteBucket(ctx, "tenant-bin")))
+	must(t, errorOf(tenant.CreateBucket(ctx, "tenant-bin", client.BucketChange{})))
+	next := c.setUp(t, "beside-bin", Case{Keys: []Key{{Name: "next", Allow: "all:tenant-bin history:tenant-bin"}}})["next"]
+	for _, key := range []*client.Client{tenant, next} {
+		wantKind(t, "undelete from the former bucket", errorOf(key.Undelete(ctx, "tenant-bin", "secret")), protocol.NotFound)
+		wantKind(t, "ask for the former bucket", errorOf(key.Undelete(ctx, "tenant-bin", "secret", client.Former())), protocol.Unauthorized)
+		for d, err := range key.ListDeleted(ctx, "tenant-bin") {
+			t.Errorf("the new bucket's trash has %v: %v", d, err)
+		}
+	}
+	wantKind(t, "read the former bucket's past", errorOf(next.Stat(ctx, "tenant-bin", "secret", client.At(stored.Version))), protocol.BeyondHorizon)
+	must(t, errorOf(c.operator.Stat(ctx, "tenant-bin", "secret", client.At(stored.Version))))
+	must(t, errorOf(c.operator.Undelete(ctx, "tenant-bin", "secret", client.Former())))
 }
 
 // testGatewayBucket: the key of a released gateway goes on using ashlar.s3, but cannot get around a policy there.

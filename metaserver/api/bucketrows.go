@@ -20,7 +20,11 @@ func (a *API) bucketUpdate(ctx context.Context, q *pb.BucketUpdateRequest) (*pb.
 
 func (a *API) bucketDelete(ctx context.Context, q *pb.BucketDeleteRequest) (*pb.BucketChangeAnswer, error) {
 	defer a.cfg.Ended() // old settings may have had blocks
-	return a.changeBucket(ctx, &record.Command{Body: &record.Command_DeleteBucket{DeleteBucket: q}})
+	ans, err := a.changeBucket(ctx, &record.Command{Body: &record.Command_DeleteBucket{DeleteBucket: q}})
+	if err != nil {
+		return nil, err
+	}
+	return ans, a.endLeftUploads(ctx, q.GetBucket())
 }
 
 func (a *API) bucketAdopt(ctx context.Context, q *pb.BucketAdoptRequest) (*pb.BucketChangeAnswer, error) {
@@ -35,7 +39,7 @@ func (a *API) changeBucket(ctx context.Context, cmd *record.Command) (*pb.Bucket
 	if a.cfg.Webhooks != nil {
 		defer a.cfg.Webhooks.Wake()
 	}
-	res, err := a.propose(ctx, cmd)
+	res, err := a.proposeForName(ctx, cmd.GetCreateBucket().GetBucket(), cmd)
 	if err != nil {
 		return nil, err
 	}

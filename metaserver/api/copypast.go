@@ -10,7 +10,7 @@ import (
 
 // copyPast starts a job that restores or copies the objects of an earlier version, as prefixDelete does.
 func (a *API) copyPast(ctx context.Context, q *pb.CopyPastRequest) (*pb.CopyPrefixAnswer, error) {
-	res, err := a.propose(ctx, &record.Command{Body: &record.Command_CopyPast{CopyPast: q}})
+	res, err := a.proposeForName(ctx, q.GetBucket(), &record.Command{Body: &record.Command_CopyPast{CopyPast: q}})
 	if err != nil {
 		return nil, err
 	}
@@ -24,7 +24,14 @@ func needsOfCopyPast(d *decider, _ access.Action, q *pb.CopyPastRequest) error {
 	if q.GetRestore().GetUndo() != "" {
 		requests = append(requests, access.Request{Action: access.CreateSnapshot, Bucket: q.GetBucket()})
 	}
-	return d.require(requests...)
+	if q.GetRestore() == nil { // The target is a bucket of the present, even if it has the name of the source.
+		source := requestsOfWholePast(q.GetBucket(), q.GetPrefix())
+		if err := d.inPast(q.GetBucket(), q.GetAt(), func() error { return d.require(source...) }); err != nil {
+			return err
+		}
+		return d.require(requests[len(source):]...)
+	}
+	return d.inPast(q.GetBucket(), q.GetAt(), func() error { return d.require(requests...) })
 }
 
 // requestsOfCopyPast is requestsOfJob for a job that reads the past of its bucket.

@@ -27,6 +27,8 @@ type decider struct {
 	view    state.Reader
 	cluster *record.Cluster
 	last    bucketRules
+	// deleted has the rules that stand in for those of a deleted bucket during a part of a decision (deletedbucket.go).
+	deleted deletedRules
 	// seesAttributes is set if a lookup shows tags and ACLs without a decision of their own.
 	seesAttributes bool
 	// check goes with the command of the request. It is nil for a read.
@@ -128,6 +130,8 @@ func (d *decider) rulesOf(bucket string) (rules bucketRules, err error) {
 	}
 	switch {
 	case rules.isCreated:
+	case d.deleted.bucket == bucket:
+		rules.Bucket = d.deleted.rules
 	case d.caller.Owner != protocol.DefaultOwner:
 		// The marker of a gateway names the owner. Keys of the default owner have never been bound by it.
 		rules.Bucket = &access.Bucket{}

@@ -36,11 +36,11 @@ var endpoints = []endpoint{
 	forClients(protocol.PathBucketDelete, (*API).bucketDelete, access.DeleteBucket, needsOfBucketDelete),
 	forReaders(protocol.PathBucketList, (*API).bucketList, access.ListAllMyBuckets, onAllBuckets),
 	forClients(protocol.PathBucketAdopt, (*API).bucketAdopt, access.PutBucketACL, needsOfBucketAdopt),
-	forClients(protocol.PathUndelete, (*API).undelete, access.PutObject, onObject, checkUndeleteCondition),
+	forClients(protocol.PathUndelete, (*API).undelete, access.PutObject, needsOfUndelete, checkUndeleteCondition),
 	forReaders(protocol.PathUsageGet, (*API).usageGet, access.ListBucket, onBucket),
 	forReaders(protocol.PathUsageList, (*API).usageList, access.ListAllMyBuckets, onAllBuckets),
 	forReaders(protocol.PathQuotaCheck, (*API).quotaCheck, access.PutObject, onObject),
-	forReaders(protocol.PathTrashList, (*API).trashList, access.ListBucket, onListing),
+	forReaders(protocol.PathTrashList, (*API).trashList, access.ListBucket, needsOfTrashList),
 	forReaders(protocol.PathLifecyclePreview, (*API).lifecyclePreview, access.ListBucketVersions, needsOfLifecyclePreview),
 	forOperators(protocol.PathTrashEmpty, (*API).trashEmpty),
 
@@ -56,9 +56,9 @@ var endpoints = []endpoint{
 	// Snapshots and the past. Lookups and listings name a version themselves.
 	forClients(protocol.PathSnapshotCreate, (*API).snapshotCreate, access.CreateSnapshot, onBucket),
 	forClients(protocol.PathSnapshotDelete, (*API).snapshotDelete, access.DeleteSnapshot, onBucket),
-	forReaders(protocol.PathSnapshotList, (*API).snapshotList, access.ListSnapshots, onBucket),
+	forReaders(protocol.PathSnapshotList, (*API).snapshotList, access.ListSnapshots, onPastOfBucket),
 	forClients(protocol.PathPastCopy, (*API).copyPast, access.ReadPast, needsOfCopyPast),
-	forReaders(protocol.PathPastVersion, (*API).pastVersion, access.ListSnapshots, onBucket),
+	forReaders(protocol.PathPastVersion, (*API).pastVersion, access.ListSnapshots, onPastOfBucket),
 
 	// Jobs on prefixes. A key sees and cancels those that it may start (removeForeignJobs).
 	forClients(protocol.PathPrefixDelete, (*API).prefixDelete, access.DeleteObject, onPrefix),

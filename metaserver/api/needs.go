@@ -355,7 +355,7 @@ func requestsOfJob(bucket, prefix string, to *pb.PrefixCopy) (requests []access.
 func (d *decider) removeForeignJobs(r state.Reader, ans *pb.PrefixListAnswer) error {
 	return d.run(r, func() (failed error) {
 		ans.Jobs = slices.DeleteFunc(ans.GetJobs(), func(j *pb.PrefixJobInfo) bool {
-			err := d.require(requestsOfJob(j.GetBucket(), j.GetPrefix(), j.GetCopy())...)
+			err := d.requireJob(j)
 			if err != nil && !isRefusal(err) {
 				failed = err
 			}

@@ -48,6 +48,10 @@ func (a *API) pastVersion(ctx context.Context, q *pb.PastVersionRequest) (*pb.Pa
 // no grant, policy or ACL from before opens it. What a policy denies in the present, it denies in the past
 // too.
 func (d *decider) requirePastObject(o namesObject, at *pb.Version) error {
+	return d.inPast(o.GetBucket(), at, func() error { return d.requireObjectAt(o, at) })
+}
+
+func (d *decider) requireObjectAt(o namesObject, at *pb.Version) error {
 	rules, err := d.rulesOf(o.GetBucket())
 	if err != nil {
 		return err
@@ -102,7 +106,7 @@ func (d *decider) requirePastListing(q *pb.ListRequest) error {
 	objects, versions := past, past
 	objects.Action, objects.UnlessDenied = access.ListBucket, true
 	versions.Action, versions.UnlessDenied = access.ListBucketVersions, true
-	return d.require(past, objects, versions)
+	return d.inPast(q.GetBucket(), q.GetAt(), func() error { return d.require(past, objects, versions) })
 }
 
 // requireSource decides about a request that reads the blocks of an object, now or in the past.

@@ -11,7 +11,7 @@ import (
 
 // undelete restores an object from its bucket's trash.
 func (a *API) undelete(ctx context.Context, q *pb.UndeleteRequest) (*pb.UndeleteAnswer, error) {
-	res, err := a.propose(ctx, &record.Command{Body: &record.Command_Undelete{Undelete: q}})
+	res, err := a.proposeForName(ctx, q.GetBucket(), &record.Command{Body: &record.Command_Undelete{Undelete: q}})
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func (a *API) trashEmpty(ctx context.Context, q *pb.TrashEmptyRequest) (*pb.Tras
 		return nil, err
 	}
 	list := &pb.TrashListRequest{
-		Bucket: q.GetBucket(), Prefix: q.GetPrefix(), After: q.GetAfter(), AfterVersion: q.GetAfterVersion(), Limit: protocol.MaxTrashBatch,
+		Bucket: q.GetBucket(), Prefix: q.GetPrefix(), After: q.GetAfter(), AfterVersion: q.GetAfterVersion(), Limit: protocol.MaxTrashBatch, Former: q.GetFormer(),
 	}
 	cmd := &record.EmptyTrash{}
 	page, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, list, func(r state.Reader, list *pb.TrashListRequest) (*pb.TrashListAnswer, error) {

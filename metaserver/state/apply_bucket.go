@@ -11,7 +11,7 @@ import (
 
 // rowsOfBucket is the most rows that a command about a bucket touches: its own, its settings, cursors and deliveries, and its
 // old marker and settings, each of which ends like any object.
-const rowsOfBucket = 3*fewRows + maxSettingKinds + protocol.MaxCursors + rowsOfDeliveries + rowsOfEnd*(1+maxOldBucketSettings)
+const rowsOfBucket = 4*fewRows + maxSettingKinds + protocol.MaxCursors + rowsOfDeliveries + rowsOfEnd*(1+maxOldBucketSettings)
 
 func validateCreateBucket(q *pb.BucketCreateRequest) error {
 	return cmp.Or(validateCall(q.Call), validateBucketChange(q.Bucket, q.Change))
@@ -43,15 +43,21 @@ func (a *applier) createBucket(q *pb.BucketCreateRequest) *record.Result {
 	if a.checkBucketExists(q.Bucket, row, nil) == nil {
 		return a.refuse(protocol.BucketExists, "bucket %s exists already", q.Bucket)
 	}
+	if err := a.guardLeftUploads(q.Bucket); err != nil {
+		return a.refuseWith(err)
+	}
 	former := row.FormerOwner
 	a.markCreated(row)
 	changed, err := a.changeFields(q.Bucket, row, q.Change)
 	if err != nil {
 		return a.refuseWith(err)
 	}
-	// The new owner could undelete them.
+	// The name stays with the owner who may want to restore them, and whose quota they use.
 	if row.Owner != former && a.hasRows(keyTrashName(q.Bucket, "")) {
-		return a.refuse(protocol.BucketExists, "the trash of a deleted bucket %s still has objects of another owner; choose another name, or run `ashlar trash empty %s`", q.Bucket, q.Bucket)
+		return a.refuse(protocol.BucketExists, "the trash of a deleted bucket %s still has objects of another owner; choose another name, or run `ashlar trash empty %s`", q.Bucket, a.argumentsToEmpty(q.Bucket))
+	}
+	if row.Owner != "" && row.FormerTrashed > 0 {
+		a.keepDeleted(q.Bucket, row, implicitBucket())
 	}
 	a.storeChange(q.Bucket, row, q.Change)
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_CREATED, Bucket: q.Bucket, Changed: changed})
@@ -110,6 +116,7 @@ func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 	if a.hasRows(keyTrashName(q.Bucket, "")) {
 		row.FormerOwner = cmp.Or(a.describeBucket(q.Bucket, row).Owner, row.FormerOwner)
 	}
+	deleted := a.describeDeletedBucket(q.Bucket)
 	a.removeOld(q.Bucket, keyOldBucketSettings(q.Bucket), maxOldBucketSettings)
 	dropped := a.describeDropped(q.Bucket, nil)
 	a.deleteSettings(q.Bucket, row)
@@ -120,19 +127,23 @@ func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 		}
 	}
 	a.thaw(row)
-	row.Adopted, row.Created, row.CreatedUnixMs = nil, nil, 0
+	row.Adopted, row.Created, row.CreatedUnixMs, row.Returned = nil, nil, 0, nil
+	a.keepDeleted(q.Bucket, row, deleted)
 	a.storeBucket(q.Bucket, row)
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_DELETED, Bucket: q.Bucket, Changed: dropped})
 	return a.answerWithBucket(q.Bucket, false)
 }
 
-// recreateForOwner brings a deleted bucket back before an object returns from its trash. Otherwise the object would
-// make a bucket of the default owner.
-func (a *applier) recreateForOwner(bucket string) {
+// recreateForOwner brings back a bucket that was deleted below feature level 4, before the object t returns from its
+// trash. Otherwise the object would make a bucket of the default owner.
+func (a *applier) recreateForOwner(bucket string, t *record.Trashed) {
 	row := a.bucketRow(bucket)
 	owner := row.FormerOwner
 	if owner == "" || a.checkBucketExists(bucket, row, nil) == nil {
 		return
+	}
+	if a.level() >= 4 && (row.FormerTrashed > 0 || VersionFromPB(row.Version).Less(VersionFromPB(t.Ended))) {
+		return // Somebody else has put and deleted it since.
 	}
 	a.markCreated(row)
 	changed, err := a.changeFields(bucket, row, &pb.BucketChange{Owner: &owner})

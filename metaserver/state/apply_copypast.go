@@ -47,7 +47,10 @@ func (a *applier) copyPast(q *pb.CopyPastRequest) *record.Result {
 		return a.beginPrefixJob(job, pb.AuditKind_AUDIT_KIND_PREFIX_COPY)
 	}
 	job.Copy.Restore = &pb.Restore{KeepsNew: q.Restore.KeepsNew, Undo: q.Restore.Undo}
-	err := cmp.Or(a.guardNewJob(job), a.guardRestore(job))
+	deleted, err := a.findRestored(q.Bucket, q.At)
+	if err = cmp.Or(err, a.guardNewJob(job), a.guardRestore(job)); err == nil {
+		a.beginReturn(job, deleted) // A bucket that comes back has no snapshots, so nothing can refuse the next one.
+	}
 	if err == nil && q.Restore.Undo != "" {
 		err = a.takeSnapshot(q.Bucket, &pb.Snapshot{Name: q.Restore.Undo})
 	}

@@ -186,8 +186,8 @@ func (s *copyStep) beginNextObjects() (last bool) {
 		return false
 	}
 	page, last := s.readNextObjects(s.job, s.budget)
-	for _, n := range page {
-		if !canBegin() {
+	for i, n := range page {
+		if !canBegin() || !s.returnVersions(n, i == 0) {
 			return false
 		}
 		s.job.Cursor = n.name
@@ -195,6 +195,9 @@ func (s *copyStep) beginNextObjects() (last bool) {
 		switch {
 		case n.object == nil:
 			s.removeNew(n.name)
+		case s.hasReturned(n):
+			s.job.Objects++
+			s.job.Bytes += n.object.Size
 		case s.copyObject(p, n.object):
 			s.abandonUpload(p)
 		default:

@@ -55,6 +55,9 @@ func (a *applier) emptyTrash(q *record.EmptyTrash) *record.Result {
 		a.takeFromTrash(item.Bucket, item.Name, trashed)
 		ended, last := a.takeVersion(), spanOfTrashed(trashed)
 		a.raiseHorizon(item.Bucket, last)
+		if last.Object.Replaced != nil {
+			a.noteVersionGone(item.Bucket, trashed.Ended)
+		}
 		if !a.keepForSnapshot(item.Bucket, item.Name, last) {
 			a.startJob(jobOf(trashedObject(trashed)), ended)
 		}

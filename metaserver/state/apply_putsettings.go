@@ -95,6 +95,9 @@ func (a *applier) putSettings(q *record.PutSettings) *record.Result {
 		a.pinForEarlierBackups()
 		a.beginPastOfOlderTrash()
 	}
+	if a.level() >= 4 && before.FeatureLevel < 4 {
+		a.beginPastOfVersions()
+	}
 	if wider {
 		a.recomputeLayout(LayoutRedundancy, 0, before.Redundancy)
 		a.startSweep(SweepLayout, 0)

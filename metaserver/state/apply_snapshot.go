@@ -83,6 +83,9 @@ func (a *applier) takeSnapshot(bucket string, s *pb.Snapshot) error {
 		return protocol.Errorf(protocol.LimitExceeded, "bucket %s has %d snapshots, which is the limit; delete one with `ashlar snapshot rm`", bucket, t.Snapshots)
 	}
 	if s.At != nil {
+		if !a.readOwnVersions(bucket).contains(s.At) {
+			return FormerPastError(bucket)
+		}
 		if err := CheckReadable(a, a.cluster, bucket, VersionFromPB(s.At)); err != nil && a.m.enforces(SnapshotIsReadable) {
 			return err
 		}

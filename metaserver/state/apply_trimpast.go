@@ -43,6 +43,10 @@ func (a *applier) trimPast(q *record.TrimPast) *record.Result {
 		}
 		out.Applied++
 		a.takeSpan(item.Bucket, item.Name, s)
+		if spanObject(s).DeleteMarker {
+			a.noteVersionGone(item.Bucket, s.Ended)
+			continue
+		}
 		a.raiseHorizon(item.Bucket, s)
 		isFirstPin := s.Pin == nil
 		s.Pin, s.DueElapsedMs = a.findPinOf(item.Bucket, s), 0

@@ -29,6 +29,10 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 	if trashed == nil {
 		return a.refuse(protocol.NotFound, "the trash of bucket %s has no %s", q.Bucket, protocol.Quote(q.Name))
 	}
+	deleted, err := a.findReturning(q.Bucket, trashed)
+	if err != nil {
+		return a.refuseWith(err)
+	}
 	live := a.findObject(keyObject(q.Bucket, q.Name))
 	replaced := live != nil
 	precondition := q.Precondition
@@ -40,19 +44,29 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 	}
 	object := trashedObject(trashed)
 	answer := &pb.UndeleteAnswer{Undeleted: object.Version}
-	if err := a.guardKeptID(q, object); err != nil {
+	if err := a.guardKeptID(q, object, deleted); err != nil {
 		return a.refuseWith(err)
 	}
 	if err := a.guardQuota(write{bucket: q.Bucket, name: q.Name, size: object.Size, restores: trashed}); err != nil {
 		return a.refuseWith(err)
 	}
-	a.recreateForOwner(q.Bucket)
+	if deleted != nil {
+		a.bringBucketBack(q.Bucket, deleted)
+	}
+	a.recreateForOwner(q.Bucket, trashed)
+	deletedAt := trashed.Ended
+	if q.Former && deleted == nil {
+		deletedAt = nil // its ACL and its owner are of another bucket
+	}
+	if (!q.KeepId || q.Former) && (object.Versioned || object.Replaced != nil) {
+		a.noteVersionGone(q.Bucket, trashed.Ended)
+	}
 	a.takeFromTrash(q.Bucket, q.Name, trashed)
 	if a.cluster.Past != nil && object.Replaced == nil { // a noncurrent version has had its shadow
 		a.keepShadow(q.Bucket, q.Name, spanOfTrashed(trashed))
 	}
 	a.forgetFormerOwner(q.Bucket)
-	a.restoreAttributes(q.Bucket, object, trashed.Ended)
+	a.restoreAttributes(q.Bucket, object, deletedAt)
 	a.convertReturned(q.Bucket, object)
 	if q.KeepId {
 		answer.VersionId = VersionID(object)
@@ -72,11 +86,12 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 	return &record.Result{Version: answer.Version, Body: &record.Result_Undelete{Undelete: answer}}
 }
 
-// guardKeptID refuses a return under the old id if the bucket has no place for it.
-func (a *applier) guardKeptID(q *pb.UndeleteRequest, object *record.Object) error {
+// guardKeptID refuses a return under the old id if the bucket has no place for it. deleted is the bucket that
+// comes back with the object, or nil.
+func (a *applier) guardKeptID(q *pb.UndeleteRequest, object *record.Object, deleted *record.DeletedBucket) error {
 	switch {
 	case !q.KeepId:
-	case a.versioningOf(q.Bucket) == pb.Versioning_VERSIONING_OFF:
+	case a.versioningOf(q.Bucket) == pb.Versioning_VERSIONING_OFF && !HasVersioning(deleted.GetRow()):
 		return protocol.Errorf(protocol.PreconditionFailed, "bucket %s has no versioning; bring the object back without its version id", q.Bucket)
 	case a.findVersion(q.Bucket, q.Name, VersionID(object)) != nil:
 		return protocol.Errorf(protocol.PreconditionFailed, "%s has another version with the id %s; bring the object back as a new version", protocol.Quote(q.Name), VersionID(object))
@@ -99,7 +114,11 @@ func (a *applier) putBack(v *Stored) (isCurrent bool) {
 		v.Area, v.Replaced = AreaHistory, a.replacedNow()
 	}
 	a.enter(v)
-	a.publish(pb.FeedKind_FEED_KIND_RESTORE, v, nil)
+	kind := pb.FeedKind_FEED_KIND_RESTORE
+	if v.DeleteMarker {
+		kind = pb.FeedKind_FEED_KIND_DELETE
+	}
+	a.publish(kind, v, nil)
 	return v.Area == AreaCurrent
 }
 
@@ -112,9 +131,12 @@ func (a *applier) findTrashed(q *pb.UndeleteRequest) (t *record.Trashed) {
 		lower = keyTrash(q.Bucket, q.Name, v)
 		upper = append(bytes.Clone(lower), 0)
 	}
+	own := a.readOwnVersions(q.Bucket)
 	a.noteError(scanRowsBetween(a, lower, upper, func(_ []byte, row *record.Trashed) bool {
-		t = row
-		return false
+		if own.contains(row.Ended) != q.Former {
+			t = row
+		}
+		return t == nil
 	}))
 	return t
 }

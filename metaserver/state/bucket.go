@@ -47,7 +47,7 @@ func IsCreated(row *record.Bucket) bool { return row.GetAdopted() != nil }
 
 // needsRow reports whether a bucket differs from one without a row.
 func needsRow(row *record.Bucket) bool {
-	return IsCreated(row) || row.Frozen || row.FormerOwner != "" || row.TrashKeepMs > 0 || askedByBucket(row) > 0 || hasQuota(row)
+	return IsCreated(row) || row.Frozen || row.FormerOwner != "" || row.FormerTrashed > 0 || row.TrashKeepMs > 0 || askedByBucket(row) > 0 || hasQuota(row)
 }
 
 // storeBucket writes or deletes the row of a bucket, at a version of its own.
@@ -196,7 +196,7 @@ func (a *applier) guardFormerOwner(bucket string, row *record.Bucket) error {
 	if row.FormerOwner == "" || a.describeBucket(bucket, row).Owner == row.FormerOwner || !a.hasRows(keyTrashName(bucket, "")) {
 		return nil
 	}
-	return protocol.Errorf(protocol.PreconditionFailed, "the trash of a deleted bucket %s still has objects of another owner; run `ashlar trash empty %s` first", bucket, bucket)
+	return protocol.Errorf(protocol.PreconditionFailed, "the trash of a deleted bucket %s still has objects of another owner; run `ashlar trash empty %s` first", bucket, a.argumentsToEmpty(bucket))
 }
 
 // markCreated makes row that of a bucket which is created at the next version.

@@ -23,7 +23,7 @@ func checkBuckets(w *world) error {
 		switch {
 		case !needsRow(b.row) || version.IsZero() || present.Less(version):
 			return brokenInvariant("buckets", "%s keeps %d ms, redundancy %d, since version %s", b.key, b.row.TrashKeepMs, b.row.Redundancy, version)
-		case version.Less(adopted) || adopted.Less(created) || IsCreated(b.row) == created.IsZero():
+		case version.Less(adopted) || adopted.Less(created) && b.row.Returned == nil || IsCreated(b.row) == created.IsZero():
 			return brokenInvariant("buckets", "%s was created at %s, adopted at %s and changed at %s", b.key, created, adopted, version)
 		case b.row.Frozen && IsCreated(b.row) || !b.row.Frozen && b.row.AdoptionCursor != "":
 			return brokenInvariant("buckets", "%s is both in an adoption and outside of one", b.key)

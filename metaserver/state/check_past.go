@@ -17,6 +17,7 @@ type pastWorld struct {
 	snapshots       []keyed[*pb.Snapshot]
 	timelines       []keyed[*record.Timeline]
 	dates           []keyed[*record.Moment]
+	deleted         []keyed[*record.DeletedBucket]
 }
 
 func (w *pastWorld) decodeRow(key, value []byte) error {
@@ -54,7 +55,7 @@ func checkSnapshots(w *world) error {
 		row, _ := findRow(w.buckets, t.key)
 		counted += int(t.row.Snapshots)
 		count := len(rowsWithPrefix(p.snapshots, keySnapshot(string(t.key), "")[1:]))
-		horizon := t.row.Horizon
+		horizon := laterMoment(t.row.Horizon, &record.Moment{Version: t.row.VersionsHorizon})
 		if count != int(t.row.Snapshots) || horizon == nil && count == 0 || horizon != nil && row.GetTrashKeepMs() == 0 || present.Less(VersionFromPB(horizon.GetVersion())) {
 			return brokenInvariant("snapshots", "bucket %s has %d snapshots and the timeline %v", t.key, count, t.row)
 		}

@@ -163,6 +163,8 @@ func (w *world) decodeRow(key, value []byte) error {
 		return decodeExactly(key, value, &record.RecoveryKey{})
 	case tableTrash:
 		return addRow(&w.trash, key, value, len(id))
+	case tableDeletedBuckets:
+		return addRow(&w.past.deleted, key, value, len(id))
 	case tableTrashDue:
 		w.trashDues = append(w.trashDues, keyed[[]byte]{id, slices.Clone(value)})
 	case tableSpans, tableSpanWaits, tableSnapshots, tablePins, tableTimelines, tableDates:

@@ -102,6 +102,7 @@
 //   - dates: each resolution has exactly its last rows, and their versions ascend.
 //   - buckets: a bucket's row differs from the default settings, and lists exactly its rows of
 //     settings. Only a bucket that is created, or frozen for its adoption, has such rows.
+//   - deleted buckets: each has a time of its own, and counts exactly the objects that it has left in the trash, at least one.
 //   - feeds: a bucket has a running feed exactly if its row says so. Its events are numbered without
 //     gaps up to the last one written, and none above the floor is deleted.
 //   - webhooks: a bucket has a delivery for exactly the webhooks that its rules name. These are

@@ -51,14 +51,20 @@ func (a *applier) releaseVersion(v *Stored, ended protocol.Version, why release)
 	if err := a.guardLock(v, why.bypass); err != nil {
 		return err
 	}
+	var lock *record.Lock
+	if a.level() >= 4 { // A deleted bucket comes back with the versions that it had at a date.
+		lock = v.Lock
+		a.askForDate(v.Bucket)
+	}
 	v.Lock = nil
 	a.leave(v)
 	if v.DeleteMarker {
+		a.keepMarker(v, ended)
 		return nil
 	}
 	if due, elapsed := a.trashDue(v.Bucket); due != 0 {
 		a.putInTrash(v.Bucket, v.Name, &record.Trashed{
-			Object: v.Object, Cause: why.cause, Ended: VersionToPB(ended), DeletedUnixMs: a.nowUnixMs, DueUnixMs: due, DueElapsedMs: elapsed,
+			Object: v.Object, Cause: why.cause, Ended: VersionToPB(ended), DeletedUnixMs: a.nowUnixMs, DueUnixMs: due, DueElapsedMs: elapsed, Lock: lock,
 		})
 		if a.m.enforces(TrashKeepsReferences) {
 			return nil

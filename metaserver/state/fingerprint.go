@@ -58,6 +58,9 @@ func (f *request) addDelete(q *pb.DeleteRequest) {
 }
 
 func (f *request) addUndelete(q *pb.UndeleteRequest) {
+	if q.Former {
+		f.addNumber(220)
+	}
 	if q.KeepId {
 		f.addNumber(157)
 	}
@@ -95,6 +98,9 @@ func (f *request) addCopyPage(q *pb.UploadCopyRequest) {
 func (f *request) addAbortUpload(q *pb.UploadAbortRequest) { f.addNumber(7).addText(string(q.Upload)) }
 
 func (f *request) addEmptyTrash(q *record.EmptyTrash) {
+	if q.Asked.GetFormer() {
+		f.addNumber(220)
+	}
 	f.addNumber(8).addText(q.Asked.GetBucket()).addText(q.Asked.GetPrefix()).addText(q.Asked.GetAfter()).addVersion(q.Asked.GetAfterVersion())
 }
 

@@ -11,6 +11,7 @@ import (
 func sampleLevel4() []*record.Command {
 	var all []*record.Command
 	all = append(all, sampleStandby()...)
+	all = append(all, sampleDeletedBuckets()...)
 	return all
 }
 
@@ -18,6 +19,7 @@ func sampleLevel4() []*record.Command {
 func sampleRowsLevel4() []sample {
 	var all []sample
 	all = append(all, sampleStandbyRows()...)
+	all = append(all, sampleRowsOfDeletedBuckets()...)
 	return all
 }
 

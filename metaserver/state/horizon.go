@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -27,7 +28,7 @@ func (a *applier) timelineOf(bucket string) *record.Timeline {
 }
 
 func (a *applier) storeTimeline(bucket string, t *record.Timeline) {
-	if t.Horizon == nil && t.Snapshots == 0 {
+	if t.Horizon == nil && t.VersionsHorizon == nil && t.Snapshots == 0 {
 		a.delete(keyTimeline(bucket))
 	} else {
 		a.store(keyTimeline(bucket), t)
@@ -70,7 +71,7 @@ func (a *applier) beginPastOfOlderTrash() {
 // switchHorizon runs after the trash of a bucket was turned on or off.
 func (a *applier) switchHorizon(bucket string, hasTrash bool) {
 	t := a.timelineOf(bucket)
-	if t.Horizon = nil; hasTrash {
+	if t.Horizon, t.VersionsHorizon = nil, nil; hasTrash {
 		if a.beginDates(); a.m.enforces(TrashBeginsHorizon) {
 			t.Horizon = a.presentMoment()
 		}
@@ -87,6 +88,32 @@ func (a *applier) raiseHorizon(bucket string, s *record.Span) {
 		t.Horizon = &record.Moment{Version: s.Ended, UnixMs: s.EndedUnixMs}
 		a.storeTimeline(bucket, t)
 	}
+}
+
+// beginPastOfVersions runs when feature level 4 comes into force. Nobody has noted before which versions were lost.
+func (a *applier) beginPastOfVersions() {
+	if a.cluster.Past != nil && a.cluster.VersioningUsed {
+		a.cluster.Past.VersionsSince = VersionToPB(a.version())
+	}
+}
+
+// noteVersionGone runs when a version or a marker that had left its bucket at ended can no longer get its place back.
+func (a *applier) noteVersionGone(bucket string, ended *pb.Version) {
+	if a.level() < 4 || a.peekBucketRow(bucket).TrashKeepMs == 0 {
+		return
+	}
+	if t := a.timelineOf(bucket); VersionFromPB(t.VersionsHorizon).Less(VersionFromPB(ended)) {
+		t.VersionsHorizon = ended
+		a.storeTimeline(bucket, t)
+	}
+}
+
+// keepsVersionsAt reports whether each version and marker that a bucket had at a version is in the bucket or can return.
+func (a *applier) keepsVersionsAt(bucket string, at protocol.Version) bool {
+	horizon, err := readHorizon(a, a.cluster, bucket)
+	a.noteError(err)
+	return !slices.ContainsFunc([]*pb.Version{horizon.GetVersion(), a.cluster.Past.GetVersionsSince(), a.timelineOf(bucket).VersionsHorizon},
+		func(from *pb.Version) bool { return at.Less(VersionFromPB(from)) })
 }
 
 // endGenerationOfPast runs before a new generation starts. The metadata may come from a backup, so later versions

@@ -11,6 +11,7 @@ import (
 // The first byte of a key names its table. Numbers are big endian, so keys sort by number.
 //
 //	'A'                              record.Authorities
+//	'B' bucket 0x00 ^version(12)     record.DeletedBucket, by the version at which it began
 //	'C' id                           empty: a revoked certificate
 //	'D' resolution byte number uint64  record.Moment: the version at a date (dates.go)
 //	'E' bucket 0x00 webhook          record.Delivery
@@ -67,6 +68,7 @@ import (
 // an object: it is the first page whose key is above the offset.
 const (
 	tableAuthorities    = 'A'
+	tableDeletedBuckets = 'B'
 	tableRevoked        = 'C'
 	tableDates          = 'D'
 	tableDeliveries     = 'E'

@@ -44,6 +44,7 @@ import (
 //	   buckets can have a code, and blocks stripes (codes.go, apply_addstripes.go)
 //	4  a member that does not support it is refused, as at every level
 //	   a second site keeps the settings and keys of its source, and an import can change an owner (standby.go)
+//	   a deleted bucket keeps its trash to itself (deletedbucket.go), and comes back whole (returnbucket.go, returnversions.go)
 const FeatureLevel = 4
 
 // Level returns the present feature level; 0 before Bootstrap.

@@ -5,7 +5,9 @@ import (
 	"encoding/binary"
 	"strings"
 
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // Gateways keep a multipart upload as objects of protocol.GatewayBucket:
@@ -75,6 +77,56 @@ func FindMultipartRecord(r Reader, id, bucket string, limit int) (name string, e
 		return name == "" && limit > 0
 	})
 	return name, err
+}
+
+// guardLeftUploads refuses to give a name to a bucket while it has the uploads of an earlier one. They may be too many
+// for one entry, so the proposer ends them (LeftUploads).
+func (a *applier) guardLeftUploads(bucket string) error {
+	if a.level() >= 4 && a.hasRows(keyObject(protocol.GatewayBucket, uploadRecordsOf(bucket))) {
+		return protocol.Errorf(protocol.Busy, "the multipart uploads of an earlier bucket %s are being deleted; send the request again", bucket)
+	}
+	return nil
+}
+
+// LeftUploads returns the next delete that ends the multipart uploads of a bucket that does not exist, or nil if there is
+// nothing to delete. A record comes after its parts, so it leads to them until the end.
+func LeftUploads(r Reader, bucket string) (*pb.DeleteRequest, error) {
+	cluster, err := ClusterRow(r)
+	if err != nil {
+		return nil, err
+	}
+	if found, err := FindBucketState(r, cluster, bucket); err != nil || found != pb.BucketState_BUCKET_STATE_ABSENT {
+		return nil, err
+	}
+	records, err := readDeleteItems(r, uploadRecordsOf(bucket))
+	if len(records) == 0 || err != nil {
+		return nil, err
+	}
+	q := &pb.DeleteRequest{Bucket: protocol.GatewayBucket}
+	for _, upload := range records {
+		if id, _ := SplitMultipart(upload.Name); id != "" {
+			parts, err := readDeleteItems(r, protocol.PartPrefix+id+"/")
+			if err != nil {
+				return nil, err
+			}
+			q.Items = append(q.Items, parts...)
+		}
+		if q.Items = append(q.Items, upload); len(q.Items) >= protocol.MaxDeleteBatch {
+			q.Items = q.Items[:protocol.MaxDeleteBatch]
+			break
+		}
+	}
+	return q, nil
+}
+
+// readDeleteItems names the first objects of a prefix of protocol.GatewayBucket, as many as one delete takes.
+func readDeleteItems(r Reader, prefix string) (items []*pb.DeleteItem, err error) {
+	err = scanRows(r, keyObject(protocol.GatewayBucket, prefix), func(key []byte, o *record.Object) bool {
+		_, name := splitObjectKey(key)
+		items = append(items, &pb.DeleteItem{Name: name, Precondition: &pb.Precondition{Kind: pb.Precondition_IF_VERSION, Version: o.Version}})
+		return len(items) < protocol.MaxDeleteBatch
+	})
+	return items, err
 }
 
 // chargeMultipart changes usage and the index for a current object of protocol.GatewayBucket.

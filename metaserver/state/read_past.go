@@ -31,6 +31,9 @@ func decodeSpan(key, value []byte) (*record.Span, error) {
 // at. isLast is false if an older row of the table may still be the one: this object was never current.
 func judgeSpan(key, value []byte, at protocol.Version) (o *record.Object, isLast bool, err error) {
 	s, err := decodeSpan(key, value)
+	if o := spanObject(s); err == nil && o.DeleteMarker {
+		return nil, o.First == nil, nil // Its put has ended all older spans; its return has not.
+	}
 	ended := VersionFromPB(s.Ended)
 	if err == nil && at.Less(ended) {
 		return spanObject(s), true, nil

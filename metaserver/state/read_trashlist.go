@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -31,11 +32,14 @@ func ListTrash(r Reader, q *pb.TrashListRequest) (*pb.TrashListAnswer, error) {
 	if q.Bucket == "" {
 		return answer, listTrashBuckets(r, q, limit, answer)
 	}
-	return answer, listTrashedObjects(r, q, limit, answer)
+	a := readingApplier(r, cluster)
+	own := a.readOwnVersions(q.Bucket)
+	return answer, cmp.Or(a.err, listTrashedObjects(r, q, own, limit, answer))
 }
 
-// listTrashedObjects lists the objects after the one where the previous page ended.
-func listTrashedObjects(r Reader, q *pb.TrashListRequest, limit int, answer *pb.TrashListAnswer) error {
+// listTrashedObjects lists the objects after the one where the previous page ended. It passes over the objects of
+// other buckets however many they are, because a cursor among them would show their names.
+func listTrashedObjects(r Reader, q *pb.TrashListRequest, own ownVersions, limit int, answer *pb.TrashListAnswer) error {
 	lower := keyTrashName(q.Bucket, q.Prefix)
 	upper := prefixEnd(lower)
 	if q.After != "" {
@@ -48,6 +52,9 @@ func listTrashedObjects(r Reader, q *pb.TrashListRequest, limit int, answer *pb.
 	}
 	var failed error
 	err := scanRowsBetween(r, lower, upper, func(key []byte, t *record.Trashed) bool {
+		if own.contains(t.Ended) == q.Former {
+			return true
+		}
 		if n := len(answer.Objects); n == limit {
 			last := answer.Objects[n-1].Object
 			answer.Next, answer.NextVersion = last.Name, last.Version

@@ -19,6 +19,9 @@ import (
 //   - An owner: the content has left its bucket and the trash, and a snapshot lies between its first put
 //     and the end of its last span. The owner has the references, also for the shadows of that content.
 //
+// From feature level 4 on, a bucket with a trash also keeps its deleted markers here, until their time has passed.
+// They are no spans: no read finds them, and only the restore of a deleted bucket uses them (returnversions.go).
+//
 // Each such row waits for one thing, and is in the index 'y' under it. A shadow in a bucket with a trash waits
 // for its time. All others wait for the end of their pin: the newest snapshot that needs them. So deleting a
 // snapshot visits only the rows that it pins.
@@ -99,6 +102,16 @@ func (a *applier) keepShadow(bucket, name string, s *record.Span) {
 		}
 	}
 	a.putSpan(bucket, name, s)
+}
+
+// keepMarker records a delete marker that leaves its bucket at the version ended.
+func (a *applier) keepMarker(v *Stored, ended protocol.Version) {
+	if a.level() < 4 {
+		return
+	}
+	if _, due := a.trashDue(v.Bucket); due != 0 {
+		a.putSpan(v.Bucket, v.Name, &record.Span{Object: v.Object, Ended: VersionToPB(ended), EndedUnixMs: a.nowUnixMs, DueElapsedMs: due})
+	}
 }
 
 // keepForSnapshot lets a span take over the references of content that nothing else keeps any more. It

@@ -59,6 +59,7 @@ func (a *applier) takeFromTrash(bucket, name string, t *record.Trashed) {
 	a.countStored(AreaTrash, bucket, name, trashedObject(t), ^uint64(0))
 	a.delete(key)
 	a.delete(keyTrashedByDue(t, key))
+	a.uncountFormerTrashed(bucket, t)
 }
 
 // trashedObject returns the object of a trash row. The object is empty if the row is

@@ -1471,7 +1471,7 @@ func (x KeyTicketAnswer_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use KeyTicketAnswer_Outcome.Descriptor instead.
 func (KeyTicketAnswer_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{255, 0}
+	return file_wire_proto_rawDescGZIP(), []int{256, 0}
 }
 
 type NodeChange_Kind int32
@@ -1534,7 +1534,7 @@ func (x NodeChange_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeChange_Kind.Descriptor instead.
 func (NodeChange_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{264, 0}
+	return file_wire_proto_rawDescGZIP(), []int{265, 0}
 }
 
 type LossOutcome_Data int32
@@ -1585,7 +1585,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{296, 0}
+	return file_wire_proto_rawDescGZIP(), []int{297, 0}
 }
 
 type Finding_Severity int32
@@ -1639,7 +1639,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{297, 0}
+	return file_wire_proto_rawDescGZIP(), []int{298, 0}
 }
 
 // Version is protocol.Version.
@@ -14288,7 +14288,9 @@ type UndeleteRequest struct {
 	Precondition *Precondition `protobuf:"bytes,5,opt,name=precondition,proto3" json:"precondition,omitempty"`
 	// In a bucket with versioning: the object takes its old id and place among the versions, so
 	// it becomes current only if no version is newer. No precondition is implied.
-	KeepId        bool `protobuf:"varint,30,opt,name=keep_id,json=keepId,proto3" json:"keep_id,omitempty"`
+	KeepId bool `protobuf:"varint,30,opt,name=keep_id,json=keepId,proto3" json:"keep_id,omitempty"`
+	// From feature level 4 on, for operators: the object is of a former bucket of this name.
+	Former        bool `protobuf:"varint,220,opt,name=former,proto3" json:"former,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14361,6 +14363,13 @@ func (x *UndeleteRequest) GetPrecondition() *Precondition {
 func (x *UndeleteRequest) GetKeepId() bool {
 	if x != nil {
 		return x.KeepId
+	}
+	return false
+}
+
+func (x *UndeleteRequest) GetFormer() bool {
+	if x != nil {
+		return x.Former
 	}
 	return false
 }
@@ -14450,11 +14459,13 @@ type TrashListRequest struct {
 	Bucket string `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Prefix string `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// Where to continue: after this version of this name, or after this bucket.
-	After         string   `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
-	AfterVersion  *Version `protobuf:"bytes,4,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
-	Limit         uint32   `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
-	Level         Level    `protobuf:"varint,6,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
-	MinVersion    *Version `protobuf:"bytes,7,opt,name=min_version,json=minVersion,proto3" json:"min_version,omitempty"`
+	After        string   `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	AfterVersion *Version `protobuf:"bytes,4,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
+	Limit        uint32   `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
+	Level        Level    `protobuf:"varint,6,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
+	MinVersion   *Version `protobuf:"bytes,7,opt,name=min_version,json=minVersion,proto3" json:"min_version,omitempty"`
+	// For operators: lists what former buckets of this name have left, instead of the bucket's own trash.
+	Former        bool `protobuf:"varint,220,opt,name=former,proto3" json:"former,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14536,6 +14547,13 @@ func (x *TrashListRequest) GetMinVersion() *Version {
 		return x.MinVersion
 	}
 	return nil
+}
+
+func (x *TrashListRequest) GetFormer() bool {
+	if x != nil {
+		return x.Former
+	}
+	return false
 }
 
 type TrashListAnswer struct {
@@ -14626,7 +14644,9 @@ type TrashEmptyRequest struct {
 	AfterVersion *Version               `protobuf:"bytes,4,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
 	// Optional. With it, a repetition deletes nothing more and gets the first answer
 	// again (from feature level 2 on).
-	Call          *Call `protobuf:"bytes,5,opt,name=call,proto3" json:"call,omitempty"`
+	Call *Call `protobuf:"bytes,5,opt,name=call,proto3" json:"call,omitempty"`
+	// As in TrashListRequest.
+	Former        bool `protobuf:"varint,220,opt,name=former,proto3" json:"former,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14694,6 +14714,13 @@ func (x *TrashEmptyRequest) GetCall() *Call {
 		return x.Call
 	}
 	return nil
+}
+
+func (x *TrashEmptyRequest) GetFormer() bool {
+	if x != nil {
+		return x.Former
+	}
+	return false
 }
 
 type TrashEmptyAnswer struct {
@@ -19043,7 +19070,9 @@ type PrefixCopy struct {
 	Restore *Restore `protobuf:"bytes,87,opt,name=restore,proto3" json:"restore,omitempty"`
 	Deleted uint64   `protobuf:"varint,88,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// The job was canceled because it could no longer read that version.
-	Lapsed        bool `protobuf:"varint,89,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
+	Lapsed bool `protobuf:"varint,89,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
+	// From feature level 4 on: set if the job restores a moment before its bucket was deleted.
+	BucketReturn  *BucketReturn `protobuf:"bytes,220,opt,name=bucket_return,json=bucketReturn,proto3" json:"bucket_return,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19169,6 +19198,93 @@ func (x *PrefixCopy) GetLapsed() bool {
 	return false
 }
 
+func (x *PrefixCopy) GetBucketReturn() *BucketReturn {
+	if x != nil {
+		return x.BucketReturn
+	}
+	return nil
+}
+
+// BucketReturn says what a restore has brought back of a deleted bucket, beside the current objects.
+type BucketReturn struct {
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	NoncurrentVersions uint64                 `protobuf:"varint,1,opt,name=noncurrent_versions,json=noncurrentVersions,proto3" json:"noncurrent_versions,omitempty"`
+	DeleteMarkers      uint64                 `protobuf:"varint,2,opt,name=delete_markers,json=deleteMarkers,proto3" json:"delete_markers,omitempty"`
+	// Some versions or markers of that moment may have left the trash.
+	LacksVersions bool `protobuf:"varint,3,opt,name=lacks_versions,json=lacksVersions,proto3" json:"lacks_versions,omitempty"`
+	// The notification rules name a webhook that the bucket can no longer use.
+	LacksNotifications bool `protobuf:"varint,4,opt,name=lacks_notifications,json=lacksNotifications,proto3" json:"lacks_notifications,omitempty"`
+	// The bucket was never adopted, and the S3 settings that a gateway had kept are gone.
+	LacksOldSettings bool `protobuf:"varint,5,opt,name=lacks_old_settings,json=lacksOldSettings,proto3" json:"lacks_old_settings,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *BucketReturn) Reset() {
+	*x = BucketReturn{}
+	mi := &file_wire_proto_msgTypes[222]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BucketReturn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BucketReturn) ProtoMessage() {}
+
+func (x *BucketReturn) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[222]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BucketReturn.ProtoReflect.Descriptor instead.
+func (*BucketReturn) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{222}
+}
+
+func (x *BucketReturn) GetNoncurrentVersions() uint64 {
+	if x != nil {
+		return x.NoncurrentVersions
+	}
+	return 0
+}
+
+func (x *BucketReturn) GetDeleteMarkers() uint64 {
+	if x != nil {
+		return x.DeleteMarkers
+	}
+	return 0
+}
+
+func (x *BucketReturn) GetLacksVersions() bool {
+	if x != nil {
+		return x.LacksVersions
+	}
+	return false
+}
+
+func (x *BucketReturn) GetLacksNotifications() bool {
+	if x != nil {
+		return x.LacksNotifications
+	}
+	return false
+}
+
+func (x *BucketReturn) GetLacksOldSettings() bool {
+	if x != nil {
+		return x.LacksOldSettings
+	}
+	return false
+}
+
 // CopyFailure is an object that a job could not copy or move.
 type CopyFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -19183,7 +19299,7 @@ type CopyFailure struct {
 
 func (x *CopyFailure) Reset() {
 	*x = CopyFailure{}
-	mi := &file_wire_proto_msgTypes[222]
+	mi := &file_wire_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19195,7 +19311,7 @@ func (x *CopyFailure) String() string {
 func (*CopyFailure) ProtoMessage() {}
 
 func (x *CopyFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[222]
+	mi := &file_wire_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19208,7 +19324,7 @@ func (x *CopyFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFailure.ProtoReflect.Descriptor instead.
 func (*CopyFailure) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{222}
+	return file_wire_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *CopyFailure) GetName() string {
@@ -19239,7 +19355,7 @@ type PrefixListRequest struct {
 
 func (x *PrefixListRequest) Reset() {
 	*x = PrefixListRequest{}
-	mi := &file_wire_proto_msgTypes[223]
+	mi := &file_wire_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19251,7 +19367,7 @@ func (x *PrefixListRequest) String() string {
 func (*PrefixListRequest) ProtoMessage() {}
 
 func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[223]
+	mi := &file_wire_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19264,7 +19380,7 @@ func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListRequest.ProtoReflect.Descriptor instead.
 func (*PrefixListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{223}
+	return file_wire_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *PrefixListRequest) GetEnded() bool {
@@ -19318,7 +19434,7 @@ type PrefixJobInfo struct {
 
 func (x *PrefixJobInfo) Reset() {
 	*x = PrefixJobInfo{}
-	mi := &file_wire_proto_msgTypes[224]
+	mi := &file_wire_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19330,7 +19446,7 @@ func (x *PrefixJobInfo) String() string {
 func (*PrefixJobInfo) ProtoMessage() {}
 
 func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[224]
+	mi := &file_wire_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19343,7 +19459,7 @@ func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJobInfo.ProtoReflect.Descriptor instead.
 func (*PrefixJobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{224}
+	return file_wire_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *PrefixJobInfo) GetJob() *Version {
@@ -19455,7 +19571,7 @@ type PrefixListAnswer struct {
 
 func (x *PrefixListAnswer) Reset() {
 	*x = PrefixListAnswer{}
-	mi := &file_wire_proto_msgTypes[225]
+	mi := &file_wire_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19467,7 +19583,7 @@ func (x *PrefixListAnswer) String() string {
 func (*PrefixListAnswer) ProtoMessage() {}
 
 func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[225]
+	mi := &file_wire_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19480,7 +19596,7 @@ func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{225}
+	return file_wire_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *PrefixListAnswer) GetJobs() []*PrefixJobInfo {
@@ -19506,7 +19622,7 @@ type PrefixCancelRequest struct {
 
 func (x *PrefixCancelRequest) Reset() {
 	*x = PrefixCancelRequest{}
-	mi := &file_wire_proto_msgTypes[226]
+	mi := &file_wire_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19518,7 +19634,7 @@ func (x *PrefixCancelRequest) String() string {
 func (*PrefixCancelRequest) ProtoMessage() {}
 
 func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[226]
+	mi := &file_wire_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19531,7 +19647,7 @@ func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelRequest.ProtoReflect.Descriptor instead.
 func (*PrefixCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{226}
+	return file_wire_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *PrefixCancelRequest) GetJob() *Version {
@@ -19550,7 +19666,7 @@ type PrefixCancelAnswer struct {
 
 func (x *PrefixCancelAnswer) Reset() {
 	*x = PrefixCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[227]
+	mi := &file_wire_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19562,7 +19678,7 @@ func (x *PrefixCancelAnswer) String() string {
 func (*PrefixCancelAnswer) ProtoMessage() {}
 
 func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[227]
+	mi := &file_wire_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19575,7 +19691,7 @@ func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{227}
+	return file_wire_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *PrefixCancelAnswer) GetVersion() *Version {
@@ -19651,7 +19767,7 @@ type AuditRow struct {
 
 func (x *AuditRow) Reset() {
 	*x = AuditRow{}
-	mi := &file_wire_proto_msgTypes[228]
+	mi := &file_wire_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19663,7 +19779,7 @@ func (x *AuditRow) String() string {
 func (*AuditRow) ProtoMessage() {}
 
 func (x *AuditRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[228]
+	mi := &file_wire_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19676,7 +19792,7 @@ func (x *AuditRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRow.ProtoReflect.Descriptor instead.
 func (*AuditRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{228}
+	return file_wire_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *AuditRow) GetVersion() *Version {
@@ -19901,7 +20017,7 @@ type AuditSetting struct {
 
 func (x *AuditSetting) Reset() {
 	*x = AuditSetting{}
-	mi := &file_wire_proto_msgTypes[229]
+	mi := &file_wire_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19913,7 +20029,7 @@ func (x *AuditSetting) String() string {
 func (*AuditSetting) ProtoMessage() {}
 
 func (x *AuditSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[229]
+	mi := &file_wire_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19926,7 +20042,7 @@ func (x *AuditSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditSetting.ProtoReflect.Descriptor instead.
 func (*AuditSetting) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{229}
+	return file_wire_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *AuditSetting) GetName() string {
@@ -19969,7 +20085,7 @@ type AuditObject struct {
 
 func (x *AuditObject) Reset() {
 	*x = AuditObject{}
-	mi := &file_wire_proto_msgTypes[230]
+	mi := &file_wire_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19981,7 +20097,7 @@ func (x *AuditObject) String() string {
 func (*AuditObject) ProtoMessage() {}
 
 func (x *AuditObject) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[230]
+	mi := &file_wire_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19994,7 +20110,7 @@ func (x *AuditObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditObject.ProtoReflect.Descriptor instead.
 func (*AuditObject) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{230}
+	return file_wire_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *AuditObject) GetName() string {
@@ -20057,7 +20173,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_wire_proto_msgTypes[231]
+	mi := &file_wire_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20069,7 +20185,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[231]
+	mi := &file_wire_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20082,7 +20198,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{231}
+	return file_wire_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *AuditRequest) GetAfter() *Version {
@@ -20157,7 +20273,7 @@ type AuditAnswer struct {
 
 func (x *AuditAnswer) Reset() {
 	*x = AuditAnswer{}
-	mi := &file_wire_proto_msgTypes[232]
+	mi := &file_wire_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20169,7 +20285,7 @@ func (x *AuditAnswer) String() string {
 func (*AuditAnswer) ProtoMessage() {}
 
 func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[232]
+	mi := &file_wire_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20182,7 +20298,7 @@ func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditAnswer.ProtoReflect.Descriptor instead.
 func (*AuditAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{232}
+	return file_wire_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *AuditAnswer) GetRows() []*AuditRow {
@@ -20242,7 +20358,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_wire_proto_msgTypes[233]
+	mi := &file_wire_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20254,7 +20370,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[233]
+	mi := &file_wire_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20267,7 +20383,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{233}
+	return file_wire_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *Grant) GetVerbs() uint32 {
@@ -20318,7 +20434,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_wire_proto_msgTypes[234]
+	mi := &file_wire_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20330,7 +20446,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[234]
+	mi := &file_wire_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20343,7 +20459,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{234}
+	return file_wire_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *KeyInfo) GetId() string {
@@ -20450,7 +20566,7 @@ type KeyCreateRequest struct {
 
 func (x *KeyCreateRequest) Reset() {
 	*x = KeyCreateRequest{}
-	mi := &file_wire_proto_msgTypes[235]
+	mi := &file_wire_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20462,7 +20578,7 @@ func (x *KeyCreateRequest) String() string {
 func (*KeyCreateRequest) ProtoMessage() {}
 
 func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[235]
+	mi := &file_wire_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20475,7 +20591,7 @@ func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateRequest.ProtoReflect.Descriptor instead.
 func (*KeyCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{235}
+	return file_wire_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *KeyCreateRequest) GetName() string {
@@ -20539,7 +20655,7 @@ type KeyCreateAnswer struct {
 
 func (x *KeyCreateAnswer) Reset() {
 	*x = KeyCreateAnswer{}
-	mi := &file_wire_proto_msgTypes[236]
+	mi := &file_wire_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20551,7 +20667,7 @@ func (x *KeyCreateAnswer) String() string {
 func (*KeyCreateAnswer) ProtoMessage() {}
 
 func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[236]
+	mi := &file_wire_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20564,7 +20680,7 @@ func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCreateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{236}
+	return file_wire_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *KeyCreateAnswer) GetKey() *KeyInfo {
@@ -20618,7 +20734,7 @@ type KeyImportRequest struct {
 
 func (x *KeyImportRequest) Reset() {
 	*x = KeyImportRequest{}
-	mi := &file_wire_proto_msgTypes[237]
+	mi := &file_wire_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20630,7 +20746,7 @@ func (x *KeyImportRequest) String() string {
 func (*KeyImportRequest) ProtoMessage() {}
 
 func (x *KeyImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[237]
+	mi := &file_wire_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20643,7 +20759,7 @@ func (x *KeyImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyImportRequest.ProtoReflect.Descriptor instead.
 func (*KeyImportRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{237}
+	return file_wire_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *KeyImportRequest) GetId() string {
@@ -20743,7 +20859,7 @@ type KeyExportRequest struct {
 
 func (x *KeyExportRequest) Reset() {
 	*x = KeyExportRequest{}
-	mi := &file_wire_proto_msgTypes[238]
+	mi := &file_wire_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20755,7 +20871,7 @@ func (x *KeyExportRequest) String() string {
 func (*KeyExportRequest) ProtoMessage() {}
 
 func (x *KeyExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[238]
+	mi := &file_wire_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20768,7 +20884,7 @@ func (x *KeyExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyExportRequest.ProtoReflect.Descriptor instead.
 func (*KeyExportRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{238}
+	return file_wire_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *KeyExportRequest) GetAfter() string {
@@ -20803,7 +20919,7 @@ type KeyExportAnswer struct {
 
 func (x *KeyExportAnswer) Reset() {
 	*x = KeyExportAnswer{}
-	mi := &file_wire_proto_msgTypes[239]
+	mi := &file_wire_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20815,7 +20931,7 @@ func (x *KeyExportAnswer) String() string {
 func (*KeyExportAnswer) ProtoMessage() {}
 
 func (x *KeyExportAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[239]
+	mi := &file_wire_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20828,7 +20944,7 @@ func (x *KeyExportAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyExportAnswer.ProtoReflect.Descriptor instead.
 func (*KeyExportAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{239}
+	return file_wire_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *KeyExportAnswer) GetKeys() []*KeyInfo {
@@ -20865,7 +20981,7 @@ type StandbyKey struct {
 
 func (x *StandbyKey) Reset() {
 	*x = StandbyKey{}
-	mi := &file_wire_proto_msgTypes[240]
+	mi := &file_wire_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20877,7 +20993,7 @@ func (x *StandbyKey) String() string {
 func (*StandbyKey) ProtoMessage() {}
 
 func (x *StandbyKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[240]
+	mi := &file_wire_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20890,7 +21006,7 @@ func (x *StandbyKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyKey.ProtoReflect.Descriptor instead.
 func (*StandbyKey) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{240}
+	return file_wire_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *StandbyKey) GetKey() *KeyInfo {
@@ -20926,7 +21042,7 @@ type KeyStandbyRequest struct {
 
 func (x *KeyStandbyRequest) Reset() {
 	*x = KeyStandbyRequest{}
-	mi := &file_wire_proto_msgTypes[241]
+	mi := &file_wire_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20938,7 +21054,7 @@ func (x *KeyStandbyRequest) String() string {
 func (*KeyStandbyRequest) ProtoMessage() {}
 
 func (x *KeyStandbyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[241]
+	mi := &file_wire_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20951,7 +21067,7 @@ func (x *KeyStandbyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStandbyRequest.ProtoReflect.Descriptor instead.
 func (*KeyStandbyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{241}
+	return file_wire_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *KeyStandbyRequest) GetStandby() *StandbyKey {
@@ -20984,7 +21100,7 @@ type KeyStandbyAnswer struct {
 
 func (x *KeyStandbyAnswer) Reset() {
 	*x = KeyStandbyAnswer{}
-	mi := &file_wire_proto_msgTypes[242]
+	mi := &file_wire_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20996,7 +21112,7 @@ func (x *KeyStandbyAnswer) String() string {
 func (*KeyStandbyAnswer) ProtoMessage() {}
 
 func (x *KeyStandbyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[242]
+	mi := &file_wire_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21009,7 +21125,7 @@ func (x *KeyStandbyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStandbyAnswer.ProtoReflect.Descriptor instead.
 func (*KeyStandbyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{242}
+	return file_wire_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *KeyStandbyAnswer) GetVersion() *Version {
@@ -21028,7 +21144,7 @@ type KeyStandbyListRequest struct {
 
 func (x *KeyStandbyListRequest) Reset() {
 	*x = KeyStandbyListRequest{}
-	mi := &file_wire_proto_msgTypes[243]
+	mi := &file_wire_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21040,7 +21156,7 @@ func (x *KeyStandbyListRequest) String() string {
 func (*KeyStandbyListRequest) ProtoMessage() {}
 
 func (x *KeyStandbyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[243]
+	mi := &file_wire_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21053,7 +21169,7 @@ func (x *KeyStandbyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStandbyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyStandbyListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{243}
+	return file_wire_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *KeyStandbyListRequest) GetAfter() string {
@@ -21073,7 +21189,7 @@ type KeyStandbyListAnswer struct {
 
 func (x *KeyStandbyListAnswer) Reset() {
 	*x = KeyStandbyListAnswer{}
-	mi := &file_wire_proto_msgTypes[244]
+	mi := &file_wire_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21085,7 +21201,7 @@ func (x *KeyStandbyListAnswer) String() string {
 func (*KeyStandbyListAnswer) ProtoMessage() {}
 
 func (x *KeyStandbyListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[244]
+	mi := &file_wire_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21098,7 +21214,7 @@ func (x *KeyStandbyListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStandbyListAnswer.ProtoReflect.Descriptor instead.
 func (*KeyStandbyListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{244}
+	return file_wire_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *KeyStandbyListAnswer) GetKeys() []*StandbyKey {
@@ -21129,7 +21245,7 @@ type KeyPromoteRequest struct {
 
 func (x *KeyPromoteRequest) Reset() {
 	*x = KeyPromoteRequest{}
-	mi := &file_wire_proto_msgTypes[245]
+	mi := &file_wire_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21141,7 +21257,7 @@ func (x *KeyPromoteRequest) String() string {
 func (*KeyPromoteRequest) ProtoMessage() {}
 
 func (x *KeyPromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[245]
+	mi := &file_wire_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21154,7 +21270,7 @@ func (x *KeyPromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyPromoteRequest.ProtoReflect.Descriptor instead.
 func (*KeyPromoteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{245}
+	return file_wire_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *KeyPromoteRequest) GetId() string {
@@ -21195,7 +21311,7 @@ type KeyPromoteAnswer struct {
 
 func (x *KeyPromoteAnswer) Reset() {
 	*x = KeyPromoteAnswer{}
-	mi := &file_wire_proto_msgTypes[246]
+	mi := &file_wire_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21207,7 +21323,7 @@ func (x *KeyPromoteAnswer) String() string {
 func (*KeyPromoteAnswer) ProtoMessage() {}
 
 func (x *KeyPromoteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[246]
+	mi := &file_wire_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21220,7 +21336,7 @@ func (x *KeyPromoteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyPromoteAnswer.ProtoReflect.Descriptor instead.
 func (*KeyPromoteAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{246}
+	return file_wire_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *KeyPromoteAnswer) GetOutcome() string {
@@ -21244,7 +21360,7 @@ type KeyImportAnswer struct {
 
 func (x *KeyImportAnswer) Reset() {
 	*x = KeyImportAnswer{}
-	mi := &file_wire_proto_msgTypes[247]
+	mi := &file_wire_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21256,7 +21372,7 @@ func (x *KeyImportAnswer) String() string {
 func (*KeyImportAnswer) ProtoMessage() {}
 
 func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[247]
+	mi := &file_wire_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21269,7 +21385,7 @@ func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyImportAnswer.ProtoReflect.Descriptor instead.
 func (*KeyImportAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{247}
+	return file_wire_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *KeyImportAnswer) GetKey() *KeyInfo {
@@ -21314,7 +21430,7 @@ type KeyListRequest struct {
 
 func (x *KeyListRequest) Reset() {
 	*x = KeyListRequest{}
-	mi := &file_wire_proto_msgTypes[248]
+	mi := &file_wire_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21326,7 +21442,7 @@ func (x *KeyListRequest) String() string {
 func (*KeyListRequest) ProtoMessage() {}
 
 func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[248]
+	mi := &file_wire_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21339,7 +21455,7 @@ func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{248}
+	return file_wire_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *KeyListRequest) GetId() string {
@@ -21374,7 +21490,7 @@ type KeyListAnswer struct {
 
 func (x *KeyListAnswer) Reset() {
 	*x = KeyListAnswer{}
-	mi := &file_wire_proto_msgTypes[249]
+	mi := &file_wire_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21386,7 +21502,7 @@ func (x *KeyListAnswer) String() string {
 func (*KeyListAnswer) ProtoMessage() {}
 
 func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[249]
+	mi := &file_wire_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21399,7 +21515,7 @@ func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListAnswer.ProtoReflect.Descriptor instead.
 func (*KeyListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{249}
+	return file_wire_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *KeyListAnswer) GetKeys() []*KeyInfo {
@@ -21440,7 +21556,7 @@ type KeyRotateRequest struct {
 
 func (x *KeyRotateRequest) Reset() {
 	*x = KeyRotateRequest{}
-	mi := &file_wire_proto_msgTypes[250]
+	mi := &file_wire_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21452,7 +21568,7 @@ func (x *KeyRotateRequest) String() string {
 func (*KeyRotateRequest) ProtoMessage() {}
 
 func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[250]
+	mi := &file_wire_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21465,7 +21581,7 @@ func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateRequest.ProtoReflect.Descriptor instead.
 func (*KeyRotateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{250}
+	return file_wire_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *KeyRotateRequest) GetId() string {
@@ -21507,7 +21623,7 @@ type KeyRotateAnswer struct {
 
 func (x *KeyRotateAnswer) Reset() {
 	*x = KeyRotateAnswer{}
-	mi := &file_wire_proto_msgTypes[251]
+	mi := &file_wire_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21519,7 +21635,7 @@ func (x *KeyRotateAnswer) String() string {
 func (*KeyRotateAnswer) ProtoMessage() {}
 
 func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[251]
+	mi := &file_wire_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21532,7 +21648,7 @@ func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRotateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{251}
+	return file_wire_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *KeyRotateAnswer) GetKey() *KeyInfo {
@@ -21571,7 +21687,7 @@ type KeySigningRequest struct {
 
 func (x *KeySigningRequest) Reset() {
 	*x = KeySigningRequest{}
-	mi := &file_wire_proto_msgTypes[252]
+	mi := &file_wire_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21583,7 +21699,7 @@ func (x *KeySigningRequest) String() string {
 func (*KeySigningRequest) ProtoMessage() {}
 
 func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[252]
+	mi := &file_wire_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21596,7 +21712,7 @@ func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningRequest.ProtoReflect.Descriptor instead.
 func (*KeySigningRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{252}
+	return file_wire_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *KeySigningRequest) GetId() string {
@@ -21639,7 +21755,7 @@ type KeySigningAnswer struct {
 
 func (x *KeySigningAnswer) Reset() {
 	*x = KeySigningAnswer{}
-	mi := &file_wire_proto_msgTypes[253]
+	mi := &file_wire_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21651,7 +21767,7 @@ func (x *KeySigningAnswer) String() string {
 func (*KeySigningAnswer) ProtoMessage() {}
 
 func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[253]
+	mi := &file_wire_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21664,7 +21780,7 @@ func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningAnswer.ProtoReflect.Descriptor instead.
 func (*KeySigningAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{253}
+	return file_wire_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *KeySigningAnswer) GetKey() *KeyInfo {
@@ -21706,7 +21822,7 @@ type KeyTicketRequest struct {
 
 func (x *KeyTicketRequest) Reset() {
 	*x = KeyTicketRequest{}
-	mi := &file_wire_proto_msgTypes[254]
+	mi := &file_wire_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21718,7 +21834,7 @@ func (x *KeyTicketRequest) String() string {
 func (*KeyTicketRequest) ProtoMessage() {}
 
 func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[254]
+	mi := &file_wire_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21731,7 +21847,7 @@ func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketRequest.ProtoReflect.Descriptor instead.
 func (*KeyTicketRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{254}
+	return file_wire_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *KeyTicketRequest) GetId() string {
@@ -21787,7 +21903,7 @@ type KeyTicketAnswer struct {
 
 func (x *KeyTicketAnswer) Reset() {
 	*x = KeyTicketAnswer{}
-	mi := &file_wire_proto_msgTypes[255]
+	mi := &file_wire_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21799,7 +21915,7 @@ func (x *KeyTicketAnswer) String() string {
 func (*KeyTicketAnswer) ProtoMessage() {}
 
 func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[255]
+	mi := &file_wire_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21812,7 +21928,7 @@ func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketAnswer.ProtoReflect.Descriptor instead.
 func (*KeyTicketAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{255}
+	return file_wire_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *KeyTicketAnswer) GetOutcome() KeyTicketAnswer_Outcome {
@@ -21874,7 +21990,7 @@ type KeyOwnersRequest struct {
 
 func (x *KeyOwnersRequest) Reset() {
 	*x = KeyOwnersRequest{}
-	mi := &file_wire_proto_msgTypes[256]
+	mi := &file_wire_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21886,7 +22002,7 @@ func (x *KeyOwnersRequest) String() string {
 func (*KeyOwnersRequest) ProtoMessage() {}
 
 func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[256]
+	mi := &file_wire_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21899,7 +22015,7 @@ func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersRequest.ProtoReflect.Descriptor instead.
 func (*KeyOwnersRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{256}
+	return file_wire_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *KeyOwnersRequest) GetOwners() []string {
@@ -21919,7 +22035,7 @@ type KeyOwnersAnswer struct {
 
 func (x *KeyOwnersAnswer) Reset() {
 	*x = KeyOwnersAnswer{}
-	mi := &file_wire_proto_msgTypes[257]
+	mi := &file_wire_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21931,7 +22047,7 @@ func (x *KeyOwnersAnswer) String() string {
 func (*KeyOwnersAnswer) ProtoMessage() {}
 
 func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[257]
+	mi := &file_wire_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21944,7 +22060,7 @@ func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersAnswer.ProtoReflect.Descriptor instead.
 func (*KeyOwnersAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{257}
+	return file_wire_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *KeyOwnersAnswer) GetUnknown() []string {
@@ -21969,7 +22085,7 @@ type KeyVerifyRequest struct {
 
 func (x *KeyVerifyRequest) Reset() {
 	*x = KeyVerifyRequest{}
-	mi := &file_wire_proto_msgTypes[258]
+	mi := &file_wire_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21981,7 +22097,7 @@ func (x *KeyVerifyRequest) String() string {
 func (*KeyVerifyRequest) ProtoMessage() {}
 
 func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[258]
+	mi := &file_wire_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21994,7 +22110,7 @@ func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyRequest.ProtoReflect.Descriptor instead.
 func (*KeyVerifyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{258}
+	return file_wire_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *KeyVerifyRequest) GetId() string {
@@ -22028,7 +22144,7 @@ type KeyVerifyAnswer struct {
 
 func (x *KeyVerifyAnswer) Reset() {
 	*x = KeyVerifyAnswer{}
-	mi := &file_wire_proto_msgTypes[259]
+	mi := &file_wire_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22040,7 +22156,7 @@ func (x *KeyVerifyAnswer) String() string {
 func (*KeyVerifyAnswer) ProtoMessage() {}
 
 func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[259]
+	mi := &file_wire_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22053,7 +22169,7 @@ func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyAnswer.ProtoReflect.Descriptor instead.
 func (*KeyVerifyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{259}
+	return file_wire_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *KeyVerifyAnswer) GetValid() bool {
@@ -22084,7 +22200,7 @@ type KeyCanRequest struct {
 
 func (x *KeyCanRequest) Reset() {
 	*x = KeyCanRequest{}
-	mi := &file_wire_proto_msgTypes[260]
+	mi := &file_wire_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22096,7 +22212,7 @@ func (x *KeyCanRequest) String() string {
 func (*KeyCanRequest) ProtoMessage() {}
 
 func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[260]
+	mi := &file_wire_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22109,7 +22225,7 @@ func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanRequest.ProtoReflect.Descriptor instead.
 func (*KeyCanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{260}
+	return file_wire_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *KeyCanRequest) GetId() string {
@@ -22179,7 +22295,7 @@ type KeyCanAnswer struct {
 
 func (x *KeyCanAnswer) Reset() {
 	*x = KeyCanAnswer{}
-	mi := &file_wire_proto_msgTypes[261]
+	mi := &file_wire_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22191,7 +22307,7 @@ func (x *KeyCanAnswer) String() string {
 func (*KeyCanAnswer) ProtoMessage() {}
 
 func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[261]
+	mi := &file_wire_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22204,7 +22320,7 @@ func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{261}
+	return file_wire_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *KeyCanAnswer) GetAllowed() bool {
@@ -22258,7 +22374,7 @@ type KeyRevokeRequest struct {
 
 func (x *KeyRevokeRequest) Reset() {
 	*x = KeyRevokeRequest{}
-	mi := &file_wire_proto_msgTypes[262]
+	mi := &file_wire_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22270,7 +22386,7 @@ func (x *KeyRevokeRequest) String() string {
 func (*KeyRevokeRequest) ProtoMessage() {}
 
 func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[262]
+	mi := &file_wire_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22283,7 +22399,7 @@ func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeRequest.ProtoReflect.Descriptor instead.
 func (*KeyRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{262}
+	return file_wire_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *KeyRevokeRequest) GetId() string {
@@ -22302,7 +22418,7 @@ type KeyRevokeAnswer struct {
 
 func (x *KeyRevokeAnswer) Reset() {
 	*x = KeyRevokeAnswer{}
-	mi := &file_wire_proto_msgTypes[263]
+	mi := &file_wire_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22314,7 +22430,7 @@ func (x *KeyRevokeAnswer) String() string {
 func (*KeyRevokeAnswer) ProtoMessage() {}
 
 func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[263]
+	mi := &file_wire_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22327,7 +22443,7 @@ func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRevokeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{263}
+	return file_wire_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *KeyRevokeAnswer) GetVersion() *Version {
@@ -22350,7 +22466,7 @@ type NodeChange struct {
 
 func (x *NodeChange) Reset() {
 	*x = NodeChange{}
-	mi := &file_wire_proto_msgTypes[264]
+	mi := &file_wire_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22362,7 +22478,7 @@ func (x *NodeChange) String() string {
 func (*NodeChange) ProtoMessage() {}
 
 func (x *NodeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[264]
+	mi := &file_wire_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22375,7 +22491,7 @@ func (x *NodeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChange.ProtoReflect.Descriptor instead.
 func (*NodeChange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{264}
+	return file_wire_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *NodeChange) GetNode() uint32 {
@@ -22417,7 +22533,7 @@ type NodeListRequest struct {
 
 func (x *NodeListRequest) Reset() {
 	*x = NodeListRequest{}
-	mi := &file_wire_proto_msgTypes[265]
+	mi := &file_wire_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22429,7 +22545,7 @@ func (x *NodeListRequest) String() string {
 func (*NodeListRequest) ProtoMessage() {}
 
 func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[265]
+	mi := &file_wire_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22442,7 +22558,7 @@ func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListRequest.ProtoReflect.Descriptor instead.
 func (*NodeListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{265}
+	return file_wire_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *NodeListRequest) GetLevel() Level {
@@ -22491,7 +22607,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_wire_proto_msgTypes[266]
+	mi := &file_wire_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22503,7 +22619,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[266]
+	mi := &file_wire_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22516,7 +22632,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{266}
+	return file_wire_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *NodeInfo) GetNode() *BlockNode {
@@ -22641,7 +22757,7 @@ type NodeListAnswer struct {
 
 func (x *NodeListAnswer) Reset() {
 	*x = NodeListAnswer{}
-	mi := &file_wire_proto_msgTypes[267]
+	mi := &file_wire_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22653,7 +22769,7 @@ func (x *NodeListAnswer) String() string {
 func (*NodeListAnswer) ProtoMessage() {}
 
 func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[267]
+	mi := &file_wire_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22666,7 +22782,7 @@ func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListAnswer.ProtoReflect.Descriptor instead.
 func (*NodeListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{267}
+	return file_wire_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *NodeListAnswer) GetNodes() []*NodeInfo {
@@ -22695,7 +22811,7 @@ type NodeStopRequest struct {
 
 func (x *NodeStopRequest) Reset() {
 	*x = NodeStopRequest{}
-	mi := &file_wire_proto_msgTypes[268]
+	mi := &file_wire_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22707,7 +22823,7 @@ func (x *NodeStopRequest) String() string {
 func (*NodeStopRequest) ProtoMessage() {}
 
 func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[268]
+	mi := &file_wire_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22720,7 +22836,7 @@ func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopRequest.ProtoReflect.Descriptor instead.
 func (*NodeStopRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{268}
+	return file_wire_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *NodeStopRequest) GetNode() uint32 {
@@ -22753,7 +22869,7 @@ type NodeStopAnswer struct {
 
 func (x *NodeStopAnswer) Reset() {
 	*x = NodeStopAnswer{}
-	mi := &file_wire_proto_msgTypes[269]
+	mi := &file_wire_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22765,7 +22881,7 @@ func (x *NodeStopAnswer) String() string {
 func (*NodeStopAnswer) ProtoMessage() {}
 
 func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[269]
+	mi := &file_wire_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22778,7 +22894,7 @@ func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopAnswer.ProtoReflect.Descriptor instead.
 func (*NodeStopAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{269}
+	return file_wire_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *NodeStopAnswer) GetMayStop() bool {
@@ -22829,7 +22945,7 @@ type NodeSetRequest struct {
 
 func (x *NodeSetRequest) Reset() {
 	*x = NodeSetRequest{}
-	mi := &file_wire_proto_msgTypes[270]
+	mi := &file_wire_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22841,7 +22957,7 @@ func (x *NodeSetRequest) String() string {
 func (*NodeSetRequest) ProtoMessage() {}
 
 func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[270]
+	mi := &file_wire_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22854,7 +22970,7 @@ func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetRequest.ProtoReflect.Descriptor instead.
 func (*NodeSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{270}
+	return file_wire_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *NodeSetRequest) GetNode() uint32 {
@@ -22887,7 +23003,7 @@ type NodeSetAnswer struct {
 
 func (x *NodeSetAnswer) Reset() {
 	*x = NodeSetAnswer{}
-	mi := &file_wire_proto_msgTypes[271]
+	mi := &file_wire_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22899,7 +23015,7 @@ func (x *NodeSetAnswer) String() string {
 func (*NodeSetAnswer) ProtoMessage() {}
 
 func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[271]
+	mi := &file_wire_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22912,7 +23028,7 @@ func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetAnswer.ProtoReflect.Descriptor instead.
 func (*NodeSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{271}
+	return file_wire_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *NodeSetAnswer) GetVersion() *Version {
@@ -22932,7 +23048,7 @@ type NodeRemoveRequest struct {
 
 func (x *NodeRemoveRequest) Reset() {
 	*x = NodeRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[272]
+	mi := &file_wire_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22944,7 +23060,7 @@ func (x *NodeRemoveRequest) String() string {
 func (*NodeRemoveRequest) ProtoMessage() {}
 
 func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[272]
+	mi := &file_wire_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22957,7 +23073,7 @@ func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveRequest.ProtoReflect.Descriptor instead.
 func (*NodeRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{272}
+	return file_wire_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *NodeRemoveRequest) GetNode() uint32 {
@@ -22983,7 +23099,7 @@ type NodeRemoveAnswer struct {
 
 func (x *NodeRemoveAnswer) Reset() {
 	*x = NodeRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[273]
+	mi := &file_wire_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22995,7 +23111,7 @@ func (x *NodeRemoveAnswer) String() string {
 func (*NodeRemoveAnswer) ProtoMessage() {}
 
 func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[273]
+	mi := &file_wire_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23008,7 +23124,7 @@ func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*NodeRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{273}
+	return file_wire_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *NodeRemoveAnswer) GetVersion() *Version {
@@ -23028,7 +23144,7 @@ type LayoutPlanRequest struct {
 
 func (x *LayoutPlanRequest) Reset() {
 	*x = LayoutPlanRequest{}
-	mi := &file_wire_proto_msgTypes[274]
+	mi := &file_wire_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23040,7 +23156,7 @@ func (x *LayoutPlanRequest) String() string {
 func (*LayoutPlanRequest) ProtoMessage() {}
 
 func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[274]
+	mi := &file_wire_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23053,7 +23169,7 @@ func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanRequest.ProtoReflect.Descriptor instead.
 func (*LayoutPlanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{274}
+	return file_wire_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *LayoutPlanRequest) GetChanges() []*NodeChange {
@@ -23088,7 +23204,7 @@ type LayoutPlanAnswer struct {
 
 func (x *LayoutPlanAnswer) Reset() {
 	*x = LayoutPlanAnswer{}
-	mi := &file_wire_proto_msgTypes[275]
+	mi := &file_wire_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23100,7 +23216,7 @@ func (x *LayoutPlanAnswer) String() string {
 func (*LayoutPlanAnswer) ProtoMessage() {}
 
 func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[275]
+	mi := &file_wire_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23113,7 +23229,7 @@ func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutPlanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{275}
+	return file_wire_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *LayoutPlanAnswer) GetLayoutVersion() uint64 {
@@ -23216,7 +23332,7 @@ type LayoutShare struct {
 
 func (x *LayoutShare) Reset() {
 	*x = LayoutShare{}
-	mi := &file_wire_proto_msgTypes[276]
+	mi := &file_wire_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23228,7 +23344,7 @@ func (x *LayoutShare) String() string {
 func (*LayoutShare) ProtoMessage() {}
 
 func (x *LayoutShare) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[276]
+	mi := &file_wire_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23241,7 +23357,7 @@ func (x *LayoutShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutShare.ProtoReflect.Descriptor instead.
 func (*LayoutShare) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{276}
+	return file_wire_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *LayoutShare) GetNode() uint32 {
@@ -23306,7 +23422,7 @@ type LayoutApplyRequest struct {
 
 func (x *LayoutApplyRequest) Reset() {
 	*x = LayoutApplyRequest{}
-	mi := &file_wire_proto_msgTypes[277]
+	mi := &file_wire_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23318,7 +23434,7 @@ func (x *LayoutApplyRequest) String() string {
 func (*LayoutApplyRequest) ProtoMessage() {}
 
 func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[277]
+	mi := &file_wire_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23331,7 +23447,7 @@ func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyRequest.ProtoReflect.Descriptor instead.
 func (*LayoutApplyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{277}
+	return file_wire_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *LayoutApplyRequest) GetIfLayoutVersion() uint64 {
@@ -23380,7 +23496,7 @@ type LayoutApplyAnswer struct {
 
 func (x *LayoutApplyAnswer) Reset() {
 	*x = LayoutApplyAnswer{}
-	mi := &file_wire_proto_msgTypes[278]
+	mi := &file_wire_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23392,7 +23508,7 @@ func (x *LayoutApplyAnswer) String() string {
 func (*LayoutApplyAnswer) ProtoMessage() {}
 
 func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[278]
+	mi := &file_wire_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23405,7 +23521,7 @@ func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutApplyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{278}
+	return file_wire_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *LayoutApplyAnswer) GetLayoutVersion() uint64 {
@@ -23437,7 +23553,7 @@ type LayoutHistoryRequest struct {
 
 func (x *LayoutHistoryRequest) Reset() {
 	*x = LayoutHistoryRequest{}
-	mi := &file_wire_proto_msgTypes[279]
+	mi := &file_wire_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23449,7 +23565,7 @@ func (x *LayoutHistoryRequest) String() string {
 func (*LayoutHistoryRequest) ProtoMessage() {}
 
 func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[279]
+	mi := &file_wire_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23462,7 +23578,7 @@ func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryRequest.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{279}
+	return file_wire_proto_rawDescGZIP(), []int{280}
 }
 
 type LayoutHistoryAnswer struct {
@@ -23474,7 +23590,7 @@ type LayoutHistoryAnswer struct {
 
 func (x *LayoutHistoryAnswer) Reset() {
 	*x = LayoutHistoryAnswer{}
-	mi := &file_wire_proto_msgTypes[280]
+	mi := &file_wire_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23486,7 +23602,7 @@ func (x *LayoutHistoryAnswer) String() string {
 func (*LayoutHistoryAnswer) ProtoMessage() {}
 
 func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[280]
+	mi := &file_wire_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23499,7 +23615,7 @@ func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{280}
+	return file_wire_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *LayoutHistoryAnswer) GetLayouts() []*LayoutEvent {
@@ -23526,7 +23642,7 @@ type LayoutEvent struct {
 
 func (x *LayoutEvent) Reset() {
 	*x = LayoutEvent{}
-	mi := &file_wire_proto_msgTypes[281]
+	mi := &file_wire_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23538,7 +23654,7 @@ func (x *LayoutEvent) String() string {
 func (*LayoutEvent) ProtoMessage() {}
 
 func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[281]
+	mi := &file_wire_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23551,7 +23667,7 @@ func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutEvent.ProtoReflect.Descriptor instead.
 func (*LayoutEvent) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{281}
+	return file_wire_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *LayoutEvent) GetLayoutVersion() uint64 {
@@ -23613,7 +23729,7 @@ type JobListRequest struct {
 
 func (x *JobListRequest) Reset() {
 	*x = JobListRequest{}
-	mi := &file_wire_proto_msgTypes[282]
+	mi := &file_wire_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23625,7 +23741,7 @@ func (x *JobListRequest) String() string {
 func (*JobListRequest) ProtoMessage() {}
 
 func (x *JobListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[282]
+	mi := &file_wire_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23638,7 +23754,7 @@ func (x *JobListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListRequest.ProtoReflect.Descriptor instead.
 func (*JobListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{282}
+	return file_wire_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *JobListRequest) GetEnded() bool {
@@ -23675,7 +23791,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_wire_proto_msgTypes[283]
+	mi := &file_wire_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23687,7 +23803,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[283]
+	mi := &file_wire_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23700,7 +23816,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{283}
+	return file_wire_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *JobInfo) GetId() string {
@@ -23811,7 +23927,7 @@ type JobListAnswer struct {
 
 func (x *JobListAnswer) Reset() {
 	*x = JobListAnswer{}
-	mi := &file_wire_proto_msgTypes[284]
+	mi := &file_wire_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23823,7 +23939,7 @@ func (x *JobListAnswer) String() string {
 func (*JobListAnswer) ProtoMessage() {}
 
 func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[284]
+	mi := &file_wire_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23836,7 +23952,7 @@ func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListAnswer.ProtoReflect.Descriptor instead.
 func (*JobListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{284}
+	return file_wire_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *JobListAnswer) GetJobs() []*JobInfo {
@@ -23862,7 +23978,7 @@ type JobCancelRequest struct {
 
 func (x *JobCancelRequest) Reset() {
 	*x = JobCancelRequest{}
-	mi := &file_wire_proto_msgTypes[285]
+	mi := &file_wire_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23874,7 +23990,7 @@ func (x *JobCancelRequest) String() string {
 func (*JobCancelRequest) ProtoMessage() {}
 
 func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[285]
+	mi := &file_wire_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23887,7 +24003,7 @@ func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelRequest.ProtoReflect.Descriptor instead.
 func (*JobCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{285}
+	return file_wire_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *JobCancelRequest) GetId() string {
@@ -23906,7 +24022,7 @@ type JobCancelAnswer struct {
 
 func (x *JobCancelAnswer) Reset() {
 	*x = JobCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[286]
+	mi := &file_wire_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23918,7 +24034,7 @@ func (x *JobCancelAnswer) String() string {
 func (*JobCancelAnswer) ProtoMessage() {}
 
 func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[286]
+	mi := &file_wire_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23931,7 +24047,7 @@ func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelAnswer.ProtoReflect.Descriptor instead.
 func (*JobCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{286}
+	return file_wire_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *JobCancelAnswer) GetVersion() *Version {
@@ -23950,7 +24066,7 @@ type MemberListRequest struct {
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_wire_proto_msgTypes[287]
+	mi := &file_wire_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23962,7 +24078,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[287]
+	mi := &file_wire_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23975,7 +24091,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{287}
+	return file_wire_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *MemberListRequest) GetLevel() Level {
@@ -24000,7 +24116,7 @@ type MemberListAnswer struct {
 
 func (x *MemberListAnswer) Reset() {
 	*x = MemberListAnswer{}
-	mi := &file_wire_proto_msgTypes[288]
+	mi := &file_wire_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24012,7 +24128,7 @@ func (x *MemberListAnswer) String() string {
 func (*MemberListAnswer) ProtoMessage() {}
 
 func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[288]
+	mi := &file_wire_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24025,7 +24141,7 @@ func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListAnswer.ProtoReflect.Descriptor instead.
 func (*MemberListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{288}
+	return file_wire_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *MemberListAnswer) GetMembers() []*MetaMember {
@@ -24062,7 +24178,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[289]
+	mi := &file_wire_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24074,7 +24190,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[289]
+	mi := &file_wire_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24087,7 +24203,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{289}
+	return file_wire_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *MemberRemoveRequest) GetId() string {
@@ -24117,7 +24233,7 @@ type MemberRemoveAnswer struct {
 
 func (x *MemberRemoveAnswer) Reset() {
 	*x = MemberRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[290]
+	mi := &file_wire_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24129,7 +24245,7 @@ func (x *MemberRemoveAnswer) String() string {
 func (*MemberRemoveAnswer) ProtoMessage() {}
 
 func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[290]
+	mi := &file_wire_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24142,7 +24258,7 @@ func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*MemberRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{290}
+	return file_wire_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *MemberRemoveAnswer) GetVoters() uint32 {
@@ -24177,7 +24293,7 @@ type MemberTransferRequest struct {
 
 func (x *MemberTransferRequest) Reset() {
 	*x = MemberTransferRequest{}
-	mi := &file_wire_proto_msgTypes[291]
+	mi := &file_wire_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24189,7 +24305,7 @@ func (x *MemberTransferRequest) String() string {
 func (*MemberTransferRequest) ProtoMessage() {}
 
 func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[291]
+	mi := &file_wire_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24202,7 +24318,7 @@ func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferRequest.ProtoReflect.Descriptor instead.
 func (*MemberTransferRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{291}
+	return file_wire_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *MemberTransferRequest) GetTo() string {
@@ -24223,7 +24339,7 @@ type MemberTransferAnswer struct {
 
 func (x *MemberTransferAnswer) Reset() {
 	*x = MemberTransferAnswer{}
-	mi := &file_wire_proto_msgTypes[292]
+	mi := &file_wire_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24235,7 +24351,7 @@ func (x *MemberTransferAnswer) String() string {
 func (*MemberTransferAnswer) ProtoMessage() {}
 
 func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[292]
+	mi := &file_wire_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24248,7 +24364,7 @@ func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferAnswer.ProtoReflect.Descriptor instead.
 func (*MemberTransferAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{292}
+	return file_wire_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *MemberTransferAnswer) GetFrom() string {
@@ -24275,7 +24391,7 @@ type FindingsRequest struct {
 
 func (x *FindingsRequest) Reset() {
 	*x = FindingsRequest{}
-	mi := &file_wire_proto_msgTypes[293]
+	mi := &file_wire_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24287,7 +24403,7 @@ func (x *FindingsRequest) String() string {
 func (*FindingsRequest) ProtoMessage() {}
 
 func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[293]
+	mi := &file_wire_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24300,7 +24416,7 @@ func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsRequest.ProtoReflect.Descriptor instead.
 func (*FindingsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{293}
+	return file_wire_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *FindingsRequest) GetLevel() Level {
@@ -24327,7 +24443,7 @@ type FindingsAnswer struct {
 
 func (x *FindingsAnswer) Reset() {
 	*x = FindingsAnswer{}
-	mi := &file_wire_proto_msgTypes[294]
+	mi := &file_wire_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24339,7 +24455,7 @@ func (x *FindingsAnswer) String() string {
 func (*FindingsAnswer) ProtoMessage() {}
 
 func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[294]
+	mi := &file_wire_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24352,7 +24468,7 @@ func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsAnswer.ProtoReflect.Descriptor instead.
 func (*FindingsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{294}
+	return file_wire_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *FindingsAnswer) GetFindings() []*Finding {
@@ -24408,7 +24524,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_proto_msgTypes[295]
+	mi := &file_wire_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24420,7 +24536,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[295]
+	mi := &file_wire_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24433,7 +24549,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{295}
+	return file_wire_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *Survival) GetText() string {
@@ -24484,7 +24600,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_proto_msgTypes[296]
+	mi := &file_wire_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24496,7 +24612,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[296]
+	mi := &file_wire_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24509,7 +24625,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{296}
+	return file_wire_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -24548,7 +24664,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_proto_msgTypes[297]
+	mi := &file_wire_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24560,7 +24676,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[297]
+	mi := &file_wire_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24573,7 +24689,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{297}
+	return file_wire_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -24617,7 +24733,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_wire_proto_msgTypes[298]
+	mi := &file_wire_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24629,7 +24745,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[298]
+	mi := &file_wire_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24642,7 +24758,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{298}
+	return file_wire_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *BatchRequest) GetPath() string {
@@ -24669,7 +24785,7 @@ type BatchAnswer struct {
 
 func (x *BatchAnswer) Reset() {
 	*x = BatchAnswer{}
-	mi := &file_wire_proto_msgTypes[299]
+	mi := &file_wire_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24681,7 +24797,7 @@ func (x *BatchAnswer) String() string {
 func (*BatchAnswer) ProtoMessage() {}
 
 func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[299]
+	mi := &file_wire_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24694,7 +24810,7 @@ func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchAnswer.ProtoReflect.Descriptor instead.
 func (*BatchAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{299}
+	return file_wire_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *BatchAnswer) GetOutcomes() []*BatchOutcome {
@@ -24721,7 +24837,7 @@ type BatchOutcome struct {
 
 func (x *BatchOutcome) Reset() {
 	*x = BatchOutcome{}
-	mi := &file_wire_proto_msgTypes[300]
+	mi := &file_wire_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24733,7 +24849,7 @@ func (x *BatchOutcome) String() string {
 func (*BatchOutcome) ProtoMessage() {}
 
 func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[300]
+	mi := &file_wire_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24746,7 +24862,7 @@ func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOutcome.ProtoReflect.Descriptor instead.
 func (*BatchOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{300}
+	return file_wire_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *BatchOutcome) GetAnswer() []byte {
@@ -25945,21 +26061,22 @@ const file_wire_proto_rawDesc = "" +
 	"\x06object\x18\x01 \x01(\v2\x15.ashlar.v1.ObjectInfoR\x06object\x12+\n" +
 	"\x05cause\x18\x02 \x01(\x0e2\x15.ashlar.v1.TrashCauseR\x05cause\x12&\n" +
 	"\x0fdeleted_unix_ms\x18\x03 \x01(\x03R\rdeletedUnixMs\x12\x1e\n" +
-	"\vdue_unix_ms\x18\x04 \x01(\x03R\tdueUnixMs\"\xe6\x01\n" +
+	"\vdue_unix_ms\x18\x04 \x01(\x03R\tdueUnixMs\"\xff\x01\n" +
 	"\x0fUndeleteRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12,\n" +
 	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12;\n" +
 	"\fprecondition\x18\x05 \x01(\v2\x17.ashlar.v1.PreconditionR\fprecondition\x12\x17\n" +
-	"\akeep_id\x18\x1e \x01(\bR\x06keepId\"\xea\x01\n" +
+	"\akeep_id\x18\x1e \x01(\bR\x06keepId\x12\x17\n" +
+	"\x06former\x18\xdc\x01 \x01(\bR\x06former\"\xea\x01\n" +
 	"\x0eUndeleteAnswer\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x120\n" +
 	"\tundeleted\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\tundeleted\x12\x1a\n" +
 	"\breplaced\x18\x03 \x01(\bR\breplaced\x12=\n" +
 	"\x10replaced_version\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\x0freplacedVersion\x12\x1d\n" +
 	"\n" +
-	"version_id\x18\x1e \x01(\tR\tversionId\"\x84\x02\n" +
+	"version_id\x18\x1e \x01(\tR\tversionId\"\x9d\x02\n" +
 	"\x10TrashListRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
@@ -25968,19 +26085,21 @@ const file_wire_proto_rawDesc = "" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12&\n" +
 	"\x05level\x18\x06 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x123\n" +
 	"\vmin_version\x18\a \x01(\v2\x12.ashlar.v1.VersionR\n" +
-	"minVersion\"\xda\x01\n" +
+	"minVersion\x12\x17\n" +
+	"\x06former\x18\xdc\x01 \x01(\bR\x06former\"\xda\x01\n" +
 	"\x0fTrashListAnswer\x122\n" +
 	"\aobjects\x18\x01 \x03(\v2\x18.ashlar.v1.TrashedObjectR\aobjects\x12\x1a\n" +
 	"\bprefixes\x18\x02 \x03(\tR\bprefixes\x12\x12\n" +
 	"\x04next\x18\x03 \x01(\tR\x04next\x125\n" +
 	"\fnext_version\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\vnextVersion\x12,\n" +
-	"\aversion\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xb7\x01\n" +
+	"\aversion\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xd0\x01\n" +
 	"\x11TrashEmptyRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\tR\x05after\x127\n" +
 	"\rafter_version\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\fafterVersion\x12#\n" +
-	"\x04call\x18\x05 \x01(\v2\x0f.ashlar.v1.CallR\x04call\"\xbb\x01\n" +
+	"\x04call\x18\x05 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x17\n" +
+	"\x06former\x18\xdc\x01 \x01(\bR\x06former\"\xbb\x01\n" +
 	"\x10TrashEmptyAnswer\x12\x18\n" +
 	"\aemptied\x18\x01 \x01(\rR\aemptied\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x12\n" +
@@ -26359,7 +26478,7 @@ const file_wire_proto_rawDesc = "" +
 	"\tto_prefix\x18\x05 \x01(\tR\btoPrefix\x12\x14\n" +
 	"\x05moves\x18\x06 \x01(\bR\x05moves\"8\n" +
 	"\x10CopyPrefixAnswer\x12$\n" +
-	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\x97\x03\n" +
+	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\xd6\x03\n" +
 	"\n" +
 	"PrefixCopy\x12\x1b\n" +
 	"\tto_bucket\x18\x01 \x01(\tR\btoBucket\x12\x1b\n" +
@@ -26375,7 +26494,14 @@ const file_wire_proto_rawDesc = "" +
 	"pastBucket\x12,\n" +
 	"\arestore\x18W \x01(\v2\x12.ashlar.v1.RestoreR\arestore\x12\x18\n" +
 	"\adeleted\x18X \x01(\x04R\adeleted\x12\x16\n" +
-	"\x06lapsed\x18Y \x01(\bR\x06lapsed\"5\n" +
+	"\x06lapsed\x18Y \x01(\bR\x06lapsed\x12=\n" +
+	"\rbucket_return\x18\xdc\x01 \x01(\v2\x17.ashlar.v1.BucketReturnR\fbucketReturn\"\xec\x01\n" +
+	"\fBucketReturn\x12/\n" +
+	"\x13noncurrent_versions\x18\x01 \x01(\x04R\x12noncurrentVersions\x12%\n" +
+	"\x0edelete_markers\x18\x02 \x01(\x04R\rdeleteMarkers\x12%\n" +
+	"\x0elacks_versions\x18\x03 \x01(\bR\rlacksVersions\x12/\n" +
+	"\x13lacks_notifications\x18\x04 \x01(\bR\x12lacksNotifications\x12,\n" +
+	"\x12lacks_old_settings\x18\x05 \x01(\bR\x10lacksOldSettings\"5\n" +
 	"\vCopyFailure\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\"g\n" +
@@ -27012,7 +27138,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_proto_enumTypes = make([]protoimpl.EnumInfo, 24)
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 301)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 302)
 var file_wire_proto_goTypes = []any{
 	(Level)(0),                       // 0: ashlar.v1.Level
 	(NodeState)(0),                   // 1: ashlar.v1.NodeState
@@ -27260,85 +27386,86 @@ var file_wire_proto_goTypes = []any{
 	(*CopyPrefixRequest)(nil),        // 243: ashlar.v1.CopyPrefixRequest
 	(*CopyPrefixAnswer)(nil),         // 244: ashlar.v1.CopyPrefixAnswer
 	(*PrefixCopy)(nil),               // 245: ashlar.v1.PrefixCopy
-	(*CopyFailure)(nil),              // 246: ashlar.v1.CopyFailure
-	(*PrefixListRequest)(nil),        // 247: ashlar.v1.PrefixListRequest
-	(*PrefixJobInfo)(nil),            // 248: ashlar.v1.PrefixJobInfo
-	(*PrefixListAnswer)(nil),         // 249: ashlar.v1.PrefixListAnswer
-	(*PrefixCancelRequest)(nil),      // 250: ashlar.v1.PrefixCancelRequest
-	(*PrefixCancelAnswer)(nil),       // 251: ashlar.v1.PrefixCancelAnswer
-	(*AuditRow)(nil),                 // 252: ashlar.v1.AuditRow
-	(*AuditSetting)(nil),             // 253: ashlar.v1.AuditSetting
-	(*AuditObject)(nil),              // 254: ashlar.v1.AuditObject
-	(*AuditRequest)(nil),             // 255: ashlar.v1.AuditRequest
-	(*AuditAnswer)(nil),              // 256: ashlar.v1.AuditAnswer
-	(*Grant)(nil),                    // 257: ashlar.v1.Grant
-	(*KeyInfo)(nil),                  // 258: ashlar.v1.KeyInfo
-	(*KeyCreateRequest)(nil),         // 259: ashlar.v1.KeyCreateRequest
-	(*KeyCreateAnswer)(nil),          // 260: ashlar.v1.KeyCreateAnswer
-	(*KeyImportRequest)(nil),         // 261: ashlar.v1.KeyImportRequest
-	(*KeyExportRequest)(nil),         // 262: ashlar.v1.KeyExportRequest
-	(*KeyExportAnswer)(nil),          // 263: ashlar.v1.KeyExportAnswer
-	(*StandbyKey)(nil),               // 264: ashlar.v1.StandbyKey
-	(*KeyStandbyRequest)(nil),        // 265: ashlar.v1.KeyStandbyRequest
-	(*KeyStandbyAnswer)(nil),         // 266: ashlar.v1.KeyStandbyAnswer
-	(*KeyStandbyListRequest)(nil),    // 267: ashlar.v1.KeyStandbyListRequest
-	(*KeyStandbyListAnswer)(nil),     // 268: ashlar.v1.KeyStandbyListAnswer
-	(*KeyPromoteRequest)(nil),        // 269: ashlar.v1.KeyPromoteRequest
-	(*KeyPromoteAnswer)(nil),         // 270: ashlar.v1.KeyPromoteAnswer
-	(*KeyImportAnswer)(nil),          // 271: ashlar.v1.KeyImportAnswer
-	(*KeyListRequest)(nil),           // 272: ashlar.v1.KeyListRequest
-	(*KeyListAnswer)(nil),            // 273: ashlar.v1.KeyListAnswer
-	(*KeyRotateRequest)(nil),         // 274: ashlar.v1.KeyRotateRequest
-	(*KeyRotateAnswer)(nil),          // 275: ashlar.v1.KeyRotateAnswer
-	(*KeySigningRequest)(nil),        // 276: ashlar.v1.KeySigningRequest
-	(*KeySigningAnswer)(nil),         // 277: ashlar.v1.KeySigningAnswer
-	(*KeyTicketRequest)(nil),         // 278: ashlar.v1.KeyTicketRequest
-	(*KeyTicketAnswer)(nil),          // 279: ashlar.v1.KeyTicketAnswer
-	(*KeyOwnersRequest)(nil),         // 280: ashlar.v1.KeyOwnersRequest
-	(*KeyOwnersAnswer)(nil),          // 281: ashlar.v1.KeyOwnersAnswer
-	(*KeyVerifyRequest)(nil),         // 282: ashlar.v1.KeyVerifyRequest
-	(*KeyVerifyAnswer)(nil),          // 283: ashlar.v1.KeyVerifyAnswer
-	(*KeyCanRequest)(nil),            // 284: ashlar.v1.KeyCanRequest
-	(*KeyCanAnswer)(nil),             // 285: ashlar.v1.KeyCanAnswer
-	(*KeyRevokeRequest)(nil),         // 286: ashlar.v1.KeyRevokeRequest
-	(*KeyRevokeAnswer)(nil),          // 287: ashlar.v1.KeyRevokeAnswer
-	(*NodeChange)(nil),               // 288: ashlar.v1.NodeChange
-	(*NodeListRequest)(nil),          // 289: ashlar.v1.NodeListRequest
-	(*NodeInfo)(nil),                 // 290: ashlar.v1.NodeInfo
-	(*NodeListAnswer)(nil),           // 291: ashlar.v1.NodeListAnswer
-	(*NodeStopRequest)(nil),          // 292: ashlar.v1.NodeStopRequest
-	(*NodeStopAnswer)(nil),           // 293: ashlar.v1.NodeStopAnswer
-	(*NodeSetRequest)(nil),           // 294: ashlar.v1.NodeSetRequest
-	(*NodeSetAnswer)(nil),            // 295: ashlar.v1.NodeSetAnswer
-	(*NodeRemoveRequest)(nil),        // 296: ashlar.v1.NodeRemoveRequest
-	(*NodeRemoveAnswer)(nil),         // 297: ashlar.v1.NodeRemoveAnswer
-	(*LayoutPlanRequest)(nil),        // 298: ashlar.v1.LayoutPlanRequest
-	(*LayoutPlanAnswer)(nil),         // 299: ashlar.v1.LayoutPlanAnswer
-	(*LayoutShare)(nil),              // 300: ashlar.v1.LayoutShare
-	(*LayoutApplyRequest)(nil),       // 301: ashlar.v1.LayoutApplyRequest
-	(*LayoutApplyAnswer)(nil),        // 302: ashlar.v1.LayoutApplyAnswer
-	(*LayoutHistoryRequest)(nil),     // 303: ashlar.v1.LayoutHistoryRequest
-	(*LayoutHistoryAnswer)(nil),      // 304: ashlar.v1.LayoutHistoryAnswer
-	(*LayoutEvent)(nil),              // 305: ashlar.v1.LayoutEvent
-	(*JobListRequest)(nil),           // 306: ashlar.v1.JobListRequest
-	(*JobInfo)(nil),                  // 307: ashlar.v1.JobInfo
-	(*JobListAnswer)(nil),            // 308: ashlar.v1.JobListAnswer
-	(*JobCancelRequest)(nil),         // 309: ashlar.v1.JobCancelRequest
-	(*JobCancelAnswer)(nil),          // 310: ashlar.v1.JobCancelAnswer
-	(*MemberListRequest)(nil),        // 311: ashlar.v1.MemberListRequest
-	(*MemberListAnswer)(nil),         // 312: ashlar.v1.MemberListAnswer
-	(*MemberRemoveRequest)(nil),      // 313: ashlar.v1.MemberRemoveRequest
-	(*MemberRemoveAnswer)(nil),       // 314: ashlar.v1.MemberRemoveAnswer
-	(*MemberTransferRequest)(nil),    // 315: ashlar.v1.MemberTransferRequest
-	(*MemberTransferAnswer)(nil),     // 316: ashlar.v1.MemberTransferAnswer
-	(*FindingsRequest)(nil),          // 317: ashlar.v1.FindingsRequest
-	(*FindingsAnswer)(nil),           // 318: ashlar.v1.FindingsAnswer
-	(*Survival)(nil),                 // 319: ashlar.v1.Survival
-	(*LossOutcome)(nil),              // 320: ashlar.v1.LossOutcome
-	(*Finding)(nil),                  // 321: ashlar.v1.Finding
-	(*BatchRequest)(nil),             // 322: ashlar.v1.BatchRequest
-	(*BatchAnswer)(nil),              // 323: ashlar.v1.BatchAnswer
-	(*BatchOutcome)(nil),             // 324: ashlar.v1.BatchOutcome
+	(*BucketReturn)(nil),             // 246: ashlar.v1.BucketReturn
+	(*CopyFailure)(nil),              // 247: ashlar.v1.CopyFailure
+	(*PrefixListRequest)(nil),        // 248: ashlar.v1.PrefixListRequest
+	(*PrefixJobInfo)(nil),            // 249: ashlar.v1.PrefixJobInfo
+	(*PrefixListAnswer)(nil),         // 250: ashlar.v1.PrefixListAnswer
+	(*PrefixCancelRequest)(nil),      // 251: ashlar.v1.PrefixCancelRequest
+	(*PrefixCancelAnswer)(nil),       // 252: ashlar.v1.PrefixCancelAnswer
+	(*AuditRow)(nil),                 // 253: ashlar.v1.AuditRow
+	(*AuditSetting)(nil),             // 254: ashlar.v1.AuditSetting
+	(*AuditObject)(nil),              // 255: ashlar.v1.AuditObject
+	(*AuditRequest)(nil),             // 256: ashlar.v1.AuditRequest
+	(*AuditAnswer)(nil),              // 257: ashlar.v1.AuditAnswer
+	(*Grant)(nil),                    // 258: ashlar.v1.Grant
+	(*KeyInfo)(nil),                  // 259: ashlar.v1.KeyInfo
+	(*KeyCreateRequest)(nil),         // 260: ashlar.v1.KeyCreateRequest
+	(*KeyCreateAnswer)(nil),          // 261: ashlar.v1.KeyCreateAnswer
+	(*KeyImportRequest)(nil),         // 262: ashlar.v1.KeyImportRequest
+	(*KeyExportRequest)(nil),         // 263: ashlar.v1.KeyExportRequest
+	(*KeyExportAnswer)(nil),          // 264: ashlar.v1.KeyExportAnswer
+	(*StandbyKey)(nil),               // 265: ashlar.v1.StandbyKey
+	(*KeyStandbyRequest)(nil),        // 266: ashlar.v1.KeyStandbyRequest
+	(*KeyStandbyAnswer)(nil),         // 267: ashlar.v1.KeyStandbyAnswer
+	(*KeyStandbyListRequest)(nil),    // 268: ashlar.v1.KeyStandbyListRequest
+	(*KeyStandbyListAnswer)(nil),     // 269: ashlar.v1.KeyStandbyListAnswer
+	(*KeyPromoteRequest)(nil),        // 270: ashlar.v1.KeyPromoteRequest
+	(*KeyPromoteAnswer)(nil),         // 271: ashlar.v1.KeyPromoteAnswer
+	(*KeyImportAnswer)(nil),          // 272: ashlar.v1.KeyImportAnswer
+	(*KeyListRequest)(nil),           // 273: ashlar.v1.KeyListRequest
+	(*KeyListAnswer)(nil),            // 274: ashlar.v1.KeyListAnswer
+	(*KeyRotateRequest)(nil),         // 275: ashlar.v1.KeyRotateRequest
+	(*KeyRotateAnswer)(nil),          // 276: ashlar.v1.KeyRotateAnswer
+	(*KeySigningRequest)(nil),        // 277: ashlar.v1.KeySigningRequest
+	(*KeySigningAnswer)(nil),         // 278: ashlar.v1.KeySigningAnswer
+	(*KeyTicketRequest)(nil),         // 279: ashlar.v1.KeyTicketRequest
+	(*KeyTicketAnswer)(nil),          // 280: ashlar.v1.KeyTicketAnswer
+	(*KeyOwnersRequest)(nil),         // 281: ashlar.v1.KeyOwnersRequest
+	(*KeyOwnersAnswer)(nil),          // 282: ashlar.v1.KeyOwnersAnswer
+	(*KeyVerifyRequest)(nil),         // 283: ashlar.v1.KeyVerifyRequest
+	(*KeyVerifyAnswer)(nil),          // 284: ashlar.v1.KeyVerifyAnswer
+	(*KeyCanRequest)(nil),            // 285: ashlar.v1.KeyCanRequest
+	(*KeyCanAnswer)(nil),             // 286: ashlar.v1.KeyCanAnswer
+	(*KeyRevokeRequest)(nil),         // 287: ashlar.v1.KeyRevokeRequest
+	(*KeyRevokeAnswer)(nil),          // 288: ashlar.v1.KeyRevokeAnswer
+	(*NodeChange)(nil),               // 289: ashlar.v1.NodeChange
+	(*NodeListRequest)(nil),          // 290: ashlar.v1.NodeListRequest
+	(*NodeInfo)(nil),                 // 291: ashlar.v1.NodeInfo
+	(*NodeListAnswer)(nil),           // 292: ashlar.v1.NodeListAnswer
+	(*NodeStopRequest)(nil),          // 293: ashlar.v1.NodeStopRequest
+	(*NodeStopAnswer)(nil),           // 294: ashlar.v1.NodeStopAnswer
+	(*NodeSetRequest)(nil),           // 295: ashlar.v1.NodeSetRequest
+	(*NodeSetAnswer)(nil),            // 296: ashlar.v1.NodeSetAnswer
+	(*NodeRemoveRequest)(nil),        // 297: ashlar.v1.NodeRemoveRequest
+	(*NodeRemoveAnswer)(nil),         // 298: ashlar.v1.NodeRemoveAnswer
+	(*LayoutPlanRequest)(nil),        // 299: ashlar.v1.LayoutPlanRequest
+	(*LayoutPlanAnswer)(nil),         // 300: ashlar.v1.LayoutPlanAnswer
+	(*LayoutShare)(nil),              // 301: ashlar.v1.LayoutShare
+	(*LayoutApplyRequest)(nil),       // 302: ashlar.v1.LayoutApplyRequest
+	(*LayoutApplyAnswer)(nil),        // 303: ashlar.v1.LayoutApplyAnswer
+	(*LayoutHistoryRequest)(nil),     // 304: ashlar.v1.LayoutHistoryRequest
+	(*LayoutHistoryAnswer)(nil),      // 305: ashlar.v1.LayoutHistoryAnswer
+	(*LayoutEvent)(nil),              // 306: ashlar.v1.LayoutEvent
+	(*JobListRequest)(nil),           // 307: ashlar.v1.JobListRequest
+	(*JobInfo)(nil),                  // 308: ashlar.v1.JobInfo
+	(*JobListAnswer)(nil),            // 309: ashlar.v1.JobListAnswer
+	(*JobCancelRequest)(nil),         // 310: ashlar.v1.JobCancelRequest
+	(*JobCancelAnswer)(nil),          // 311: ashlar.v1.JobCancelAnswer
+	(*MemberListRequest)(nil),        // 312: ashlar.v1.MemberListRequest
+	(*MemberListAnswer)(nil),         // 313: ashlar.v1.MemberListAnswer
+	(*MemberRemoveRequest)(nil),      // 314: ashlar.v1.MemberRemoveRequest
+	(*MemberRemoveAnswer)(nil),       // 315: ashlar.v1.MemberRemoveAnswer
+	(*MemberTransferRequest)(nil),    // 316: ashlar.v1.MemberTransferRequest
+	(*MemberTransferAnswer)(nil),     // 317: ashlar.v1.MemberTransferAnswer
+	(*FindingsRequest)(nil),          // 318: ashlar.v1.FindingsRequest
+	(*FindingsAnswer)(nil),           // 319: ashlar.v1.FindingsAnswer
+	(*Survival)(nil),                 // 320: ashlar.v1.Survival
+	(*LossOutcome)(nil),              // 321: ashlar.v1.LossOutcome
+	(*Finding)(nil),                  // 322: ashlar.v1.Finding
+	(*BatchRequest)(nil),             // 323: ashlar.v1.BatchRequest
+	(*BatchAnswer)(nil),              // 324: ashlar.v1.BatchAnswer
+	(*BatchOutcome)(nil),             // 325: ashlar.v1.BatchOutcome
 }
 var file_wire_proto_depIdxs = []int32{
 	15,  // 0: ashlar.v1.Precondition.kind:type_name -> ashlar.v1.Precondition.Kind
@@ -27680,102 +27807,103 @@ var file_wire_proto_depIdxs = []int32{
 	24,  // 336: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
 	29,  // 337: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
 	24,  // 338: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
-	246, // 339: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
+	247, // 339: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
 	24,  // 340: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
 	191, // 341: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
-	24,  // 342: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
-	24,  // 343: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
-	24,  // 344: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
-	245, // 345: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
-	248, // 346: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
-	24,  // 347: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 348: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
-	24,  // 349: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 350: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
-	14,  // 351: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
-	254, // 352: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
-	24,  // 353: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
-	24,  // 354: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
-	253, // 355: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
-	288, // 356: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 357: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
-	24,  // 358: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
-	24,  // 359: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
-	14,  // 360: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
-	0,   // 361: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
-	252, // 362: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
-	24,  // 363: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
-	24,  // 364: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
-	24,  // 365: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
-	257, // 366: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
-	24,  // 367: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
-	24,  // 368: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
-	257, // 369: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
-	258, // 370: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 371: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
-	257, // 372: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
-	258, // 373: ashlar.v1.KeyExportAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	258, // 374: ashlar.v1.StandbyKey.key:type_name -> ashlar.v1.KeyInfo
-	264, // 375: ashlar.v1.KeyStandbyRequest.standby:type_name -> ashlar.v1.StandbyKey
-	24,  // 376: ashlar.v1.KeyStandbyAnswer.version:type_name -> ashlar.v1.Version
-	264, // 377: ashlar.v1.KeyStandbyListAnswer.keys:type_name -> ashlar.v1.StandbyKey
-	24,  // 378: ashlar.v1.KeyPromoteRequest.rejoined:type_name -> ashlar.v1.Version
-	258, // 379: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
-	258, // 380: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
-	24,  // 381: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
-	258, // 382: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	24,  // 383: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 384: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
-	258, // 385: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 386: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
-	258, // 387: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 388: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
-	20,  // 389: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
-	257, // 390: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
-	24,  // 391: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
-	27,  // 392: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
-	24,  // 393: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 394: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
-	21,  // 395: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
-	0,   // 396: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
-	31,  // 397: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
-	290, // 398: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
-	24,  // 399: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 400: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
-	1,   // 401: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
-	24,  // 402: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 403: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
-	288, // 404: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
-	288, // 405: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
-	300, // 406: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
-	288, // 407: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 408: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
-	305, // 409: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
-	288, // 410: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 411: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
-	24,  // 412: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
-	307, // 413: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
-	24,  // 414: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 415: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 416: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	139, // 417: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	0,   // 418: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	321, // 419: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	24,  // 420: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	319, // 421: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	319, // 422: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	320, // 423: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	320, // 424: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	320, // 425: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	320, // 426: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	22,  // 427: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	23,  // 428: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	324, // 429: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
-	430, // [430:430] is the sub-list for method output_type
-	430, // [430:430] is the sub-list for method input_type
-	430, // [430:430] is the sub-list for extension type_name
-	430, // [430:430] is the sub-list for extension extendee
-	0,   // [0:430] is the sub-list for field type_name
+	246, // 342: ashlar.v1.PrefixCopy.bucket_return:type_name -> ashlar.v1.BucketReturn
+	24,  // 343: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
+	24,  // 344: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
+	24,  // 345: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
+	245, // 346: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
+	249, // 347: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
+	24,  // 348: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 349: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
+	24,  // 350: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 351: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
+	14,  // 352: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
+	255, // 353: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
+	24,  // 354: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
+	24,  // 355: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
+	254, // 356: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
+	289, // 357: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 358: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
+	24,  // 359: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
+	24,  // 360: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
+	14,  // 361: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
+	0,   // 362: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
+	253, // 363: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
+	24,  // 364: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
+	24,  // 365: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
+	24,  // 366: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
+	258, // 367: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
+	24,  // 368: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
+	24,  // 369: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
+	258, // 370: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
+	259, // 371: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 372: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
+	258, // 373: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
+	259, // 374: ashlar.v1.KeyExportAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	259, // 375: ashlar.v1.StandbyKey.key:type_name -> ashlar.v1.KeyInfo
+	265, // 376: ashlar.v1.KeyStandbyRequest.standby:type_name -> ashlar.v1.StandbyKey
+	24,  // 377: ashlar.v1.KeyStandbyAnswer.version:type_name -> ashlar.v1.Version
+	265, // 378: ashlar.v1.KeyStandbyListAnswer.keys:type_name -> ashlar.v1.StandbyKey
+	24,  // 379: ashlar.v1.KeyPromoteRequest.rejoined:type_name -> ashlar.v1.Version
+	259, // 380: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
+	259, // 381: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
+	24,  // 382: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
+	259, // 383: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	24,  // 384: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 385: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
+	259, // 386: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 387: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
+	259, // 388: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 389: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
+	20,  // 390: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
+	258, // 391: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
+	24,  // 392: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
+	27,  // 393: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
+	24,  // 394: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 395: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
+	21,  // 396: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
+	0,   // 397: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
+	31,  // 398: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
+	291, // 399: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
+	24,  // 400: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 401: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
+	1,   // 402: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
+	24,  // 403: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 404: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
+	289, // 405: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
+	289, // 406: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
+	301, // 407: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
+	289, // 408: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 409: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
+	306, // 410: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
+	289, // 411: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 412: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
+	24,  // 413: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
+	308, // 414: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
+	24,  // 415: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 416: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 417: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	139, // 418: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	0,   // 419: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	322, // 420: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	24,  // 421: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	320, // 422: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	320, // 423: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	321, // 424: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	321, // 425: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	321, // 426: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	321, // 427: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	22,  // 428: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	23,  // 429: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	325, // 430: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
+	431, // [431:431] is the sub-list for method output_type
+	431, // [431:431] is the sub-list for method input_type
+	431, // [431:431] is the sub-list for extension type_name
+	431, // [431:431] is the sub-list for extension extendee
+	0,   // [0:431] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -27794,14 +27922,14 @@ func file_wire_proto_init() {
 	file_wire_proto_msgTypes[178].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[186].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[213].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[237].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[238].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      24,
-			NumMessages:   301,
+			NumMessages:   302,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -62,6 +62,25 @@ func (w *world) beginJob(bucket string) {
 	}
 }
 
+// deleteAndRestore deletes a bucket with its objects and snapshots, and restores the moment before.
+func (w *world) deleteAndRestore(bucket string) {
+	if _, isScheduled := w.schedules[bucket]; isScheduled || len(w.jobs) > 0 {
+		return
+	}
+	for i, s := range slices.Backward(slices.Clone(w.snapshots)) {
+		if s.bucket == bucket {
+			w.deleteSnapshot(i)
+		}
+	}
+	j := job{kind: "restore of a deleted bucket", at: w.m.Version(), from: bucket, to: bucket, deletes: true}
+	for _, v := range w.versions(bucket) {
+		w.deleteItems(bucket, &pb.DeleteItem{Name: v.Name, VersionId: state.VersionID(v.Object)})
+	}
+	if w.apply(&record.Command{Body: &record.Command_DeleteBucket{DeleteBucket: &pb.BucketDeleteRequest{Bucket: bucket}}}).Kind == 0 {
+		w.startJob(j, &record.Command{Body: &record.Command_CopyPast{CopyPast: &pb.CopyPastRequest{Bucket: bucket, At: state.VersionToPB(j.at), ToBucket: bucket, Restore: &pb.Restore{}}}})
+	}
+}
+
 func (w *world) startJob(j job, c *record.Command) (accepted bool) {
 	r := w.apply(c)
 	if r.Kind == 0 {

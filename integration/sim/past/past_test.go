@@ -18,7 +18,7 @@ func TestEveryMomentEqualsTheModel(t *testing.T) {
 		"moment read", "moment refused", "date found", "lost version", "object only in snapshots",
 		"commit", "append-upload", "copy-page", "delete", "delete-versions", "undelete", "copy-prefix-step", "delete-prefix-step",
 		"update-bucket", "create-snapshot", "delete-snapshot", "empty-trash", "trim-past", "unreference", "start-generation",
-		"restore done", "copy of the past done", "copy of a published snapshot done", "job lapsed", "later write spared", "deleted by a restore",
+		"restore done", "restore of a deleted bucket done", "copy of the past done", "copy of a published snapshot done", "job lapsed", "later write spared", "deleted by a restore",
 		"published snapshot read", "change of a published snapshot", "snapshot in use",
 		"scheduled snapshot taken", "scheduled snapshot pruned", "kept for its hour", "kept for its use",
 	}

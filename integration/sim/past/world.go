@@ -1,8 +1,9 @@
 // Package past simulates snapshots and reads of the past: the real state machine, beside a model that saves
 // every bucket after every command.
 //
-// Clients put, delete, undelete, copy, move and restore, while versioning and the trash are switched. Snapshots come
-// and go, by hand and by a schedule, and are published. Leaders change, collect garbage, and send their commands late,
+// Clients put, delete, undelete, copy, move and restore, while versioning and the trash are switched. Buckets are deleted
+// and restored. Snapshots come and go, by hand and by a schedule, and are published.
+// Leaders change, collect garbage, and send their commands late,
 // twice or too early. Some worlds begin at feature level 2, and some are restored from a backup. The checkers are:
 //
 //   - exact: at every version that the state accepts, lookups and listings equal the model. It accepts no version
@@ -52,6 +53,8 @@ type world struct {
 	now, ledFrom int64
 	term         uint64
 	generation   uint32
+	// level is the feature level that the upgrade brings.
+	level uint32
 	// numbers counts the blocks, uploads, sessions and snapshots that were named.
 	numbers int
 	// delayed has commands of leaders, which may arrive again.
@@ -71,7 +74,7 @@ type backup struct {
 // Run runs one seed. It counts how often each command has changed something, and some events.
 func Run(seed uint64, open seeded.Open) seeded.Result {
 	w := &world{rng: rand.New(rand.NewPCG(seed, 0x70617374)), open: open, Result: seeded.Result{Counts: map[string]int{}}, now: epoch, ledFrom: epoch, term: 1, generation: 1}
-	w.model = newModel()
+	w.model, w.level = newModel(), 3+uint32(seed%2)
 	w.load(nil)
 	upgradeAt, restores := seeded.Pick(w.rng, 0, 0, 0, 60), w.chance(0.3)
 	w.apply(&record.Command{Body: &record.Command_Bootstrap{Bootstrap: &record.Bootstrap{
@@ -88,6 +91,8 @@ func Run(seed uint64, open seeded.Open) seeded.Result {
 			w.upgrade()
 		case step > upgradeAt && restores && n < 3:
 			w.backUpOrRestore()
+		case n == 20 && w.m.Level() >= 4:
+			w.deleteAndRestore(seeded.Pick(w.rng, buckets...))
 		case n < 20:
 			w.lead()
 		default:
@@ -135,7 +140,7 @@ func (w *world) apply(c *record.Command) *record.Result {
 
 func (w *world) upgrade() {
 	cluster := w.cluster()
-	cluster.Settings.FeatureLevel = 3
+	cluster.Settings.FeatureLevel = w.level
 	w.apply(&record.Command{Body: &record.Command_PutSettings{PutSettings: &record.PutSettings{Settings: cluster.Settings, IfVersion: cluster.SettingsVersion}}})
 	w.coverFrom(w.m.Version(), buckets...)
 }

@@ -88,6 +88,9 @@ func prefixJob(j *record.PrefixJob) *pb.JobInfo {
 		if c.Restore != nil {
 			out.About = fmt.Sprintf("%s: %d objects restored, %d deleted, %d unchanged, %d kept, %d failed", from, j.Objects, c.Deleted, c.Skipped, j.Kept, c.Failed)
 		}
+		if b := c.BucketReturn; b.GetLacksVersions() || b.GetLacksNotifications() || b.GetLacksOldSettings() {
+			out.About += "; versions or settings of the deleted bucket are missing, and the same `ashlar snapshot restore` again says which"
+		}
 		if c.Lapsed {
 			out.About += "; that version can no longer be read"
 		}

@@ -175,7 +175,7 @@ func (x PrefixJob_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PrefixJob_State.Descriptor instead.
 func (PrefixJob_State) EnumDescriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{132, 0}
+	return file_record_proto_rawDescGZIP(), []int{135, 0}
 }
 
 // Entry is one log entry: commands applied in order in one atomic batch.
@@ -10553,7 +10553,11 @@ type Bucket struct {
 	// From feature level 3 on: the protocol.Code of objects that come; redundancy is 0 then.
 	Code uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
 	// 0: the default of clients.
-	BlockSize     uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
+	BlockSize uint32 `protobuf:"varint,140,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
+	// From feature level 4 on: the objects in the trash of this name that the rows of DeletedBucket count.
+	FormerTrashed uint64 `protobuf:"varint,220,opt,name=former_trashed,json=formerTrashed,proto3" json:"former_trashed,omitempty"`
+	// Set if the bucket has come back after its deletion.
+	Returned      *Returned `protobuf:"bytes,221,opt,name=returned,proto3" json:"returned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10756,6 +10760,217 @@ func (x *Bucket) GetBlockSize() uint32 {
 	return 0
 }
 
+func (x *Bucket) GetFormerTrashed() uint64 {
+	if x != nil {
+		return x.FormerTrashed
+	}
+	return 0
+}
+
+func (x *Bucket) GetReturned() *Returned {
+	if x != nil {
+		return x.Returned
+	}
+	return nil
+}
+
+// Returned is what a bucket knows about its deletion.
+type Returned struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When it had its name before, the oldest first. They are its identity.
+	Tenures []*Tenure `protobuf:"bytes,1,rep,name=tenures,proto3" json:"tenures,omitempty"`
+	// As in BucketReturn.
+	LacksNotifications bool `protobuf:"varint,2,opt,name=lacks_notifications,json=lacksNotifications,proto3" json:"lacks_notifications,omitempty"`
+	LacksOldSettings   bool `protobuf:"varint,3,opt,name=lacks_old_settings,json=lacksOldSettings,proto3" json:"lacks_old_settings,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *Returned) Reset() {
+	*x = Returned{}
+	mi := &file_record_proto_msgTypes[117]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Returned) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Returned) ProtoMessage() {}
+
+func (x *Returned) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[117]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Returned.ProtoReflect.Descriptor instead.
+func (*Returned) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{117}
+}
+
+func (x *Returned) GetTenures() []*Tenure {
+	if x != nil {
+		return x.Tenures
+	}
+	return nil
+}
+
+func (x *Returned) GetLacksNotifications() bool {
+	if x != nil {
+		return x.LacksNotifications
+	}
+	return false
+}
+
+func (x *Returned) GetLacksOldSettings() bool {
+	if x != nil {
+		return x.LacksOldSettings
+	}
+	return false
+}
+
+// Tenure is a time in which a bucket had its name: from the version begun on, and before ended.
+type Tenure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Begun         *pb.Version            `protobuf:"bytes,1,opt,name=begun,proto3" json:"begun,omitempty"`
+	Ended         *pb.Version            `protobuf:"bytes,2,opt,name=ended,proto3" json:"ended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tenure) Reset() {
+	*x = Tenure{}
+	mi := &file_record_proto_msgTypes[118]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tenure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tenure) ProtoMessage() {}
+
+func (x *Tenure) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[118]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tenure.ProtoReflect.Descriptor instead.
+func (*Tenure) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{118}
+}
+
+func (x *Tenure) GetBegun() *pb.Version {
+	if x != nil {
+		return x.Begun
+	}
+	return nil
+}
+
+func (x *Tenure) GetEnded() *pb.Version {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+// DeletedBucket is what stays of a bucket while its trash has objects (state/deletedbucket.go).
+type DeletedBucket struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A bucket that came back and was deleted again may have several rows.
+	Tenure *Tenure `protobuf:"bytes,1,opt,name=tenure,proto3" json:"tenure,omitempty"`
+	// The objects that it has put into the trash in that time, and that are still there.
+	Trashed uint64 `protobuf:"varint,2,opt,name=trashed,proto3" json:"trashed,omitempty"`
+	// As they were at the deletion.
+	Row      *Bucket             `protobuf:"bytes,3,opt,name=row,proto3" json:"row,omitempty"`
+	Settings []*pb.BucketSetting `protobuf:"bytes,4,rep,name=settings,proto3" json:"settings,omitempty"`
+	// A gateway kept settings for it, which are gone.
+	HadOldSettings bool `protobuf:"varint,5,opt,name=had_old_settings,json=hadOldSettings,proto3" json:"had_old_settings,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *DeletedBucket) Reset() {
+	*x = DeletedBucket{}
+	mi := &file_record_proto_msgTypes[119]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletedBucket) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletedBucket) ProtoMessage() {}
+
+func (x *DeletedBucket) ProtoReflect() protoreflect.Message {
+	mi := &file_record_proto_msgTypes[119]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletedBucket.ProtoReflect.Descriptor instead.
+func (*DeletedBucket) Descriptor() ([]byte, []int) {
+	return file_record_proto_rawDescGZIP(), []int{119}
+}
+
+func (x *DeletedBucket) GetTenure() *Tenure {
+	if x != nil {
+		return x.Tenure
+	}
+	return nil
+}
+
+func (x *DeletedBucket) GetTrashed() uint64 {
+	if x != nil {
+		return x.Trashed
+	}
+	return 0
+}
+
+func (x *DeletedBucket) GetRow() *Bucket {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *DeletedBucket) GetSettings() []*pb.BucketSetting {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *DeletedBucket) GetHadOldSettings() bool {
+	if x != nil {
+		return x.HadOldSettings
+	}
+	return false
+}
+
 // LifecycleStart says when lifecycle rules were stored. It turns their dates into counted time.
 type LifecycleStart struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -10771,7 +10986,7 @@ type LifecycleStart struct {
 
 func (x *LifecycleStart) Reset() {
 	*x = LifecycleStart{}
-	mi := &file_record_proto_msgTypes[117]
+	mi := &file_record_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10783,7 +10998,7 @@ func (x *LifecycleStart) String() string {
 func (*LifecycleStart) ProtoMessage() {}
 
 func (x *LifecycleStart) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[117]
+	mi := &file_record_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10796,7 +11011,7 @@ func (x *LifecycleStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LifecycleStart.ProtoReflect.Descriptor instead.
 func (*LifecycleStart) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{117}
+	return file_record_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *LifecycleStart) GetVersion() *pb.Version {
@@ -10838,7 +11053,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_record_proto_msgTypes[118]
+	mi := &file_record_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10850,7 +11065,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[118]
+	mi := &file_record_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10863,7 +11078,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{118}
+	return file_record_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Setting) GetValue() []byte {
@@ -10891,7 +11106,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_record_proto_msgTypes[119]
+	mi := &file_record_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10903,7 +11118,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[119]
+	mi := &file_record_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10916,7 +11131,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{119}
+	return file_record_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Usage) GetNumbers() []uint64 {
@@ -10947,7 +11162,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_record_proto_msgTypes[120]
+	mi := &file_record_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10959,7 +11174,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[120]
+	mi := &file_record_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10972,7 +11187,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{120}
+	return file_record_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *JoinToken) GetRole() string {
@@ -11047,7 +11262,7 @@ type ReplaceAuthority struct {
 
 func (x *ReplaceAuthority) Reset() {
 	*x = ReplaceAuthority{}
-	mi := &file_record_proto_msgTypes[121]
+	mi := &file_record_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11059,7 +11274,7 @@ func (x *ReplaceAuthority) String() string {
 func (*ReplaceAuthority) ProtoMessage() {}
 
 func (x *ReplaceAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[121]
+	mi := &file_record_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11072,7 +11287,7 @@ func (x *ReplaceAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceAuthority.ProtoReflect.Descriptor instead.
 func (*ReplaceAuthority) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{121}
+	return file_record_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ReplaceAuthority) GetCertificates() [][]byte {
@@ -11123,7 +11338,7 @@ type DropOldAuthority struct {
 
 func (x *DropOldAuthority) Reset() {
 	*x = DropOldAuthority{}
-	mi := &file_record_proto_msgTypes[122]
+	mi := &file_record_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11135,7 +11350,7 @@ func (x *DropOldAuthority) String() string {
 func (*DropOldAuthority) ProtoMessage() {}
 
 func (x *DropOldAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[122]
+	mi := &file_record_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11148,7 +11363,7 @@ func (x *DropOldAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropOldAuthority.ProtoReflect.Descriptor instead.
 func (*DropOldAuthority) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{122}
+	return file_record_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *DropOldAuthority) GetIfVersion() *pb.Version {
@@ -11192,7 +11407,7 @@ type Authorities struct {
 
 func (x *Authorities) Reset() {
 	*x = Authorities{}
-	mi := &file_record_proto_msgTypes[123]
+	mi := &file_record_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11204,7 +11419,7 @@ func (x *Authorities) String() string {
 func (*Authorities) ProtoMessage() {}
 
 func (x *Authorities) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[123]
+	mi := &file_record_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11217,7 +11432,7 @@ func (x *Authorities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorities.ProtoReflect.Descriptor instead.
 func (*Authorities) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{123}
+	return file_record_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Authorities) GetCertificates() [][]byte {
@@ -11268,7 +11483,7 @@ type RecoveryKey struct {
 
 func (x *RecoveryKey) Reset() {
 	*x = RecoveryKey{}
-	mi := &file_record_proto_msgTypes[124]
+	mi := &file_record_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11280,7 +11495,7 @@ func (x *RecoveryKey) String() string {
 func (*RecoveryKey) ProtoMessage() {}
 
 func (x *RecoveryKey) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[124]
+	mi := &file_record_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11293,7 +11508,7 @@ func (x *RecoveryKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryKey.ProtoReflect.Descriptor instead.
 func (*RecoveryKey) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{124}
+	return file_record_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *RecoveryKey) GetPublicKey() []byte {
@@ -11323,7 +11538,7 @@ type Secrets struct {
 
 func (x *Secrets) Reset() {
 	*x = Secrets{}
-	mi := &file_record_proto_msgTypes[125]
+	mi := &file_record_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11335,7 +11550,7 @@ func (x *Secrets) String() string {
 func (*Secrets) ProtoMessage() {}
 
 func (x *Secrets) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[125]
+	mi := &file_record_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11348,7 +11563,7 @@ func (x *Secrets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secrets.ProtoReflect.Descriptor instead.
 func (*Secrets) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{125}
+	return file_record_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Secrets) GetAuthority() []byte {
@@ -11391,7 +11606,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_record_proto_msgTypes[126]
+	mi := &file_record_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11403,7 +11618,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[126]
+	mi := &file_record_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11416,7 +11631,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{126}
+	return file_record_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Key) GetName() string {
@@ -11528,14 +11743,16 @@ type Trashed struct {
 	DeletedUnixMs int64 `protobuf:"varint,4,opt,name=deleted_unix_ms,json=deletedUnixMs,proto3" json:"deleted_unix_ms,omitempty"`
 	DueUnixMs     int64 `protobuf:"varint,5,opt,name=due_unix_ms,json=dueUnixMs,proto3" json:"due_unix_ms,omitempty"`
 	// The cluster's count of time at which it is due; 0 in a row of feature level 1.
-	DueElapsedMs  int64 `protobuf:"varint,6,opt,name=due_elapsed_ms,json=dueElapsedMs,proto3" json:"due_elapsed_ms,omitempty"`
+	DueElapsedMs int64 `protobuf:"varint,6,opt,name=due_elapsed_ms,json=dueElapsedMs,proto3" json:"due_elapsed_ms,omitempty"`
+	// From feature level 4 on: the lock that the object had. It guards nothing here.
+	Lock          *Lock `protobuf:"bytes,220,opt,name=lock,proto3" json:"lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Trashed) Reset() {
 	*x = Trashed{}
-	mi := &file_record_proto_msgTypes[127]
+	mi := &file_record_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11547,7 +11764,7 @@ func (x *Trashed) String() string {
 func (*Trashed) ProtoMessage() {}
 
 func (x *Trashed) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[127]
+	mi := &file_record_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11560,7 +11777,7 @@ func (x *Trashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trashed.ProtoReflect.Descriptor instead.
 func (*Trashed) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{127}
+	return file_record_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Trashed) GetObject() *Object {
@@ -11605,6 +11822,13 @@ func (x *Trashed) GetDueElapsedMs() int64 {
 	return 0
 }
 
+func (x *Trashed) GetLock() *Lock {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
+}
+
 // Span is an object that was current from its version until ended (state/span.go).
 type Span struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -11623,7 +11847,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_record_proto_msgTypes[128]
+	mi := &file_record_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11635,7 +11859,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[128]
+	mi := &file_record_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11648,7 +11872,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{128}
+	return file_record_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *Span) GetObject() *Object {
@@ -11697,15 +11921,17 @@ func (x *Span) GetPin() *pb.Version {
 type Timeline struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set only while the bucket has a trash.
-	Horizon       *Moment `protobuf:"bytes,1,opt,name=horizon,proto3" json:"horizon,omitempty"`
-	Snapshots     uint32  `protobuf:"varint,2,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Horizon   *Moment `protobuf:"bytes,1,opt,name=horizon,proto3" json:"horizon,omitempty"`
+	Snapshots uint32  `protobuf:"varint,2,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
+	// From feature level 4 on: from this version on, the trash also has all noncurrent versions and delete markers.
+	VersionsHorizon *pb.Version `protobuf:"bytes,220,opt,name=versions_horizon,json=versionsHorizon,proto3" json:"versions_horizon,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Timeline) Reset() {
 	*x = Timeline{}
-	mi := &file_record_proto_msgTypes[129]
+	mi := &file_record_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11717,7 +11943,7 @@ func (x *Timeline) String() string {
 func (*Timeline) ProtoMessage() {}
 
 func (x *Timeline) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[129]
+	mi := &file_record_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11730,7 +11956,7 @@ func (x *Timeline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timeline.ProtoReflect.Descriptor instead.
 func (*Timeline) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{129}
+	return file_record_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Timeline) GetHorizon() *Moment {
@@ -11747,6 +11973,13 @@ func (x *Timeline) GetSnapshots() uint32 {
 	return 0
 }
 
+func (x *Timeline) GetVersionsHorizon() *pb.Version {
+	if x != nil {
+		return x.VersionsHorizon
+	}
+	return nil
+}
+
 // Moment is a log version with a proposer's clock, which is for people.
 type Moment struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -11758,7 +11991,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_record_proto_msgTypes[130]
+	mi := &file_record_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11770,7 +12003,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[130]
+	mi := &file_record_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11783,7 +12016,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{130}
+	return file_record_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *Moment) GetVersion() *pb.Version {
@@ -11809,15 +12042,17 @@ type Past struct {
 	PreviousEnd *pb.Version `protobuf:"bytes,2,opt,name=previous_end,json=previousEnd,proto3" json:"previous_end,omitempty"`
 	Snapshots   uint32      `protobuf:"varint,3,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
 	// Once a bucket has had a trash: how many dates each resolution has noted, and the last of them (state/dates.go).
-	Dates         []uint64 `protobuf:"varint,4,rep,packed,name=dates,proto3" json:"dates,omitempty"`
-	DatedUnixMs   int64    `protobuf:"varint,5,opt,name=dated_unix_ms,json=datedUnixMs,proto3" json:"dated_unix_ms,omitempty"`
+	Dates       []uint64 `protobuf:"varint,4,rep,packed,name=dates,proto3" json:"dates,omitempty"`
+	DatedUnixMs int64    `protobuf:"varint,5,opt,name=dated_unix_ms,json=datedUnixMs,proto3" json:"dated_unix_ms,omitempty"`
+	// From feature level 4 on: no versions_horizon is earlier.
+	VersionsSince *pb.Version `protobuf:"bytes,220,opt,name=versions_since,json=versionsSince,proto3" json:"versions_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Past) Reset() {
 	*x = Past{}
-	mi := &file_record_proto_msgTypes[131]
+	mi := &file_record_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11829,7 +12064,7 @@ func (x *Past) String() string {
 func (*Past) ProtoMessage() {}
 
 func (x *Past) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[131]
+	mi := &file_record_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11842,7 +12077,7 @@ func (x *Past) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Past.ProtoReflect.Descriptor instead.
 func (*Past) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{131}
+	return file_record_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *Past) GetSince() *Moment {
@@ -11880,6 +12115,13 @@ func (x *Past) GetDatedUnixMs() int64 {
 	return 0
 }
 
+func (x *Past) GetVersionsSince() *pb.Version {
+	if x != nil {
+		return x.VersionsSince
+	}
+	return nil
+}
+
 // PrefixJob ends all objects of a prefix that were written up to a version, in
 // the order of their names, or it copies or moves them. The audit's rows are ashlar.v1.AuditRow.
 type PrefixJob struct {
@@ -11909,14 +12151,16 @@ type PrefixJob struct {
 	// canceled when that key is revoked.
 	ByKey string `protobuf:"bytes,15,opt,name=by_key,json=byKey,proto3" json:"by_key,omitempty"`
 	// From feature level 3 on: the owner in whose name it runs; empty: "ashlar".
-	Owner         string `protobuf:"bytes,20,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner string `protobuf:"bytes,20,opt,name=owner,proto3" json:"owner,omitempty"`
+	// From feature level 4 on: the last key looked at, while the versions of one name take several steps to return.
+	VersionCursor []byte `protobuf:"bytes,220,opt,name=version_cursor,json=versionCursor,proto3" json:"version_cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PrefixJob) Reset() {
 	*x = PrefixJob{}
-	mi := &file_record_proto_msgTypes[132]
+	mi := &file_record_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11928,7 +12172,7 @@ func (x *PrefixJob) String() string {
 func (*PrefixJob) ProtoMessage() {}
 
 func (x *PrefixJob) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[132]
+	mi := &file_record_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11941,7 +12185,7 @@ func (x *PrefixJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJob.ProtoReflect.Descriptor instead.
 func (*PrefixJob) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{132}
+	return file_record_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *PrefixJob) GetBucket() string {
@@ -12056,6 +12300,13 @@ func (x *PrefixJob) GetOwner() string {
 	return ""
 }
 
+func (x *PrefixJob) GetVersionCursor() []byte {
+	if x != nil {
+		return x.VersionCursor
+	}
+	return nil
+}
+
 // PendingCopy is an object that a job has begun to copy, and that needs more steps.
 type PendingCopy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -12074,7 +12325,7 @@ type PendingCopy struct {
 
 func (x *PendingCopy) Reset() {
 	*x = PendingCopy{}
-	mi := &file_record_proto_msgTypes[133]
+	mi := &file_record_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12086,7 +12337,7 @@ func (x *PendingCopy) String() string {
 func (*PendingCopy) ProtoMessage() {}
 
 func (x *PendingCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_record_proto_msgTypes[133]
+	mi := &file_record_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12099,7 +12350,7 @@ func (x *PendingCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingCopy.ProtoReflect.Descriptor instead.
 func (*PendingCopy) Descriptor() ([]byte, []int) {
-	return file_record_proto_rawDescGZIP(), []int{133}
+	return file_record_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *PendingCopy) GetVersion() *pb.Version {
@@ -12983,7 +13234,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04DONE\x10\x01\x12\f\n" +
 	"\bCANCELED\x10\x02\x12\x0e\n" +
 	"\n" +
-	"SUPERSEDED\x10\x03\"\xfc\a\n" +
+	"SUPERSEDED\x10\x03\"\xdd\b\n" +
 	"\x06Bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x01 \x01(\x04R\vtrashKeepMs\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1e\n" +
@@ -13017,7 +13268,22 @@ const file_record_proto_rawDesc = "" +
 	"\x12scheduled_since_ms\x18W \x01(\x03R\x10scheduledSinceMs\x12\x12\n" +
 	"\x04code\x18d \x01(\rR\x04code\x12\x1e\n" +
 	"\n" +
-	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\"\xaa\x01\n" +
+	"block_size\x18\x8c\x01 \x01(\rR\tblockSize\x12&\n" +
+	"\x0eformer_trashed\x18\xdc\x01 \x01(\x04R\rformerTrashed\x127\n" +
+	"\breturned\x18\xdd\x01 \x01(\v2\x1a.ashlar.record.v1.ReturnedR\breturned\"\x9d\x01\n" +
+	"\bReturned\x122\n" +
+	"\atenures\x18\x01 \x03(\v2\x18.ashlar.record.v1.TenureR\atenures\x12/\n" +
+	"\x13lacks_notifications\x18\x02 \x01(\bR\x12lacksNotifications\x12,\n" +
+	"\x12lacks_old_settings\x18\x03 \x01(\bR\x10lacksOldSettings\"\\\n" +
+	"\x06Tenure\x12(\n" +
+	"\x05begun\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x05begun\x12(\n" +
+	"\x05ended\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x05ended\"\xe7\x01\n" +
+	"\rDeletedBucket\x120\n" +
+	"\x06tenure\x18\x01 \x01(\v2\x18.ashlar.record.v1.TenureR\x06tenure\x12\x18\n" +
+	"\atrashed\x18\x02 \x01(\x04R\atrashed\x12*\n" +
+	"\x03row\x18\x03 \x01(\v2\x18.ashlar.record.v1.BucketR\x03row\x124\n" +
+	"\bsettings\x18\x04 \x03(\v2\x18.ashlar.v1.BucketSettingR\bsettings\x12(\n" +
+	"\x10had_old_settings\x18\x05 \x01(\bR\x0ehadOldSettings\"\xaa\x01\n" +
 	"\x0eLifecycleStart\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12\x1d\n" +
@@ -13084,33 +13350,36 @@ const file_record_proto_rawDesc = "" +
 	"\x0fold_due_unix_ms\x18\v \x01(\x03R\foldDueUnixMs\x12+\n" +
 	"\x12old_due_elapsed_ms\x18\f \x01(\x03R\x0foldDueElapsedMs\x12\x14\n" +
 	"\x05owner\x18( \x01(\tR\x05owner\x12\x16\n" +
-	"\x06policy\x18) \x01(\tR\x06policy\"\x80\x02\n" +
+	"\x06policy\x18) \x01(\tR\x06policy\"\xad\x02\n" +
 	"\aTrashed\x120\n" +
 	"\x06object\x18\x01 \x01(\v2\x18.ashlar.record.v1.ObjectR\x06object\x12+\n" +
 	"\x05cause\x18\x02 \x01(\x0e2\x15.ashlar.v1.TrashCauseR\x05cause\x12(\n" +
 	"\x05ended\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\x05ended\x12&\n" +
 	"\x0fdeleted_unix_ms\x18\x04 \x01(\x03R\rdeletedUnixMs\x12\x1e\n" +
 	"\vdue_unix_ms\x18\x05 \x01(\x03R\tdueUnixMs\x12$\n" +
-	"\x0edue_elapsed_ms\x18\x06 \x01(\x03R\fdueElapsedMs\"\xe6\x01\n" +
+	"\x0edue_elapsed_ms\x18\x06 \x01(\x03R\fdueElapsedMs\x12+\n" +
+	"\x04lock\x18\xdc\x01 \x01(\v2\x16.ashlar.record.v1.LockR\x04lock\"\xe6\x01\n" +
 	"\x04Span\x120\n" +
 	"\x06object\x18\x01 \x01(\v2\x18.ashlar.record.v1.ObjectR\x06object\x12(\n" +
 	"\x05ended\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x05ended\x12\"\n" +
 	"\rended_unix_ms\x18\x03 \x01(\x03R\vendedUnixMs\x12\x12\n" +
 	"\x04owns\x18\x04 \x01(\bR\x04owns\x12$\n" +
 	"\x0edue_elapsed_ms\x18\x05 \x01(\x03R\fdueElapsedMs\x12$\n" +
-	"\x03pin\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\x03pin\"\\\n" +
+	"\x03pin\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\x03pin\"\x9c\x01\n" +
 	"\bTimeline\x122\n" +
 	"\ahorizon\x18\x01 \x01(\v2\x18.ashlar.record.v1.MomentR\ahorizon\x12\x1c\n" +
-	"\tsnapshots\x18\x02 \x01(\rR\tsnapshots\"O\n" +
+	"\tsnapshots\x18\x02 \x01(\rR\tsnapshots\x12>\n" +
+	"\x10versions_horizon\x18\xdc\x01 \x01(\v2\x12.ashlar.v1.VersionR\x0fversionsHorizon\"O\n" +
 	"\x06Moment\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x17\n" +
-	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\"\xc5\x01\n" +
+	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\"\x81\x02\n" +
 	"\x04Past\x12.\n" +
 	"\x05since\x18\x01 \x01(\v2\x18.ashlar.record.v1.MomentR\x05since\x125\n" +
 	"\fprevious_end\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\vpreviousEnd\x12\x1c\n" +
 	"\tsnapshots\x18\x03 \x01(\rR\tsnapshots\x12\x14\n" +
 	"\x05dates\x18\x04 \x03(\x04R\x05dates\x12\"\n" +
-	"\rdated_unix_ms\x18\x05 \x01(\x03R\vdatedUnixMs\"\xae\x04\n" +
+	"\rdated_unix_ms\x18\x05 \x01(\x03R\vdatedUnixMs\x12:\n" +
+	"\x0eversions_since\x18\xdc\x01 \x01(\v2\x12.ashlar.v1.VersionR\rversionsSince\"\xd6\x04\n" +
 	"\tPrefixJob\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12&\n" +
@@ -13130,7 +13399,8 @@ const file_record_proto_rawDesc = "" +
 	"\x05ended\x18\r \x01(\v2\x12.ashlar.v1.VersionR\x05ended\x12)\n" +
 	"\x04copy\x18\x0e \x01(\v2\x15.ashlar.v1.PrefixCopyR\x04copy\x12\x15\n" +
 	"\x06by_key\x18\x0f \x01(\tR\x05byKey\x12\x14\n" +
-	"\x05owner\x18\x14 \x01(\tR\x05owner\",\n" +
+	"\x05owner\x18\x14 \x01(\tR\x05owner\x12&\n" +
+	"\x0eversion_cursor\x18\xdc\x01 \x01(\fR\rversionCursor\",\n" +
 	"\x05State\x12\v\n" +
 	"\aRUNNING\x10\x00\x12\b\n" +
 	"\x04DONE\x10\x01\x12\f\n" +
@@ -13154,7 +13424,7 @@ func file_record_proto_rawDescGZIP() []byte {
 }
 
 var file_record_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 134)
+var file_record_proto_msgTypes = make([]protoimpl.MessageInfo, 137)
 var file_record_proto_goTypes = []any{
 	(Block_Phase)(0),                    // 0: ashlar.record.v1.Block.Phase
 	(Sweep_State)(0),                    // 1: ashlar.record.v1.Sweep.State
@@ -13276,103 +13546,107 @@ var file_record_proto_goTypes = []any{
 	(*OwnTable)(nil),                    // 117: ashlar.record.v1.OwnTable
 	(*Sweep)(nil),                       // 118: ashlar.record.v1.Sweep
 	(*Bucket)(nil),                      // 119: ashlar.record.v1.Bucket
-	(*LifecycleStart)(nil),              // 120: ashlar.record.v1.LifecycleStart
-	(*Setting)(nil),                     // 121: ashlar.record.v1.Setting
-	(*Usage)(nil),                       // 122: ashlar.record.v1.Usage
-	(*JoinToken)(nil),                   // 123: ashlar.record.v1.JoinToken
-	(*ReplaceAuthority)(nil),            // 124: ashlar.record.v1.ReplaceAuthority
-	(*DropOldAuthority)(nil),            // 125: ashlar.record.v1.DropOldAuthority
-	(*Authorities)(nil),                 // 126: ashlar.record.v1.Authorities
-	(*RecoveryKey)(nil),                 // 127: ashlar.record.v1.RecoveryKey
-	(*Secrets)(nil),                     // 128: ashlar.record.v1.Secrets
-	(*Key)(nil),                         // 129: ashlar.record.v1.Key
-	(*Trashed)(nil),                     // 130: ashlar.record.v1.Trashed
-	(*Span)(nil),                        // 131: ashlar.record.v1.Span
-	(*Timeline)(nil),                    // 132: ashlar.record.v1.Timeline
-	(*Moment)(nil),                      // 133: ashlar.record.v1.Moment
-	(*Past)(nil),                        // 134: ashlar.record.v1.Past
-	(*PrefixJob)(nil),                   // 135: ashlar.record.v1.PrefixJob
-	(*PendingCopy)(nil),                 // 136: ashlar.record.v1.PendingCopy
-	(*pb.Version)(nil),                  // 137: ashlar.v1.Version
-	(*pb.CommitRequest)(nil),            // 138: ashlar.v1.CommitRequest
-	(*pb.DeleteRequest)(nil),            // 139: ashlar.v1.DeleteRequest
-	(*pb.UploadAppendRequest)(nil),      // 140: ashlar.v1.UploadAppendRequest
-	(*pb.UploadAbortRequest)(nil),       // 141: ashlar.v1.UploadAbortRequest
-	(*pb.ClaimsRequest)(nil),            // 142: ashlar.v1.ClaimsRequest
-	(*pb.RegisterRequest)(nil),          // 143: ashlar.v1.RegisterRequest
-	(*pb.FeedReaderRequest)(nil),        // 144: ashlar.v1.FeedReaderRequest
-	(*pb.WebhookRemoveRequest)(nil),     // 145: ashlar.v1.WebhookRemoveRequest
-	(*pb.WebhookSkipRequest)(nil),       // 146: ashlar.v1.WebhookSkipRequest
-	(*pb.BucketCreateRequest)(nil),      // 147: ashlar.v1.BucketCreateRequest
-	(*pb.BucketUpdateRequest)(nil),      // 148: ashlar.v1.BucketUpdateRequest
-	(*pb.BucketDeleteRequest)(nil),      // 149: ashlar.v1.BucketDeleteRequest
-	(*pb.BucketAdoptRequest)(nil),       // 150: ashlar.v1.BucketAdoptRequest
-	(*pb.AttributesRequest)(nil),        // 151: ashlar.v1.AttributesRequest
-	(*pb.UndeleteRequest)(nil),          // 152: ashlar.v1.UndeleteRequest
-	(*pb.LockRequest)(nil),              // 153: ashlar.v1.LockRequest
-	(*pb.LastResortRequest)(nil),        // 154: ashlar.v1.LastResortRequest
-	(*pb.ImportRequest)(nil),            // 155: ashlar.v1.ImportRequest
-	(*pb.SnapshotCreateRequest)(nil),    // 156: ashlar.v1.SnapshotCreateRequest
-	(*pb.SnapshotDeleteRequest)(nil),    // 157: ashlar.v1.SnapshotDeleteRequest
-	(*pb.CopyPastRequest)(nil),          // 158: ashlar.v1.CopyPastRequest
-	(*pb.DeletePrefixRequest)(nil),      // 159: ashlar.v1.DeletePrefixRequest
-	(*pb.UploadCopyRequest)(nil),        // 160: ashlar.v1.UploadCopyRequest
-	(*pb.CertificateRevokeRequest)(nil), // 161: ashlar.v1.CertificateRevokeRequest
-	(*pb.CopyPrefixRequest)(nil),        // 162: ashlar.v1.CopyPrefixRequest
-	(*pb.HoldRequest)(nil),              // 163: ashlar.v1.HoldRequest
-	(*pb.ClusterSetRequest)(nil),        // 164: ashlar.v1.ClusterSetRequest
-	(*pb.Call)(nil),                     // 165: ashlar.v1.Call
-	(*pb.Ack)(nil),                      // 166: ashlar.v1.Ack
-	(*pb.TrashEmptyRequest)(nil),        // 167: ashlar.v1.TrashEmptyRequest
-	(*pb.FeedReader)(nil),               // 168: ashlar.v1.FeedReader
-	(*pb.FeedEvent)(nil),                // 169: ashlar.v1.FeedEvent
-	(*pb.Webhook)(nil),                  // 170: ashlar.v1.Webhook
-	(*pb.NotificationRule)(nil),         // 171: ashlar.v1.NotificationRule
-	(*pb.NodeChange)(nil),               // 172: ashlar.v1.NodeChange
-	(pb.NodeState)(0),                   // 173: ashlar.v1.NodeState
-	(*pb.LifecycleCursor)(nil),          // 174: ashlar.v1.LifecycleCursor
-	(pb.ExpiryAction)(0),                // 175: ashlar.v1.ExpiryAction
-	(*pb.Recipe)(nil),                   // 176: ashlar.v1.Recipe
-	(*pb.Grant)(nil),                    // 177: ashlar.v1.Grant
-	(*pb.StandbyKey)(nil),               // 178: ashlar.v1.StandbyKey
-	(*pb.CommitAnswer)(nil),             // 179: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 180: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 181: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 182: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 183: ashlar.v1.ClaimsAnswer
-	(*pb.UndeleteAnswer)(nil),           // 184: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 185: ashlar.v1.BucketChangeAnswer
-	(*pb.SnapshotAnswer)(nil),           // 186: ashlar.v1.SnapshotAnswer
-	(*pb.Counters)(nil),                 // 187: ashlar.v1.Counters
-	(*pb.CodeUse)(nil),                  // 188: ashlar.v1.CodeUse
-	(*pb.Meta)(nil),                     // 189: ashlar.v1.Meta
-	(*pb.Blocks)(nil),                   // 190: ashlar.v1.Blocks
-	(*pb.Labels)(nil),                   // 191: ashlar.v1.Labels
-	(*pb.Attributes)(nil),               // 192: ashlar.v1.Attributes
-	(pb.LockMode)(0),                    // 193: ashlar.v1.LockMode
-	(pb.StripeState)(0),                 // 194: ashlar.v1.StripeState
-	(pb.PieceUse)(0),                    // 195: ashlar.v1.PieceUse
-	(pb.Versioning)(0),                  // 196: ashlar.v1.Versioning
-	(*pb.DefaultRetention)(nil),         // 197: ashlar.v1.DefaultRetention
-	(*pb.SnapshotRef)(nil),              // 198: ashlar.v1.SnapshotRef
-	(*pb.SnapshotSchedule)(nil),         // 199: ashlar.v1.SnapshotSchedule
-	(pb.TrashCause)(0),                  // 200: ashlar.v1.TrashCause
-	(*pb.PrefixCopy)(nil),               // 201: ashlar.v1.PrefixCopy
+	(*Returned)(nil),                    // 120: ashlar.record.v1.Returned
+	(*Tenure)(nil),                      // 121: ashlar.record.v1.Tenure
+	(*DeletedBucket)(nil),               // 122: ashlar.record.v1.DeletedBucket
+	(*LifecycleStart)(nil),              // 123: ashlar.record.v1.LifecycleStart
+	(*Setting)(nil),                     // 124: ashlar.record.v1.Setting
+	(*Usage)(nil),                       // 125: ashlar.record.v1.Usage
+	(*JoinToken)(nil),                   // 126: ashlar.record.v1.JoinToken
+	(*ReplaceAuthority)(nil),            // 127: ashlar.record.v1.ReplaceAuthority
+	(*DropOldAuthority)(nil),            // 128: ashlar.record.v1.DropOldAuthority
+	(*Authorities)(nil),                 // 129: ashlar.record.v1.Authorities
+	(*RecoveryKey)(nil),                 // 130: ashlar.record.v1.RecoveryKey
+	(*Secrets)(nil),                     // 131: ashlar.record.v1.Secrets
+	(*Key)(nil),                         // 132: ashlar.record.v1.Key
+	(*Trashed)(nil),                     // 133: ashlar.record.v1.Trashed
+	(*Span)(nil),                        // 134: ashlar.record.v1.Span
+	(*Timeline)(nil),                    // 135: ashlar.record.v1.Timeline
+	(*Moment)(nil),                      // 136: ashlar.record.v1.Moment
+	(*Past)(nil),                        // 137: ashlar.record.v1.Past
+	(*PrefixJob)(nil),                   // 138: ashlar.record.v1.PrefixJob
+	(*PendingCopy)(nil),                 // 139: ashlar.record.v1.PendingCopy
+	(*pb.Version)(nil),                  // 140: ashlar.v1.Version
+	(*pb.CommitRequest)(nil),            // 141: ashlar.v1.CommitRequest
+	(*pb.DeleteRequest)(nil),            // 142: ashlar.v1.DeleteRequest
+	(*pb.UploadAppendRequest)(nil),      // 143: ashlar.v1.UploadAppendRequest
+	(*pb.UploadAbortRequest)(nil),       // 144: ashlar.v1.UploadAbortRequest
+	(*pb.ClaimsRequest)(nil),            // 145: ashlar.v1.ClaimsRequest
+	(*pb.RegisterRequest)(nil),          // 146: ashlar.v1.RegisterRequest
+	(*pb.FeedReaderRequest)(nil),        // 147: ashlar.v1.FeedReaderRequest
+	(*pb.WebhookRemoveRequest)(nil),     // 148: ashlar.v1.WebhookRemoveRequest
+	(*pb.WebhookSkipRequest)(nil),       // 149: ashlar.v1.WebhookSkipRequest
+	(*pb.BucketCreateRequest)(nil),      // 150: ashlar.v1.BucketCreateRequest
+	(*pb.BucketUpdateRequest)(nil),      // 151: ashlar.v1.BucketUpdateRequest
+	(*pb.BucketDeleteRequest)(nil),      // 152: ashlar.v1.BucketDeleteRequest
+	(*pb.BucketAdoptRequest)(nil),       // 153: ashlar.v1.BucketAdoptRequest
+	(*pb.AttributesRequest)(nil),        // 154: ashlar.v1.AttributesRequest
+	(*pb.UndeleteRequest)(nil),          // 155: ashlar.v1.UndeleteRequest
+	(*pb.LockRequest)(nil),              // 156: ashlar.v1.LockRequest
+	(*pb.LastResortRequest)(nil),        // 157: ashlar.v1.LastResortRequest
+	(*pb.ImportRequest)(nil),            // 158: ashlar.v1.ImportRequest
+	(*pb.SnapshotCreateRequest)(nil),    // 159: ashlar.v1.SnapshotCreateRequest
+	(*pb.SnapshotDeleteRequest)(nil),    // 160: ashlar.v1.SnapshotDeleteRequest
+	(*pb.CopyPastRequest)(nil),          // 161: ashlar.v1.CopyPastRequest
+	(*pb.DeletePrefixRequest)(nil),      // 162: ashlar.v1.DeletePrefixRequest
+	(*pb.UploadCopyRequest)(nil),        // 163: ashlar.v1.UploadCopyRequest
+	(*pb.CertificateRevokeRequest)(nil), // 164: ashlar.v1.CertificateRevokeRequest
+	(*pb.CopyPrefixRequest)(nil),        // 165: ashlar.v1.CopyPrefixRequest
+	(*pb.HoldRequest)(nil),              // 166: ashlar.v1.HoldRequest
+	(*pb.ClusterSetRequest)(nil),        // 167: ashlar.v1.ClusterSetRequest
+	(*pb.Call)(nil),                     // 168: ashlar.v1.Call
+	(*pb.Ack)(nil),                      // 169: ashlar.v1.Ack
+	(*pb.TrashEmptyRequest)(nil),        // 170: ashlar.v1.TrashEmptyRequest
+	(*pb.FeedReader)(nil),               // 171: ashlar.v1.FeedReader
+	(*pb.FeedEvent)(nil),                // 172: ashlar.v1.FeedEvent
+	(*pb.Webhook)(nil),                  // 173: ashlar.v1.Webhook
+	(*pb.NotificationRule)(nil),         // 174: ashlar.v1.NotificationRule
+	(*pb.NodeChange)(nil),               // 175: ashlar.v1.NodeChange
+	(pb.NodeState)(0),                   // 176: ashlar.v1.NodeState
+	(*pb.LifecycleCursor)(nil),          // 177: ashlar.v1.LifecycleCursor
+	(pb.ExpiryAction)(0),                // 178: ashlar.v1.ExpiryAction
+	(*pb.Recipe)(nil),                   // 179: ashlar.v1.Recipe
+	(*pb.Grant)(nil),                    // 180: ashlar.v1.Grant
+	(*pb.StandbyKey)(nil),               // 181: ashlar.v1.StandbyKey
+	(*pb.CommitAnswer)(nil),             // 182: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 183: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 184: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 185: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 186: ashlar.v1.ClaimsAnswer
+	(*pb.UndeleteAnswer)(nil),           // 187: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 188: ashlar.v1.BucketChangeAnswer
+	(*pb.SnapshotAnswer)(nil),           // 189: ashlar.v1.SnapshotAnswer
+	(*pb.Counters)(nil),                 // 190: ashlar.v1.Counters
+	(*pb.CodeUse)(nil),                  // 191: ashlar.v1.CodeUse
+	(*pb.Meta)(nil),                     // 192: ashlar.v1.Meta
+	(*pb.Blocks)(nil),                   // 193: ashlar.v1.Blocks
+	(*pb.Labels)(nil),                   // 194: ashlar.v1.Labels
+	(*pb.Attributes)(nil),               // 195: ashlar.v1.Attributes
+	(pb.LockMode)(0),                    // 196: ashlar.v1.LockMode
+	(pb.StripeState)(0),                 // 197: ashlar.v1.StripeState
+	(pb.PieceUse)(0),                    // 198: ashlar.v1.PieceUse
+	(pb.Versioning)(0),                  // 199: ashlar.v1.Versioning
+	(*pb.DefaultRetention)(nil),         // 200: ashlar.v1.DefaultRetention
+	(*pb.SnapshotRef)(nil),              // 201: ashlar.v1.SnapshotRef
+	(*pb.SnapshotSchedule)(nil),         // 202: ashlar.v1.SnapshotSchedule
+	(*pb.BucketSetting)(nil),            // 203: ashlar.v1.BucketSetting
+	(pb.TrashCause)(0),                  // 204: ashlar.v1.TrashCause
+	(*pb.PrefixCopy)(nil),               // 205: ashlar.v1.PrefixCopy
 }
 var file_record_proto_depIdxs = []int32{
 	4,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
-	137, // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
+	140, // 1: ashlar.record.v1.Command.key_checked:type_name -> ashlar.v1.Version
 	5,   // 2: ashlar.record.v1.Command.bootstrap:type_name -> ashlar.record.v1.Bootstrap
 	9,   // 3: ashlar.record.v1.Command.open_session:type_name -> ashlar.record.v1.OpenSession
 	10,  // 4: ashlar.record.v1.Command.close_session:type_name -> ashlar.record.v1.CloseSession
-	138, // 5: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
-	139, // 6: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
+	141, // 5: ashlar.record.v1.Command.commit:type_name -> ashlar.v1.CommitRequest
+	142, // 6: ashlar.record.v1.Command.delete:type_name -> ashlar.v1.DeleteRequest
 	11,  // 7: ashlar.record.v1.Command.create_upload:type_name -> ashlar.record.v1.CreateUpload
-	140, // 8: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
-	141, // 9: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
+	143, // 8: ashlar.record.v1.Command.append_upload:type_name -> ashlar.v1.UploadAppendRequest
+	144, // 9: ashlar.record.v1.Command.abort_upload:type_name -> ashlar.v1.UploadAbortRequest
 	12,  // 10: ashlar.record.v1.Command.unreference:type_name -> ashlar.record.v1.Unreference
-	142, // 11: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
-	143, // 12: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
+	145, // 11: ashlar.record.v1.Command.copied:type_name -> ashlar.v1.ClaimsRequest
+	146, // 12: ashlar.record.v1.Command.register:type_name -> ashlar.v1.RegisterRequest
 	14,  // 13: ashlar.record.v1.Command.put_meta_member:type_name -> ashlar.record.v1.PutMetaMember
 	15,  // 14: ashlar.record.v1.Command.remove_meta_member:type_name -> ashlar.record.v1.RemoveMetaMember
 	8,   // 15: ashlar.record.v1.Command.put_settings:type_name -> ashlar.record.v1.PutSettings
@@ -13392,30 +13666,30 @@ var file_record_proto_depIdxs = []int32{
 	33,  // 29: ashlar.record.v1.Command.reindex:type_name -> ashlar.record.v1.Reindex
 	36,  // 30: ashlar.record.v1.Command.put_bucket:type_name -> ashlar.record.v1.PutBucket
 	63,  // 31: ashlar.record.v1.Command.expire:type_name -> ashlar.record.v1.Expire
-	144, // 32: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
+	147, // 32: ashlar.record.v1.Command.set_feed_reader:type_name -> ashlar.v1.FeedReaderRequest
 	43,  // 33: ashlar.record.v1.Command.trim_feed:type_name -> ashlar.record.v1.TrimFeed
 	49,  // 34: ashlar.record.v1.Command.put_webhook:type_name -> ashlar.record.v1.Webhook
-	145, // 35: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
+	148, // 35: ashlar.record.v1.Command.remove_webhook:type_name -> ashlar.v1.WebhookRemoveRequest
 	52,  // 36: ashlar.record.v1.Command.advance_delivery:type_name -> ashlar.record.v1.AdvanceDelivery
-	146, // 37: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
-	147, // 38: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
-	148, // 39: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
-	149, // 40: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
-	150, // 41: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
-	151, // 42: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
-	139, // 43: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
-	152, // 44: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
-	153, // 45: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
-	154, // 46: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
-	155, // 47: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
+	149, // 37: ashlar.record.v1.Command.skip_delivery:type_name -> ashlar.v1.WebhookSkipRequest
+	150, // 38: ashlar.record.v1.Command.create_bucket:type_name -> ashlar.v1.BucketCreateRequest
+	151, // 39: ashlar.record.v1.Command.update_bucket:type_name -> ashlar.v1.BucketUpdateRequest
+	152, // 40: ashlar.record.v1.Command.delete_bucket:type_name -> ashlar.v1.BucketDeleteRequest
+	153, // 41: ashlar.record.v1.Command.adopt_bucket:type_name -> ashlar.v1.BucketAdoptRequest
+	154, // 42: ashlar.record.v1.Command.set_attributes:type_name -> ashlar.v1.AttributesRequest
+	142, // 43: ashlar.record.v1.Command.delete_versions:type_name -> ashlar.v1.DeleteRequest
+	155, // 44: ashlar.record.v1.Command.undelete:type_name -> ashlar.v1.UndeleteRequest
+	156, // 45: ashlar.record.v1.Command.set_lock:type_name -> ashlar.v1.LockRequest
+	157, // 46: ashlar.record.v1.Command.last_resort:type_name -> ashlar.v1.LastResortRequest
+	158, // 47: ashlar.record.v1.Command.import:type_name -> ashlar.v1.ImportRequest
 	39,  // 48: ashlar.record.v1.Command.empty_trash:type_name -> ashlar.record.v1.EmptyTrash
-	156, // 49: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
-	157, // 50: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
+	159, // 49: ashlar.record.v1.Command.create_snapshot:type_name -> ashlar.v1.SnapshotCreateRequest
+	160, // 50: ashlar.record.v1.Command.delete_snapshot:type_name -> ashlar.v1.SnapshotDeleteRequest
 	46,  // 51: ashlar.record.v1.Command.trim_past:type_name -> ashlar.record.v1.TrimPast
-	158, // 52: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
+	161, // 52: ashlar.record.v1.Command.copy_past:type_name -> ashlar.v1.CopyPastRequest
 	44,  // 53: ashlar.record.v1.Command.run_schedule:type_name -> ashlar.record.v1.RunSchedule
 	53,  // 54: ashlar.record.v1.Command.count_usage:type_name -> ashlar.record.v1.CountUsage
-	159, // 55: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
+	162, // 55: ashlar.record.v1.Command.delete_prefix:type_name -> ashlar.v1.DeletePrefixRequest
 	54,  // 56: ashlar.record.v1.Command.delete_prefix_step:type_name -> ashlar.record.v1.DeletePrefixStep
 	56,  // 57: ashlar.record.v1.Command.cancel_prefix_job:type_name -> ashlar.record.v1.CancelPrefixJob
 	57,  // 58: ashlar.record.v1.Command.change_layout:type_name -> ashlar.record.v1.ChangeLayout
@@ -13431,14 +13705,14 @@ var file_record_proto_depIdxs = []int32{
 	82,  // 68: ashlar.record.v1.Command.rotate_key:type_name -> ashlar.record.v1.RotateKey
 	83,  // 69: ashlar.record.v1.Command.remove_key:type_name -> ashlar.record.v1.RemoveKey
 	84,  // 70: ashlar.record.v1.Command.note_key_uses:type_name -> ashlar.record.v1.NoteKeyUses
-	160, // 71: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
-	161, // 72: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
-	124, // 73: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
-	125, // 74: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
-	127, // 75: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
-	162, // 76: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
+	163, // 71: ashlar.record.v1.Command.copy_page:type_name -> ashlar.v1.UploadCopyRequest
+	164, // 72: ashlar.record.v1.Command.revoke_certificate:type_name -> ashlar.v1.CertificateRevokeRequest
+	127, // 73: ashlar.record.v1.Command.replace_authority:type_name -> ashlar.record.v1.ReplaceAuthority
+	128, // 74: ashlar.record.v1.Command.drop_old_authority:type_name -> ashlar.record.v1.DropOldAuthority
+	130, // 75: ashlar.record.v1.Command.put_recovery_key:type_name -> ashlar.record.v1.RecoveryKey
+	165, // 76: ashlar.record.v1.Command.copy_prefix:type_name -> ashlar.v1.CopyPrefixRequest
 	55,  // 77: ashlar.record.v1.Command.copy_prefix_step:type_name -> ashlar.record.v1.CopyPrefixStep
-	163, // 78: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
+	166, // 78: ashlar.record.v1.Command.hold:type_name -> ashlar.v1.HoldRequest
 	115, // 79: ashlar.record.v1.Command.release_hold:type_name -> ashlar.record.v1.ReleaseHold
 	17,  // 80: ashlar.record.v1.Command.begin_backup:type_name -> ashlar.record.v1.BeginBackup
 	18,  // 81: ashlar.record.v1.Command.complete_backup:type_name -> ashlar.record.v1.CompleteBackup
@@ -13456,195 +13730,205 @@ var file_record_proto_depIdxs = []int32{
 	38,  // 93: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
 	80,  // 94: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
 	6,   // 95: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
-	137, // 96: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
-	164, // 97: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
+	140, // 96: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
+	167, // 97: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
 	6,   // 98: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
-	137, // 99: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
-	165, // 100: ashlar.record.v1.CreateUpload.call:type_name -> ashlar.v1.Call
+	140, // 99: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
+	168, // 100: ashlar.record.v1.CreateUpload.call:type_name -> ashlar.v1.Call
 	13,  // 101: ashlar.record.v1.Unreference.steps:type_name -> ashlar.record.v1.UnreferenceStep
-	137, // 102: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
+	140, // 102: ashlar.record.v1.UnreferenceStep.job:type_name -> ashlar.v1.Version
 	112, // 103: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
-	137, // 104: ashlar.record.v1.CompleteBackup.begun:type_name -> ashlar.v1.Version
-	137, // 105: ashlar.record.v1.ReleaseBackup.if_version:type_name -> ashlar.v1.Version
-	137, // 106: ashlar.record.v1.NodeBlock.version:type_name -> ashlar.v1.Version
+	140, // 104: ashlar.record.v1.CompleteBackup.begun:type_name -> ashlar.v1.Version
+	140, // 105: ashlar.record.v1.ReleaseBackup.if_version:type_name -> ashlar.v1.Version
+	140, // 106: ashlar.record.v1.NodeBlock.version:type_name -> ashlar.v1.Version
 	20,  // 107: ashlar.record.v1.Drop.items:type_name -> ashlar.record.v1.NodeBlock
 	23,  // 108: ashlar.record.v1.Deleted.items:type_name -> ashlar.record.v1.DeletedItem
 	20,  // 109: ashlar.record.v1.DeletedItem.order:type_name -> ashlar.record.v1.NodeBlock
-	166, // 110: ashlar.record.v1.DeletedItem.kept:type_name -> ashlar.v1.Ack
-	137, // 111: ashlar.record.v1.Reap.upto:type_name -> ashlar.v1.Version
+	169, // 110: ashlar.record.v1.DeletedItem.kept:type_name -> ashlar.v1.Ack
+	140, // 111: ashlar.record.v1.Reap.upto:type_name -> ashlar.v1.Version
 	20,  // 112: ashlar.record.v1.Lost.items:type_name -> ashlar.record.v1.NodeBlock
-	137, // 113: ashlar.record.v1.InventoryTaken.due:type_name -> ashlar.v1.Version
+	140, // 113: ashlar.record.v1.InventoryTaken.due:type_name -> ashlar.v1.Version
 	31,  // 114: ashlar.record.v1.Postpone.items:type_name -> ashlar.record.v1.PostponeItem
-	137, // 115: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
-	137, // 116: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
+	140, // 115: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
+	140, // 116: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
 	40,  // 117: ashlar.record.v1.EmptyTrash.items:type_name -> ashlar.record.v1.TrashItem
-	167, // 118: ashlar.record.v1.EmptyTrash.asked:type_name -> ashlar.v1.TrashEmptyRequest
-	137, // 119: ashlar.record.v1.EmptyTrash.next_version:type_name -> ashlar.v1.Version
-	137, // 120: ashlar.record.v1.TrashItem.version:type_name -> ashlar.v1.Version
-	137, // 121: ashlar.record.v1.Feed.floor:type_name -> ashlar.v1.Version
-	137, // 122: ashlar.record.v1.Feed.last:type_name -> ashlar.v1.Version
-	137, // 123: ashlar.record.v1.Feed.trimmed:type_name -> ashlar.v1.Version
-	168, // 124: ashlar.record.v1.Feed.readers:type_name -> ashlar.v1.FeedReader
-	169, // 125: ashlar.record.v1.FeedRow.event:type_name -> ashlar.v1.FeedEvent
+	170, // 118: ashlar.record.v1.EmptyTrash.asked:type_name -> ashlar.v1.TrashEmptyRequest
+	140, // 119: ashlar.record.v1.EmptyTrash.next_version:type_name -> ashlar.v1.Version
+	140, // 120: ashlar.record.v1.TrashItem.version:type_name -> ashlar.v1.Version
+	140, // 121: ashlar.record.v1.Feed.floor:type_name -> ashlar.v1.Version
+	140, // 122: ashlar.record.v1.Feed.last:type_name -> ashlar.v1.Version
+	140, // 123: ashlar.record.v1.Feed.trimmed:type_name -> ashlar.v1.Version
+	171, // 124: ashlar.record.v1.Feed.readers:type_name -> ashlar.v1.FeedReader
+	172, // 125: ashlar.record.v1.FeedRow.event:type_name -> ashlar.v1.FeedEvent
 	47,  // 126: ashlar.record.v1.TrimPast.spans:type_name -> ashlar.record.v1.SpanItem
 	48,  // 127: ashlar.record.v1.TrimPast.released:type_name -> ashlar.record.v1.ReleasedPin
-	137, // 128: ashlar.record.v1.SpanItem.version:type_name -> ashlar.v1.Version
-	137, // 129: ashlar.record.v1.ReleasedPin.at:type_name -> ashlar.v1.Version
-	170, // 130: ashlar.record.v1.Webhook.target:type_name -> ashlar.v1.Webhook
-	137, // 131: ashlar.record.v1.Webhook.version:type_name -> ashlar.v1.Version
-	137, // 132: ashlar.record.v1.Delivery.cursor:type_name -> ashlar.v1.Version
+	140, // 128: ashlar.record.v1.SpanItem.version:type_name -> ashlar.v1.Version
+	140, // 129: ashlar.record.v1.ReleasedPin.at:type_name -> ashlar.v1.Version
+	173, // 130: ashlar.record.v1.Webhook.target:type_name -> ashlar.v1.Webhook
+	140, // 131: ashlar.record.v1.Webhook.version:type_name -> ashlar.v1.Version
+	140, // 132: ashlar.record.v1.Delivery.cursor:type_name -> ashlar.v1.Version
 	51,  // 133: ashlar.record.v1.Delivery.periods:type_name -> ashlar.record.v1.RulePeriod
-	137, // 134: ashlar.record.v1.Delivery.changed:type_name -> ashlar.v1.Version
-	137, // 135: ashlar.record.v1.RulePeriod.after:type_name -> ashlar.v1.Version
-	171, // 136: ashlar.record.v1.RulePeriod.rules:type_name -> ashlar.v1.NotificationRule
-	137, // 137: ashlar.record.v1.AdvanceDelivery.cursor:type_name -> ashlar.v1.Version
-	137, // 138: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
-	137, // 139: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
-	137, // 140: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
-	172, // 141: ashlar.record.v1.ChangeLayout.changes:type_name -> ashlar.v1.NodeChange
-	173, // 142: ashlar.record.v1.SetNodeState.state:type_name -> ashlar.v1.NodeState
-	173, // 143: ashlar.record.v1.SetNodeState.if_state:type_name -> ashlar.v1.NodeState
+	140, // 134: ashlar.record.v1.Delivery.changed:type_name -> ashlar.v1.Version
+	140, // 135: ashlar.record.v1.RulePeriod.after:type_name -> ashlar.v1.Version
+	174, // 136: ashlar.record.v1.RulePeriod.rules:type_name -> ashlar.v1.NotificationRule
+	140, // 137: ashlar.record.v1.AdvanceDelivery.cursor:type_name -> ashlar.v1.Version
+	140, // 138: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
+	140, // 139: ashlar.record.v1.CopyPrefixStep.job:type_name -> ashlar.v1.Version
+	140, // 140: ashlar.record.v1.CancelPrefixJob.job:type_name -> ashlar.v1.Version
+	175, // 141: ashlar.record.v1.ChangeLayout.changes:type_name -> ashlar.v1.NodeChange
+	176, // 142: ashlar.record.v1.SetNodeState.state:type_name -> ashlar.v1.NodeState
+	176, // 143: ashlar.record.v1.SetNodeState.if_state:type_name -> ashlar.v1.NodeState
 	64,  // 144: ashlar.record.v1.Expire.items:type_name -> ashlar.record.v1.ExpireItem
-	174, // 145: ashlar.record.v1.Expire.cursor:type_name -> ashlar.v1.LifecycleCursor
-	137, // 146: ashlar.record.v1.ExpireItem.first:type_name -> ashlar.v1.Version
-	175, // 147: ashlar.record.v1.ExpireResult.actions:type_name -> ashlar.v1.ExpiryAction
+	177, // 145: ashlar.record.v1.Expire.cursor:type_name -> ashlar.v1.LifecycleCursor
+	140, // 146: ashlar.record.v1.ExpireItem.first:type_name -> ashlar.v1.Version
+	178, // 147: ashlar.record.v1.ExpireResult.actions:type_name -> ashlar.v1.ExpiryAction
 	67,  // 148: ashlar.record.v1.AddStripes.stripes:type_name -> ashlar.record.v1.NewStripe
-	176, // 149: ashlar.record.v1.NewStripe.recipe:type_name -> ashlar.v1.Recipe
+	179, // 149: ashlar.record.v1.NewStripe.recipe:type_name -> ashlar.v1.Recipe
 	69,  // 150: ashlar.record.v1.PlacePieces.items:type_name -> ashlar.record.v1.PieceClaim
-	166, // 151: ashlar.record.v1.PieceClaim.ack:type_name -> ashlar.v1.Ack
-	177, // 152: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
-	177, // 153: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
-	137, // 154: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
-	178, // 155: ashlar.record.v1.StandbyKey.standby:type_name -> ashlar.v1.StandbyKey
+	169, // 151: ashlar.record.v1.PieceClaim.ack:type_name -> ashlar.v1.Ack
+	180, // 152: ashlar.record.v1.PutKey.grants:type_name -> ashlar.v1.Grant
+	180, // 153: ashlar.record.v1.ImportKey.grants:type_name -> ashlar.v1.Grant
+	140, // 154: ashlar.record.v1.ImportKey.if_version:type_name -> ashlar.v1.Version
+	181, // 155: ashlar.record.v1.StandbyKey.standby:type_name -> ashlar.v1.StandbyKey
 	77,  // 156: ashlar.record.v1.PutStandbyKey.row:type_name -> ashlar.record.v1.StandbyKey
-	137, // 157: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
+	140, // 157: ashlar.record.v1.AccessCheck.at:type_name -> ashlar.v1.Version
 	81,  // 158: ashlar.record.v1.AccessCheck.objects:type_name -> ashlar.record.v1.CheckedObject
-	137, // 159: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
+	140, // 159: ashlar.record.v1.RotateKey.if_version:type_name -> ashlar.v1.Version
 	85,  // 160: ashlar.record.v1.NoteKeyUses.uses:type_name -> ashlar.record.v1.KeyUse
-	137, // 161: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	179, // 162: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	180, // 163: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	181, // 164: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	182, // 165: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	183, // 166: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	140, // 161: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	182, // 162: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	183, // 163: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	184, // 164: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	185, // 165: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	186, // 166: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
 	90,  // 167: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
 	91,  // 168: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
 	87,  // 169: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	184, // 170: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	185, // 171: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	187, // 170: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	188, // 171: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
 	88,  // 172: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	186, // 173: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	189, // 173: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
 	45,  // 174: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
 	65,  // 175: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
 	89,  // 176: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	137, // 177: ashlar.record.v1.EmptyTrashResult.next_version:type_name -> ashlar.v1.Version
-	137, // 178: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
-	137, // 179: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	137, // 180: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	140, // 177: ashlar.record.v1.EmptyTrashResult.next_version:type_name -> ashlar.v1.Version
+	140, // 178: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
+	140, // 179: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	140, // 180: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
 	6,   // 181: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	137, // 182: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	187, // 183: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	137, // 184: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	140, // 182: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	190, // 183: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	140, // 184: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
 	95,  // 185: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
 	6,   // 186: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	137, // 187: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	137, // 188: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	137, // 189: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	137, // 190: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	134, // 191: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	137, // 192: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	140, // 187: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	140, // 188: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	140, // 189: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	140, // 190: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	137, // 191: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	140, // 192: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
 	93,  // 193: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	137, // 194: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	140, // 194: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
 	6,   // 195: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	137, // 196: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	137, // 197: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	140, // 196: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	140, // 197: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
 	94,  // 198: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	188, // 199: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	137, // 200: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
-	137, // 201: ashlar.record.v1.BackupPin.after:type_name -> ashlar.v1.Version
-	137, // 202: ashlar.record.v1.BackupPin.version:type_name -> ashlar.v1.Version
-	137, // 203: ashlar.record.v1.Locks.first:type_name -> ashlar.v1.Version
-	137, // 204: ashlar.record.v1.Suspect.below:type_name -> ashlar.v1.Version
-	137, // 205: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
-	189, // 206: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
-	190, // 207: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
-	191, // 208: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
-	192, // 209: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
-	137, // 210: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
-	137, // 211: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
+	191, // 199: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	140, // 200: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	140, // 201: ashlar.record.v1.BackupPin.after:type_name -> ashlar.v1.Version
+	140, // 202: ashlar.record.v1.BackupPin.version:type_name -> ashlar.v1.Version
+	140, // 203: ashlar.record.v1.Locks.first:type_name -> ashlar.v1.Version
+	140, // 204: ashlar.record.v1.Suspect.below:type_name -> ashlar.v1.Version
+	140, // 205: ashlar.record.v1.Object.version:type_name -> ashlar.v1.Version
+	192, // 206: ashlar.record.v1.Object.user_metadata:type_name -> ashlar.v1.Meta
+	193, // 207: ashlar.record.v1.Object.blocks:type_name -> ashlar.v1.Blocks
+	194, // 208: ashlar.record.v1.Object.labels:type_name -> ashlar.v1.Labels
+	195, // 209: ashlar.record.v1.Object.attributes:type_name -> ashlar.v1.Attributes
+	140, // 210: ashlar.record.v1.Object.attributes_changed:type_name -> ashlar.v1.Version
+	140, // 211: ashlar.record.v1.Object.first:type_name -> ashlar.v1.Version
 	100, // 212: ashlar.record.v1.Object.replaced:type_name -> ashlar.record.v1.Replacement
-	137, // 213: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
+	140, // 213: ashlar.record.v1.Object.born:type_name -> ashlar.v1.Version
 	99,  // 214: ashlar.record.v1.Object.lock:type_name -> ashlar.record.v1.Lock
 	98,  // 215: ashlar.record.v1.Object.imported:type_name -> ashlar.record.v1.Imported
-	193, // 216: ashlar.record.v1.Lock.mode:type_name -> ashlar.v1.LockMode
-	137, // 217: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
-	190, // 218: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
+	196, // 216: ashlar.record.v1.Lock.mode:type_name -> ashlar.v1.LockMode
+	140, // 217: ashlar.record.v1.Replacement.version:type_name -> ashlar.v1.Version
+	193, // 218: ashlar.record.v1.UploadPage.blocks:type_name -> ashlar.v1.Blocks
 	0,   // 219: ashlar.record.v1.Block.phase:type_name -> ashlar.record.v1.Block.Phase
-	137, // 220: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
+	140, // 220: ashlar.record.v1.Block.floor:type_name -> ashlar.v1.Version
 	108, // 221: ashlar.record.v1.Block.copies:type_name -> ashlar.record.v1.Held
 	108, // 222: ashlar.record.v1.Block.drops:type_name -> ashlar.record.v1.Held
 	104, // 223: ashlar.record.v1.Block.levels:type_name -> ashlar.record.v1.Level
-	137, // 224: ashlar.record.v1.Block.unreferenced_at:type_name -> ashlar.v1.Version
+	140, // 224: ashlar.record.v1.Block.unreferenced_at:type_name -> ashlar.v1.Version
 	105, // 225: ashlar.record.v1.Block.stripes:type_name -> ashlar.record.v1.StripeLink
-	194, // 226: ashlar.record.v1.StripeLink.state:type_name -> ashlar.v1.StripeState
-	194, // 227: ashlar.record.v1.Stripe.state:type_name -> ashlar.v1.StripeState
+	197, // 226: ashlar.record.v1.StripeLink.state:type_name -> ashlar.v1.StripeState
+	197, // 227: ashlar.record.v1.Stripe.state:type_name -> ashlar.v1.StripeState
 	107, // 228: ashlar.record.v1.Stripe.pieces:type_name -> ashlar.record.v1.Piece
-	137, // 229: ashlar.record.v1.Stripe.placed:type_name -> ashlar.v1.Version
-	195, // 230: ashlar.record.v1.Piece.use:type_name -> ashlar.v1.PieceUse
-	137, // 231: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
-	137, // 232: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
-	173, // 233: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
+	140, // 229: ashlar.record.v1.Stripe.placed:type_name -> ashlar.v1.Version
+	198, // 230: ashlar.record.v1.Piece.use:type_name -> ashlar.v1.PieceUse
+	140, // 231: ashlar.record.v1.Session.oldest_upload:type_name -> ashlar.v1.Version
+	140, // 232: ashlar.record.v1.Session.opened:type_name -> ashlar.v1.Version
+	176, // 233: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
 	111, // 234: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
-	137, // 235: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
-	190, // 236: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
-	137, // 237: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
+	140, // 235: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
+	193, // 236: ashlar.record.v1.Job.blocks:type_name -> ashlar.v1.Blocks
+	140, // 237: ashlar.record.v1.Hold.version:type_name -> ashlar.v1.Version
 	113, // 238: ashlar.record.v1.Hold.content:type_name -> ashlar.record.v1.Job
-	137, // 239: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
-	137, // 240: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
-	137, // 241: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
-	172, // 242: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
+	140, // 239: ashlar.record.v1.Hold.ended:type_name -> ashlar.v1.Version
+	140, // 240: ashlar.record.v1.Layout.applied:type_name -> ashlar.v1.Version
+	140, // 241: ashlar.record.v1.Layout.retired:type_name -> ashlar.v1.Version
+	175, // 242: ashlar.record.v1.Layout.changes:type_name -> ashlar.v1.NodeChange
 	117, // 243: ashlar.record.v1.Layout.own:type_name -> ashlar.record.v1.OwnTable
 	1,   // 244: ashlar.record.v1.Sweep.state:type_name -> ashlar.record.v1.Sweep.State
-	137, // 245: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
-	137, // 246: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
-	137, // 247: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
-	137, // 248: ashlar.record.v1.Bucket.adopted:type_name -> ashlar.v1.Version
-	137, // 249: ashlar.record.v1.Bucket.created:type_name -> ashlar.v1.Version
-	120, // 250: ashlar.record.v1.Bucket.lifecycle:type_name -> ashlar.record.v1.LifecycleStart
-	196, // 251: ashlar.record.v1.Bucket.versioning:type_name -> ashlar.v1.Versioning
-	137, // 252: ashlar.record.v1.Bucket.access_changed:type_name -> ashlar.v1.Version
-	197, // 253: ashlar.record.v1.Bucket.default_retention:type_name -> ashlar.v1.DefaultRetention
-	198, // 254: ashlar.record.v1.Bucket.shows:type_name -> ashlar.v1.SnapshotRef
-	199, // 255: ashlar.record.v1.Bucket.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	137, // 256: ashlar.record.v1.LifecycleStart.version:type_name -> ashlar.v1.Version
-	174, // 257: ashlar.record.v1.LifecycleStart.cursor:type_name -> ashlar.v1.LifecycleCursor
-	137, // 258: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
-	137, // 259: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
-	137, // 260: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
-	137, // 261: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
-	177, // 262: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
-	137, // 263: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
-	137, // 264: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
-	97,  // 265: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
-	200, // 266: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
-	137, // 267: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
-	97,  // 268: ashlar.record.v1.Span.object:type_name -> ashlar.record.v1.Object
-	137, // 269: ashlar.record.v1.Span.ended:type_name -> ashlar.v1.Version
-	137, // 270: ashlar.record.v1.Span.pin:type_name -> ashlar.v1.Version
-	133, // 271: ashlar.record.v1.Timeline.horizon:type_name -> ashlar.record.v1.Moment
-	137, // 272: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
-	133, // 273: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
-	137, // 274: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
-	137, // 275: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
-	2,   // 276: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
-	137, // 277: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
-	201, // 278: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
-	137, // 279: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
-	280, // [280:280] is the sub-list for method output_type
-	280, // [280:280] is the sub-list for method input_type
-	280, // [280:280] is the sub-list for extension type_name
-	280, // [280:280] is the sub-list for extension extendee
-	0,   // [0:280] is the sub-list for field type_name
+	140, // 245: ashlar.record.v1.Sweep.started:type_name -> ashlar.v1.Version
+	140, // 246: ashlar.record.v1.Sweep.ended:type_name -> ashlar.v1.Version
+	140, // 247: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
+	140, // 248: ashlar.record.v1.Bucket.adopted:type_name -> ashlar.v1.Version
+	140, // 249: ashlar.record.v1.Bucket.created:type_name -> ashlar.v1.Version
+	123, // 250: ashlar.record.v1.Bucket.lifecycle:type_name -> ashlar.record.v1.LifecycleStart
+	199, // 251: ashlar.record.v1.Bucket.versioning:type_name -> ashlar.v1.Versioning
+	140, // 252: ashlar.record.v1.Bucket.access_changed:type_name -> ashlar.v1.Version
+	200, // 253: ashlar.record.v1.Bucket.default_retention:type_name -> ashlar.v1.DefaultRetention
+	201, // 254: ashlar.record.v1.Bucket.shows:type_name -> ashlar.v1.SnapshotRef
+	202, // 255: ashlar.record.v1.Bucket.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	120, // 256: ashlar.record.v1.Bucket.returned:type_name -> ashlar.record.v1.Returned
+	121, // 257: ashlar.record.v1.Returned.tenures:type_name -> ashlar.record.v1.Tenure
+	140, // 258: ashlar.record.v1.Tenure.begun:type_name -> ashlar.v1.Version
+	140, // 259: ashlar.record.v1.Tenure.ended:type_name -> ashlar.v1.Version
+	121, // 260: ashlar.record.v1.DeletedBucket.tenure:type_name -> ashlar.record.v1.Tenure
+	119, // 261: ashlar.record.v1.DeletedBucket.row:type_name -> ashlar.record.v1.Bucket
+	203, // 262: ashlar.record.v1.DeletedBucket.settings:type_name -> ashlar.v1.BucketSetting
+	140, // 263: ashlar.record.v1.LifecycleStart.version:type_name -> ashlar.v1.Version
+	177, // 264: ashlar.record.v1.LifecycleStart.cursor:type_name -> ashlar.v1.LifecycleCursor
+	140, // 265: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
+	140, // 266: ashlar.record.v1.ReplaceAuthority.if_version:type_name -> ashlar.v1.Version
+	140, // 267: ashlar.record.v1.DropOldAuthority.if_version:type_name -> ashlar.v1.Version
+	140, // 268: ashlar.record.v1.Authorities.version:type_name -> ashlar.v1.Version
+	180, // 269: ashlar.record.v1.Key.grants:type_name -> ashlar.v1.Grant
+	140, // 270: ashlar.record.v1.Key.version:type_name -> ashlar.v1.Version
+	140, // 271: ashlar.record.v1.Key.created:type_name -> ashlar.v1.Version
+	97,  // 272: ashlar.record.v1.Trashed.object:type_name -> ashlar.record.v1.Object
+	204, // 273: ashlar.record.v1.Trashed.cause:type_name -> ashlar.v1.TrashCause
+	140, // 274: ashlar.record.v1.Trashed.ended:type_name -> ashlar.v1.Version
+	99,  // 275: ashlar.record.v1.Trashed.lock:type_name -> ashlar.record.v1.Lock
+	97,  // 276: ashlar.record.v1.Span.object:type_name -> ashlar.record.v1.Object
+	140, // 277: ashlar.record.v1.Span.ended:type_name -> ashlar.v1.Version
+	140, // 278: ashlar.record.v1.Span.pin:type_name -> ashlar.v1.Version
+	136, // 279: ashlar.record.v1.Timeline.horizon:type_name -> ashlar.record.v1.Moment
+	140, // 280: ashlar.record.v1.Timeline.versions_horizon:type_name -> ashlar.v1.Version
+	140, // 281: ashlar.record.v1.Moment.version:type_name -> ashlar.v1.Version
+	136, // 282: ashlar.record.v1.Past.since:type_name -> ashlar.record.v1.Moment
+	140, // 283: ashlar.record.v1.Past.previous_end:type_name -> ashlar.v1.Version
+	140, // 284: ashlar.record.v1.Past.versions_since:type_name -> ashlar.v1.Version
+	140, // 285: ashlar.record.v1.PrefixJob.upto:type_name -> ashlar.v1.Version
+	2,   // 286: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
+	140, // 287: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
+	205, // 288: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
+	140, // 289: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
+	290, // [290:290] is the sub-list for method output_type
+	290, // [290:290] is the sub-list for method input_type
+	290, // [290:290] is the sub-list for extension type_name
+	290, // [290:290] is the sub-list for extension extendee
+	0,   // [0:290] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -13770,7 +14054,7 @@ func file_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_proto_rawDesc), len(file_record_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   134,
+			NumMessages:   137,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -70,7 +70,8 @@ func bucketRemoveCommand(a *app.App) *cobra.Command {
 		Short: "Delete an empty bucket",
 		Long: "rm deletes a bucket with its owner, its S3 settings and its unfinished multipart uploads. It fails\n" +
 			"if the bucket has objects.\n\n" +
-			"The trash stays, so `ashlar undelete` still works. So do --trash, --copies, --code and the quotas.",
+			"While its trash has objects, `ashlar snapshot restore` brings the bucket back. A new bucket of the same\n" +
+			"name gets none of these objects. It does get --trash, --copies, --code and the quotas.",
 		Example: "  ashlar rm -r docs/\n  ashlar bucket rm docs",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -82,7 +83,8 @@ func bucketRemoveCommand(a *app.App) *cobra.Command {
 				case err != nil:
 					return err
 				}
-				if err := s3.EndUploads(cmd.Context(), c, b.Name, b.Version); err != nil {
+				// Metaservers of this release have done it, also for a key that may not.
+				if err := s3.EndUploads(cmd.Context(), c, b.Name, b.Version); err != nil && !hasLevel(cmd.Context(), c, 4) {
 					a.Screen.Notef("ashlar: warning: if the bucket had unfinished multipart uploads, they stay until they expire: %s", err)
 				}
 				if a.Screen.JSON {
@@ -93,6 +95,11 @@ func bucketRemoveCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
+}
+
+func hasLevel(ctx context.Context, c *client.Client, level uint32) bool {
+	status, err := c.Status(ctx)
+	return err == nil && status.GetFeatureLevel() >= level
 }
 
 func bucketListCommand(a *app.App) *cobra.Command {

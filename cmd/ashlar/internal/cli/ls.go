@@ -25,6 +25,7 @@ type lsFlags struct {
 	recursive bool
 	long      bool
 	deleted   bool
+	former    bool
 	versions  bool
 	at        moment
 }
@@ -57,6 +58,7 @@ func lsCommand(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&f.recursive, "recursive", "r", false, "list all names below the prefix")
 	cmd.Flags().BoolVar(&f.deleted, "deleted", false, "list the trash")
+	cmd.Flags().BoolVar(&f.former, "former", false, "with --deleted: list what deleted buckets of this name have left (operators)")
 	cmd.Flags().BoolVar(&f.versions, "versions", false, "list all versions and delete markers")
 	cmd.MarkFlagsMutuallyExclusive("deleted", "versions")
 	f.at.bind(cmd, "list the bucket", "deleted", "versions")
@@ -68,13 +70,19 @@ func (f *lsFlags) list(ctx context.Context, a *app.App, o place.Object) error {
 	if o.Bucket == "" && f.at.isPast() {
 		return protocol.Errorf(protocol.InvalidArgument, "--at needs a bucket; the list of buckets has no past")
 	}
+	if f.former && (!f.deleted || o.Bucket == "") {
+		return protocol.Errorf(protocol.InvalidArgument, "--former needs --deleted and a bucket")
+	}
 	c, err := a.OpenClient(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	if f.deleted {
-		return printFound(ctx, a, c, o.Bucket, c.ListDeleted(ctx, o.Bucket, client.WithPrefix(o.Key)), printDeleted, f.deletedRow)
+		if !f.former && !a.Screen.JSON {
+			defer noteFormerTrash(ctx, a, c, o)
+		}
+		return printFound(ctx, a, c, o.Bucket, c.ListDeleted(ctx, o.Bucket, withFormer(f.former, client.WithPrefix(o.Key))...), printDeleted, f.deletedRow)
 	}
 	if o.Bucket == "" {
 		return printFound(ctx, a, c, "", allBuckets(ctx, c), f.printEntry, f.entryRow)

@@ -28,6 +28,8 @@ func snapshotRestoreCommand(a *app.App) *cobra.Command {
 		Short: "Make a bucket or a folder what it was at a snapshot or a time",
 		Long: "restore brings back the objects that have changed or gone since MOMENT, and deletes those that have\n" +
 			"come. It moves no bytes. First it takes a snapshot of the present; restore that one to undo it.\n\n" +
+			"A deleted bucket comes back while its trash covers MOMENT: with its owner, its settings, and the\n" +
+			"versions that it had then, with their ids and dates.\n\n" +
 			"The cluster does the work as a job (`ashlar job list`), and not all objects change at the same moment.\n" +
 			"Objects that are written after the job began stay. Ctrl-C cancels the job, and prints the command\n" +
 			"that restores the rest. For one object, use `ashlar cp --at`.\n\n" + momentHelp + "\n" +
@@ -68,9 +70,8 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 			return err
 		}
 	}
-	isSpare := false // whether the snapshot that keeps the moment can go
+	kept, isSpare := "", false // the snapshot that keeps the moment, and whether it can go
 	if m.Snapshot == "" {
-		var kept string
 		err := adopting(ctx, a, c, o.Bucket, func() (err error) {
 			kept, isSpare, err = past.Keep(ctx, c, o.Bucket, at)
 			return err
@@ -83,6 +84,9 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	j := copyJob{app: a, client: c, verb: copyVerb{"restoring", "restores", "restored"}}
 	job, err := j.run(ctx, protocol.JobRestore, o, f.noWait, func(ctx context.Context) (client.Version, error) {
 		id, err := c.RestorePrefix(ctx, o.Bucket, o.Below(), at, client.Restore{KeepNew: f.keepNew, Undo: out.Undo})
+		if err == nil && m.Snapshot == "" && kept == "" { // Only now is there a bucket. If this fails, the job notices the end of its moment.
+			kept, _, _ = past.Keep(ctx, c, o.Bucket, at)
+		}
 		isSpare = isSpare && err != nil && !errors.Is(err, client.ErrUnknownOutcome)
 		if err == nil && out.Undo != "" && !a.Screen.JSON {
 			a.Screen.Notef("ashlar: to undo this, run `ashlar snapshot restore %s %s`", terminal.SafeName(o.String()), out.Undo)
@@ -94,6 +98,7 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	}
 	out.Restored, out.Bytes, out.Deleted, out.Unchanged = job.Objects, job.Bytes, job.Copy.Deleted, job.Copy.Skipped
 	out.Kept, out.Failed = job.Kept, uint64(j.noteFailures(*job))
+	out.BucketReturn = job.Copy.BucketReturn
 	if job.State != "done" {
 		// A time ago would be another moment in the next run.
 		return protocol.Errorf(protocol.Canceled, "the job %s was canceled, with %s; `ashlar snapshot restore %s %s` with the same flags restores the rest",
@@ -105,10 +110,27 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	} else if err := a.Screen.PrintJSONLine(out); err != nil {
 		return err
 	}
-	if left := out.Failed + out.Kept; left > 0 {
+	if left := out.Failed + out.Kept + noteBucketReturn(a, out); left > 0 {
 		return &app.Partial{Failed: int(left), All: int(left + out.Restored + out.Deleted + out.Unchanged)}
 	}
 	return nil
+}
+
+// noteBucketReturn says what has become of a deleted bucket, and returns how many things are missing.
+func noteBucketReturn(a *app.App, r report.Restored) (missing uint64) {
+	back := r.BucketReturn
+	if back == nil {
+		return 0
+	}
+	if !a.Screen.JSON {
+		a.Screen.Printf("the deleted bucket is back with the settings of its deletion, %s and %s\n",
+			report.CountText(back.NoncurrentVersions, "noncurrent version"), report.CountText(back.DeleteMarkers, "delete marker"))
+		a.Screen.Notef("ashlar: what ended before or with the bucket does not come back: snapshots, legal holds, unfinished uploads, and the events and readers of its feed")
+	}
+	for _, text := range back.Missing {
+		a.Screen.Notef("ashlar: %s: %s", r.Bucket, text)
+	}
+	return uint64(len(back.Missing))
 }
 
 func restoredText(r report.Restored) string {
@@ -117,6 +139,9 @@ func restoredText(r report.Restored) string {
 
 // releaseMoment deletes the snapshot of past.Keep if it is spare, or says that it stays. A key may lack the right.
 func releaseMoment(ctx context.Context, a *app.App, c *client.Client, bucket, name string, isSpare bool) {
+	if name == "" {
+		return
+	}
 	if isSpare {
 		if _, err := c.DeleteSnapshot(ctx, bucket, name); err == nil || errors.Is(err, client.ErrNotFound) {
 			return

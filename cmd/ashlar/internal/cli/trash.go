@@ -21,7 +21,8 @@ func trashCommand(a *app.App) *cobra.Command {
 			"for some time. Then the cluster deletes them for good. `ashlar ls --deleted` lists these objects,\n" +
 			"and `ashlar undelete` brings one back.",
 	}
-	cmd.AddCommand(&cobra.Command{
+	var former bool
+	empty := &cobra.Command{
 		Use:   "empty BUCKET[/PREFIX]",
 		Short: "Delete objects in the trash for good",
 		Long: "empty deletes the objects in the trash of a bucket at once, or only those whose names begin with\n" +
@@ -33,17 +34,19 @@ func trashCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return withClient(cmd, a, func(c *client.Client) error { return emptyTrash(cmd.Context(), a, c, o) })
+			return withClient(cmd, a, func(c *client.Client) error { return emptyTrash(cmd.Context(), a, c, o, former) })
 		},
-	})
+	}
+	empty.Flags().BoolVar(&former, "former", false, "delete what deleted buckets of this name have left, instead of the bucket's own trash")
+	cmd.AddCommand(empty)
 	return cmd
 }
 
-func emptyTrash(ctx context.Context, a *app.App, c *client.Client, o place.Object) error {
+func emptyTrash(ctx context.Context, a *app.App, c *client.Client, o place.Object, former bool) error {
 	if err := app.CheckBucketExists(ctx, c, o.Bucket); err != nil {
 		return err
 	}
-	done, err := c.EmptyTrash(ctx, o.Bucket, client.WithPrefix(o.Key))
+	done, err := c.EmptyTrash(ctx, o.Bucket, withFormer(former, client.WithPrefix(o.Key))...)
 	if err != nil {
 		if done.Objects > 0 {
 			a.Screen.Notef("ashlar: %d objects were deleted before this error", done.Objects)
@@ -58,5 +61,28 @@ func emptyTrash(ctx context.Context, a *app.App, c *client.Client, o place.Objec
 		objects = "object"
 	}
 	a.Screen.Printf("%d %s of %s taken out of the trash\n", done.Objects, objects, terminal.FormatBytes(uint64(done.Bytes)))
+	if !former {
+		noteFormerTrash(ctx, a, c, o)
+	}
 	return nil
+}
+
+func withFormer(former bool, opts ...client.Option) []client.Option {
+	if former {
+		return append(opts, client.Former())
+	}
+	return opts
+}
+
+// noteFormerTrash tells an operator that deleted buckets have left objects with a prefix. Others get a refusal, and no note.
+func noteFormerTrash(ctx context.Context, a *app.App, c *client.Client, o place.Object) {
+	if o.Bucket == "" {
+		return
+	}
+	for _, err := range c.ListDeleted(ctx, o.Bucket, client.Former(), client.WithPrefix(o.Key), client.WithPageSize(1)) {
+		if err == nil {
+			a.Screen.Notef("ashlar: a former bucket %s has left objects in the trash; `ls --deleted`, `undelete` and `trash empty` reach them with --former", o.Bucket)
+		}
+		return
+	}
 }

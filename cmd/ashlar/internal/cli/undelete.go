@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +16,7 @@ import (
 
 type undeleteFlags struct {
 	version, ifVersion, versionID string
-	replace                       bool
+	replace, former               bool
 }
 
 // undeleteCommand makes `ashlar undelete`.
@@ -30,7 +31,9 @@ func undeleteCommand(a *app.App) *cobra.Command {
 			"If an object with that name exists, undelete changes nothing. With --replace or --if-version, it\n" +
 			"replaces the existing object, which goes to the trash.\n\n" +
 			"In a bucket with versioning, undelete makes a copy of the newest noncurrent version, or of the one\n" +
-			"that --version-id names. If that version is in the trash, it gets its id and its place back.",
+			"that --version-id names. If that version is in the trash, it gets its id and its place back.\n\n" +
+			"A deleted bucket comes back with the object, with its owner and its settings. For all its objects,\n" +
+			"use `ashlar snapshot restore`.",
 		Example: "  ashlar undelete docs/notes.txt\n  ashlar undelete docs/notes.txt --version 1.204 --replace",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -44,6 +47,9 @@ func undeleteCommand(a *app.App) *cobra.Command {
 			}
 			return withClient(cmd, a, func(c *client.Client) error {
 				done, err := f.undelete(cmd.Context(), c, o, opts)
+				if errors.Is(err, client.ErrNotFound) && !f.former && !a.Screen.JSON {
+					noteFormerTrash(cmd.Context(), a, c, o)
+				}
 				if err != nil {
 					return err
 				}
@@ -57,10 +63,15 @@ func undeleteCommand(a *app.App) *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("replace", "if-version")
 	bindVersionID(cmd, &f.versionID, "bring back")
 	cmd.MarkFlagsMutuallyExclusive("version", "version-id")
+	cmd.Flags().BoolVar(&f.former, "former", false, "take the object from a deleted bucket of this name, and give it to the present one (operators)")
+	cmd.MarkFlagsMutuallyExclusive("former", "version-id")
 	return cmd
 }
 
 func (f *undeleteFlags) undelete(ctx context.Context, c *client.Client, o place.Object, opts []client.Option) (client.Undeleted, error) {
+	if f.former {
+		return c.Undelete(ctx, o.Bucket, o.Key, append(opts, client.Former())...)
+	}
 	// A key that may not ask for the bucket can still use the trash.
 	if b, _ := c.Bucket(ctx, o.Bucket); f.version == "" && (f.versionID != "" || b.Versioning != client.VersioningOff) {
 		return f.restoreVersion(ctx, c, o, opts)

@@ -113,6 +113,9 @@ func removeVersions(ctx context.Context, c *client.Client, o place.Object, versi
 // not current. It is zero if there is none.
 func findRestorable(ctx context.Context, c *client.Client, o place.Object, id string) (found client.Object, inTrash bool, err error) {
 	for e, err := range past.Versions(ctx, c, o.Bucket, o.Key) {
+		if errors.Is(err, client.ErrNoSuchBucket) { // Its trash may be there.
+			break
+		}
 		if err != nil {
 			return found, false, err
 		}

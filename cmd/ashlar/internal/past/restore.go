@@ -13,14 +13,21 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// Keep returns the name of a snapshot at a version, which it takes unless an earlier call has.
+// Keep returns the name of a snapshot at a version, which it takes unless an earlier call has. The name is empty if
+// there is no bucket: a deleted one has no snapshots until the restore has brought it back.
 func Keep(ctx context.Context, c *client.Client, bucket string, at client.Version) (name string, isNew bool, err error) {
 	name = "at-" + at.String()
 	if s, err := c.Snapshot(ctx, bucket, name); err == nil && s.At == at {
 		return name, false, nil
 	}
 	_, err = c.CreateSnapshot(ctx, bucket, name, client.At(at))
-	return name, true, err
+	if errors.Is(err, client.ErrNoSuchBucket) {
+		return "", false, nil
+	}
+	if err != nil {
+		return "", false, err
+	}
+	return name, true, nil
 }
 
 // NameUndo returns a free name with the date, for the snapshot before a restore.
@@ -49,7 +56,7 @@ const (
 // that a restore would bring back, or else the current one. An error of fn ends it. opts are for both listings.
 func PlanRestore(ctx context.Context, c *client.Client, bucket, prefix string, at client.Version, fn func(Action, *client.Object) error, opts ...client.Option) error {
 	opts = append(opts, client.WithPrefix(prefix))
-	return pairByName(c.List(ctx, bucket, append(opts, client.At(at))...), c.List(ctx, bucket, opts...), func(past, current *client.Object) error {
+	return pairByName(c.List(ctx, bucket, append(opts, client.At(at))...), unlessDeleted(c.List(ctx, bucket, opts...)), func(past, current *client.Object) error {
 		switch {
 		case past == nil:
 			return fn(Delete, current)
@@ -58,6 +65,17 @@ func PlanRestore(ctx context.Context, c *client.Client, bucket, prefix string, a
 		}
 		return fn(Restore, past)
 	})
+}
+
+// unlessDeleted takes a bucket that does not exist for an empty one.
+func unlessDeleted(entries iter.Seq2[client.Entry, error]) iter.Seq2[client.Entry, error] {
+	return func(yield func(client.Entry, error) bool) {
+		for e, err := range entries {
+			if errors.Is(err, client.ErrNoSuchBucket) || !yield(e, err) {
+				return
+			}
+		}
+	}
 }
 
 // looksUnchanged is the comparison of the job, as far as a listing allows: it has neither blocks nor tags.

@@ -66,6 +66,8 @@ type Restored struct {
 	// Kept counts the objects that were written after the job began.
 	Kept   uint64 `json:"kept"`
 	Failed uint64 `json:"failed"`
+	// BucketReturn is set if the moment is from before the bucket was deleted.
+	BucketReturn *client.BucketReturn `json:"bucket_return,omitempty"`
 }
 
 // RestoreStep is a line of `ashlar snapshot restore --dry-run -o json`. Action is restore or delete.

@@ -42,7 +42,10 @@ func (j jobRow) Failed() uint64 {
 	return j.Copy.Failed
 }
 
-func (j jobRow) isComplete() bool { return j.State == "done" && j.Kept+j.Failed() == 0 }
+func (j jobRow) isComplete() bool {
+	lacks := j.Copy != nil && j.Copy.BucketReturn != nil && len(j.Copy.BucketReturn.Missing) > 0
+	return j.State == "done" && j.Kept+j.Failed() == 0 && !lacks
+}
 
 func listJobs(r *web.Request, bucket string) (rows []jobRow, err error) {
 	deletes, err := r.Direct.PrefixJobs(r.DirectContext(), true)

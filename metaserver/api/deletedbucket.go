@@ -1,0 +1,111 @@
+package api
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// The owner and the policy of a deleted bucket still decide about its trash and its past. Once another bucket has the
+// name, only operators reach them.
+
+// deletedRules are the rules that a deleted bucket had.
+type deletedRules struct {
+	bucket string
+	rules  *access.Bucket
+}
+
+// inPast calls decide with the rules of the bucket that had a name at a version. at is nil for the trash that the name shows.
+func (d *decider) inPast(bucket string, at *pb.Version, decide func() error) error {
+	if protocol.CheckBucket(bucket) != nil { // the handler refuses the name
+		return decide()
+	}
+	former, err := state.FindFormerAccess(d.view, d.cluster, bucket, at)
+	if err != nil {
+		return err
+	}
+	if former == nil {
+		return decide()
+	}
+	isOwner := former.Rules != nil && former.Rules.Owner == d.caller.Owner && !d.caller.IsAnonymous()
+	if !isOwner && d.requireOperator() != nil {
+		// What the deleted bucket has allowed to others has ended with it. A grant that names it still holds.
+		if err := decide(); err != nil || !former.IsShown {
+			return cmp.Or(err, state.FormerPastError(bucket))
+		}
+	}
+	if former.Rules != nil {
+		d.deleted = deletedRules{bucket, former.Rules}
+		defer func() { d.deleted = deletedRules{} }()
+	}
+	return decide()
+}
+
+// onPastOfBucket is onBucket for a request that also works after the bucket's deletion.
+func onPastOfBucket[Q interface{ GetBucket() string }](d *decider, action access.Action, q Q) error {
+	return d.inPast(q.GetBucket(), nil, func() error { return onBucket(d, action, q) })
+}
+
+func needsOfTrashList(d *decider, action access.Action, q *pb.TrashListRequest) error {
+	return d.inTrash(q.GetBucket(), q.GetFormer(), func() error { return onListing(d, action, q) })
+}
+
+func needsOfUndelete(d *decider, action access.Action, q *pb.UndeleteRequest) error {
+	return d.inTrash(q.GetBucket(), q.GetFormer(), func() error { return onObject(d, action, q) })
+}
+
+func (d *decider) inTrash(bucket string, former bool, decide func() error) error {
+	if former && d.requireOperator() != nil {
+		return d.refuseByGrants("use the trash of a former bucket, which only operators do")
+	}
+	return d.inPast(bucket, nil, decide)
+}
+
+// requireJob decides whether the caller may see a job. One that has ended before a bucket was created has the names of
+// an earlier bucket. Keys of the default owner see it anyway, because the adoption of their implicit bucket is a creation too.
+func (d *decider) requireJob(j *pb.PrefixJobInfo) error {
+	for _, bucket := range []string{j.GetBucket(), j.GetCopy().GetToBucket()} {
+		if bucket == "" || j.GetEnded() == nil || d.caller.Owner == protocol.DefaultOwner {
+			continue
+		}
+		row, err := state.BucketRow(d.view, bucket)
+		if err != nil {
+			return err
+		}
+		if versionFromWire(j.GetJob()).Less(versionFromWire(row.GetCreated())) {
+			return d.refuseByGrants("see the jobs of a former bucket")
+		}
+	}
+	return d.require(requestsOfJob(j.GetBucket(), j.GetPrefix(), j.GetCopy())...)
+}
+
+// proposeForName is propose for a command that may give a name to a bucket, which waits for the end of the uploads of the
+// last one. bucket is empty if the command does not.
+func (a *API) proposeForName(ctx context.Context, bucket string, cmd *record.Command) (*record.Result, error) {
+	res, err := a.propose(ctx, cmd)
+	if bucket != "" && protocol.KindOf(err) == protocol.Busy {
+		err = cmp.Or(a.endLeftUploads(ctx, bucket), err)
+	}
+	return res, err
+}
+
+// endLeftUploads deletes the multipart uploads of a bucket that does not exist. They are in protocol.GatewayBucket, where
+// the caller may have no rights.
+func (a *API) endLeftUploads(ctx context.Context, bucket string) error {
+	ctx = context.WithValue(ctx, deciderKey{}, (*decider)(nil))
+	for {
+		q, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, bucket, state.LeftUploads)
+		if q == nil || err != nil {
+			return err
+		}
+		if _, err := a.propose(ctx, &record.Command{Body: &record.Command_Delete{Delete: q}}); err != nil {
+			return err
+		}
+		a.cfg.Ended()
+	}
+}

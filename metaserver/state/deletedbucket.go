@@ -1,0 +1,217 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Rows are stored under the name of their bucket, and several buckets may have a name one after the other. The trash
+// and the past outlive their bucket, so the log versions say whose they are: an object in the trash belongs to the
+// bucket that had the name when it was deleted. A bucket's identity is its tenures, the times in which it had the name.
+//
+// From feature level 4 on, a bucket that is deleted with objects in its trash leaves a row. That row has its tenure,
+// and all that it takes to bring the bucket back (returnbucket.go). It goes with
+// the last of those objects. The versions after the newest row belong to the present bucket. So does everything
+// under a name without rows, and that includes what lower levels have left.
+//
+// A name without a bucket shows the trash of the last deleted one, unless an implicit bucket has put objects there since.
+
+func keyDeletedBuckets(bucket string) []byte { return keyOfName(tableDeletedBuckets, bucket, "") }
+
+// keyDeletedBucket sorts the newest first.
+func keyDeletedBucket(bucket string, begun protocol.Version) []byte {
+	key := begun.AppendBinary(keyDeletedBuckets(bucket))
+	complement(key[len(key)-protocol.VersionSize:])
+	return key
+}
+
+// findDeletedBefore returns the newest deleted bucket that began at a version or before, or nil.
+func (a *applier) findDeletedBefore(bucket string, v protocol.Version) (found *record.DeletedBucket) {
+	if a.level() < 4 || a.bucketRow(bucket).FormerTrashed == 0 {
+		return nil
+	}
+	a.noteError(scanRowsBetween(a, keyDeletedBucket(bucket, v), prefixEnd(keyDeletedBuckets(bucket)), func(_ []byte, d *record.DeletedBucket) bool {
+		found = d
+		return false
+	}))
+	return found
+}
+
+// findDeletedAt returns the row whose own tenure has a version, or nil.
+func (a *applier) findDeletedAt(bucket string, v *pb.Version) *record.DeletedBucket {
+	if d := a.findDeletedBefore(bucket, VersionFromPB(v)); isWithin(v, d.GetTenure()) {
+		return d
+	}
+	return nil
+}
+
+func (a *applier) isAbsent(bucket string) bool {
+	return a.checkBucketExists(bucket, a.bucketRow(bucket), nil) != nil
+}
+
+// findShownDeleted returns the deleted bucket whose trash a name shows, or nil.
+func (a *applier) findShownDeleted(bucket string) *record.DeletedBucket {
+	last := a.findDeletedBefore(bucket, a.version())
+	if last == nil || !a.isAbsent(bucket) || a.countTrashed(bucket) > a.bucketRow(bucket).FormerTrashed {
+		return nil
+	}
+	return last
+}
+
+// countTrashed returns how many objects are in the trash of a name.
+func (a *applier) countTrashed(bucket string) (count uint64) {
+	if a.cluster.UsageCounted {
+		return a.usageOf(bucket)[usageTrash].objects
+	}
+	prefix := keyTrashName(bucket, "")
+	a.noteError(a.Scan(prefix, prefixEnd(prefix), func(_, _ []byte) bool { count++; return true }))
+	return count
+}
+
+func isWithin(v *pb.Version, tenures ...*record.Tenure) bool {
+	return slices.ContainsFunc(tenures, func(t *record.Tenure) bool {
+		return !VersionFromPB(v).Less(VersionFromPB(t.GetBegun())) && VersionFromPB(v).Less(VersionFromPB(t.GetEnded()))
+	})
+}
+
+// tenuresOf returns all times in which a deleted bucket had its name.
+func tenuresOf(d *record.DeletedBucket) []*record.Tenure {
+	return append(slices.Clone(d.Row.GetReturned().GetTenures()), d.Tenure)
+}
+
+// findLastDeletion returns the newest row of the deleted bucket that had the name at a version, or nil.
+func (a *applier) findLastDeletion(bucket string, v *pb.Version) (last *record.DeletedBucket) {
+	a.noteError(scanRows(a, keyDeletedBuckets(bucket), func(_ []byte, d *record.DeletedBucket) bool {
+		if isWithin(v, tenuresOf(d)...) {
+			last = d
+		}
+		return last == nil && VersionFromPB(v).Less(VersionFromPB(d.Tenure.GetBegun()))
+	}))
+	return last
+}
+
+// ownVersions are the log versions at which a name belonged to the bucket that it shows now.
+type ownVersions struct {
+	// since is the last deletion.
+	since   protocol.Version
+	earlier []*record.Tenure
+}
+
+func (o ownVersions) contains(v *pb.Version) bool {
+	return !VersionFromPB(v).Less(o.since) || isWithin(v, o.earlier...)
+}
+
+func (a *applier) readOwnVersions(bucket string) ownVersions {
+	since := VersionFromPB(a.findDeletedBefore(bucket, a.version()).GetTenure().GetEnded())
+	if shown := a.findShownDeleted(bucket); shown != nil {
+		return ownVersions{since, tenuresOf(shown)}
+	}
+	return ownVersions{since, a.bucketRow(bucket).Returned.GetTenures()}
+}
+
+// describeDeletedBucket returns what keepDeleted needs of a bucket that is about to be deleted.
+func (a *applier) describeDeletedBucket(bucket string) *record.DeletedBucket {
+	row := a.bucketRow(bucket)
+	if !IsCreated(row) {
+		return &record.DeletedBucket{Row: &record.Bucket{Owner: a.describeBucket(bucket, row).Owner}, HadOldSettings: a.hasRows(keyOldSettings(bucket))}
+	}
+	d := &record.DeletedBucket{Row: row}
+	for _, k := range settingKinds {
+		if HasSetting(row, k.kind) {
+			s, err := BucketSetting(a, bucket, k.kind)
+			a.noteError(err)
+			d.Settings = append(d.Settings, &pb.BucketSetting{Kind: k.kind, Value: s.GetValue()})
+		}
+	}
+	return d
+}
+
+// implicitBucket describes a bucket that has gone with its last object.
+func implicitBucket() *record.DeletedBucket { return &record.DeletedBucket{Row: &record.Bucket{}} }
+
+// keepDeleted gives d the objects in the trash that no deleted bucket has yet, and stores it if there are any. Its tenure
+// ends at the next version, with which the caller stores row.
+func (a *applier) keepDeleted(bucket string, row *record.Bucket, d *record.DeletedBucket) {
+	if a.level() < 4 {
+		return
+	}
+	if d.Trashed = a.countTrashed(bucket) - row.FormerTrashed; d.Trashed == 0 {
+		a.renewFormerOwner(bucket, row)
+		return
+	}
+	d.Tenure = &record.Tenure{Begun: a.findDeletedBefore(bucket, a.version()).GetTenure().GetEnded(), Ended: a.nextVersion()}
+	row.FormerTrashed += d.Trashed
+	a.store(keyDeletedBucket(bucket, VersionFromPB(d.Tenure.GetBegun())), d)
+}
+
+// uncountFormerTrashed runs when an object leaves the trash. The last object of a deleted bucket takes its row along.
+func (a *applier) uncountFormerTrashed(bucket string, t *record.Trashed) {
+	d := a.findDeletedAt(bucket, t.Ended)
+	if d == nil {
+		return
+	}
+	row, key := a.bucketRow(bucket), keyDeletedBucket(bucket, VersionFromPB(d.Tenure.GetBegun()))
+	row.FormerTrashed--
+	if d.Trashed--; d.Trashed > 0 {
+		a.store(key, d)
+		a.store(keyBucket(bucket), row) // No setting changes, so the row keeps its version.
+		return
+	}
+	a.delete(key)
+	a.renewFormerOwner(bucket, row)
+	a.storeBucket(bucket, row)
+}
+
+// renewFormerOwner keeps a name without a created bucket for the owner of the last deleted one that has a trash.
+func (a *applier) renewFormerOwner(bucket string, row *record.Bucket) {
+	if !IsCreated(row) {
+		row.FormerOwner = a.findDeletedBefore(bucket, a.version()).GetRow().GetOwner()
+	}
+}
+
+// argumentsToEmpty returns what `ashlar trash empty` needs to delete the trash of a deleted bucket.
+func (a *applier) argumentsToEmpty(bucket string) string {
+	if a.bucketRow(bucket).FormerTrashed > 0 && a.findShownDeleted(bucket) == nil {
+		return bucket + " --former"
+	}
+	return bucket
+}
+
+// FormerPastError refuses a moment at which the name of a bucket belonged to another one.
+func FormerPastError(bucket string) error {
+	return protocol.Errorf(protocol.BeyondHorizon, "at that moment, %s was another bucket, which has been deleted since. To bring that back, delete the present one with `ashlar bucket rm %[1]s`, and then restore. An operator can also copy from it with `ashlar cp -r --at`", bucket)
+}
+
+// FormerAccess says who may use the trash or the past of a deleted bucket.
+type FormerAccess struct {
+	// Rules are those of the bucket at its deletion. They are nil if another bucket has the name.
+	Rules *access.Bucket
+	// IsShown is set if the name shows the trash of this bucket.
+	IsShown bool
+}
+
+// FindFormerAccess returns nil unless a request is about a deleted bucket. at is the version that it reads, or nil if
+// it asks for what the name shows.
+func FindFormerAccess(r Reader, c *record.Cluster, bucket string, at *pb.Version) (*FormerAccess, error) {
+	a, former := readingApplier(r, c), &FormerAccess{}
+	var d *record.DeletedBucket
+	if at == nil || a.readOwnVersions(bucket).contains(at) {
+		if d, former.IsShown = a.findShownDeleted(bucket), true; d == nil {
+			return nil, a.err
+		}
+	} else if d = a.findLastDeletion(bucket, at); d == nil || !a.isAbsent(bucket) {
+		return former, a.err
+	}
+	former.Rules = &access.Bucket{Owner: BucketOwner(d.Row), IsVersioned: HasVersioning(d.Row)}
+	for _, s := range d.Settings {
+		if SetAccessRule(former.Rules, bucket, s) != nil {
+			former.Rules.Policy = access.DenyAll()
+			break
+		}
+	}
+	return former, a.err
+}

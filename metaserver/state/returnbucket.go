@@ -1,0 +1,87 @@
+package state
+
+import (
+	"cmp"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// A deleted bucket (deletedbucket.go) comes back when a restore or an undelete asks for its objects, and no other
+// bucket has its name. Settings have no history, so it has those of its deletion.
+
+// maxTenures bounds how many of its deletions a bucket remembers. What it has left before them counts as a former bucket's.
+const maxTenures = 32
+
+// findReturning returns the deleted bucket that comes back with an object of the trash, or nil if none does.
+func (a *applier) findReturning(bucket string, t *record.Trashed) (*record.DeletedBucket, error) {
+	if a.findDeletedAt(bucket, t.Ended) == nil || !a.isAbsent(bucket) {
+		return nil, nil
+	}
+	return a.findLastDeletion(bucket, t.Ended), a.guardReturn(bucket)
+}
+
+// findRestored returns the deleted bucket that comes back with a restore to a version, or nil if none does.
+func (a *applier) findRestored(bucket string, at *pb.Version) (*record.DeletedBucket, error) {
+	if a.level() < 4 {
+		return nil, nil
+	}
+	d, row := a.findLastDeletion(bucket, at), a.bucketRow(bucket)
+	switch isAbsent := a.isAbsent(bucket); {
+	case isAbsent && d != nil:
+		return d, a.guardReturn(bucket)
+	case !a.readOwnVersions(bucket).contains(at):
+		return nil, FormerPastError(bucket)
+	case isAbsent && a.findShownDeleted(bucket) != nil:
+		return nil, protocol.Errorf(protocol.NoSuchBucket, "bucket %s was deleted before that moment; choose one before its objects were deleted, which `ashlar ls --deleted %[1]s/` shows", bucket)
+	case isAbsent && row.FormerOwner != "" && row.FormerTrashed == 0:
+		return nil, protocol.Errorf(protocol.NoSuchBucket, "bucket %s was deleted by an earlier release, which kept neither its settings nor its versioning; run `ashlar bucket create %[1]s --owner %s`, and restore again", bucket, row.FormerOwner)
+	}
+	return nil, nil
+}
+
+func (a *applier) guardReturn(bucket string) error {
+	if !a.hasRoom(2 * rowsOfBucket) {
+		return protocol.Errorf(protocol.Busy, "the entry touches too many rows; send the request again")
+	}
+	return a.guardLeftUploads(bucket)
+}
+
+// bringBucketBack stores the row of d whole, apart from what stays with a name. The version of its creation is a new one,
+// because uploads, readers of the feed and cursors have ended with the deletion.
+func (a *applier) bringBucketBack(bucket string, d *record.DeletedBucket) {
+	name, row := a.bucketRow(bucket), d.Row
+	row.TrashKeepMs, row.Redundancy, row.Code, row.FormerTrashed = name.TrashKeepMs, name.Redundancy, name.Code, name.FormerTrashed
+	row.QuotaBytes, row.QuotaObjects = name.QuotaBytes, name.QuotaObjects
+	row.Adopted, row.Created, row.CreatedUnixMs = cmp.Or(row.Adopted, a.nextVersion()), a.nextVersion(), cmp.Or(row.CreatedUnixMs, a.nowUnixMs)
+	row.SettingKinds, row.Shows = 0, nil
+	tenures := tenuresOf(d)
+	row.Returned = &record.Returned{Tenures: tenures[max(len(tenures)-maxTenures, 0):], LacksOldSettings: d.HadOldSettings}
+	a.markAccessChanged(row)
+	a.keepDeleted(bucket, row, implicitBucket())
+	changed := []string{"as before its deletion", "owner " + BucketOwner(row)}
+	for _, s := range d.Settings {
+		if _, err := changeNotifications(a, bucket, row, &pb.BucketChange{Settings: []*pb.BucketSetting{s}}); err != nil {
+			row.Returned.LacksNotifications, changed = true, append(changed, "no notifications")
+			continue
+		}
+		a.storeSetting(bucket, row, s)
+	}
+	a.storeBucket(bucket, row)
+	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_CREATED, Bucket: bucket, Changed: changed})
+}
+
+// beginReturn brings d back for a restore, unless it is nil. Each restore to a moment before the return also brings
+// the versions back, so a second job finishes one that was canceled, or took only a folder.
+func (a *applier) beginReturn(job *record.PrefixJob, d *record.DeletedBucket) {
+	if d != nil {
+		a.bringBucketBack(job.Bucket, d)
+	}
+	if row := a.bucketRow(job.Bucket); row.Returned != nil && VersionFromPB(job.Copy.At).Less(VersionFromPB(row.Created)) {
+		job.Copy.BucketReturn = &pb.BucketReturn{
+			LacksNotifications: row.Returned.LacksNotifications && !HasSetting(row, kindNotifications),
+			LacksOldSettings:   row.Returned.LacksOldSettings && row.SettingKinds == 0,
+		}
+	}
+}

@@ -1,0 +1,156 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// The restore of a deleted bucket (returnbucket.go) first moves the versions and markers that a name had at its moment
+// back into the bucket, with their ids and dates. It goes on as any restore only if that does not give the name the
+// object of that moment.
+
+// rowsOfReturn is the most rows that the return of one version touches: it leaves the trash, gets a shadow, a place with
+// an index row, tags and an event, and may move another version with its tags to the history.
+const rowsOfReturn = 16 + 2*protocol.MaxObjectTags
+
+// maxPassedVersions bounds the rows of one name that a step looks at.
+const maxPassedVersions = protocol.MaxPrefixStep
+
+// returning is an object in the trash, or a delete marker among the spans.
+type returning struct {
+	*record.Object
+	trashed *record.Trashed
+	span    *record.Span
+}
+
+// returnVersions reports whether it is done with a name. Otherwise the step ends. Only the first name of a step is split,
+// because an older version may be current between two steps.
+func (s *copyStep) returnVersions(n named, isFirst bool) (done bool) {
+	out, bucket := s.job.Copy.BucketReturn, s.job.Bucket
+	if out == nil {
+		return true
+	}
+	found, cursor := s.readReturning(n)
+	if cursor != nil && !isFirst {
+		return false
+	}
+	isVersioned := s.versioningOf(bucket) != pb.Versioning_VERSIONING_OFF
+	out.LacksVersions = out.LacksVersions || isVersioned && !s.keepsVersionsAt(bucket, VersionFromPB(s.job.Copy.At))
+	slices.SortStableFunc(found, func(x, y returning) int { return FirstVersion(y.Object).Compare(FirstVersion(x.Object)) })
+	for _, r := range found {
+		s.returnVersion(n, r, isVersioned)
+	}
+	if s.job.VersionCursor = cursor; cursor != nil {
+		s.budget--
+		return false
+	}
+	if isVersioned && n.object != nil && s.findVersion(bucket, n.name, protocol.PositionOf(FirstVersion(n.object))) == nil {
+		out.LacksVersions = true // The copy that follows has its content, but neither its id nor its date.
+	}
+	// Its marker is lost, and an object that was deleted at that moment must not be current.
+	if current := s.findObject(keyObject(bucket, n.name)); n.object == nil && s.isReturned(current) {
+		out.LacksVersions = true
+		s.moved = append(s.moved, s.removeObject(bucket, n.name, current, pb.TrashCause_TRASH_CAUSE_PREFIX))
+	}
+	return true
+}
+
+// readReturning returns the next rows of a name that were in the bucket at the job's moment. cursor is nil if no more follow.
+func (s *copyStep) readReturning(n named) (found []returning, cursor []byte) {
+	at, passed, size := VersionFromPB(s.job.Copy.At), 0, 0
+	newest := at
+	if n.object != nil { // A newer version was out of the bucket then, and has been back since.
+		newest = FirstVersion(n.object)
+	}
+	var last []byte
+	for _, table := range []byte{tableSpans, tableTrash} {
+		lower, upper := append(keyOfName(table, s.job.Bucket, n.name), 0), keyAfterName(table, s.job.Bucket, n.name)
+		if old := s.job.VersionCursor; len(old) > 0 && bytes.HasPrefix(old[1:], lower[1:]) && old[0] >= table {
+			if old[0] > table {
+				continue
+			}
+			lower = append(bytes.Clone(old), 0)
+		}
+		s.noteError(s.Scan(lower, upper, func(key, value []byte) bool {
+			if last != nil && (passed >= maxPassedVersions || size >= maxPrefixStepBytes || !s.hasRoom(rowsOfCopy+rowsOfReturn*(len(found)+1))) {
+				cursor = last
+				return false
+			}
+			passed, size, last = passed+1, size+len(value), bytes.Clone(key)
+			r, ended := s.decodeReturning(key, value)
+			if r.Object != nil && !newest.Less(FirstVersion(r.Object)) && at.Less(VersionFromPB(ended)) {
+				found = append(found, r)
+			}
+			return s.err == nil
+		}))
+		if cursor != nil {
+			break
+		}
+	}
+	s.bytes += size
+	return found, cursor
+}
+
+// decodeReturning returns a row with the version at which it left its bucket. A real span has no object.
+func (s *copyStep) decodeReturning(key, value []byte) (r returning, ended *pb.Version) {
+	if key[0] == tableTrash {
+		r.trashed = &record.Trashed{}
+		s.noteError(decode(key, value, r.trashed))
+		r.Object = r.trashed.Object
+		return r, r.trashed.Ended
+	}
+	r.span = &record.Span{}
+	if s.noteError(decode(key, value, r.span)); r.span.Object.GetDeleteMarker() {
+		r.Object = r.span.Object
+	}
+	return r, r.span.Ended
+}
+
+func (s *copyStep) returnVersion(n named, r returning, isVersioned bool) {
+	out, v := s.job.Copy.BucketReturn, &Stored{Bucket: s.job.Bucket, Name: n.name, Object: r.Object}
+	wasCurrent := n.object != nil && FirstVersion(n.object) == FirstVersion(r.Object)
+	switch namesake := s.findVersion(v.Bucket, v.Name, VersionID(r.Object)); {
+	case !isVersioned && (!wasCurrent || r.Versioned):
+		// It is from a bucket that an earlier release has deleted.
+	case namesake != nil:
+		// A null version has been put since. If this one was current, a copy follows.
+		out.LacksVersions = out.LacksVersions || !wasCurrent && FirstVersion(namesake.Object) != FirstVersion(r.Object)
+	case r.span != nil:
+		s.takeSpan(v.Bucket, v.Name, r.span)
+		v.Area = AreaHistory
+		s.putBack(v)
+		out.DeleteMarkers++
+	default:
+		s.takeFromTrash(v.Bucket, v.Name, r.trashed)
+		if r.Replaced == nil {
+			s.keepShadow(v.Bucket, v.Name, spanOfTrashed(r.trashed))
+		}
+		s.restoreAttributes(v.Bucket, r.Object, r.trashed.Ended)
+		s.convertReturned(v.Bucket, r.Object)
+		if s.peekBucketRow(v.Bucket).ObjectLock {
+			r.Lock = r.trashed.Lock
+			s.noteLockDue(r.Lock)
+		}
+		if s.putBack(v); !wasCurrent {
+			out.NoncurrentVersions++
+		}
+	}
+}
+
+// isReturned reports whether the job has made o, which may be nil, the current object again.
+func (s *copyStep) isReturned(o *record.Object) bool {
+	return o != nil && VersionFromPB(s.job.Upto).Less(VersionFromPB(o.Version)) && !VersionFromPB(s.job.Copy.At).Less(FirstVersion(o))
+}
+
+// hasReturned reports whether the job has given a name the object of its moment itself, so that it needs no copy.
+func (s *copyStep) hasReturned(n named) bool {
+	if s.job.Copy.BucketReturn == nil {
+		return false
+	}
+	current := s.findObject(keyObject(s.job.Bucket, n.name))
+	return s.isReturned(current) && FirstVersion(current) == FirstVersion(n.object)
+}
