@@ -123,6 +123,9 @@ func (q *request) collectFacts(h http.Header) access.Facts {
 		}
 		add(k.Key, value)
 	}
+	if slices.Contains([]string{"CreateMultipartUpload", "UploadPart", "UploadPartCopy"}, q.operation.name) {
+		add(access.KeyCreatesObject, "false")
+	}
 	switch action := q.operation.action; {
 	case action.IsListing():
 		add(access.KeyDelimiter, q.query.Get("delimiter"))

@@ -117,6 +117,8 @@ var actions = [actionEnd]struct {
 	versioned Action
 	// Statements that name the action also are about this one too.
 	also Action
+	// like has the actions of S3 that do the same with the present. An Allow that leaves one out leaves this one out.
+	like []Action
 }{
 	Operate: {name: "Operate", verbs: Admin},
 	Connect: {name: "Connect"},
@@ -179,11 +181,11 @@ var actions = [actionEnd]struct {
 	PutBucketNotification:            {name: "PutBucketNotification", on: onBucket, verbs: Configure},
 
 	// Read and List do not include these two, or every reader would see what was deleted. No ACL allows them.
-	ReadPast:       {name: "ReadPast", on: onObject, verbs: History},
-	ListPast:       {name: "ListPast", on: onNames, verbs: History},
+	ReadPast:       {name: "ReadPast", on: onObject, verbs: History, like: []Action{GetObject, GetObjectVersion}},
+	ListPast:       {name: "ListPast", on: onNames, verbs: History, like: []Action{ListBucket, ListBucketVersions}},
 	ListSnapshots:  {name: "ListSnapshots", on: onBucket, verbs: anyVerb},
 	CreateSnapshot: {name: "CreateSnapshot", on: onBucket, verbs: Configure},
-	DeleteSnapshot: {name: "DeleteSnapshot", on: onBucket, verbs: Purge},
+	DeleteSnapshot: {name: "DeleteSnapshot", on: onBucket, verbs: Purge, like: []Action{DeleteObject, DeleteObjectVersion}},
 
 	GetAccelerateConfiguration:  {name: "GetAccelerateConfiguration", on: onBucket, verbs: List | Configure},
 	GetBucketLogging:            {name: "GetBucketLogging", on: onBucket, verbs: List | Configure},

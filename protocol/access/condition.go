@@ -124,9 +124,13 @@ func parseNetwork(text string) (netip.Prefix, error) {
 	return network, err
 }
 
-// holds reports whether a condition is true for this request.
-func (e *evaluation) holds(c *condition) bool {
+// holds reports whether a condition of an Allow or a Deny is true for this request.
+func (e *evaluation) holds(c *condition, denies bool) bool {
 	values := e.values(c.key)
+	// A listing without a prefix is one with an empty prefix. Neither must get around a demand for one.
+	if c.key == keyPrefix && e.q.Name == "" && (c.kind == isNull || c.ifExists && denies) {
+		values = nil
+	}
 	matches := func(value string) bool { return e.matchesValue(c, value) }
 	differs := func(value string) bool { return !matches(value) }
 	passes, fails := matches, differs
@@ -179,7 +183,7 @@ func (c *condition) limitsCallers() bool {
 		})
 	case keyUserName, keyUserID, keyAccount, keyARN:
 		return c.kind <= likeText && !slices.ContainsFunc(c.patterns, func(p pattern) bool {
-			return len(p) > 1 || slices.ContainsFunc(p[0], func(one piece) bool { return one.anyChar || isVariable(one) })
+			return len(p) > 1 || strings.EqualFold(p[0].String(), anonymous) || slices.ContainsFunc(p[0], func(one piece) bool { return one.anyChar || isVariable(one) })
 		})
 	}
 	return false

@@ -342,7 +342,7 @@ func (e *evaluation) matches(s *Statement) bool {
 	}
 	for i := range s.conditions {
 		c := &s.conditions[i]
-		if isUnknown := e.q.IsPrefix && variesByObject(c.key); isUnknown && !s.Denies || !isUnknown && !e.holds(c) {
+		if isUnknown := e.q.IsPrefix && variesByObject(c.key); isUnknown && !s.Denies || !isUnknown && !e.holds(c, s.Denies) {
 			return false
 		}
 	}

@@ -30,6 +30,8 @@ const (
 	// KeyIfMatch and KeyIfNoneMatch are the conditions of a write.
 	KeyIfMatch     = "s3:if-match"
 	KeyIfNoneMatch = "s3:if-none-match"
+	// KeyCreatesObject is false for the requests of a multipart upload before its completion. Other puts need not say true.
+	KeyCreatesObject = "s3:ObjectCreationOperation"
 
 	// The evaluator takes these from the principal, the request and the object. No fact can set them.
 	keyUserName      = "aws:username"
@@ -37,6 +39,10 @@ const (
 	keyAccount       = "aws:PrincipalAccount"
 	keyARN           = "aws:PrincipalArn"
 	keyPrincipalType = "aws:PrincipalType"
+	keyIsService     = "aws:PrincipalIsAWSService"
+	keyViaService    = "aws:ViaAWSService"
+	keyBucketOwner   = "aws:ResourceAccount"
+	keyS3BucketOwner = "s3:ResourceAccount"
 	keyPrefix        = "s3:prefix"
 	keyVersionID     = "s3:versionid"
 	keyExistingTag   = "s3:ExistingObjectTag/"
@@ -69,11 +75,19 @@ var HeaderKeys = []struct{ Header, Key string }{
 	{"X-Amz-Storage-Class", "s3:x-amz-storage-class"},
 }
 
-// otherKeys are the condition keys that are neither headers nor tags.
-var otherKeys = []string{
-	KeySourceIP, KeySecureTransport, KeyTLSVersion, KeySignatureVersion, KeyAuthType, KeyDelimiter, KeyMaxKeys, KeyLockDays,
-	keyUserName, keyUserID, keyAccount, keyARN, keyPrincipalType, keyPrefix, keyVersionID, keyRequestTagKeys,
+// derivedKeys follow from the principal or the resource.
+var derivedKeys = []string{
+	keyUserName, keyUserID, keyAccount, keyARN, keyPrincipalType, keyIsService, keyViaService, keyBucketOwner, keyS3BucketOwner, keyPrefix, keyVersionID,
 }
+
+// otherKeys are the condition keys that are neither headers nor tags.
+var otherKeys = append([]string{
+	KeySourceIP, KeySecureTransport, KeyTLSVersion, KeySignatureVersion, KeyAuthType, KeyDelimiter, KeyMaxKeys, KeyLockDays,
+	KeyCreatesObject, keyRequestTagKeys,
+}, derivedKeys...)
+
+// anonymous is the user id and the account of an unsigned request, as in IAM.
+const anonymous = "anonymous"
 
 // FindConditionKey returns the spelling that facts use for a condition key, or "" if it is not supported. Case
 // matters only in the key of a tag.
@@ -99,8 +113,7 @@ func FindConditionKey(name string) string {
 // IsFact reports whether a request brings the value of a condition key. Other keys follow from the principal, the resource
 // or the object.
 func IsFact(key string) bool {
-	derived := []string{"", keyUserName, keyUserID, keyAccount, keyARN, keyPrincipalType, keyPrefix, keyVersionID}
-	return !slices.Contains(derived, key) && !strings.HasPrefix(key, keyExistingTag)
+	return key != "" && !slices.Contains(derivedKeys, key) && !strings.HasPrefix(key, keyExistingTag)
 }
 
 // variesByObject reports whether a key can have another value for each object of a job on a prefix.
@@ -135,11 +148,25 @@ func (fs Facts) Values(key string) (values []string) {
 
 // values returns the values that a condition key has in this request.
 func (e *evaluation) values(key string) []string {
+	if e.p.IsAnonymous() && (key == keyUserID || key == keyAccount) {
+		return []string{anonymous}
+	}
 	switch key {
 	case keyUserName, keyUserID:
 		return unlessEmpty(e.p.Key)
 	case keyAccount:
-		return unlessEmpty(e.p.Owner)
+		return []string{e.p.Owner}
+	case keyIsService, keyViaService:
+		if e.p.IsAnonymous() {
+			return nil
+		}
+		return []string{"false"}
+	case keyBucketOwner, keyS3BucketOwner:
+		return unlessEmpty(e.b.Owner)
+	case KeyCreatesObject:
+		if e.q.Action == PutObject && e.p.Facts.Values(key) == nil && e.q.Facts.Values(key) == nil {
+			return []string{"true"}
+		}
 	case keyARN:
 		return unlessEmpty(e.p.arn())
 	case keyPrincipalType:

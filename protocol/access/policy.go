@@ -2,6 +2,7 @@ package access
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,6 +23,9 @@ const (
 type Policy struct {
 	statements []Statement
 	notes      []string
+	ofKey      bool
+	// mistake is the first reason not to store the policy (mistakes.go).
+	mistake error
 }
 
 // Statement is one rule of a policy.
@@ -38,6 +42,10 @@ type Statement struct {
 	resources    []pattern
 	notResources bool
 	conditions   []condition
+	// These say how it was written: with NotAction, which actions by their whole names, and the texts of the resources.
+	notActions bool
+	spelled    actionSet
+	places     []string
 }
 
 // String names the statement for people, such as `statement 2 ("NoDeletes", line 9)`.
@@ -105,6 +113,7 @@ type policyParser struct {
 	bucket string
 
 	text      []byte
+	root      *node
 	policy    Policy
 	variables bool
 	cost      int
@@ -118,17 +127,26 @@ func (r *policyParser) parse(text []byte) (*Policy, error) {
 	}
 	r.text = bytes.TrimPrefix(text, []byte("\uFEFF"))
 	root, err := parseJSON(r.text)
+	if r.policy.ofKey = r.ofKey; err == nil && r.ofKey {
+		root = unwrapMinIO(root)
+	}
 	if err == nil {
 		err = r.readPolicy(root)
 	}
-	if err == nil {
-		return &r.policy, nil
+	if err != nil {
+		return nil, r.refuse(err)
 	}
+	r.root = root
+	return &r.policy, nil
+}
+
+// refuse returns MalformedPolicy with the place of err.
+func (r *policyParser) refuse(err error) error {
 	place := &misplaced{}
 	errors.As(err, &place)
 	refused := &PolicyError{Statement: r.statement, Reason: err.Error()}
 	refused.Line, refused.Column = position(r.text, place.at)
-	return nil, protocol.Errorf(protocol.MalformedPolicy, "%w", refused)
+	return protocol.Errorf(protocol.MalformedPolicy, "%w", refused)
 }
 
 // PolicyError is the cause of MalformedPolicy. Its numbers count from 1; Statement is 0 outside of the statements.
@@ -208,8 +226,11 @@ func (r *policyParser) readStatement(n *node, s *Statement) error {
 	if s.notResources = negated; err == nil {
 		err = resource.eachText(func(text string) error { return r.addResource(text, s) })
 	}
-	if err != nil || conditions == nil {
+	if err != nil {
 		return err
+	}
+	if r.noteMistake(resource.at, s.findIdleDeny(r.ofKey)); conditions == nil {
+		return nil
 	}
 	return r.readConditions(conditions, s)
 }
@@ -304,6 +325,9 @@ func (r *policyParser) readActions(n *node, negated bool, s *Statement) error {
 		p, _ := parsePattern(strings.ToLower(text), true, false)
 		isNamed := func(name string) bool { return p.matches(actionPrefix + strings.ToLower(name)) }
 		known := slices.ContainsFunc(idleActions, isNamed)
+		if a := FindAction(text); a != 0 && !negated {
+			s.spelled.add(a)
+		}
 		for _, a := range Actions() {
 			if isNamed(actions[a].name) {
 				known = true
@@ -321,6 +345,13 @@ func (r *policyParser) readActions(n *node, negated bool, s *Statement) error {
 			named.add(actions[a].versioned)
 		}
 	}
+	for _, a := range Actions() {
+		// Its writer did not know Ashlar's own actions, which do the same with the past.
+		if !s.Denies && negated && slices.ContainsFunc(actions[a].like, named.has) {
+			named.add(a)
+		}
+	}
+	s.notActions = negated
 	for _, a := range Actions() {
 		if (named.has(a) || named.has(actions[a].also)) != negated {
 			s.actions.add(a)
@@ -343,7 +374,7 @@ func (r *policyParser) addResource(text string, s *Statement) error {
 	if !r.ofKey && !p.overlaps(r.bucket+"/") && !p.matches(r.bucket) {
 		return fmt.Errorf("the resource %q is not in bucket %s", clip(text), r.bucket)
 	}
-	s.resources = append(s.resources, p)
+	s.resources, s.places = append(s.resources, p), append(s.places, place)
 	return r.addCost(p.searchCost())
 }
 
@@ -379,11 +410,13 @@ func (r *policyParser) readConditions(n *node, s *Statement) error {
 				if err != nil {
 					return err
 				}
+				r.noteMistake(values.at, c.findImpossibleValue(text))
 				return r.addCost(cost)
 			})
 			if err != nil {
 				return err
 			}
+			r.noteMistake(values.nameAt, cmp.Or(c.findWrongOperator(), s.findForeignKey(c.key)))
 			s.conditions = append(s.conditions, c)
 		}
 	}

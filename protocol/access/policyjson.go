@@ -169,3 +169,41 @@ func (n *node) eachText(use func(text string) error) error {
 	}
 	return err
 }
+
+// member returns the value with this name in an object; nil if it is missing or null.
+func (n *node) member(name string) *node {
+	if i := slices.IndexFunc(n.items, func(item *node) bool { return strings.EqualFold(item.name, name) && !item.isNull }); i >= 0 && n.kind == '{' {
+		return n.items[i]
+	}
+	return nil
+}
+
+func (n *node) appendJSON(b []byte) []byte {
+	switch {
+	case n.isNull:
+		return append(b, "null"...)
+	case n.kind == 0:
+		return append(b, n.text...)
+	case n.kind == '"':
+		return appendQuoted(b, n.text)
+	}
+	b = append(b, n.kind)
+	for i, item := range n.items {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		if n.kind == '{' {
+			b = append(appendQuoted(b, item.name), ':')
+		}
+		b = item.appendJSON(b)
+	}
+	if n.kind == '{' {
+		return append(b, '}')
+	}
+	return append(b, ']')
+}
+
+func appendQuoted(b []byte, text string) []byte {
+	quoted, _ := json.Marshal(text) // no string fails
+	return append(b, quoted...)
+}

@@ -1,0 +1,147 @@
+package access
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// Policies have Amazon's meaning here. MinIO reads two things differently:
+//
+//   - In the policy of a key, the resource BUCKET/* also covers the bucket itself.
+//   - It has no actions for versions, so the plain ones cover them. And GetObjectVersion covers GetObject.
+
+// difference is what a statement must name too, to mean here what it means in MinIO.
+type difference struct {
+	buckets []string
+	actions []Action
+}
+
+// differenceToMinIO leaves out what another statement of p says anyway.
+func (p *Policy) differenceToMinIO(s *Statement) (d difference) {
+	if p.ofKey {
+		d.buckets = slices.DeleteFunc(s.bucketsOfMinIO(), func(bucket string) bool {
+			return !s.hasAction(func(a Action) bool { return isOnBucket(a) && a != ListAllMyBuckets && !p.says(s, a, bucket) })
+		})
+	}
+	for _, a := range Actions() {
+		covered := actions[a].versioned
+		if a == GetObjectVersion {
+			covered = GetObject
+		}
+		isNamed := func(a Action) bool { return s.actions.has(a) != s.notActions }
+		if covered == 0 || !isNamed(a) || isNamed(covered) {
+			continue
+		}
+		if slices.ContainsFunc(s.places, func(place string) bool { return !p.says(s, covered, place) }) {
+			d.actions = append(d.actions, covered)
+		}
+	}
+	return d
+}
+
+// says reports whether a statement without conditions does for an action on a place what s would do.
+func (p *Policy) says(s *Statement, a Action, place string) bool {
+	return !s.notActions && !s.notResources && slices.ContainsFunc(p.statements, func(other Statement) bool {
+		return other.Denies == s.Denies && other.actions.has(a) && !other.notResources && other.conditions == nil && slices.Equal(other.principals, s.principals) &&
+			(slices.Contains(other.places, place) || slices.Contains(other.places, "*"))
+	})
+}
+
+// bucketsOfMinIO returns the buckets that the statement names only as BUCKET/*.
+func (s *Statement) bucketsOfMinIO() (buckets []string) {
+	for _, place := range s.places {
+		bucket, name, found := strings.Cut(place, "/")
+		isNamed := slices.Contains(s.places, bucket) || slices.Contains(s.places, "*") || slices.Contains(buckets, bucket)
+		if found && strings.Trim(name, "*") == "" && !isNamed {
+			buckets = append(buckets, bucket)
+		}
+	}
+	return buckets
+}
+
+// unwrapMinIO returns the policy in what `mc admin policy info` prints, with or without --json. Other values stay.
+func unwrapMinIO(n *node) *node {
+	for _, name := range []string{"policyInfo", "Policy"} {
+		if inner := n.member(name); inner != nil && inner.kind == '{' && n.member("Statement") == nil {
+			n = inner
+		}
+	}
+	return n
+}
+
+// JoinKeyPolicies returns one policy with the statements of all. With fromMinIO, it means here what they mean in MinIO.
+// The error is MalformedPolicy.
+func JoinKeyPolicies(texts [][]byte, fromMinIO bool) ([]byte, error) {
+	all := &node{kind: '[', name: "Statement"}
+	for i, text := range texts {
+		statements, err := readStatementsToJoin(text, fromMinIO)
+		if err != nil && len(texts) > 1 {
+			err = protocol.Errorf(protocol.MalformedPolicy, "policy %d of %d: %s", i+1, len(texts), protocol.AsError(err).Detail)
+		}
+		if err != nil {
+			return nil, err
+		}
+		all.items = append(all.items, statements...)
+	}
+	joined := (&node{kind: '{', items: []*node{{kind: '"', name: "Version", text: languageVersion}, all}}).appendJSON(nil)
+	var readable bytes.Buffer
+	if json.Indent(&readable, joined, "", "  ") == nil && readable.Len() < MaxPolicySize {
+		joined = readable.Bytes()
+	}
+	if _, err := ParseKeyPolicy(joined); err != nil {
+		return nil, err
+	}
+	return joined, nil
+}
+
+func readStatementsToJoin(text []byte, fromMinIO bool) ([]*node, error) {
+	r := &policyParser{ofKey: true}
+	p, err := r.parse(text)
+	if err != nil {
+		return nil, err
+	}
+	r.statement = 0
+	if !r.variables && bytes.Contains(text, []byte("${")) {
+		return nil, r.refuse(errorAt(r.root.at, "in the Version %s, ${ is no variable; write $ as ${$}, and the Version %s", oldLanguageVersion, languageVersion))
+	}
+	statements, err := r.root.member("Statement").list()
+	for i := 0; fromMinIO && i < len(statements); i++ {
+		r.statement = i + 1
+		if err := p.translate(&p.statements[i], statements[i]); err != nil {
+			return nil, r.refuse(&misplaced{statements[i].at, err})
+		}
+	}
+	return statements, err
+}
+
+// translate adds the difference to n, the JSON of s.
+func (p *Policy) translate(s *Statement, n *node) error {
+	d := p.differenceToMinIO(s)
+	for _, bucket := range d.buckets {
+		if strings.ContainsAny(strings.TrimRight(bucket, "*"), "*?") {
+			return fmt.Errorf("the resource %s would also match objects of other buckets; give the actions on these buckets a statement of their own", clip(bucket))
+		}
+		n.addTo("Resource", s.notResources, resourcePrefix+bucket)
+	}
+	for _, a := range d.actions {
+		n.addTo("Action", s.notActions, a.String())
+	}
+	return nil
+}
+
+// addTo adds a text to a field of a statement, or to its Not form.
+func (n *node) addTo(field string, negated bool, text string) {
+	if negated {
+		field = "Not" + field
+	}
+	list := n.member(field)
+	if list.kind != '[' {
+		*list = node{kind: '[', name: list.name, items: []*node{{kind: '"', text: list.text}}}
+	}
+	list.items = append(list.items, &node{kind: '"', text: text})
+}

@@ -1,0 +1,116 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// This file finds what is valid in a policy, but cannot do what its writer meant. Such a policy is not stored. One that is
+// stored already goes on as it is, because to refuse it would lock its users out.
+
+// Check returns MalformedPolicy if the policy must not be stored, although it can be read.
+func (p *Policy) Check() error {
+	if p == nil {
+		return nil
+	}
+	return p.mistake
+}
+
+func (r *policyParser) noteMistake(at int, err error) {
+	if err != nil && r.policy.mistake == nil {
+		r.policy.mistake = r.refuse(&misplaced{at, err})
+	}
+}
+
+var (
+	numericKeys = []string{KeyTLSVersion, KeyMaxKeys, KeyLockDays}
+	booleanKeys = []string{KeySecureTransport, KeyCreatesObject, keyIsService, keyViaService}
+	listingKeys = []string{keyPrefix, KeyDelimiter, KeyMaxKeys}
+	// objectKeys are the beginnings of the keys that only requests about objects have.
+	objectKeys = []string{keyExistingTag, "s3:object-lock-", keyVersionID, KeyCopySource, KeyCreatesObject, "s3:x-amz-server-side-encryption"}
+)
+
+// fixedValues has all values of the keys that have few.
+var fixedValues = []struct {
+	keys, values []string
+}{
+	{booleanKeys, []string{"true", "false"}},
+	{[]string{keyPrincipalType}, []string{"Anonymous", "User", "Account", "FederatedUser", "AssumedRole"}},
+	{[]string{KeyAuthType}, []string{"REST-HEADER", "REST-QUERY-STRING", "POST"}},
+	{[]string{KeySignatureVersion}, []string{"AWS", "AWS4-HMAC-SHA256"}},
+	{[]string{KeyLockMode}, []string{"COMPLIANCE", "GOVERNANCE"}},
+	{[]string{KeyLegalHold}, []string{"ON", "OFF"}},
+}
+
+// findWrongOperator refuses a comparison that no value of the key can pass.
+func (c *condition) findWrongOperator() error {
+	isTag := strings.HasPrefix(c.key, keyExistingTag) || strings.HasPrefix(c.key, KeyRequestTag)
+	switch {
+	case c.kind == compareNumber && !isTag && !slices.Contains(numericKeys, c.key):
+		return fmt.Errorf("%s is no number, so %s never matches it; use a String operator", c.key, c.name)
+	case c.kind == equalBool && !isTag && !slices.Contains(booleanKeys, c.key):
+		return fmt.Errorf("%s is neither true nor false, so Bool never matches it; Null asks whether a request has it", c.key)
+	}
+	return nil
+}
+
+// findImpossibleValue refuses a text that the key never has.
+func (c *condition) findImpossibleValue(text string) error {
+	if c.kind > likeText || strings.Contains(text, "${") || c.kind == likeText && strings.ContainsAny(text, "*?") {
+		return nil
+	}
+	if _, err := netip.ParseAddr(text); err != nil && c.key == KeySourceIP {
+		return fmt.Errorf("%s compares texts, so no address matches %q; use IpAddress or NotIpAddress", c.name, clip(text))
+	}
+	isSame := func(value string) bool {
+		return value == text || c.kind == equalTextFold && strings.EqualFold(value, text)
+	}
+	for _, fixed := range fixedValues {
+		if slices.Contains(fixed.keys, c.key) && !slices.ContainsFunc(fixed.values, isSame) {
+			return fmt.Errorf("%s is never %q; its values are %s", c.key, clip(text), strings.Join(fixed.values, ", "))
+		}
+	}
+	return nil
+}
+
+// findForeignKey refuses a condition key that none of the statement's actions has, as S3 and MinIO do.
+func (s *Statement) findForeignKey(key string) error {
+	switch {
+	case s.actions == actionSet{}:
+	case slices.Contains(listingKeys, key) && !s.hasAction(Action.IsListing):
+		return fmt.Errorf("only listings have %s, and the statement is about none; limit objects by Resource, as in %sBUCKET/PREFIX*", key, resourcePrefix)
+	case slices.ContainsFunc(objectKeys, func(k string) bool { return strings.HasPrefix(key, k) }) && !s.hasAction(Action.IsOnObject):
+		return fmt.Errorf("only requests about objects have %s, and the statement is about none", key)
+	}
+	return nil
+}
+
+func (s *Statement) hasAction(is func(Action) bool) bool {
+	return slices.ContainsFunc(Actions(), func(a Action) bool { return s.actions.has(a) && is(a) })
+}
+
+// findIdleDeny refuses a Deny that guards nothing. That of a key may be written for MinIO, and gets a warning.
+func (s *Statement) findIdleDeny(ofKey bool) error {
+	if why := s.whyIdle(); why != "" && s.Denies && (!ofKey || len(s.bucketsOfMinIO()) == 0) {
+		return errors.New("this Deny has no effect: " + why)
+	}
+	return nil
+}
+
+// whyIdle says why none of the statement's actions applies to any of its resources; "" if one does.
+func (s *Statement) whyIdle() string {
+	onObjects, onBuckets := s.hasAction(Action.IsOnObject), s.hasAction(isOnBucket)
+	switch {
+	case s.notResources || onObjects == onBuckets:
+	case onObjects && !slices.ContainsFunc(s.places, func(place string) bool { return strings.ContainsAny(place, "/*?$") }):
+		return "its actions are about objects, and its resources are buckets; add /* to them"
+	case onBuckets && !slices.ContainsFunc(s.places, func(place string) bool { return !strings.Contains(place, "/") }):
+		return "its actions are about buckets, and its resources are objects; name the bucket without /*"
+	}
+	return ""
+}
+
+func isOnBucket(a Action) bool { return !a.IsOnObject() }

@@ -1,0 +1,53 @@
+package access
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Warnings returns the Notes, and what else whoever stores the policy should know: what MinIO would read differently, what
+// has no effect, and what a wildcard allows that cannot be undone.
+func (p *Policy) Warnings() []string {
+	all := slices.Clone(p.notes)
+	add := func(s *Statement, format string, args ...any) {
+		all = append(all, s.String()+" "+fmt.Sprintf(format, args...))
+	}
+	for i := range p.statements {
+		s := &p.statements[i]
+		d := p.differenceToMinIO(s)
+		if len(d.buckets) > 0 {
+			add(s, "does not cover the bucket %s itself, as it would in MinIO; that takes the resource %s%s", clip(d.buckets[0]), resourcePrefix, clip(d.buckets[0]))
+		} else if why := s.whyIdle(); why != "" {
+			add(s, "has no effect: %s", why)
+		}
+		if len(d.actions) > 0 {
+			add(s, "does not cover %s, as it would in MinIO", nameActions(d.actions))
+		}
+		if lasting := p.findUnnamedPower(s); len(lasting) > 0 {
+			add(s, "also allows %s, which can destroy data for good; deny that unless you mean it", nameActions(lasting))
+		}
+	}
+	return all
+}
+
+// findUnnamedPower returns the actions that destroy protected data, if s allows them without their names and no
+// statement denies them.
+func (p *Policy) findUnnamedPower(s *Statement) (lasting []Action) {
+	reachesObjects := s.notResources || slices.ContainsFunc(s.places, func(place string) bool { return strings.ContainsAny(place, "/*") })
+	for _, a := range []Action{DeleteObjectVersion, BypassGovernanceRetention} {
+		isDenied := slices.ContainsFunc(p.statements, func(other Statement) bool { return other.Denies && other.actions.has(a) })
+		if reachesObjects && !s.Denies && s.actions.has(a) && !s.spelled.has(a) && !isDenied {
+			lasting = append(lasting, a)
+		}
+	}
+	return lasting
+}
+
+func nameActions(list []Action) string {
+	names := make([]string, len(list))
+	for i, a := range list {
+		names[i] = a.String()
+	}
+	return strings.Join(names, ", ")
+}
