@@ -33,6 +33,7 @@ func FindUnmounted(dir, table, now string) (string, error) {
 		return "", nil // for example on systems without such a table
 	}
 	mounted, _ := readPlaces(now, 4)
+	bound := readSelfBound(now)
 	dir, err = filepath.Abs(dir)
 	if err == nil {
 		dir, err = resolveLinks(dir, nil)
@@ -43,7 +44,13 @@ func FindUnmounted(dir, table, now string) (string, error) {
 	foreign := slices.DeleteFunc(slices.Clone(mounted), func(place string) bool { return isBelow(dir, place) })
 	for _, place := range places {
 		real, err := resolveLinks(place, foreign)
-		if err != nil || real == "/" || !isBelow(dir, real) || slices.Contains(mounted, real) {
+		if err != nil || real == "/" || !isBelow(dir, real) {
+			continue
+		}
+		if slices.Contains(bound, real) && !bindsItself(table, place) {
+			return place, nil
+		}
+		if slices.Contains(mounted, real) {
 			continue
 		}
 		if _, err := os.Stat(real); errors.Is(err, fs.ErrNotExist) {
@@ -62,17 +69,20 @@ func FindUnmounted(dir, table, now string) (string, error) {
 // readPlaces reads the absolute paths in one column of a table of mounts.
 func readPlaces(table string, column int) (places []string, err error) {
 	lines, err := os.ReadFile(table)
-	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	for line := range strings.Lines(string(lines)) {
 		fields := strings.Fields(line)
 		if len(fields) <= column+1 || strings.HasPrefix(fields[0], "#") {
 			continue
 		}
-		if place := filepath.Clean(unescape.Replace(fields[column])); filepath.IsAbs(place) {
+		if place := unescapePath(fields[column]); filepath.IsAbs(place) {
 			places = append(places, place)
 		}
 	}
 	return places, err
+}
+
+func unescapePath(field string) string {
+	return filepath.Clean(strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(field))
 }
 
 // isBelow reports whether dir is below place. Both have no links.
@@ -121,6 +131,7 @@ func IsPoint(dir string) (bool, error) {
 	if err == nil {
 		root, err = isMountRoot(dir)
 	}
+	root = root && !slices.Contains(readSelfBound(Now), dir)
 	if err != nil {
 		return false, protocol.Errorf(protocol.Disk, "data folder: %w", err)
 	}
