@@ -193,6 +193,15 @@ groups:
         annotations:
           summary: Bucket {{ $labels.bucket }} is {{ $value | humanizeDuration }} behind its source.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/operate/second-site.md#watch-the-lag
+      - alert: AshlarFirstCopyStalled
+        expr: >-
+          max by (job, bucket) (ashlar_meta_second_site_current_timestamp_seconds) == 0
+          unless max by (job, bucket) (changes(ashlar_meta_second_site_pending_bytes[15m]) + changes(ashlar_meta_second_site_pending_changes[15m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The first copy of bucket {{ $labels.bucket }} to the second site makes no progress.
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/operate/second-site.md#watch-the-lag
       - alert: AshlarReplicationFailed
         expr: max by (job, bucket) (ashlar_meta_second_site_failed) == 1
         for: 5m

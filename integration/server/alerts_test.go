@@ -87,6 +87,8 @@ func listDays(a, b, c string) []day {
 		{"too few nodes for a code", hours, []change{finding("code-needs-nodes")}, "CodeDoesNotFit"},
 		{"a quota", minutes, []change{{"quota_used", "0.95xN"}}, "BucketNearlyFull"},
 		{"the replicator has ended", hours, []change{{"second_site_current", "1xN"}}, "ReplicationLag"},
+		{"the first copy stalls", hours, []change{{"second_site_current", "0xN"}, {"second_site_pending", "9xN"}}, "FirstCopyStalled"},
+		{name: "the first copy goes on", lasts: hours, changes: []change{{"second_site_current", "0xN"}, {"second_site_pending_bytes", "1e9-1000xN"}}},
 		{"the replicator is stuck", minutes, []change{{"second_site_failed", "1xN"}}, "ReplicationFailed"},
 		{"a receiver is down", hours, []change{{"webhook_lag", "0+60xN"}}, "WebhookBehind"},
 	}
