@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"io"
@@ -47,7 +48,7 @@ func (q *request) putPolicy() error {
 		return refuse("MalformedPolicy", fmt.Sprintf("a bucket policy has at most %d bytes", access.MaxPolicySize))
 	}
 	policy, err := access.ParseBucketPolicy(text, q.bucket)
-	if err != nil {
+	if err = cmp.Or(err, policy.Check()); err != nil {
 		return refuse("MalformedPolicy", protocol.AsError(err).Detail)
 	}
 	if policy.IsPublic() && !q.gateway.cfg.AllowPublic {
@@ -55,6 +56,9 @@ func (q *request) putPolicy() error {
 	}
 	if err := q.changeBucket(withSettings(client.Setting{Kind: policySetting, Value: text})); err != nil {
 		return err
+	}
+	if warnings := policy.Warnings(); len(warnings) > 0 {
+		q.gateway.cfg.Logger.Warn("a bucket policy may not mean what its writer meant", "bucket", q.bucket, "warning", warnings[0], "warnings", len(warnings))
 	}
 	q.answer.WriteHeader(http.StatusNoContent)
 	return nil

@@ -181,7 +181,11 @@ func needsOfChange(d *decider, bucket string, rules *access.Bucket, c *pb.Bucket
 		}
 	}
 	admitOlderRules(&after, c)
-	if slices.ContainsFunc(c.GetSettings(), isStored(pb.SettingKind_SETTING_KIND_POLICY)) && after.BlockPublicPolicy && after.Policy.IsPublic() {
+	storesPolicy := slices.ContainsFunc(c.GetSettings(), isStored(pb.SettingKind_SETTING_KIND_POLICY))
+	if err := after.Policy.Check(); storesPolicy && err != nil {
+		return err
+	}
+	if storesPolicy && after.BlockPublicPolicy && after.Policy.IsPublic() {
 		return protocol.RefusedGrant.Errorf("the policy is public, and the public access block of bucket %s has BlockPublicPolicy", bucket)
 	}
 	if acl == nil {

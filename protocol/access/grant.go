@@ -121,7 +121,7 @@ const everyBucket = "*"
 // separated by commas.
 func ParseGrant(text string) (g Grant, err error) {
 	verbs, place, placed := strings.Cut(text, ":")
-	if g.Verbs, err = parseVerbs(verbs); err != nil {
+	if g.Verbs, err = parseVerbs(strings.ToLower(verbs)); err != nil {
 		return Grant{}, err
 	}
 	if !placed && g.Verbs&OfSite == 0 && !g.Verbs.standAlone() {

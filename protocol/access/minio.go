@@ -44,6 +44,14 @@ func (p *Policy) differenceToMinIO(s *Statement) (d difference) {
 	return d
 }
 
+// DiffersInMinIO reports whether MinIO would read the policy differently. Warnings says where.
+func (p *Policy) DiffersInMinIO() bool {
+	return slices.ContainsFunc(p.statements, func(s Statement) bool {
+		d := p.differenceToMinIO(&s)
+		return len(d.buckets)+len(d.actions) > 0
+	})
+}
+
 // says reports whether a statement without conditions does for an action on a place what s would do.
 func (p *Policy) says(s *Statement, a Action, place string) bool {
 	return !s.notActions && !s.notResources && slices.ContainsFunc(p.statements, func(other Statement) bool {

@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -53,11 +54,12 @@ func storedOwner(owner string) string {
 	return owner
 }
 
-func checkPolicy(text string) (err error) {
-	if text != "" {
-		_, err = access.ParseKeyPolicy([]byte(text))
+func checkPolicy(text string) error {
+	if text == "" {
+		return nil
 	}
-	return err
+	policy, err := access.ParseKeyPolicy([]byte(text))
+	return cmp.Or(err, policy.Check())
 }
 
 // checkLevelOfRights refuses what needs feature level 3. Below it, apply would make the key without its owner and

@@ -96,9 +96,7 @@ func printApplied(a *app.App, out applied, succeeded bool) error {
 	for _, change := range out.Changes {
 		a.Screen.Printf("%s\n", change)
 	}
-	for _, warning := range out.Warnings {
-		a.Screen.Notef("ashlar: warning: %s", warning)
-	}
+	printWarnings(a, out.Warnings)
 	switch {
 	case !succeeded:
 	case len(out.Changes) == 0:

@@ -87,6 +87,7 @@ func (f *auditFlags) filter(ctx context.Context, a *app.App) (out client.AuditFi
 		out.Bucket, out.Name = o.Bucket, o.Key
 	}
 	for _, word := range f.kinds {
+		word = strings.ToLower(word)
 		kind, err := report.ParseAuditKind(word)
 		if err != nil {
 			return out, err

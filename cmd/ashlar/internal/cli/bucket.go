@@ -44,7 +44,7 @@ func bucketCreateCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar bucket create docs\n  ashlar bucket create ledger --owner finance --trash 30d",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			change, err := parseBucketFlags(cmd)
+			change, err := parseBucketFlags(a, cmd, bucketArgument(args))
 			if err != nil {
 				return err
 			}

@@ -21,6 +21,15 @@ func parsePolicyFlag(value string, change *client.BucketChange) error {
 	return err
 }
 
+// warnOfBucketPolicy prints the warnings of the policy that a change stores.
+func warnOfBucketPolicy(a *app.App, bucket string, change client.BucketChange) {
+	if change.Settings != nil {
+		for _, s := range *change.Settings {
+			printWarnings(a, setup.WarnOfBucketPolicy(string(s.Value), bucket))
+		}
+	}
+}
+
 func bucketPolicyCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "policy BUCKET", Short: "Print the policy of a bucket", Args: cobra.ExactArgs(1),

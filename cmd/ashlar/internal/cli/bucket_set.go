@@ -55,7 +55,7 @@ func bindBucketFlags(cmd *cobra.Command) {
 
 // parseBucketFlags reads the flags. An empty value on the command line is an error; an empty
 // value from the environment or the configuration file is ignored.
-func parseBucketFlags(cmd *cobra.Command) (change client.BucketChange, err error) {
+func parseBucketFlags(a *app.App, cmd *cobra.Command, bucket string) (change client.BucketChange, err error) {
 	for _, f := range bucketFlags {
 		flag := cmd.Flags().Lookup(f.name)
 		if text := flag.Value.String(); text != flag.DefValue || settings.IsGiven(cmd, f.name) {
@@ -64,6 +64,7 @@ func parseBucketFlags(cmd *cobra.Command) (change client.BucketChange, err error
 			}
 		}
 	}
+	warnOfBucketPolicy(a, bucket, change)
 	change.AcceptZoneLoss, err = cmd.Flags().GetBool("accept-zone-loss")
 	return change, err
 }
@@ -103,7 +104,7 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"  ashlar bucket set photos --code 6+3",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			change, err := parseBucketFlags(cmd)
+			change, err := parseBucketFlags(a, cmd, bucketArgument(args))
 			if err != nil {
 				return err
 			}

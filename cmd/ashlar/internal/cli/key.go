@@ -18,7 +18,6 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -30,7 +29,7 @@ func keyCommand(a *app.App) *cobra.Command {
 		Long: "A key lets a program do some things with some objects. It has an id and a secret. A cluster\n" +
 			"without TLS asks for no key.",
 	}
-	cmd.AddCommand(keyCreateCommand(a), keyImportCommand(a), keyListCommand(a), keyShowCommand(a), keySetCommand(a), keyCanCommand(a), keyRotateCommand(a), keyRevokeCommand(a))
+	cmd.AddCommand(keyCreateCommand(a), keyImportCommand(a), keyListCommand(a), keyShowCommand(a), keySetCommand(a), keyCanCommand(a), keyTranslateCommand(a), keyRotateCommand(a), keyRevokeCommand(a))
 	return cmd
 }
 
@@ -79,8 +78,9 @@ func bindSave(cmd *cobra.Command, save *string) {
 
 // keyRights are the flags that describe a key.
 type keyRights struct {
-	name, expires, owner, policy string
-	allow                        []string
+	name, expires, owner string
+	allow                []string
+	policies             policyFiles
 }
 
 func (r *keyRights) bind(cmd *cobra.Command) {
@@ -92,7 +92,8 @@ func (r *keyRights) bindChangeable(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&r.name, "name", "", "`name` of the key, for people")
 	cmd.Flags().StringArrayVar(&r.allow, "allow", nil, "what the key may do, as `VERBS:PLACE`")
 	cmd.Flags().StringVar(&r.owner, "owner", "", "`name` of the owner of the key, and of the buckets that it creates")
-	cmd.Flags().StringVar(&r.policy, "policy", "", "`file` with the policy of the key, or none")
+	cmd.Flags().Var(&r.policies, "policy", "`file` with a policy of the key, or none; may be repeated")
+	settings.AllowRepeats(cmd, "policy")
 }
 
 // parseNew is parse for a new key, which needs some rights.
@@ -121,19 +122,10 @@ func (r *keyRights) parse(a *app.App, cmd *cobra.Command) (q *pb.KeyImportReques
 			return nil, protocol.Errorf(protocol.InvalidArgument, "--owner is %w", err)
 		}
 	}
-	if r.policy != "" || settings.IsGiven(cmd, "policy") {
+	if r.policies.String() != "" || settings.IsGiven(cmd, "policy") {
 		q.Policy = new(string)
-		if *q.Policy, err = setup.ReadPolicy(r.policy); err != nil {
-			return nil, protocol.Errorf(protocol.InvalidArgument, "--policy is %w", err)
-		}
-	}
-	if q.GetPolicy() != "" {
-		policy, err := access.ParseKeyPolicy([]byte(q.GetPolicy()))
-		if err != nil {
+		if *q.Policy, err = readKeyPolicy(a, r.policies); err != nil {
 			return nil, err
-		}
-		for _, note := range policy.Notes() {
-			a.Screen.Notef("ashlar: warning: %s", note)
 		}
 	}
 	q.KeepMs, err = parseKeyTime("--expires", r.expires)

@@ -61,14 +61,14 @@ func bypassOptions(bypass bool) []client.Option {
 }
 
 func parseLockChange(retention, hold string, now time.Time) (change client.LockChange, err error) {
-	switch hold {
+	switch hold = strings.ToLower(hold); hold {
 	case "":
 	case "on", "off":
 		change.LegalHold = new(hold == "on")
 	default:
 		return change, protocol.Errorf(protocol.InvalidArgument, "--legal-hold is on or off, not %s", protocol.Quote(hold))
 	}
-	switch retention {
+	switch strings.ToLower(retention) {
 	case "":
 		if hold == "" {
 			return change, protocol.Errorf(protocol.InvalidArgument, "nothing to change; give --retention or --legal-hold")
@@ -94,7 +94,7 @@ func parseRetention(text string, now time.Time) (*client.Retention, error) {
 	} else if date, err := time.Parse(time.RFC3339, end); err == nil {
 		r.Until = date
 	}
-	if r.Mode.UnmarshalText([]byte(mode)) != nil || r.Mode == client.NoRetention || r.Until.IsZero() {
+	if r.Mode.UnmarshalText([]byte(strings.ToLower(mode))) != nil || r.Mode == client.NoRetention || r.Until.IsZero() {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "--retention is a mode with a time or a date, as in compliance:30d or governance:2035-01-01, or none; not %s", protocol.Quote(text))
 	}
 	return r, nil

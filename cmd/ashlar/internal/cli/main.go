@@ -58,6 +58,13 @@ func Run(ctx context.Context, cfg app.Config, args []string) int {
 	defer a.FlushOutput()
 	root := Root(a)
 	root.SetArgs(args)
+	prepare := root.PersistentPreRunE
+	root.PersistentPreRunE = func(cmd *cobra.Command, words []string) error {
+		if err := settings.RefuseRepeats(cmd, args); err != nil && !isCompletion(cmd) {
+			return err
+		}
+		return prepare(cmd, words)
+	}
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		err = a.Screen.WriteError()

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -99,7 +100,7 @@ func scrubPaceCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar scrub pace 7d\n  ashlar scrub pace default",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q := &pb.ScrubRequest{Action: pb.ScrubRequest_PACE}
-			if args[0] != "default" {
+			if !strings.EqualFold(args[0], "default") {
 				within, err := terminal.ParseDuration(args[0])
 				if err != nil {
 					return protocol.Errorf(protocol.InvalidArgument, "%w", err)

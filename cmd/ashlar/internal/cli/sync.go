@@ -64,7 +64,7 @@ func (f *treeFlags) runSync(ctx context.Context, a *app.App, from, to string) er
 func parseBandwidth(text string) (int64, error) {
 	size := strings.TrimSuffix(text, "/s")
 	switch {
-	case text == "" || text == "off" || text == "0":
+	case text == "" || strings.EqualFold(text, "off") || text == "0":
 		return 0, nil
 	case strings.TrimRight(size, "kKmMgG") != size:
 		size += "iB"

@@ -62,7 +62,7 @@ func watchCommand(a *app.App) *cobra.Command {
 
 // findCursor reads the flag --after.
 func findCursor(ctx context.Context, c *client.Client, o place.Object, text string) (client.Version, error) {
-	switch text {
+	switch strings.ToLower(text) {
 	case "":
 		page, err := c.ReadFeed(ctx, o.Bucket, client.FeedQuery{Prefix: o.Key})
 		return page.Cursor, err

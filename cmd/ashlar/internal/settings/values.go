@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,8 +20,8 @@ import (
 )
 
 // ParseAsWritten lets all flags below root accept values as people write them: times in
-// days and weeks (1d, 2w), decimal numbers with leading zeros, and "~/" for the home
-// folder. env looks up environment variables.
+// days and weeks (1d, 2w), decimal numbers with leading zeros, words in any letter case,
+// and "~/" for the home folder. env looks up environment variables.
 func ParseAsWritten(root *cobra.Command, env func(string) (string, bool)) {
 	adapt := func(f *pflag.Flag) {
 		switch kind, _ := pflag.UnquoteUsage(f); {
@@ -35,6 +36,8 @@ func ParseAsWritten(root *cobra.Command, env func(string) (string, bool)) {
 			}
 		case checks[kind] != nil && f.Value.Type() == "string":
 			f.Value = &checkedValue{f.Value, checks[kind]}
+		case slices.Contains(wordKinds, kind) && f.Value.Type() == "string":
+			f.Value = &wordValue{f.Value}
 		case kind == "file" || kind == "folder":
 			if many, ok := f.Value.(manyValue); ok {
 				f.Value = &pathsValue{many, env}
@@ -104,6 +107,13 @@ func (v *timeValue) String() string {
 	}
 	return v.Value.String()
 }
+
+// wordKinds are the kinds of value, in the usage texts, that are one of a few words.
+var wordKinds = []string{"format", "role", "kind", "class"}
+
+type wordValue struct{ pflag.Value }
+
+func (v *wordValue) Set(text string) error { return v.Value.Set(strings.ToLower(text)) }
 
 type numberValue struct{ pflag.Value }
 

@@ -25,6 +25,7 @@ func planBuckets(ctx context.Context, p *Plan, c *client.Client, buckets []wante
 		if err != nil {
 			return err
 		}
+		p.Warnings = append(p.Warnings, settings.Warnings...)
 		state := client.BucketCreated
 		if slices.ContainsFunc(settings.Changes(), needsRows) {
 			if state, err = stateAfterCreation(ctx, c, b.name); err != nil {

@@ -3,6 +3,7 @@ package setup
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
@@ -11,7 +12,7 @@ import (
 
 // ParseBlockSize reads the size of a bucket's blocks, or default, which is 0.
 func ParseBlockSize(text string) (int, error) {
-	if text == "default" {
+	if strings.EqualFold(text, "default") {
 		return 0, nil
 	}
 	n, err := terminal.ParseBytes(text)

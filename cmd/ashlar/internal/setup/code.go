@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
@@ -15,7 +16,7 @@ import (
 
 // ParseCode reads an erasure code, or off, which is 0.
 func ParseCode(text string) (client.Code, error) {
-	if text == "off" {
+	if strings.EqualFold(text, "off") {
 		return 0, nil
 	}
 	code, err := protocol.ParseCode(text)
@@ -36,7 +37,7 @@ func CodeText(code client.Code) string {
 
 // ParseCodeFlag is ParseCode for a flag, which may also be auto.
 func ParseCodeFlag(text string, change *client.BucketChange) error {
-	if change.AutoCode = text == "auto"; change.AutoCode {
+	if change.AutoCode = strings.EqualFold(text, "auto"); change.AutoCode {
 		return nil
 	}
 	code, err := ParseCode(text)
@@ -46,7 +47,7 @@ func ParseCodeFlag(text string, change *client.BucketChange) error {
 
 // parseCodeInFile refuses auto, because a server applies its file before the other machines have joined.
 func parseCodeInFile(text string) (client.Code, error) {
-	if text == "auto" {
+	if strings.EqualFold(text, "auto") {
 		return 0, errors.New("a code such as 6+3, because what auto chooses depends on the nodes that have joined so far")
 	}
 	return ParseCode(text)

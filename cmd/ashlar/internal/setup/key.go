@@ -217,6 +217,11 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, c *client.Client) error {
 	case err != nil || !ans.GetChanged():
 		return err
 	}
+	if policy, err := access.ParseKeyPolicy([]byte(q.GetPolicy())); err == nil {
+		for _, warning := range WarnOfKeyPolicy(policy) {
+			p.Warnings = append(p.Warnings, "the policy of key "+k.name+": "+warning)
+		}
+	}
 	if warning := WarnOfSecret(q.Id, q.Secret); warning != "" && present == nil {
 		p.Warnings = append(p.Warnings, warning)
 	}

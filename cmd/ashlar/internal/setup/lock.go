@@ -13,13 +13,13 @@ import (
 
 // ParseRetention reads a default retention: none, or a mode with days or years.
 func ParseRetention(text string) (d client.DefaultRetention, err error) {
-	mode, period, _ := strings.Cut(text, ":")
+	mode, period, _ := strings.Cut(strings.ToLower(text), ":")
 	if days, found := strings.CutSuffix(period, "d"); found {
 		d.Days, _ = strconv.Atoi(days)
 	} else if years, found := strings.CutSuffix(period, "y"); found {
 		d.Years, _ = strconv.Atoi(years)
 	}
-	if d.Mode.UnmarshalText([]byte(mode)) != nil || d.Check() != nil || d.String() != text {
+	if d.Mode.UnmarshalText([]byte(mode)) != nil || d.Check() != nil || !strings.EqualFold(d.String(), text) {
 		return d, fmt.Errorf("a mode with days or years, as in compliance:30d or governance:1y, of at most %d years, or none; not %s", retention.MaxYears, protocol.Quote(text))
 	}
 	return d, nil

@@ -207,8 +207,11 @@ func suggest(typed string, known []string) string {
 func oneOf[T ~string](choices ...T) func(node) (T, error) {
 	return func(n node) (T, error) {
 		word, err := n.word()
-		if err != nil || slices.Contains(choices, T(word)) {
-			return T(word), err
+		if err != nil {
+			return "", err
+		}
+		if i := slices.IndexFunc(choices, func(c T) bool { return strings.EqualFold(string(c), word) }); i >= 0 {
+			return choices[i], nil
 		}
 		known := make([]string, len(choices))
 		for i, c := range choices {

@@ -25,7 +25,7 @@ const maxPolicyFile = 4 * access.MaxPolicySize
 // value is.
 func ReadPolicy(value string) (string, error) {
 	switch {
-	case value == none:
+	case strings.EqualFold(value, none):
 		return "", nil
 	case strings.HasPrefix(strings.TrimSpace(value), "{"):
 		return value, nil
@@ -85,7 +85,7 @@ func (check policyCheck) parse(n node) (string, error) {
 		if err := w.write(n, "", ""); err != nil {
 			return "", err
 		}
-	case n.Value == none:
+	case strings.EqualFold(n.Value, none):
 		return "", nil
 	case !strings.HasPrefix(strings.TrimSpace(n.Value), "{"):
 		return "", n.errorf("this is the policy itself, or %s; for a file, write policy-file", none)
@@ -172,9 +172,52 @@ func quoteJSON(text string) string {
 func policySettings(name string, around Surroundings) []row[bucket] {
 	check := policyCheck(func(text []byte) (*access.Policy, error) { return access.ParseBucketPolicy(text, name) })
 	return []row[bucket]{
-		setting[bucket, string]{"policy", check.parse, PolicyText, bucket.policy, bucket.setPolicy, nil},
-		setting[bucket, string]{"policy-file", check.parseFile(around), PolicyText, bucket.policy, bucket.setPolicy, nil},
+		policyRow{setting[bucket, string]{"policy", check.parse, PolicyText, bucket.policy, bucket.setPolicy, bucket.refuseMistake}, name},
+		policyRow{setting[bucket, string]{"policy-file", check.parseFile(around), PolicyText, bucket.policy, bucket.setPolicy, bucket.refuseMistake}, name},
 	}
+}
+
+// policyRow is a setting that has warnings.
+type policyRow struct {
+	setting[bucket, string]
+	bucket string
+}
+
+func (r policyRow) want(n node) (wanted[bucket], error) {
+	text, err := r.parse(n)
+	if err != nil {
+		return wanted[bucket]{}, err
+	}
+	w := r.wantValue(n, text)
+	for _, warning := range WarnOfBucketPolicy(text, r.bucket) {
+		w.warnings = append(w.warnings, "the policy of bucket "+r.bucket+": "+warning)
+	}
+	return w, nil
+}
+
+func (b bucket) refuseMistake(_ context.Context, _, next string) (string, error) {
+	policy, _ := access.ParseBucketPolicy([]byte(next), b.name) // nil for none
+	if err := policy.Check(); err != nil {
+		return protocol.AsError(err).Detail, nil
+	}
+	return "", nil
+}
+
+// WarnOfBucketPolicy returns the warnings of a policy; none if it is refused.
+func WarnOfBucketPolicy(text, bucket string) []string {
+	if policy, err := access.ParseBucketPolicy([]byte(text), bucket); err == nil && policy.Check() == nil {
+		return policy.Warnings()
+	}
+	return nil
+}
+
+// WarnOfKeyPolicy returns the warnings of a policy, and offers the translation if MinIO would read it differently.
+func WarnOfKeyPolicy(policy *access.Policy) []string {
+	warnings := policy.Warnings()
+	if policy.DiffersInMinIO() {
+		warnings = append(warnings, "if the policy was written for MinIO, `ashlar key translate FILE` prints one with the same meaning")
+	}
+	return warnings
 }
 
 // checkPolicy refuses two policies for one bucket.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
@@ -13,7 +14,7 @@ import (
 
 // ParseQuota reads a size, or off, which is 0. It refuses 0 itself, which some read as no limit and others as no space.
 func ParseQuota(text string) (int64, error) {
-	if text == "off" {
+	if strings.EqualFold(text, "off") {
 		return 0, nil
 	}
 	n, err := terminal.ParseBytes(text)
@@ -42,7 +43,7 @@ func QuotaText(n int64) string {
 
 // ParseObjectQuota reads a number of objects, or off, which is 0.
 func ParseObjectQuota(text string) (int64, error) {
-	if text == "off" {
+	if strings.EqualFold(text, "off") {
 		return 0, nil
 	}
 	n, err := strconv.ParseInt(text, 10, 64)

@@ -28,7 +28,7 @@ func keepRulesOf(s *client.SnapshotSchedule) []keepRule {
 // ParseSchedule reads off, or rules such as every=15m,last=4,hourly=24. Without every, the interval is the shortest
 // period that has a rule.
 func ParseSchedule(text string) (s client.SnapshotSchedule, err error) {
-	if text == "off" {
+	if strings.EqualFold(text, "off") {
 		return s, nil
 	}
 	wrong := func(why string) (client.SnapshotSchedule, error) {
@@ -37,7 +37,7 @@ func ParseSchedule(text string) (s client.SnapshotSchedule, err error) {
 	rules := keepRulesOf(&s)
 	var seen []string
 	for part := range strings.SplitSeq(text, ",") {
-		name, value, _ := strings.Cut(strings.TrimSpace(part), "=")
+		name, value, _ := strings.Cut(strings.ToLower(strings.TrimSpace(part)), "=")
 		switch i := slices.IndexFunc(rules, func(r keepRule) bool { return r.name == name }); {
 		case slices.Contains(seen, name):
 			return wrong(name + " is there twice")

@@ -27,6 +27,8 @@ type row[S any] interface {
 type wanted[S any] struct {
 	name, text string
 	at         node
+	// warnings are for whoever changes the setting to this value.
+	warnings []string
 	// compare returns the text of the present value, and why it must not be changed, if so.
 	compare func(context.Context, S) (old, refusal string, err error)
 	write   func(context.Context, S) error
@@ -39,6 +41,10 @@ func (s setting[S, T]) want(n node) (wanted[S], error) {
 	if err != nil {
 		return wanted[S]{}, err
 	}
+	return s.wantValue(n, value), nil
+}
+
+func (s setting[S, T]) wantValue(n node, value T) wanted[S] {
 	w := wanted[S]{name: s.name, text: s.show(value), at: n}
 	w.write = func(ctx context.Context, of S) error { return s.write(of, ctx, value) }
 	w.compare = func(ctx context.Context, of S) (old, refusal string, err error) {
@@ -48,7 +54,7 @@ func (s setting[S, T]) want(n node) (wanted[S], error) {
 		}
 		return old, refusal, err
 	}
-	return w, nil
+	return w
 }
 
 // parseSettings returns the settings that a mapping names, in the order of the table.
@@ -91,6 +97,7 @@ func planSettings[S any](ctx context.Context, p *Plan, subject Change, of S, lis
 		if old == w.text {
 			continue
 		}
+		p.Warnings = append(p.Warnings, w.warnings...)
 		change := subject
 		change.Setting, change.Old, change.New, change.Refused = w.name, old, w.text, refusal
 		p.add(func(ctx context.Context, _ *Result) error { return w.write(ctx, of) }, change)

@@ -3,6 +3,7 @@ package setup
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
@@ -15,7 +16,7 @@ import (
 
 // ParseCopies reads a number of copies, or default, which is 0.
 func ParseCopies(text string) (int, error) {
-	if text == "default" {
+	if strings.EqualFold(text, "default") {
 		return 0, nil
 	}
 	n, err := strconv.Atoi(text)
@@ -35,7 +36,7 @@ func CopiesText(n int) string {
 
 // ParseNumberOrAuto reads the replication factor or the quorum of a cluster. auto is 0.
 func ParseNumberOrAuto(text string) (uint32, error) {
-	if text == "auto" {
+	if strings.EqualFold(text, "auto") {
 		return automatic, nil
 	}
 	n, err := strconv.ParseUint(text, 10, 32)
@@ -49,7 +50,7 @@ func ParseNumberOrAuto(text string) (uint32, error) {
 func ParseTrash(text string) (time.Duration, error) { return parseKeep(text, protocol.MaxTrashKeepMs) }
 
 func parseKeep(text string, mostMs int64) (time.Duration, error) {
-	if text == "off" {
+	if strings.EqualFold(text, "off") {
 		return 0, nil
 	}
 	d, err := terminal.ParseDuration(text)

@@ -3,6 +3,7 @@ package setup
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
@@ -11,7 +12,7 @@ import (
 // ParseVersioning reads off, enabled or suspended.
 func ParseVersioning(text string) (client.Versioning, error) {
 	for v := client.VersioningOff; v <= client.VersioningSuspended; v++ {
-		if text == v.String() {
+		if strings.EqualFold(text, v.String()) {
 			return v, nil
 		}
 	}

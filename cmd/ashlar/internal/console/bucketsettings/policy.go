@@ -6,6 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -63,7 +64,11 @@ func savePolicy(r *web.Request) error {
 	if err := replace(r, client.PolicySetting(text)); err != nil {
 		return err
 	}
-	return finish(r, "#policy", "Saved the policy")
+	toast := "Saved the policy"
+	if warnings := setup.WarnOfBucketPolicy(text, r.PathValue("bucket")); len(warnings) > 0 {
+		toast += ". " + web.Sentence(warnings[0])
+	}
+	return finish(r, "#policy", toast)
 }
 
 func removePolicy(r *web.Request) error {

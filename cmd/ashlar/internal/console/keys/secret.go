@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -28,7 +29,7 @@ func showSecret(r *web.Request, info *pb.KeyInfo, secret string) error {
 	endpoint := cmp.Or(strings.TrimSuffix(r.S3.Endpoint, "/"), unknownEndpoint)
 	v := secretView{Key: describeKey(r, info), Secret: secret, KnowsGateway: r.S3.Endpoint != "", UsesHTTPS: strings.HasPrefix(endpoint, "https:")}
 	if policy, err := access.ParseKeyPolicy([]byte(info.GetPolicy())); err == nil {
-		v.Notes = policy.Notes()
+		v.Notes = setup.WarnOfKeyPolicy(policy)
 	}
 	id, region, place := quoteForShell(info.GetId()), quoteForShell(r.S3.Region), choosePlace(info.GetGrants())
 	exports := fmt.Sprintf("export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s", id, quoteForShell(secret))
