@@ -1,11 +1,14 @@
 package s3
 
 import (
+	"context"
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
@@ -43,6 +46,7 @@ type admission struct {
 	blocks *client.ReadMemory
 	// requests is nil without Config.MaxRequests.
 	requests *rpc.Share
+	queue    *memoryQueue
 }
 
 func newAdmission(cfg Config) *admission {
@@ -51,6 +55,7 @@ func newAdmission(cfg Config) *admission {
 		transfers: rpc.NewShareWith("KiB for downloads and uploads", 6*eighth>>10, fairness),
 		others:    rpc.NewShareWith("KiB for listings and small requests", eighth>>10, fairness),
 		blocks:    client.NewReadMemory(eighth),
+		queue:     newMemoryQueue(cfg.MaxMemory),
 	}
 	if cfg.MaxRequests > 0 {
 		a.requests = rpc.NewShareWith("requests in progress", int64(cfg.MaxRequests), fairness)
@@ -68,7 +73,6 @@ func (g *Gateway) MemoryUsed() int64 {
 const (
 	requestCharge = iota
 	memoryCharge
-	blocksCharge
 	chargeKinds
 )
 
@@ -94,7 +98,7 @@ func (q *request) memoryCharge() charge {
 	return charge{share: a.others, amount: plainCost}
 }
 
-// admit counts the request as in progress, or fails if there is no room. The caller must release it in both cases.
+// admit counts the request as in progress, or fails if no room becomes free. The caller must release it in both cases.
 func (q *request) admit() error {
 	a := q.gateway.admission
 	sender := rpc.SenderAt(q.address(), "")
@@ -102,25 +106,48 @@ func (q *request) admit() error {
 		// Anonymous viewers behind the same proxy may have used up the share of the address.
 		sender = rpc.SenderAt(q.address(), "(not checked yet)")
 	}
-	for i, c := range [...]charge{requestCharge: {share: a.requests, amount: 1}, memoryCharge: q.memoryCharge()} {
-		if c.share == nil {
-			continue
-		}
-		if err := c.share.Take(sender, c.amount); err != nil {
+	if a.requests != nil {
+		if err := a.requests.Take(sender, 1); err != nil {
 			return err
 		}
-		q.charges[i] = charge{c.share, c.amount, sender}
+		q.charges[requestCharge] = charge{a.requests, 1, sender}
+	}
+	c := q.memoryCharge()
+	c.sender = sender
+	return q.takeMemory(c)
+}
+
+// takeMemory takes c in place of the memory that the request has. It may wait, so that memory must not be in use yet.
+func (q *request) takeMemory(c charge) error {
+	a := q.gateway.admission
+	q.giveBack(memoryCharge)
+	err := c.share.Take(c.sender, c.amount)
+	if left := a.queue.patience - q.waited; err != nil && left > 0 && c.amount <= c.share.Limit() {
+		ctx, cancel := context.WithTimeout(q.ctx(), left)
+		defer cancel()
+		defer q.trace.Begin(trace.Queue).End()
+		begun := time.Now()
+		err = a.queue.await(ctx, c)
+		q.waited += time.Since(begun)
+	}
+	if err == nil {
+		q.charges[memoryCharge] = c
 		a.noteChange(c)
 	}
-	return nil
+	return err
 }
 
 func (q *request) release() {
-	for _, c := range q.charges {
-		if c.share != nil {
-			c.share.Give(c.sender, c.amount)
-			q.gateway.admission.noteChange(c)
-		}
+	q.giveBack(requestCharge)
+	q.giveBack(memoryCharge)
+}
+
+func (q *request) giveBack(kind int) {
+	if c, a := q.charges[kind], q.gateway.admission; c.share != nil {
+		q.charges[kind] = charge{}
+		c.share.Give(c.sender, c.amount)
+		a.queue.grant()
+		a.noteChange(c)
 	}
 }
 
@@ -154,11 +181,15 @@ func (q *request) countFor(sender rpc.Sender) error {
 		if c.share == nil || c.sender == sender {
 			continue
 		}
-		if err := c.share.Move(c.sender, sender, c.amount); err != nil {
+		err := c.share.Move(c.sender, sender, c.amount)
+		if err != nil && i == memoryCharge {
+			return q.takeMemory(charge{c.share, c.amount, sender})
+		} else if err != nil {
 			return err
 		}
 		q.charges[i].sender = sender
 	}
+	q.gateway.admission.queue.grant() // The former sender may have more now.
 	return nil
 }
 

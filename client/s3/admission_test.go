@@ -28,7 +28,13 @@ func TestAdmission(t *testing.T) {
 		name string
 		run  func(*testing.T, *world)
 	}{
-		{"FullMemory", testFullMemory}, {"EarlyRefusal", testEarlyRefusal}, {"Cut", testCut}, {"Panic", testPanic}, {"ClusterDown", testClusterDown},
+		{"FullMemory", testFullMemory},
+		{"WaitForMemory", testWaitForMemory},
+		{"FullQueue", testFullQueue},
+		{"EarlyRefusal", testEarlyRefusal},
+		{"Cut", testCut},
+		{"Panic", testPanic},
+		{"ClusterDown", testClusterDown},
 	} {
 		t.Run(part.name, func(t *testing.T) {
 			w := *shared
@@ -70,6 +76,7 @@ func (c hookedClient) Write(p []byte) (int, error) {
 func testFullMemory(t *testing.T, w *world) {
 	const room, share = 96, 84
 	g := w.newGateway(s3.Config{MaxMemory: s3.MinMemory})
+	g.WaitForMemory(time.Millisecond)
 	resume := make(chan struct{})
 	var viewers sync.WaitGroup
 	// view reports whether a download has begun.

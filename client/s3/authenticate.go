@@ -27,13 +27,18 @@ func (q *request) authenticate() error {
 		return err
 	}
 	if s == nil {
-		return refuse("AccessDenied", "the request is not signed")
+		return refuseUnsigned("request")
 	}
 	q.signature = s
 	return q.identify(&signature{
 		keyUse: keyUse{s.KeyID, SigningPlace{s.Day, s.Region}}, show: s.Show,
 		verify: func(keys [][]byte) error { return s.Verify(q.http, keys, q.gateway.cfg.Now()) },
 	})
+}
+
+// refuseUnsigned is the same for every bucket, so that nobody learns which are public.
+func refuseUnsigned(what string) error {
+	return refuse("AccessDenied", "the "+what+" is not signed; to serve public buckets, start the server or gateway with --allow-public")
 }
 
 // identify finds the key that has made a signature.

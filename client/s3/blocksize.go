@@ -17,14 +17,10 @@ func (q *request) reserveBlocks(length int64) ([]client.Option, error) {
 	if length >= 0 {
 		size = min(size, max(length, protocol.DefaultBlockSize))
 	}
-	a, taken := q.gateway.admission, &q.charges[blocksCharge]
-	if more := 2 * (size - protocol.DefaultBlockSize) >> 10; more > 0 && taken.share == nil {
-		sender := q.charges[memoryCharge].sender
-		if err := a.transfers.Take(sender, more); err != nil {
+	if more := 2 * (size - protocol.DefaultBlockSize) >> 10; more > 0 {
+		if err := q.takeMemory(charge{q.gateway.admission.transfers, uploadCost + more, q.charges[memoryCharge].sender}); err != nil {
 			return nil, err
 		}
-		*taken = charge{a.transfers, more, sender}
-		a.noteChange(*taken)
 	}
 	return []client.Option{client.WithBlockSize(int(size))}, nil
 }

@@ -145,6 +145,11 @@ type bucketList struct {
 	Prefix            string        `xml:",omitempty"`
 }
 
+// showsBucket reports whether a listed bucket is for the caller to see. For a key of the cluster, the metaservers have chosen.
+func (q *request) showsBucket(b client.Bucket) bool {
+	return q.ticket != nil || ownerOfBucket(b) == q.caller() && q.key.allows(List, b.Name, "")
+}
+
 // listBuckets lists the caller's buckets, as far as the key may list them.
 func (q *request) listBuckets() error {
 	if q.query.Has("events") { // mc hides the message of NotImplemented.
@@ -169,8 +174,7 @@ func (q *request) listBuckets() error {
 		if err != nil {
 			return err
 		}
-		// For a key of the cluster, the metaservers have chosen.
-		if region != q.gateway.cfg.Region || q.ticket == nil && (ownerOfBucket(b) != q.caller() || !q.key.allows(List, b.Name, "")) {
+		if region != q.gateway.cfg.Region || !q.showsBucket(b) {
 			continue
 		}
 		if len(out.Buckets) == limit {

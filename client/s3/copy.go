@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/xml"
 	"errors"
+	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -157,11 +158,24 @@ func (q *request) copyBlocks() (o client.Object, err error) {
 		return o, err
 	}
 	defer q.keepAlive(from.Size)()
-	o, err = q.gateway.client.Copy(q.ctx(), from.source(), q.bucket, q.name, append(plan.options, client.WithUserMetadata(plan.metadata), client.WithoutAttributes())...)
-	if err == nil {
+	if o, err = q.storeCopy(from, plan); err == nil {
 		q.copyPartTable(from.Object, o)
 	}
 	return o, q.explain(q.ctx(), plan.condition, err)
+}
+
+func (q *request) storeCopy(from copiedObject, plan copyPlan) (client.Object, error) {
+	c := q.gateway.client
+	if plan.newChecksum == nil {
+		return c.Copy(q.ctx(), from.source(), q.bucket, q.name, append(plan.options, client.WithUserMetadata(plan.metadata), client.WithoutAttributes())...)
+	}
+	sum, err := q.checksumWhole(from, plan.newChecksum)
+	if err != nil {
+		return client.Object{}, err
+	}
+	replaceChecksum(plan.metadata, plan.newChecksum, sum)
+	// Copy would keep the old checksum.
+	return c.Compose(q.ctx(), q.bucket, q.name, []client.Source{from.source()}, append(plan.options, withContentKeys(plan.metadata))...)
 }
 
 // copyBytes copies a source that is replaced faster than copyBlocks works. It reads the version that it finds,
@@ -187,7 +201,15 @@ func (q *request) copyBytes() (o client.Object, err error) {
 		plan.options = append(plan.options, client.IfVersion(from.Version))
 	}
 	defer q.keepAlive(from.Size)()
-	o, err = q.gateway.client.Put(q.ctx(), q.bucket, q.name, r, append(plan.options, withContentKeys(plan.metadata))...)
+	content, final := io.Reader(r), withContentKeys(plan.metadata)
+	if a := plan.newChecksum; a != nil {
+		sum := a.start()
+		content, final = io.TeeReader(r, sum), client.WithFinalMetadata(func() (map[string]string, error) {
+			replaceChecksum(plan.metadata, a, sum.Sum(nil))
+			return plan.metadata, nil
+		})
+	}
+	o, err = q.gateway.client.Put(q.ctx(), q.bucket, q.name, content, append(plan.options, final)...)
 	if err == nil {
 		q.copyPartTable(from, o)
 	}
@@ -202,6 +224,8 @@ func (q *request) copyBytes() (o client.Object, err error) {
 type copyPlan struct {
 	condition writeCondition
 	metadata  map[string]string
+	// newChecksum is nil if the copy keeps the checksum of its source.
+	newChecksum *algorithm
 	// options have the condition, the attributes and the content type.
 	options []client.Option
 }
@@ -220,10 +244,8 @@ func (q *request) planCopy(from client.Object) (p copyPlan, err error) {
 	if err := q.checkAbsentEarly(from.Size); err != nil {
 		return p, err
 	}
-	if wanted := q.http.Header.Get(checksumAlgorithm); wanted != "" {
-		if sum := storedChecksum(from); sum == nil || !strings.EqualFold(sum.algorithm.name, wanted) {
-			return p, notImplemented("a copy with a checksum that its source does not have; leave out " + strings.ToLower(checksumAlgorithm))
-		}
+	if p.newChecksum, err = q.findNewChecksum(from); err != nil {
+		return p, err
 	}
 	metadata, contentType, err := q.copyMetadata(from)
 	if err != nil {
@@ -238,8 +260,8 @@ func (q *request) copyMetadata(from client.Object) (metadata map[string]string, 
 	h := q.http.Header
 	switch directive := cmp.Or(h.Get(metadataDirective), "COPY"); directive {
 	case "COPY":
-		if from.Bucket == q.bucket && from.Name == q.name && q.wantedID() == "" && h.Get(storageClassHeader) == "" {
-			return nil, "", refuse("InvalidRequest", "to copy an object to its own name, replace its metadata or name a storage class")
+		if from.Bucket == q.bucket && from.Name == q.name && q.wantedID() == "" && h.Get(storageClassHeader)+h.Get(checksumAlgorithm) == "" {
+			return nil, "", refuse("InvalidRequest", "to copy an object to its own name, replace its metadata or name a storage class or a checksum")
 		}
 		metadata = map[string]string{}
 		maps.Copy(metadata, from.UserMetadata)

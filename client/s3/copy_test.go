@@ -52,7 +52,7 @@ func testCopies(t *testing.T, w *world) {
 		{"NotImplemented", []string{"X-Amz-Copy-Source", "copies-2/c", "X-Amz-Copy-Source-Server-Side-Encryption-Customer-Algorithm", "AES256"}},
 		{"NotImplemented", []string{"X-Amz-Copy-Source", "copies-2/c", "X-Amz-Copy-Source-Range", "bytes=0-1"}},
 		{"NotImplemented", []string{"X-Amz-Copy-Source", "copies-2/c", "X-Amz-Object-Annotation-Directive", "REPLACE"}},
-		{"NotImplemented", []string{"X-Amz-Copy-Source", "copies-2/c", "X-Amz-Checksum-Algorithm", "SHA256"}},
+		{"InvalidRequest", []string{"X-Amz-Copy-Source", "copies-2/c", "X-Amz-Checksum-Algorithm", "SHA3"}},
 	} {
 		w.must(200, "PUT", "/copies-2/c", "x")
 		if got := w.do("PUT", "/copies/a b+%21", "", c.header...); got.code() != c.code {

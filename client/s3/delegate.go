@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -153,14 +154,23 @@ func (q *request) preferRefusal(err error) error {
 
 // decideInstead is decide for another action, with the facts of the request.
 func (q *request) decideInstead(r access.Request) error {
+	ctx, err := q.serving(r)
+	if err == nil {
+		_, err = q.gateway.client.Bucket(ctx, q.bucket)
+	}
+	return err
+}
+
+// serving returns a context for a step that is decided as r, with further facts.
+func (q *request) serving(r access.Request, facts ...access.Fact) (context.Context, error) {
+	if q.delegate == nil {
+		return q.ctx(), nil
+	}
 	q.delegate.mu.Lock()
 	other := &delegate{renew: q.delegate.renew, delegation: q.delegate.delegation}
 	q.delegate.mu.Unlock()
-	if err := other.change(func(to *access.Delegation) { to.Serves = r }); err != nil {
-		return err
-	}
-	_, err := q.gateway.client.Bucket(client.ForDelegate(q.ctx(), other), q.bucket)
-	return err
+	err := other.change(func(to *access.Delegation) { to.Serves, to.Facts = r, slices.Concat(to.Facts, facts) })
+	return client.ForDelegate(q.ctx(), other), err
 }
 
 // isLikelyAllowed reports whether the request may go by a recalled row, so that only its lookup, commit or delete decides.

@@ -146,7 +146,7 @@ func describeDeleted(o wantedObject, done client.Deleted) deletedObject {
 
 type deleteError struct {
 	deletedObject
-	Code, Message string
+	errorText
 }
 
 type deleteResult struct {
@@ -164,7 +164,7 @@ func (r *deleteResult) addError(q *request, o wantedObject, err error) {
 		r.logged = true
 		q.logFailure(e, err)
 	}
-	r.Error = append(r.Error, deleteError{deletedObject{Key: o.Key, VersionID: o.VersionId}, e.Code, e.Message})
+	r.Error = append(r.Error, deleteError{deletedObject{Key: o.Key, VersionID: o.VersionId}, wordError(e)})
 }
 
 // deleteObjects deletes up to maxDeletes objects, each on its own: one that fails does not keep
@@ -185,24 +185,22 @@ func (q *request) deleteObjects() error {
 	fail := func(o wantedObject, err error) { out.addError(q, o, err) }
 	var names []string
 	var allowed []wantedObject
-	var deletions []client.Deletion
 	for _, o := range wanted.Object {
 		switch err := cmp.Or(protocol.CheckName(o.Key), checkVersionID(q.row, o.VersionId), q.checkPurge(o.VersionId)); {
 		case err != nil:
 			fail(o, err)
 		case !q.key.allows(Delete, q.bucket, o.Key):
 			fail(o, refuse("AccessDenied", "the key may not delete this"))
-		case o.ETag+o.LastModifiedTime+o.Size != "":
-			fail(o, notImplemented("conditions when several objects are deleted"))
+		case o.LastModifiedTime+o.Size != "":
+			fail(o, notImplemented("deletes that depend on a time or a size; use the ETag"))
 		default:
 			names, allowed = append(names, o.Key), append(allowed, o)
-			deletions = append(deletions, client.Deletion{Name: o.Key, VersionID: idIn(q.row, o.VersionId)})
 		}
 	}
 	if err := q.beginDeletes(names); err != nil {
 		return err
 	}
-	for i, done := range q.deleteInBatches(deletions) {
+	for i, done := range q.deleteInBatches(allowed) {
 		if o := allowed[i]; done.Err != nil && !errors.Is(done.Err, client.ErrNotFound) {
 			fail(o, done.Err)
 		} else if !wanted.Quiet {
@@ -218,25 +216,30 @@ func (q *request) deleteObjects() error {
 
 // deleteInBatches returns an outcome for each deletion. Batches that are sent at once share the syncs of the log. If a
 // name comes twice, the order matters, so they go one after the other.
-func (q *request) deleteInBatches(deletions []client.Deletion) []client.Deleted {
-	names := make(map[string]bool, len(deletions))
-	for _, d := range deletions {
-		names[d.Name] = true
+func (q *request) deleteInBatches(objects []wantedObject) []client.Deleted {
+	names, deletions := make(map[string]bool, len(objects)), make([]client.Deletion, len(objects))
+	size, atOnce := protocol.MaxDeleteBatch, maxDeleteBatches
+	for i, o := range objects {
+		names[o.Key], deletions[i] = true, client.Deletion{Name: o.Key, VersionID: idIn(q.row, o.VersionId)}
+		if o.ETag != "" { // A policy may ask for the condition, so each is a request of its own.
+			size, atOnce = 1, maxLookups
+		}
 	}
-	size := protocol.MaxDeleteBatch
 	if len(names) < len(deletions) {
-		size = len(deletions)
+		atOnce = 1
 	}
 	outcomes := make([]client.Deleted, len(deletions))
 	group, failed := errgroup.WithContext(context.WithoutCancel(q.ctx())) // If the client leaves, the SDK words the error.
-	group.SetLimit(maxDeleteBatches)
+	group.SetLimit(atOnce)
 	for at := 0; at < len(deletions); at += size {
 		batch := deletions[at:min(at+size, len(deletions))]
 		group.Go(func() error {
 			// A failure keeps further batches from beginning. To cancel those that run would hide their outcomes.
 			var done []client.Deleted
 			err := context.Cause(failed)
-			if err == nil {
+			if etag := objects[at].ETag; err == nil && etag != "" {
+				done, err = q.deleteIfMatch(batch[0], etag)
+			} else if err == nil {
 				done, err = q.deleteVersions(q.ctx(), batch)
 			}
 			for i := copy(outcomes[at:], done); i < len(batch); i++ {
@@ -250,4 +253,31 @@ func (q *request) deleteInBatches(deletions []client.Deletion) []client.Deleted 
 	}
 	_ = group.Wait() // The outcomes have the error.
 	return outcomes
+}
+
+// deleteIfMatch is deleteVersions for an object that must have an ETag. The metaservers delete only the version that was
+// compared.
+func (q *request) deleteIfMatch(d client.Deletion, etag string) ([]client.Deleted, error) {
+	r := access.Request{Action: access.DeleteObject, Bucket: q.bucket, Name: d.Name, VersionID: d.VersionID}
+	ctx, err := q.serving(r, access.Fact{Key: access.KeyIfMatch, Value: etag})
+	if err != nil {
+		return []client.Deleted{{Err: err}}, nil
+	}
+	for range maxReopens + 1 {
+		o, err := q.gateway.client.Stat(ctx, q.bucket, d.Name, client.WithVersionID(d.VersionID))
+		switch {
+		case errors.Is(err, client.ErrNotFound):
+			return []client.Deleted{{Err: refuse("NoSuchKey", "there is no such object, so it does not have this ETag")}}, nil
+		case err != nil:
+			return nil, err
+		case !matchesETag(etag, etagOf(o)):
+			return []client.Deleted{{Err: refuse("PreconditionFailed", "the object has another ETag")}}, nil
+		}
+		d.IfVersion = o.Version
+		done, err := q.deleteVersions(ctx, []client.Deletion{d})
+		if err != nil || !errors.Is(done[0].Err, client.ErrPreconditionFailed) && !errors.Is(done[0].Err, client.ErrNotFound) {
+			return done, err
+		}
+	}
+	return []client.Deleted{{Err: refuse("ConditionalRequestConflict", "the object was written at the same time; try again")}}, nil
 }

@@ -172,8 +172,7 @@ const (
 
 type errorAnswer struct {
 	XMLName xml.Name `xml:"Error"`
-	Code    string
-	Message string
+	errorText
 	details
 	Resource  string
 	RequestID string `xml:"RequestId"`
@@ -211,18 +210,24 @@ func nameMissing(err error, name string) error {
 	return &detailedError{err, details{Key: name}}
 }
 
+// suggestDomain adds a hint to NoSuchBucket if the name of the gateway may have been taken for that of a bucket.
+func (q *request) suggestDomain(err error) error {
+	e, host := asS3(err), hostOf(q.http)
+	if detailed, found := errors.AsType[*detailedError](err); e.Code != "NoSuchBucket" || host != q.bucket+".localhost" || found && detailed.BucketName != q.bucket {
+		return err
+	}
+	return refuse(e.Code, e.Message+"; if "+host+" is the name of the gateway, start it with --domain "+host)
+}
+
 // describeError returns the body of the answer to err, which the client gets as e.
 func (q *request) describeError(e *sigv4.Error, err error) errorAnswer {
-	out := errorAnswer{Code: e.Code, Message: e.Message, Resource: q.http.URL.Path, RequestID: q.id, HostID: q.id}
+	out := errorAnswer{errorText: wordError(e), Resource: q.http.URL.Path, RequestID: q.id, HostID: q.id}
 	if detailed, found := errors.AsType[*detailedError](err); found {
 		out.details = detailed.details
 	}
 	switch e.Code {
 	case "NoSuchBucket":
 		out.BucketName = cmp.Or(out.BucketName, q.bucket)
-		if host := hostOf(q.http); host == out.BucketName+".localhost" {
-			out.Message += "; if " + host + " is the name of the gateway, start it with --domain " + host
-		}
 	case "BucketAlreadyExists", "BucketAlreadyOwnedByYou", "BucketNotEmpty":
 		out.BucketName = q.bucket
 	case "NoSuchKey", "NoSuchVersion":
@@ -246,6 +251,7 @@ func statusOf(e *sigv4.Error) int { return cmp.Or(statuses[e.Code], http.StatusI
 
 // fail answers with an error.
 func (q *request) fail(err error) {
+	err = q.suggestDomain(err)
 	e := asS3(err)
 	status := statusOf(e)
 	q.logFailure(e, err)
@@ -273,6 +279,10 @@ func (q *request) fail(err error) {
 	}
 	if q.http.Method == http.MethodHead {
 		q.answer.WriteHeader(status)
+		return
+	}
+	if q.answersJSON {
+		q.writeJSON(status, out.errorText)
 		return
 	}
 	q.writeXML(status, out)

@@ -30,6 +30,12 @@ func (g *Gateway) SwapTicket(ticket access.Ticket) (hadAnother bool) {
 	return hadAnother
 }
 
+// WaitForMemory sets how long requests wait for memory, before g is used.
+func (g *Gateway) WaitForMemory(patience time.Duration) { g.admission.queue.patience = patience }
+
+// Waiting returns how many requests wait for memory.
+func (g *Gateway) Waiting() int { return int(g.admission.queue.length.Load()) }
+
 // SetNow replaces the clock of k, before k is used.
 func (k *ClusterKeys) SetNow(now func() time.Time) { k.now = now }
 

@@ -164,7 +164,7 @@ func (q *request) verifyForm(fields map[string]string) error {
 	}
 	if s == nil {
 		if !q.gateway.cfg.AllowPublic {
-			return refuse("AccessDenied", "the form is not signed")
+			return refuseUnsigned("form")
 		}
 		return q.countAsAnonymous()
 	}

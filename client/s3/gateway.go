@@ -37,9 +37,10 @@ type Config struct {
 	// Region is what the gateway says about the place of buckets. Clients may sign for any.
 	Region string
 	// MaxMemory bounds the memory of the requests in progress, in bytes, and seven eighths of it those of one client,
-	// which is a key at an address. More requests get the error SlowDown. The cache and the budgets of Client come on top.
+	// which is a key at an address. More requests wait for some seconds, and then get the error SlowDown.
+	// The cache and the budgets of Client come on top.
 	MaxMemory int64
-	// MaxRequests bounds the number of requests in progress in the same way; 0 means no bound but MaxMemory.
+	// MaxRequests bounds the number of requests in progress in the same way, but without a wait; 0 means no bound but MaxMemory.
 	MaxRequests int
 	// StallTimeout ends requests whose client sends or accepts no byte for this long. An answer also ends if 256 KiB of
 	// it take longer, unless the connection renews its write deadline, as those of `ashlar s3` do.
@@ -166,6 +167,10 @@ type request struct {
 	keptAlive bool
 	// streams means that the answer has no length and no end, so only a cut connection can show an error.
 	streams bool
+	// answersJSON means that the request is a call of MinIO, whose errors are JSON.
+	answersJSON bool
+	// waited is how long the request has waited for memory.
+	waited time.Duration
 	// anonymous means that the request is not signed.
 	anonymous bool
 	// allowed is the version of the object that an access control list lets the caller read.
@@ -265,6 +270,9 @@ func (q *request) admitAndRun(refusal error) (err error) {
 func (q *request) run() error {
 	if q.http.Method == http.MethodOptions {
 		return q.preflight()
+	}
+	if call := q.findMinIOCall(); call != "" {
+		return q.serveMinIOCall(call)
 	}
 	if isForm(q.http) {
 		return q.postForm()

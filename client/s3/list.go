@@ -22,6 +22,9 @@ type listedObject struct {
 	Size              int64
 	StorageClass      string
 	Owner             *owner `xml:",omitempty"`
+	// These are MinIO's (listmetadata.go).
+	UserMetadata *listedMetadata
+	UserTags     string `xml:",omitempty"`
 }
 
 type listedPrefix struct{ Prefix string }
@@ -111,11 +114,15 @@ func (q *request) listObjects() error {
 	if err != nil {
 		return err
 	}
-	for _, e := range page {
+	found, err := q.lookUpListed(len(page), func(i int) (string, string) { return page[i].Name, "" })
+	if err != nil {
+		return err
+	}
+	for i, e := range page {
 		if e.IsPrefix() {
 			out.CommonPrefixes = append(out.CommonPrefixes, listedPrefix{show(e.Prefix)})
 		} else {
-			out.Contents = append(out.Contents, q.describe(e.Object, show(e.Name), !version2 || strings.EqualFold(q.query.Get("fetch-owner"), "true")))
+			out.Contents = append(out.Contents, q.describe(e.Object, found[i], show(e.Name), !version2 || strings.EqualFold(q.query.Get("fetch-owner"), "true")))
 		}
 	}
 	if out.IsTruncated = more; more {
@@ -212,7 +219,11 @@ func endAtMarker[E any](page []E, markerOf func(E) string) ([]E, error) {
 	return nil, refuse("InvalidArgument", "the names of this page have characters that XML cannot hold; list with encoding-type=url")
 }
 
-func (q *request) describe(o client.Object, name string, withOwner bool) listedObject {
+// describe returns the line of o. found is from lookUpListed, and may have replaced o since it was listed.
+func (q *request) describe(o client.Object, found *client.Object, name string, withOwner bool) listedObject {
+	if found != nil && found.Version != o.Version {
+		o = *found
+	}
 	out := listedObject{Key: name, LastModified: formatTime(o.Modified), ETag: etagOf(o), Size: o.Size, StorageClass: storageClassOf(o)}
 	if sum := storedChecksum(o); sum != nil {
 		out.ChecksumAlgorithm, out.ChecksumType = sum.algorithm.name, sum.kind()
@@ -220,5 +231,6 @@ func (q *request) describe(o client.Object, name string, withOwner bool) listedO
 	if withOwner {
 		out.Owner = new(q.ownerOf(o))
 	}
+	out.addMetadata(found)
 	return out
 }

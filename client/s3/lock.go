@@ -73,7 +73,7 @@ func (q *request) readBucketLock(change *client.BucketChange) error {
 
 func (q *request) getLockConfiguration() error {
 	if !q.row.ObjectLock {
-		return refuse("ObjectLockConfigurationNotFoundError", "Object Lock configuration does not exist for this bucket")
+		return refuse("ObjectLockConfigurationNotFoundError", "the bucket has no object lock")
 	}
 	out := lockConfiguration{ObjectLockEnabled: "Enabled"}
 	if d := q.row.DefaultRetention; d.Mode != client.NoRetention {
@@ -148,7 +148,7 @@ func (q *request) getRetention() error {
 		return err
 	}
 	if o.Lock.Mode == client.NoRetention {
-		return refuse("NoSuchObjectLockConfiguration", "The specified object does not have a ObjectLock configuration") // Programs compare this text.
+		return refuse("NoSuchObjectLockConfiguration", "the object has no such lock")
 	}
 	return q.writeSetting(inNamespace{"Retention", objectRetention{lockModeText(o.Lock.Mode), o.Lock.Until.UTC().Format(retainUntilLayout)}})
 }

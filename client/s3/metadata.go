@@ -134,15 +134,8 @@ func writeMetadata(h http.Header, o client.Object) {
 	if class := storageClassOf(o); class != standardClass {
 		h.Set(storageClassHeader, class)
 	}
-	var theirs []string
-	for key := range o.UserMetadata {
-		if strings.HasPrefix(key, escaped) || !strings.HasPrefix(key, own) && !strings.HasPrefix(key, ashlarKeys) {
-			theirs = append(theirs, key)
-		}
-	}
-	slices.Sort(theirs)
 	missing := 0
-	for _, key := range theirs {
+	for _, key := range userKeysOf(o) {
 		name := strings.TrimPrefix(key, escaped)
 		if !isToken(name) {
 			missing++ // The SDK takes keys that are no names of headers.
@@ -154,6 +147,17 @@ func writeMetadata(h http.Header, o client.Object) {
 	if missing > 0 {
 		h.Set("X-Amz-Missing-Meta", strconv.Itoa(missing))
 	}
+}
+
+// userKeysOf returns the keys of the metadata that S3 clients see, in order.
+func userKeysOf(o client.Object) (keys []string) {
+	for key := range o.UserMetadata {
+		if strings.HasPrefix(key, escaped) || !strings.HasPrefix(key, own) && !strings.HasPrefix(key, ashlarKeys) {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
 }
 
 // clearObject removes the headers that describe an object, but for those to keep.

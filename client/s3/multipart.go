@@ -138,6 +138,9 @@ func (q *request) createUpload() error {
 		return err
 	}
 	h := q.http.Header
+	if err := refuseSnowball(h); err != nil {
+		return err
+	}
 	metadata, err := readMetadata(h)
 	if err != nil {
 		return err

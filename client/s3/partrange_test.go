@@ -54,6 +54,10 @@ func (u unevenParts) upload(w *world, path string, count int, header ...string) 
 // check reads the first and the last part, and describes some others.
 func (u unevenParts) check(w *world, path string, count int, withSums bool) {
 	w.t.Helper()
+	kind := "COMPOSITE"
+	if path == "/parts/copy" {
+		kind = "FULL_OBJECT"
+	}
 	offset, total := 0, w.must(200, "HEAD", path, "").header.Get("Content-Length")
 	for i := range count {
 		content, method, sum := u.at(i), "HEAD", ""
@@ -69,7 +73,7 @@ func (u unevenParts) check(w *world, path string, count int, withSums bool) {
 		got := w.must(206, method, fmt.Sprint(path, "?partNumber=", i+1), "", "X-Amz-Checksum-Mode", "ENABLED")
 		if method == "GET" && got.body != content || got.header.Get("Content-Range") != fmt.Sprintf("bytes %d-%d/%s", offset-len(content), offset-1, total) ||
 			got.header.Get("X-Amz-Mp-Parts-Count") != strconv.Itoa(count) || got.header.Get("X-Amz-Checksum-Sha256") != sum ||
-			withSums && got.header.Get("X-Amz-Checksum-Type") != "COMPOSITE" {
+			withSums && got.header.Get("X-Amz-Checksum-Type") != kind {
 			w.t.Errorf("%s, part %d: %d bytes, %v", path, i+1, len(got.body), got.header)
 		}
 	}

@@ -22,6 +22,9 @@ func (q *request) putObject() error {
 // storeObject stores the body of the request as an object, with what its headers say.
 func (q *request) storeObject() (o client.Object, sum *checksum, err error) {
 	h := q.http.Header
+	if err := refuseSnowball(h); err != nil {
+		return o, nil, err
+	}
 	metadata, err := readMetadata(h)
 	if err != nil {
 		return o, nil, err

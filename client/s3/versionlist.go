@@ -55,15 +55,24 @@ func (q *request) listVersions() error {
 	if err != nil {
 		return err
 	}
+	found, err := q.lookUpListed(len(page), func(i int) (string, string) {
+		if page[i].DeleteMarker {
+			return "", ""
+		}
+		return page[i].Name, page[i].VersionID
+	})
+	if err != nil {
+		return err
+	}
 	out := versionList{
 		Name: q.bucket, Prefix: l.show(l.prefix), KeyMarker: l.show(after), VersionIDMarker: afterID, Delimiter: l.show(l.delimiter),
 		MaxKeys: l.limit, EncodingType: q.query.Get("encoding-type"), IsTruncated: more,
 	}
-	for _, e := range page {
+	for i, e := range page {
 		if e.IsPrefix() {
 			out.CommonPrefixes = append(out.CommonPrefixes, listedPrefix{l.show(e.Prefix)})
 		} else {
-			out.Lines = append(out.Lines, q.describeListedVersion(e, l.show(e.Name)))
+			out.Lines = append(out.Lines, q.describeListedVersion(e, found[i], l.show(e.Name)))
 		}
 	}
 	if more {
@@ -76,8 +85,8 @@ func (q *request) listVersions() error {
 	return nil
 }
 
-func (q *request) describeListedVersion(e client.VersionEntry, name string) any {
-	o := q.describe(e.Object, name, true)
+func (q *request) describeListedVersion(e client.VersionEntry, found *client.Object, name string) any {
+	o := q.describe(e.Object, found, name, true)
 	if hasVersioning(q.row) {
 		// rclone and mc order the versions of a name by their dates.
 		o.LastModified = e.Modified.UTC().Format("2006-01-02T15:04:05.000Z")

@@ -90,13 +90,15 @@ func (s *Store) IsMinIO() bool { return s.isMinIO.Load() }
 type Refusal struct {
 	Status                int `xml:"-"`
 	Code, Message, Region string
+	// Explanation comes only from Ashlar, and says more than Message.
+	Explanation string
 }
 
 // Error shows what the store has said.
 func (r *Refusal) Error() string {
 	text := fmt.Sprintf("the source answers %d %s", r.Status, cmp.Or(r.Code, http.StatusText(r.Status)))
-	if r.Message != "" {
-		text += ": " + strings.TrimSuffix(r.Message, ".")
+	if message := cmp.Or(r.Explanation, r.Message); message != "" {
+		text += ": " + strings.TrimSuffix(message, ".")
 	}
 	if r.Status/100 == 3 && r.Region != "" {
 		text += "; use the endpoint of the region " + r.Region

@@ -118,7 +118,7 @@ func (r *refusal) Error() string { return r.text }
 func describeRefusal(q s3test.Request, status int, text []byte) error {
 	code := findElement(text, "Code")
 	said := cmp.Or(code, http.StatusText(status))
-	if message := findElement(text, "Message"); message != "" {
+	if message := cmp.Or(findElement(text, "Explanation"), findElement(text, "Message")); message != "" {
 		said += ": " + message
 	}
 	return &refusal{code, fmt.Sprintf("%s %s: the endpoint answers %d %s", q.Method, q.Path, status, protocol.Quote(said))}

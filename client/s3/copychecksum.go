@@ -1,0 +1,55 @@
+package s3
+
+import (
+	"encoding/base64"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// As in S3, the checksum of a copy is one of the whole object, also if that of its source was made of parts.
+
+// maxUnaskedRead is the largest source that is read for a checksum that the request does not name. S3 copies no larger one.
+const maxUnaskedRead = 5 << 30
+
+// findNewChecksum returns the algorithm of the checksum that a copy needs, or nil if it takes what its source has.
+func (q *request) findNewChecksum(from client.Object) (*algorithm, error) {
+	old := storedChecksum(from)
+	wanted := q.http.Header.Get(checksumAlgorithm)
+	if wanted == "" {
+		if old == nil || old.kind() == fullObject || from.Size > maxUnaskedRead {
+			return nil, nil
+		}
+		return old.algorithm, nil
+	}
+	a := checksumOf(checksumHeader + wanted)
+	switch {
+	case a == nil:
+		return nil, refuse("InvalidRequest", "the gateway does not know the checksum "+protocol.Quote(wanted))
+	case old != nil && old.algorithm == a && old.kind() == fullObject:
+		return nil, nil
+	}
+	return a, nil
+}
+
+// checksumWhole returns the checksum of a source. It reads the content, unless the CRCs of its parts are known.
+func (q *request) checksumWhole(from copiedObject, a *algorithm) ([]byte, error) {
+	if _, canJoin := polynomials[a.name]; canJoin {
+		t, err := q.loadParts(from.Object, true)
+		if err != nil {
+			return nil, err
+		}
+		if t != nil && t.algorithm == a {
+			return base64.StdEncoding.DecodeString(t.joinChecksums(fullObject).value)
+		}
+	}
+	return q.gateway.computeChecksum(q.ctx(), a, from.source())
+}
+
+// replaceChecksum makes sum the only checksum in the metadata of an object.
+func replaceChecksum(metadata map[string]string, a *algorithm, sum []byte) {
+	for _, other := range algorithms {
+		delete(metadata, other.key)
+	}
+	metadata[a.key] = base64.StdEncoding.EncodeToString(sum)
+}

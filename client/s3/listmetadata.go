@@ -1,0 +1,114 @@
+package s3
+
+import (
+	"cmp"
+	"encoding/xml"
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+// With metadata=true, a listing of MinIO has the metadata and the tags of each object. `mc find` searches in these, and
+// `mc mirror` compares them. The right to list does not show them, so each object is looked up as the client.
+
+// maxLookups is how many objects of one request are looked up at once.
+const maxLookups = 16
+
+// listedMetadata has one element for each header that describes an object.
+type listedMetadata struct {
+	Headers []listedHeader
+}
+
+type listedHeader struct {
+	XMLName xml.Name
+	Value   string `xml:",chardata"`
+}
+
+// lookUpListed returns the objects of a page with their metadata and tags, if the request asks for these. An object is nil if
+// there is nothing to add: entry returns no name for it, it is gone, or the caller may only write it.
+func (q *request) lookUpListed(count int, entry func(i int) (name, versionID string)) ([]*client.Object, error) {
+	found := make([]*client.Object, count)
+	if q.query.Get("metadata") != "true" {
+		return found, nil
+	}
+	lookups, ctx := errgroup.WithContext(q.ctx())
+	lookups.SetLimit(maxLookups)
+	for i := range count {
+		name, versionID := entry(i)
+		if name == "" || ctx.Err() != nil {
+			continue
+		}
+		lookups.Go(func() (err error) {
+			found[i], err = q.lookUp(name, versionID)
+			return err
+		})
+	}
+	return found, cmp.Or(lookups.Wait(), q.ctx().Err())
+}
+
+func (q *request) lookUp(name, versionID string) (*client.Object, error) {
+	// Otherwise ACLs outside the log would decide, as in checkGrant.
+	isDecided := q.caller() == ownerOfBucket(q.row) || q.delegate != nil && isCreated(q.row)
+	o, err := client.Object{}, error(client.ErrUnauthorized)
+	if isDecided && q.key.allows(Read, q.bucket, name) {
+		o, err = q.gateway.client.Stat(q.ctx(), q.bucket, name, client.WithVersionID(idIn(q.row, versionID)))
+	}
+	if err == nil {
+		o, err = q.withAttributes(o)
+	}
+	switch {
+	case err == nil:
+		return &o, nil
+	case errors.Is(err, client.ErrNotFound):
+		return nil, nil
+	case !errors.Is(err, client.ErrUnauthorized):
+		return nil, err
+	}
+	// Without a refusal, a search would seem to have no result. But `mc mirror` asks the same of a target that it only writes.
+	if isDecided && q.key.allows(Write, q.bucket, name) && q.delegate != nil {
+		err = q.decideInstead(access.Request{Action: access.PutObject, Bucket: q.bucket, Name: name})
+	} else if isDecided && q.key.allows(Write, q.bucket, name) {
+		err = nil
+	}
+	if errors.Is(err, client.ErrUnauthorized) {
+		err = refuse("AccessDenied", "a listing with metadata and tags needs the right to read each object, and the client may not read "+protocol.Quote(name))
+	}
+	return nil, err
+}
+
+// addMetadata adds what lookUpListed has found.
+func (l *listedObject) addMetadata(o *client.Object) {
+	if o == nil {
+		return
+	}
+	l.UserMetadata = &listedMetadata{}
+	add := func(name, value string) {
+		if value != "" && isElementName(name) {
+			l.UserMetadata.Headers = append(l.UserMetadata.Headers, listedHeader{xml.Name{Local: name}, value})
+		}
+	}
+	add("content-type", cmp.Or(o.ContentType, defaultContentType))
+	for _, kept := range keptHeaders {
+		add(strings.ToLower(kept.name), o.UserMetadata[kept.key])
+	}
+	for _, key := range userKeysOf(*o) {
+		add(http.CanonicalHeaderKey(metaHeader+strings.TrimPrefix(key, escaped)), o.UserMetadata[key])
+	}
+	tags := url.Values{}
+	for _, tag := range o.Tags.ToWire().GetTags() {
+		tags.Set(tag.GetKey(), tag.GetValue())
+	}
+	l.UserTags = tags.Encode()
+}
+
+// isElementName reports whether XML allows the name of a header. Any other would spoil the whole listing.
+func isElementName(name string) bool {
+	return isToken(name) && !strings.ContainsAny(name, "!#$%&'*+^`|~")
+}

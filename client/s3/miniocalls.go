@@ -1,0 +1,149 @@
+package s3
+
+import (
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+)
+
+// MinIO has APIs of its own below /minio/, where S3 has the objects of a bucket minio. The gateway serves health checks
+// (health.go) and the usage for `mc stat`. It refuses the others, so that none is taken for an upload.
+
+var (
+	minioAPI     = regexp.MustCompile(`^/minio/(admin|kms)/v[0-9]/(?:idp/builtin/)?([^/]*)`)
+	minioMetrics = regexp.MustCompile(`^/minio/(v2/metrics|metrics/v3|prometheus/metrics)(/|$)`)
+)
+
+// minioAdvice says what does the job of a call. The first line counts that has a part of the call's name.
+var minioAdvice = []struct {
+	parts  []string
+	advice string
+}{
+	{[]string{"kms", "idp", "tier", "temporary"}, "Ashlar does not have this feature; `ashlar key create` makes access keys, and `ashlar help` lists all commands"},
+	{[]string{"quota"}, "use `ashlar bucket set BUCKET --quota SIZE`, and `ashlar du`"},
+	{[]string{"policy", "policies"}, "policies belong to access keys; use `ashlar key create --policy FILE`, `ashlar key set` and `ashlar key show`"},
+	{[]string{"user", "group", "account", "access-key", "iam"}, "access keys take the place of users; use `ashlar key create`, `ashlar key import`, `ashlar key list` and `ashlar key revoke`"},
+	{[]string{"replication", "remote-target"}, "use `ashlar replicate`"},
+	{[]string{"heal"}, "repair is automatic; see `ashlar status`, `ashlar scrub` and `ashlar heal`"},
+	{[]string{"pools", "rebalance"}, "use `ashlar node drain` and `ashlar layout`"},
+	{[]string{"config"}, "use `ashlar config` for settings, and `ashlar webhook set` for notifications"},
+	{[]string{"bucket-metadata"}, "use `ashlar apply` and `ashlar cluster backup`"},
+	{[]string{"job"}, "use `ashlar job`"},
+	{[]string{"speedtest"}, "use `ashlar bench`"},
+	{[]string{"metrics"}, "start `ashlar server` with --metrics-listen, and read /metrics there"},
+	{[]string{"trace", "log"}, "use `ashlar audit`, and `ashlar server --access-log FILE`"},
+	{[]string{"service", "update"}, "restart the process with your service manager, after `ashlar node may-stop`"},
+	{[]string{"info"}, "use `ashlar status`, `ashlar doctor` and `ashlar du`"},
+}
+
+// findMinIOCall returns the name of the call, such as admin/add-user, or an empty text for a request of S3.
+func (q *request) findMinIOCall() string {
+	r := q.http
+	if !strings.HasPrefix(r.URL.Path, "/minio/") || q.gateway.bucketInHost(hostOf(r)) != "" {
+		return ""
+	}
+	if found := minioAPI.FindStringSubmatch(r.URL.Path); found != nil {
+		return found[1] + "/" + found[2]
+	}
+	// Prometheus sends a token or nothing. With a signature, these are names of objects.
+	isSigned := strings.HasPrefix(first(r.Header, "Authorization"), "AWS") || strings.Contains(r.URL.RawQuery, "Signature=")
+	if !isSigned && minioMetrics.MatchString(r.URL.Path) {
+		return "metrics"
+	}
+	return ""
+}
+
+// serveMinIOCall answers a call that findMinIOCall has named.
+func (q *request) serveMinIOCall(call string) error {
+	q.answersJSON = true
+	if call != "admin/datausageinfo" || q.http.Method != http.MethodGet {
+		return refuse("NotImplemented", "this is Ashlar, which does not have MinIO's call "+protocol.Quote(call)+": "+adviseOn(call))
+	}
+	q.operation = usageCall
+	if err := q.authenticate(); err != nil {
+		return err
+	}
+	if err := q.authorize(q.http.Header); err != nil {
+		return err
+	}
+	return q.reportUsage()
+}
+
+func adviseOn(call string) string {
+	for _, line := range minioAdvice {
+		for _, part := range line.parts {
+			if strings.Contains(call, part) {
+				return line.advice
+			}
+		}
+	}
+	return "`ashlar help` lists the commands that manage this store"
+}
+
+// usageCall is not in operations, because it is not a part of S3. If it fails, mc shows an empty bucket and no error.
+var usageCall = operation{name: "DataUsageInfo", action: access.ListAllMyBuckets}
+
+type bucketUsage struct {
+	Size          int64 `json:"size"`
+	Objects       int64 `json:"objectsCount"`
+	Versions      int64 `json:"versionsCount"`
+	DeleteMarkers int64 `json:"deleteMarkersCount"`
+}
+
+type usageReport struct {
+	Time     string                 `json:"lastUpdate"`
+	Size     int64                  `json:"objectsTotalSize"`
+	Objects  int64                  `json:"objectsCount"`
+	Count    int                    `json:"bucketsCount"`
+	ByBucket map[string]bucketUsage `json:"bucketsUsageInfo"`
+}
+
+// reportUsage describes the buckets of ListBuckets that the caller may list.
+func (q *request) reportUsage() error {
+	shown := map[string]bool{}
+	for b, err := range q.gateway.listBuckets(q.ctx(), "", "") {
+		if err != nil {
+			return err
+		}
+		shown[b.Name] = q.showsBucket(b)
+	}
+	out := usageReport{Time: formatTime(q.gateway.cfg.Now()), ByBucket: map[string]bucketUsage{}}
+	for u, err := range q.gateway.client.ListUsage(q.ctx()) {
+		if err != nil {
+			return err
+		}
+		if !shown[u.Bucket] {
+			continue
+		}
+		b := bucketUsage{u.Current.Bytes + u.Noncurrent.Bytes, u.Current.Objects, u.Current.Objects + u.Noncurrent.Objects, u.DeleteMarkers}
+		out.ByBucket[u.Bucket] = b
+		out.Size, out.Objects, out.Count = out.Size+b.Size, out.Objects+b.Objects, out.Count+1
+	}
+	q.writeJSON(http.StatusOK, out)
+	return nil
+}
+
+func (q *request) writeJSON(status int, v any) {
+	text, err := json.Marshal(v)
+	if err != nil {
+		q.gateway.cfg.Logger.Error("a response has no JSON form", "err", err)
+		status = http.StatusInternalServerError
+	}
+	q.answer.Header().Set("Content-Type", "application/json")
+	q.answer.Header().Set("Content-Length", strconv.Itoa(len(text)))
+	q.answer.WriteHeader(status)
+	_, _ = q.answer.Write(text)
+}
+
+// refuseSnowball refuses an archive that MinIO would unpack. Its client takes success to mean that the files are stored.
+func refuseSnowball(h http.Header) error {
+	if !strings.EqualFold(first(h, metaHeader+"Snowball-Auto-Extract"), "true") {
+		return nil
+	}
+	return notImplemented("unpacking archives (x-amz-meta-snowball-auto-extract); upload the files themselves, as with `mc mirror` or `ashlar sync`")
+}
