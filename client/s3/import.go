@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/remote"
+	"github.com/ashlar/ashlar/internal/importrecord"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -43,7 +45,8 @@ type Import struct {
 	Quick bool
 	// DryRun changes nothing, and counts what a run would do.
 	DryRun bool
-	// Verify changes nothing. It reads every version on both sides, and each difference is a problem.
+	// Verify changes nothing. It reads every version on both sides, and each difference is a problem. It checks the
+	// source's listing against two others, and against a request for each name.
 	Verify bool
 	// Progress gets the numbers of a bucket so far, and Problem everything that is not brought. Both may be nil.
 	// Their calls do not overlap.
@@ -93,7 +96,7 @@ type ImportProblem struct {
 	Name      string `json:"name,omitempty"`
 	VersionID string `json:"version_id,omitempty"`
 	What      string `json:"problem"`
-	// Warning means that nothing is missing.
+	// Warning means that neither data nor its protection is known to be missing.
 	Warning bool `json:"warning,omitempty"`
 }
 
@@ -134,13 +137,18 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 			places = append(places, ImportPlace{Bucket: name})
 		}
 	}
+	usage := sync.OnceValue(func() remote.Usage { return store.Usage(ctx) })
 	for _, place := range places {
 		place.Into = cmp.Or(place.Into, place.Bucket)
-		b := &bucketImport{Import: m, place: place, store: store, webhooks: webhooks, progress: ImportProgress{Bucket: place.Into}, warned: map[string]bool{}}
-		if err := b.run(ctx); ctx.Err() != nil {
+		b := &bucketImport{Import: m, place: place, store: store, usage: usage, webhooks: webhooks, progress: ImportProgress{Bucket: place.Into}, warned: map[string]bool{}, failed: map[string]bool{}}
+		err := b.run(ctx)
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		} else if err != nil {
 			b.fail(remote.Version{}, "the bucket is not complete: %s", explainImport(err))
+		}
+		if err := b.end(ctx, err == nil); err != nil {
+			b.fail(remote.Version{}, "the end of its import is not recorded: %s", explainImport(err))
 		}
 		b.count(func(p *ImportProgress) { p.Done = true })
 	}
@@ -152,20 +160,35 @@ type bucketImport struct {
 	Import
 	place ImportPlace
 	store *remote.Store
+	usage func() remote.Usage
+	// names counts the names that the source has shown.
+	names atomic.Int64
 	// webhooks has the names that are registered in this cluster.
 	webhooks map[string]bool
 	// These describe the source's bucket. They are set before the first object is copied.
 	versioning     client.Versioning
 	locks, hasACLs bool
+	// lacksBlock means that its public access block is not brought.
+	lacksBlock bool
+	// before is the bucket here, as it was when the run began.
+	before client.Bucket
 	// cursor is the version of the cursor that keeps memory.
 	cursor client.Version
 	memory importMemory
+	// unfinished is the version of the cursor that `ashlar doctor` reads, and earlier is what it said before this run.
+	unfinished client.Version
+	earlier    importrecord.Record
+	// begun means that this run has moved that cursor.
+	begun bool
 	// otherSource is the cursor of another source of the bucket, or empty. An imported version may then be of either.
 	otherSource string
 
 	mu       sync.Mutex
 	progress ImportProgress
 	warned   map[string]bool
+	// failed has up to maxNotedNames names with a problem, so that no other check reports them again.
+	failed map[string]bool
+	record importrecord.Record
 }
 
 func (b *bucketImport) writes() bool { return !b.DryRun && !b.Verify }
@@ -178,8 +201,7 @@ func (b *bucketImport) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	unfinished, err := b.begin(ctx)
-	if err != nil {
+	if err := b.begin(ctx); err != nil {
 		return err
 	}
 	// A policy must guard the first object.
@@ -189,11 +211,13 @@ func (b *bucketImport) run(ctx context.Context) error {
 	if err := b.bringObjects(ctx); err != nil {
 		return err
 	}
-	if err := b.bringSettings(ctx, settings, true); err != nil || !b.writes() {
-		return err
+	b.compareCount()
+	if b.Verify {
+		if err := b.crossCheck(ctx); err != nil {
+			return err
+		}
 	}
-	_, err = b.Client.MoveCursor(ctx, b.place.Into, client.CursorMove{Name: b.cursorName(protocol.UnfinishedImportCursor), From: unfinished, Remove: true})
-	return explainSecondRun(err)
+	return b.bringSettings(ctx, settings, true)
 }
 
 func (b *bucketImport) count(change func(*ImportProgress)) {
@@ -214,12 +238,24 @@ func (b *bucketImport) warn(v remote.Version, format string, args ...any) {
 	b.report(ImportProblem{Name: v.Name, VersionID: v.ID, What: fmt.Sprintf(format, args...), Warning: true})
 }
 
+// leave warns of something that the bucket does not get, or may not get. `ashlar doctor` repeats it.
+func (b *bucketImport) leave(format string, args ...any) {
+	what := fmt.Sprintf(format, args...)
+	b.mu.Lock()
+	if !b.warned[what] {
+		b.record.Warnings, b.record.Example = b.record.Warnings+1, cmp.Or(b.record.Example, what)
+	}
+	b.mu.Unlock()
+	b.report(ImportProblem{What: what, Warning: true})
+}
+
 func (b *bucketImport) report(p ImportProblem) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch p.Bucket = b.place.Into; {
 	case !p.Warning:
 		b.progress.Problems++
+		b.noteProblem(p)
 	case p.Name != "":
 	case b.warned[p.What]:
 		return
@@ -231,10 +267,25 @@ func (b *bucketImport) report(p ImportProblem) {
 	}
 }
 
+// noteProblem needs b.mu.
+func (b *bucketImport) noteProblem(p ImportProblem) {
+	if p.Name != "" {
+		if b.record.OfVersions, p.What = true, p.Name+": "+p.What; len(b.failed) < maxNotedNames {
+			b.failed[p.Name] = true
+		}
+	}
+	if b.record.Problems++; b.record.Problems == 1 {
+		b.record.Example = p.What
+	}
+}
+
 // explainImport returns the text of an error for a problem.
 func explainImport(err error) string {
 	if e, known := errors.AsType[*protocol.Error](err); known && error(e) == err {
 		return e.Detail
+	}
+	if remote.StatusOf(err) == http.StatusForbidden {
+		return err.Error() + "; import again with a key that may read it"
 	}
 	return err.Error()
 }

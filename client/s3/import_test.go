@@ -43,7 +43,8 @@ func TestImport(t *testing.T) {
 		"Everything": with(testImportEverything), "Conflicts": with(testImportConflicts), "Faults": with(testImportFaults),
 		"FailedVersion": with(testImportFailedVersion), "ShortListing": with(testImportShortListing), "Rules": with(testImportRules), "Stopped": with(testImportStopped),
 		"PolicyOrder": with(testImportPolicyOrder), "Notifications": with(testImportNotifications), "PartTable": with(testImportPartTable),
-		"TwoSources": with(testImportTwoSources),
+		"TwoSources": with(testImportTwoSources), "OddHeaders": with(testImportOddHeaders), "Refusals": with(testImportRefusals),
+		"BlindListing": with(testImportBlindListing), "Unlisted": with(testImportUnlisted), "WrongOrder": with(testImportWrongOrder), "Quota": with(testImportQuota),
 	})
 }
 
@@ -293,7 +294,7 @@ func testImportFailedVersion(_ *testing.T, w *importWorld) {
 func testImportShortListing(_ *testing.T, w *importWorld) {
 	w.put("name", "content")
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 1})
-	for listing, problems := range map[string][]string{"<ListBucketResult/>": nil, "<html/>": {"in place of a listing"}} {
+	for listing, problems := range map[string][]string{"<ListBucketResult/>": {"that it does not list"}, "<html/>": {"in place of a listing"}} {
 		w.setFault(func(out http.ResponseWriter, r *http.Request, _ *httptest.ResponseRecorder) bool {
 			return r.URL.Query().Has("list-type") && answerWith(out, listing)
 		})
@@ -348,6 +349,7 @@ func testImportNotifications(t *testing.T, w *importWorld) {
 	await := registerWebhook(t, w.to, "_")
 	w.put("last", "content")
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 1, Present: 1}, "s3:ObjectAccessed:*")
+	w.wantRecord(0, 1)
 	_, subscribed, err := w.to.c.Notifications(t.Context(), w.bucket)
 	if last := w.to.check(w.to.c.Stat(t.Context(), w.bucket, "last")); err != nil || !last.Version.Less(subscribed) {
 		t.Errorf("the rules are of version %s (%v), so the object of %s was announced again", subscribed, err, last.Version)

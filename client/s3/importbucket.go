@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/remote"
+	"github.com/ashlar/ashlar/internal/importrecord"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -30,54 +31,79 @@ func (b *bucketImport) cursorName(kind string) string {
 	return name[:min(len(name), protocol.MaxCursorName)]
 }
 
-// begin prepares the bucket, and returns the version of the cursor which says that this run is unfinished.
-func (b *bucketImport) begin(ctx context.Context) (unfinished client.Version, err error) {
+// begin prepares the bucket, and records that this run is unfinished.
+func (b *bucketImport) begin(ctx context.Context) error {
 	row, err := b.Client.Bucket(ctx, b.place.Into)
 	if err != nil {
-		return unfinished, err
+		return err
 	}
-	if unfinished, err = b.recall(ctx); err != nil {
-		return unfinished, err
+	b.before = row
+	if err := b.recall(ctx); err != nil {
+		return err
 	}
 	if err := b.prepare(ctx, row); err != nil || !b.writes() {
-		return unfinished, err
+		return err
 	}
 	if err := b.remember(ctx); err != nil {
-		return unfinished, err
+		return err
 	}
-	unfinished, err = b.Client.MoveCursor(ctx, b.place.Into, client.CursorMove{Name: b.cursorName(protocol.UnfinishedImportCursor), From: unfinished})
-	return unfinished, explainSecondRun(err)
+	b.record.Prefix = []byte(b.place.Prefix[:min(len(b.place.Prefix), protocol.MaxNameLength)])
+	err = b.storeRecord(ctx, b.record.Join(b.earlier))
+	b.begun = err == nil
+	return err
+}
+
+// end records what is left out. What earlier runs have left out stays, unless this one has looked at all of it again.
+func (b *bucketImport) end(ctx context.Context, isThrough bool) error {
+	if !b.begun {
+		return nil
+	}
+	r := b.record
+	if r.Ended = true; !isThrough || !r.Covers(b.earlier) || b.Quick && b.earlier.OfVersions {
+		r = r.Join(b.earlier)
+	}
+	return b.storeRecord(ctx, r)
+}
+
+func (b *bucketImport) storeRecord(ctx context.Context, r importrecord.Record) (err error) {
+	move := client.CursorMove{Name: b.cursorName(protocol.UnfinishedImportCursor), From: b.unfinished, Remove: r.IsClean()}
+	if !move.Remove {
+		move.Value = r.Encode()
+	}
+	b.unfinished, err = b.Client.MoveCursor(ctx, b.place.Into, move)
+	return explainSecondRun(err)
 }
 
 // recall reads the cursors of the bucket.
-func (b *bucketImport) recall(ctx context.Context) (unfinished client.Version, err error) {
+func (b *bucketImport) recall(ctx context.Context) error {
 	cursors, err := b.Client.Cursors(ctx, b.place.Into)
 	if err != nil {
-		return unfinished, err
+		return err
 	}
+	b.earlier.Ended = true
 	for _, c := range cursors {
 		switch {
 		case c.Name == b.cursorName(protocol.UnfinishedImportCursor):
-			unfinished = c.Version
+			b.unfinished, b.earlier = c.Version, importrecord.Decode(c.Value)
 		case c.Name == b.cursorName(protocol.ImportCursor):
 			if b.cursor = c.Version; json.Unmarshal(c.Value, &b.memory) != nil || b.memory.Format != importMemoryFormat {
-				return unfinished, protocol.Errorf(protocol.Unsupported, "a newer release has imported into this bucket; use that release")
+				return protocol.Errorf(protocol.Unsupported, "a newer release has imported into this bucket; use that release")
 			}
 		case b.Delete:
-			return unfinished, protocol.Errorf(protocol.Conflict, "the bucket has another source too (%s), whose objects would be deleted; leave out --delete, or run `ashlar import --forget` for the bucket first", c.Name)
+			return protocol.Errorf(protocol.Conflict, "the bucket has another source too (%s), whose objects would be deleted; leave out --delete, or run `ashlar import --forget` for the bucket first", c.Name)
 		default:
 			b.otherSource = cmp.Or(b.otherSource, c.Name)
 		}
 	}
 	if !b.cursor.IsZero() {
-		return unfinished, nil
+		return nil
 	}
 	b.memory.Format = importMemoryFormat
 	for _, err := range b.Client.ListVersions(ctx, b.place.Into, client.WithPageSize(1)) {
 		b.memory.Shared = true
-		return unfinished, err
+		return err
 	}
-	return unfinished, nil
+	return nil
 }
 
 func (b *bucketImport) remember(ctx context.Context) error {
@@ -104,7 +130,7 @@ func (b *bucketImport) prepare(ctx context.Context, row client.Bucket) error {
 	case row.Versioning == client.VersioningOff || change.ObjectLock || ours && !row.ObjectLock:
 		change.Versioning = b.versioning
 	default:
-		b.warn(remote.Version{}, "versioning is %s at the source, and stays %s here", b.versioning, row.Versioning)
+		b.leave("versioning is %s at the source, and stays %s here", b.versioning, row.Versioning)
 	}
 	differs := change != client.BucketChange{}
 	switch {

@@ -24,8 +24,8 @@ const maxImportOutages = 32
 type ownVersion struct {
 	remote.Version
 	imported bool
-	// partTable is the value of keyPartTable.
-	partTable string
+	// partTable and leftOut are the values of keyPartTable and keyLeftOut.
+	partTable, leftOut string
 }
 
 func importedID(v remote.Version) string { return cmp.Or(v.ID, protocol.NullVersionID) }
@@ -33,15 +33,19 @@ func importedID(v remote.Version) string { return cmp.Or(v.ID, protocol.NullVers
 // importedDate returns the date that the cluster stores. It must be after 1970 began.
 func importedDate(v remote.Version) int64 { return max(v.Modified.UnixMilli(), 1) }
 
+// is accepts a date that was cut to whole seconds, as that of a version which was imported by its name.
 func (o ownVersion) is(v remote.Version) bool {
-	return o.Marker == v.Marker && o.Size == v.Size && importedDate(o.Version) == importedDate(v) && (v.ETag == "" || o.ETag == v.ETag)
+	here, there := importedDate(o.Version), importedDate(v)
+	return o.Marker == v.Marker && o.Size == v.Size && (here == there || o.imported && here == there-there%1000) && (v.ETag == "" || o.ETag == v.ETag)
 }
 
 // namePlan says what an import does about one name. Each list has the oldest version first.
 type namePlan struct {
 	present, missing []remote.Version
-	// partTables has, by version id, the long tables of parts that imported versions in present name.
-	partTables map[string]string
+	// here has, by the source's version id, the versions that are present.
+	here map[string]ownVersion
+	// misplaced is the source's latest version, if it is here and older than another one of the source.
+	misplaced *remote.Version
 	// late are missing too, but newer versions are here already. An import can only add the newest.
 	late []remote.Version
 	// surplus were imported, and the source does not list them.
@@ -57,14 +61,12 @@ func planName(theirs []remote.Version, ours []ownVersion) (p namePlan) {
 	for _, o := range ours {
 		here[o.ID] = o
 	}
-	p.partTables = map[string]string{}
+	p.here = map[string]ownVersion{}
 	null, hasNull := here[protocol.NullVersionID]
 	for _, v := range theirs {
 		if o, found := here[importedID(v)]; found && o.is(v) {
+			v.Modified, p.here[v.ID] = o.Modified, o
 			p.present, p.late, p.missing = append(p.present, v), append(p.late, p.missing...), nil
-			if o.imported && strings.HasPrefix(o.partTable, storedTable) {
-				p.partTables[v.ID] = o.partTable
-			}
 		} else {
 			p.missing = append(p.missing, v)
 		}
@@ -73,6 +75,11 @@ func planName(theirs []remote.Version, ours []ownVersion) (p namePlan) {
 	for _, o := range ours {
 		if _, left := here[o.ID]; left && o.imported {
 			p.surplus = append(p.surplus, o)
+		}
+	}
+	if n := len(p.present); n > 1 && len(p.missing) == 0 && p.present[n-1].Latest {
+		if _, isSourced := p.here[ours[len(ours)-1].ID]; isSourced && ours[len(ours)-1].ID != p.present[n-1].ID {
+			p.misplaced = &p.present[n-1]
 		}
 	}
 	isLocal := func(o ownVersion) bool { return !o.imported && !o.Marker }
@@ -103,7 +110,7 @@ func (b *bucketImport) ownNames(ctx context.Context, prefix string) iter.Seq2[[]
 			if len(ofName) > 0 && ofName[0].Name != e.Name && !pass() {
 				return
 			}
-			ofName = append(ofName, ownVersion{imported: e.Imported, partTable: e.UserMetadata[keyPartTable], Version: remote.Version{
+			ofName = append(ofName, ownVersion{imported: e.Imported, partTable: e.UserMetadata[keyPartTable], leftOut: e.UserMetadata[keyLeftOut], Version: remote.Version{
 				Bucket: b.place.Bucket, Name: e.Name, ID: e.VersionID, ETag: strings.Trim(etagOf(e.Object), `"`), Size: e.Size, Modified: e.Modified, Marker: e.DeleteMarker,
 			}})
 		}
@@ -111,13 +118,17 @@ func (b *bucketImport) ownNames(ctx context.Context, prefix string) iter.Seq2[[]
 	}
 }
 
+func (b *bucketImport) listing() remote.Listing {
+	return remote.Listing{Bucket: b.place.Bucket, Prefix: b.place.Prefix, Versions: b.versioning != client.VersioningOff}
+}
+
 // pairNames calls fn for each name of either side, with its versions on both.
-func (b *bucketImport) pairNames(ctx context.Context, fn func([]remote.Version, []ownVersion)) error {
+func (b *bucketImport) pairNames(ctx context.Context, listing remote.Listing, fn func([]remote.Version, []ownVersion)) error {
 	next, stop := iter.Pull2(b.ownNames(ctx, b.place.Prefix))
 	defer stop()
 	ours, ownErr, _ := next()
 	highest := ""
-	for theirs, err := range b.store.Names(ctx, b.place.Bucket, b.place.Prefix, b.versioning != client.VersioningOff) {
+	for theirs, err := range b.store.Names(ctx, listing) {
 		if err != nil {
 			return fmt.Errorf("listing the source: %w", err)
 		}
@@ -158,23 +169,62 @@ func (b *bucketImport) findOwnName(ctx context.Context, name string) ([]ownVersi
 	return nil, nil
 }
 
-// bringObjects works on several names at the same time, and on the versions of each in order.
+// nameGroup works on several names at the same time. It ends with an error that concerns them all.
+type nameGroup struct {
+	ctx     context.Context
+	group   *errgroup.Group
+	outages atomic.Int32
+}
+
+func (b *bucketImport) newNameGroup(ctx context.Context) *nameGroup {
+	g := &nameGroup{}
+	g.group, g.ctx = errgroup.WithContext(ctx)
+	g.group.SetLimit(b.Parallel)
+	return g
+}
+
+func (g *nameGroup) start(work func(context.Context) error) {
+	g.group.Go(func() error {
+		switch err := work(g.ctx); {
+		case err == nil:
+			g.outages.Store(0)
+		case endsImport(g.ctx, err) || g.outages.Add(1) >= maxImportOutages:
+			return err
+		}
+		return nil
+	})
+}
+
+func (g *nameGroup) wait() error { return g.group.Wait() }
+
+// bringObjects works on the versions of each name in order.
 func (b *bucketImport) bringObjects(ctx context.Context) error {
-	names, running := errgroup.WithContext(ctx)
-	names.SetLimit(b.Parallel)
-	var outages atomic.Int32
-	err := b.pairNames(running, func(theirs []remote.Version, ours []ownVersion) {
-		names.Go(func() error {
-			switch err := b.bringName(running, planName(theirs, ours)); {
-			case err == nil:
-				outages.Store(0)
-			case endsImport(running, err) || outages.Add(1) >= maxImportOutages:
+	work, unlisted := b.newNameGroup(ctx), map[string]bool{}
+	if protocol.CheckName(b.place.Prefix) == nil {
+		unlisted[b.place.Prefix] = true
+	}
+	err := b.pairNames(work.ctx, b.listing(), func(theirs []remote.Version, ours []ownVersion) {
+		switch {
+		case len(theirs) > 0:
+			delete(unlisted, theirs[0].Name)
+			b.names.Add(1)
+		case b.otherSource != "" || !slices.ContainsFunc(ours, func(o ownVersion) bool { return o.imported }):
+		case len(unlisted) < maxNotedNames:
+			unlisted[ours[0].Name] = true
+		default:
+			b.leave("more than %d imported names are not in the source's listing, and only those are checked by name; import again", maxNotedNames)
+		}
+		work.start(func(ctx context.Context) error {
+			if err := b.bringName(ctx, planName(theirs, ours)); err != nil || !b.Verify || len(theirs) == 0 {
 				return err
 			}
-			return nil
+			return b.check(ctx, remote.Version{Name: theirs[0].Name}, b.verifyCurrent(ctx, theirs[0].Name, ours))
 		})
 	})
-	return cmp.Or(names.Wait(), err)
+	if err := cmp.Or(work.wait(), err); err != nil {
+		return err
+	}
+	return b.bringUnlisted(ctx, unlisted)
 }
 
 // isImportOutage reports whether err says nothing about one object or setting, so that the next would fail too.
@@ -190,31 +240,37 @@ func endsImport(ctx context.Context, err error) bool {
 	return ctx.Err() != nil || slices.Contains([]protocol.Kind{protocol.Full, protocol.QuotaExceeded, protocol.NoSuchBucket}, protocol.KindOf(err))
 }
 
+// check reports an error of a version, and returns it if the name must be given up.
+func (b *bucketImport) check(ctx context.Context, v remote.Version, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case endsImport(ctx, err):
+		return err
+	}
+	if b.fail(v, "%s", explainImport(err)); isImportOutage(ctx, err) {
+		return err
+	}
+	return nil
+}
+
 // bringName reports what fails. It returns only an error that concerns other names too.
 func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
-	// check reports an error, and returns it if the name must be given up.
-	check := func(v remote.Version, err error) error {
-		switch {
-		case err == nil:
-			return nil
-		case endsImport(ctx, err):
-			return err
-		}
-		if b.fail(v, "%s", explainImport(err)); isImportOutage(ctx, err) {
-			return err
-		}
-		return nil
-	}
 	for _, v := range p.present {
 		b.count(func(p *ImportProgress) { p.Present++ })
-		if err := check(v, cmp.Or(b.completePartTable(ctx, v, p.partTables[v.ID]), b.compareVersion(ctx, v))); err != nil {
+		if err := b.check(ctx, v, cmp.Or(b.completePartTable(ctx, v, p.here[v.ID]), b.compareVersion(ctx, v, p.here[v.ID]))); err != nil {
+			return err
+		}
+	}
+	if p.misplaced != nil {
+		if err := b.check(ctx, *p.misplaced, b.makeCurrent(ctx, *p.misplaced)); err != nil {
 			return err
 		}
 	}
 	for _, v := range p.late {
 		b.fail(v, "it is missing, and newer versions are here already; to bring it, delete those by their ids and import again")
 	}
-	if err := b.bringMissing(ctx, p, check); err != nil {
+	if err := b.bringMissing(ctx, p); err != nil {
 		return err
 	}
 	if len(p.surplus) > 0 && b.otherSource != "" {
@@ -223,14 +279,33 @@ func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
 	}
 	// A marker goes after the versions that it hides.
 	for _, o := range p.surplus {
-		if err := check(o.Version, b.dropVersion(ctx, o.Version)); err != nil {
+		if err := b.check(ctx, o.Version, b.dropVersion(ctx, o.Version)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (b *bucketImport) bringMissing(ctx context.Context, p namePlan, check func(remote.Version, error) error) error {
+// makeCurrent mends a name that was imported in a wrong order. It moves only a delete marker, which has nothing to lose.
+func (b *bucketImport) makeCurrent(ctx context.Context, v remote.Version) error {
+	switch {
+	case !v.Marker:
+		return errors.New("it is current at the source, and not here; delete the versions after it by their ids, and import again")
+	case b.Verify:
+		return errors.New("it is deleted at the source, and its delete marker is not current here; import again")
+	case b.writes():
+		if _, err := b.Client.ImportDelete(ctx, b.place.Into, v.Name, b.importOf(v)); err != nil {
+			return err
+		}
+		if _, err := b.Client.ImportMarker(ctx, b.place.Into, v.Name, b.importOf(v)); err != nil {
+			return err
+		}
+	}
+	b.count(func(p *ImportProgress) { p.Updated++ })
+	return nil
+}
+
+func (b *bucketImport) bringMissing(ctx context.Context, p namePlan) error {
 	for i, v := range p.missing {
 		var err error
 		switch {
@@ -243,7 +318,7 @@ func (b *bucketImport) bringMissing(ctx context.Context, p namePlan, check func(
 		default:
 			err = b.bringVersion(ctx, v)
 		}
-		if err := check(v, err); err != nil {
+		if err := b.check(ctx, v, err); err != nil {
 			return err
 		}
 		if newer := p.missing[i+1:]; err != nil && !b.SkipFailed && len(newer) > 0 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/remote"
+	"github.com/ashlar/ashlar/internal/carry"
 )
 
 // maxImportReads bounds how often an import reads content that does not match its ETag.
@@ -28,6 +29,9 @@ func (b *bucketImport) readParts(ctx context.Context, v remote.Version) (*partTa
 	}
 	parts, err := b.store.Parts(ctx, v, count)
 	if parts == nil {
+		if err == nil && count > 1 {
+			b.leave("an object lacks its %s: %s", carry.Parts.Name, carry.Import.Version[carry.Parts].Explain())
+		}
 		return nil, err
 	}
 	t, summed := &partTable{}, true

@@ -7,43 +7,46 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/remote"
+	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// importedKinds are the settings that an import brings. What limits access comes before what gives it.
-var importedKinds = []struct {
-	name, subresource string
-	kind              pb.SettingKind
-	// convert turns the source's document into the setting's value.
-	convert func(*bucketImport, []byte) ([]byte, error)
+// settingReaders has the subresource of each setting that carry.Import brings, and what turns the source's document
+// into the setting's value.
+var settingReaders = map[*carry.BucketProperty]struct {
+	subresource string
+	convert     func(*bucketImport, []byte) ([]byte, error)
 }{
-	{"public access block", "publicAccessBlock", bucketBlock.kind, bucketBlock.convert},
-	{"object ownership", "ownershipControls", bucketOwnership.kind, bucketOwnership.convert},
-	{"policy", "policy", policySetting, (*bucketImport).convertPolicy},
-	{"CORS rules", "cors", bucketCORS.kind, bucketCORS.convert},
-	{"tags", "tagging", bucketTags.kind, bucketTags.convert},
-	{"lifecycle rules", "lifecycle", kindLifecycle, (*bucketImport).convertLifecycle},
-	{"notification rules", "notification", kindNotifications, (*bucketImport).convertNotifications},
+	carry.PublicAccessBlock: {"publicAccessBlock", bucketBlock.convert},
+	carry.Ownership:         {"ownershipControls", bucketOwnership.convert},
+	carry.Policy:            {"policy", (*bucketImport).convertPolicy},
+	carry.CORS:              {"cors", bucketCORS.convert},
+	carry.BucketTags:        {"tagging", bucketTags.convert},
+	carry.Lifecycle:         {"lifecycle", (*bucketImport).convertLifecycle},
+	carry.Notifications:     {"notification", (*bucketImport).convertNotifications},
 }
 
-const kindNotifications = pb.SettingKind_SETTING_KIND_NOTIFICATIONS
-
 // followsObjects reports whether a setting is brought after the objects. Lifecycle rules must not meet half a history,
-// and the source has sent the events for these objects already.
-func followsObjects(kind pb.SettingKind) bool {
-	return kind == kindLifecycle || kind == kindNotifications
+// and the source has sent the events for these objects already. It may hold more than its quota allows, so only a quota
+// that gives more space goes first.
+func (s importedSetting) followsObjects(here client.Bucket) bool {
+	if s.BucketProperty == carry.Quota {
+		return here.Quota.Bytes == 0 || s.quota != 0 && s.quota < here.Quota.Bytes
+	}
+	return s.BucketProperty == carry.Lifecycle || s.BucketProperty == carry.Notifications
 }
 
 // leftBehind is what an import does not bring. The source has it if its document has an element whose name ends in child.
@@ -62,12 +65,11 @@ const encryptedWarning = "the source encrypts objects at rest, and this cluster 
 
 // importedSetting is a setting as the source has it.
 type importedSetting struct {
-	name string
-	// kind is zero for the default retention.
-	kind pb.SettingKind
+	*carry.BucketProperty
 	// value is empty if the source has none.
 	value     []byte
 	retention client.DefaultRetention
+	quota     int64
 }
 
 // readSettings fails only if it cannot find out how to read the objects. A setting that it cannot read is left out.
@@ -94,29 +96,53 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 			return nil, fmt.Errorf("reading its object lock: %w", err)
 		}
 	}
-	if b.locks = lock.ObjectLockEnabled == "Enabled"; b.locks {
-		if d, err := lock.Rule.toDefault(); err != nil {
-			b.fail(remote.Version{}, "its default retention is not brought: %s", asS3(err).Message)
-		} else {
-			settings = append(settings, importedSetting{name: "default retention", value: retentionValue(d), retention: d})
-		}
-	}
+	b.locks = lock.ObjectLockEnabled == "Enabled"
 	b.hasACLs = !b.store.IsMinIO() // MinIO only pretends to have them.
-	for _, k := range importedKinds {
-		value, err := b.store.Document(ctx, whole, k.subresource)
-		if err == nil && value != nil {
-			value, err = k.convert(b, value)
-		}
-		if isImportOutage(ctx, err) {
+	for _, p := range carry.Import.Bucket.With(carry.Carried, carry.Conditional) {
+		s, told, err := b.readSetting(ctx, p, lock)
+		switch {
+		case isImportOutage(ctx, err):
 			return nil, err
-		} else if err != nil {
-			b.fail(remote.Version{}, "its %s: not brought: %s", k.name, explainImport(err))
-			continue
+		case err != nil:
+			b.fail(remote.Version{}, "its %s: not brought: %s", p.Name, explainImport(err))
+			b.lacksBlock = b.lacksBlock || p == carry.PublicAccessBlock
+		case told:
+			b.hasACLs = b.hasACLs && (p != carry.Ownership || string(s.value) != protocol.BucketOwnerEnforced)
+			settings = append(settings, s)
 		}
-		b.hasACLs = b.hasACLs && (k.kind != bucketOwnership.kind || string(value) != protocol.BucketOwnerEnforced)
-		settings = append(settings, importedSetting{name: k.name, kind: k.kind, value: value})
 	}
 	return settings, b.reportLeftBehind(ctx, whole)
+}
+
+// readSetting returns told as false if the property is not a setting to compare.
+func (b *bucketImport) readSetting(ctx context.Context, p *carry.BucketProperty, lock lockConfiguration) (s importedSetting, told bool, err error) {
+	switch s.BucketProperty = p; p {
+	case carry.Versioning, carry.ObjectLock: // prepare brings these.
+		return s, false, nil
+	case carry.DefaultRetention:
+		if b.locks {
+			s.retention, err = lock.Rule.toDefault()
+		}
+		s.value = retentionValue(s.retention)
+		return s, b.locks, asInvalid(err)
+	case carry.Quota:
+		s.quota, told, err = b.store.Quota(ctx, b.place.Bucket)
+		// The admin API is no part of S3: a key often lacks the right, and a proxy may not pass it on.
+		if err != nil && ctx.Err() == nil {
+			b.leave("whether it has a quota is not known: %v; import with a key that has admin:GetBucketQuota, or %s", err, carry.Import.Bucket[p].Advice)
+			err = nil
+		}
+		s.value = quotaValue(s.quota)
+		return s, told, err
+	}
+	reader, known := settingReaders[p]
+	if !known {
+		return s, false, errors.New("this release cannot read it")
+	}
+	if s.value, err = b.store.Document(ctx, remote.Version{Bucket: b.place.Bucket}, reader.subresource); err == nil && s.value != nil {
+		s.value, err = reader.convert(b, s.value)
+	}
+	return s, true, err
 }
 
 // readDocument leaves out as it is if the source has no such document.
@@ -138,9 +164,12 @@ func (b *bucketImport) reportLeftBehind(ctx context.Context, whole remote.Versio
 		case isImportOutage(ctx, err):
 			return err
 		case err != nil:
-			b.warn(remote.Version{}, "whether it has a setting ?%s is not known: %s", l.subresource, explainImport(err))
-		case slices.ContainsFunc(root.Children, func(e element) bool { return strings.HasSuffix(e.name(), l.child) }):
-			b.report(ImportProblem{What: l.what, Warning: l.isWarning})
+			b.leave("whether it has a setting ?%s is not known: %s", l.subresource, explainImport(err))
+		case !slices.ContainsFunc(root.Children, func(e element) bool { return strings.HasSuffix(e.name(), l.child) }):
+		case l.isWarning:
+			b.leave("%s", l.what)
+		default:
+			b.fail(remote.Version{}, "%s", l.what)
 		}
 	}
 	return b.reportACL(ctx, whole)
@@ -154,11 +183,11 @@ func (b *bucketImport) reportACL(ctx context.Context, v remote.Version) error {
 	var acl xmlACL
 	err := b.readDocument(ctx, v, "acl", &acl)
 	if remote.StatusOf(err) == http.StatusForbidden {
-		b.warn(remote.Version{}, "the source's key may not read access control lists; everything is private here")
+		b.leave("the source's key may not read access control lists; everything is private here")
 		return nil
 	}
 	if slices.ContainsFunc(acl.Grants, func(g xmlGrant) bool { return g.Grantee.URI != "" || g.Grantee.ID != acl.Owner.ID }) {
-		b.fail(v, "its access control list is not brought, so it is private here; allow the same with a bucket policy")
+		b.fail(v, "its access control list is not brought, so it is private here; %s", carry.Import.Version[carry.ACL].Advice)
 	}
 	return err
 }
@@ -175,6 +204,9 @@ func (s bucketSetting[T]) convert(_ *bucketImport, text []byte) ([]byte, error) 
 func (b *bucketImport) convertPolicy(text []byte) ([]byte, error) {
 	policy, err := access.ParseBucketPolicy(text, b.place.Into)
 	if err == nil && policy.IsPublic() {
+		if b.lacksBlock {
+			return nil, errors.New("it is public, and waits for the public access block")
+		}
 		b.warn(remote.Version{}, "its policy is public; that works only through a gateway with --allow-public")
 	}
 	return text, err
@@ -233,7 +265,9 @@ func (b *bucketImport) convertNotifications(text []byte) ([]byte, error) {
 		}
 		r.Events = slices.DeleteFunc(r.Events, func(event string) bool {
 			never := !s3event.IsKnown(event)
-			if never {
+			if never && strings.HasPrefix(event, "s3:ObjectAccessed:") {
+				b.leave("its webhook %s gets no events %s here: reads send none", r.Webhook, protocol.Quote(event))
+			} else if never {
 				b.fail(remote.Version{}, "its webhook %s gets no events %s here", r.Webhook, protocol.Quote(event))
 			}
 			return never
@@ -265,13 +299,20 @@ func retentionValue(d client.DefaultRetention) []byte {
 	return []byte(d.String())
 }
 
+func quotaValue(bytes int64) []byte {
+	if bytes == 0 {
+		return nil
+	}
+	return strconv.AppendInt(nil, bytes, 10)
+}
+
 // hash ignores the order within a policy, because MinIO sends its lists in another order each time.
 func (s importedSetting) hash(value []byte) string {
 	if len(value) == 0 {
 		return ""
 	}
 	var policy any
-	if s.kind == policySetting && json.Unmarshal(value, &policy) == nil {
+	if s.BucketProperty == carry.Policy && json.Unmarshal(value, &policy) == nil {
 		sortLists(policy)
 		value, _ = json.Marshal(policy) // It was JSON.
 	}
@@ -297,13 +338,13 @@ func sortLists(value any) {
 // bringSettings brings either the settings that follow the objects or all others.
 func (b *bucketImport) bringSettings(ctx context.Context, settings []importedSetting, afterObjects bool) error {
 	for _, s := range settings {
-		if followsObjects(s.kind) != afterObjects {
+		if s.followsObjects(b.before) != afterObjects {
 			continue
 		}
 		if err := b.bringSetting(ctx, s); isImportOutage(ctx, err) {
 			return err
 		} else if err != nil {
-			b.fail(remote.Version{}, "its %s: not brought: %s", s.name, explainImport(err))
+			b.fail(remote.Version{}, "its %s: not brought: %s", s.Name, explainImport(err))
 		}
 	}
 	if !b.writes() {
@@ -314,20 +355,20 @@ func (b *bucketImport) bringSettings(ctx context.Context, settings []importedSet
 
 // bringSetting compares both sides with what the last run has brought, so a catch-up spares what was changed here.
 func (b *bucketImport) bringSetting(ctx context.Context, s importedSetting) error {
-	value, err := b.readOwnSetting(ctx, s.kind)
+	value, err := b.readOwnSetting(ctx, s.BucketProperty)
 	if err != nil {
 		return err
 	}
-	there, here, last := s.hash(s.value), s.hash(value), b.memory.Brought[s.name]
+	there, here, last := s.hash(s.value), s.hash(value), b.memory.Brought[s.Name]
 	switch {
 	case there == here:
 	case there == "" && last == "": // It was added here.
 		return nil
 	case there == last && !b.Overwrite:
-		b.warn(remote.Version{}, "its %s: changed here since the last import, and kept", s.name)
+		b.warn(remote.Version{}, "its %s: changed here since the last import, and kept", s.Name)
 		return nil
 	case b.Verify:
-		b.fail(remote.Version{}, "its %s: not as at the source", s.name)
+		b.fail(remote.Version{}, "its %s: not as at the source", s.Name)
 		return nil
 	case !b.Overwrite && here != last:
 		return protocol.Errorf(protocol.Conflict, "the bucket has its own here; change it by hand, or import with --overwrite")
@@ -341,32 +382,36 @@ func (b *bucketImport) bringSetting(ctx context.Context, s importedSetting) erro
 	if b.memory.Brought == nil {
 		b.memory.Brought = map[string]string{}
 	}
-	b.memory.Brought[s.name] = there
+	b.memory.Brought[s.Name] = there
 	return nil
 }
 
-func (b *bucketImport) readOwnSetting(ctx context.Context, kind pb.SettingKind) ([]byte, error) {
-	if kind == pb.SettingKind_SETTING_KIND_UNKNOWN {
-		row, err := b.Client.Bucket(ctx, b.place.Into)
+func (b *bucketImport) readOwnSetting(ctx context.Context, p *carry.BucketProperty) ([]byte, error) {
+	row, err := b.Client.Bucket(ctx, b.place.Into, carry.AllSettings())
+	switch s, found := row.Setting(carry.KindOf(p)); {
+	case p == carry.DefaultRetention:
 		return retentionValue(row.DefaultRetention), err
-	}
-	row, err := b.Client.Bucket(ctx, b.place.Into, client.WithSettings(kind))
-	s, found := row.Setting(kind)
-	if found && kind == kindLifecycle {
+	case p == carry.Quota:
+		return quotaValue(row.Quota.Bytes), err
+	case p == carry.Lifecycle && found:
 		return redate(s.Value, time.Time{})
+	default:
+		return s.Value, err
 	}
-	return s.Value, err
 }
 
 func (b *bucketImport) storeSetting(ctx context.Context, s importedSetting) (err error) {
-	if s.kind == kindLifecycle && len(s.value) > 0 {
+	if s.BucketProperty == carry.Lifecycle && len(s.value) > 0 {
 		if s.value, err = redate(s.value, time.Now()); err != nil {
 			return err
 		}
 	}
-	change := withSettings(client.Setting{Kind: s.kind, Value: s.value, Remove: len(s.value) == 0})
-	if s.kind == pb.SettingKind_SETTING_KIND_UNKNOWN {
+	change := withSettings(client.Setting{Kind: carry.KindOf(s.BucketProperty), Value: s.value, Remove: len(s.value) == 0})
+	switch s.BucketProperty {
+	case carry.DefaultRetention:
 		change = client.BucketChange{DefaultRetention: &s.retention}
+	case carry.Quota:
+		change = client.BucketChange{QuotaBytes: &s.quota}
 	}
 	_, err = b.Client.SetBucket(ctx, b.place.Into, change)
 	return err

@@ -5,16 +5,19 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/remote"
+	"github.com/ashlar/ashlar/client/s3/internal/tagset"
+	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -50,7 +53,7 @@ func (b *bucketImport) bringVersion(ctx context.Context, v remote.Version) error
 // copyVersion stores content that does not match its ETag or checksum only if a second read gives the same bytes. Then
 // the transfer is not at fault: stores that encrypt have ETags which only look like an MD5.
 func (b *bucketImport) copyVersion(ctx context.Context, v remote.Version) (checked bool, err error) {
-	tags, lock, err := b.readTagsAndLock(ctx, v)
+	told, err := b.readTagsAndLock(ctx, v)
 	if err != nil {
 		return false, err
 	}
@@ -58,13 +61,10 @@ func (b *bucketImport) copyVersion(ctx context.Context, v remote.Version) (check
 	if err != nil {
 		return false, err
 	}
-	opts := []client.Option{client.Importing(b.importOf(v)), client.WithLock(lock.ToChange()), client.WithSlowSource()}
-	if len(tags) > 0 {
-		opts = append(opts, client.WithTags(tags))
-	}
+	opts := append(carry.Options(told, carry.Import.Version.With(carry.Carried, carry.Conditional)...), client.Importing(b.importOf(v)), client.WithSlowSource())
 	var last []byte
 	for range maxImportReads {
-		proof, err := b.putVersion(ctx, v, parts, last, opts)
+		proof, err := b.putVersion(ctx, v, told, parts, last, opts)
 		if !errors.Is(err, errUnproven) {
 			return proof.holds(), err
 		}
@@ -74,23 +74,24 @@ func (b *bucketImport) copyVersion(ctx context.Context, v remote.Version) (check
 }
 
 // putVersion reads a version once. last is the hash of the read before, or nil.
-func (b *bucketImport) putVersion(ctx context.Context, v remote.Version, parts *partTable, last []byte, opts []client.Option) (*contentProof, error) {
+func (b *bucketImport) putVersion(ctx context.Context, v remote.Version, told client.Object, parts *partTable, last []byte, opts []client.Option) (*contentProof, error) {
 	src, err := b.store.Open(ctx, v)
 	if err != nil {
 		return nil, err
 	}
 	defer src.Close()
-	metadata, err := readImportedMetadata(src.Header, v)
+	headers, err := readImportedHeaders(src.Header, v, told)
 	if err != nil {
 		return nil, err
 	}
-	b.warnOfHeaders(v, src.Header)
+	b.warnOfHeaders(src.Header)
+	metadata := headers.metadata
 	var table []byte
 	if parts != nil {
 		table = noteParts(parts, metadata)
 	}
 	proof := newContentProof(v.ETag, parts, storedChecksum(client.Object{UserMetadata: metadata}))
-	opts = append(opts, client.WithContentType(src.Header.Get("Content-Type")), client.WithFinalMetadata(func() (map[string]string, error) {
+	opts = append(opts, client.WithContentType(headers.contentType), client.WithFinalMetadata(func() (map[string]string, error) {
 		if proof.fails() && !bytes.Equal(proof.whole.Sum(nil), last) {
 			return nil, errUnproven
 		}
@@ -99,6 +100,7 @@ func (b *bucketImport) putVersion(ctx context.Context, v remote.Version, parts *
 	if _, err := b.Client.Put(ctx, b.place.Into, v.Name, io.TeeReader(src, proof), opts...); err != nil {
 		return proof, err
 	}
+	b.reportLeftOut(v, strings.Join(headers.leftOut, ", "), told)
 	if proof.fails() && src.Header.Get(encryptionHeader) == "" {
 		b.warn(v, "its content does not match its ETag or checksum; it was copied as the source sends it, and may be damaged there")
 	}
@@ -109,9 +111,10 @@ func (b *bucketImport) putVersion(ctx context.Context, v remote.Version, parts *
 	return proof, err
 }
 
-// completePartTable brings the long table of parts that a version names, if that is missing. table may be empty.
-func (b *bucketImport) completePartTable(ctx context.Context, v remote.Version, table string) error {
-	if table == "" {
+// completePartTable brings the long table of parts that a version names, if that is missing.
+func (b *bucketImport) completePartTable(ctx context.Context, v remote.Version, here ownVersion) error {
+	table := here.partTable
+	if !here.imported || !strings.HasPrefix(table, storedTable) {
 		return nil
 	}
 	_, err := b.Client.Stat(ctx, StateBucket, partTableName(b.place.Into, v.Name, strings.TrimPrefix(table, storedTable)))
@@ -137,86 +140,64 @@ func (b *bucketImport) completePartTable(ctx context.Context, v remote.Version, 
 	return err
 }
 
-const encryptionHeader = "X-Amz-Server-Side-Encryption"
-
-// readImportedMetadata returns what a gateway would have stored for an object with these headers.
-func readImportedMetadata(h http.Header, v remote.Version) (map[string]string, error) {
-	metadata, err := readMetadata(h)
-	if err != nil {
-		return nil, asInvalid(err)
+// readTags leaves out the tags that Ashlar does not accept.
+func (b *bucketImport) readTags(ctx context.Context, v remote.Version) (client.Tags, error) {
+	text, err := b.store.Document(ctx, v, "tagging")
+	if text == nil || err != nil {
+		return nil, err
 	}
-	if metadata[protocol.GatewayMark] = ""; v.ETag != "" {
-		metadata[keyETag] = v.ETag
+	var all, kept tagging
+	if err := xml.Unmarshal(text, &all); err != nil {
+		b.fail(v, "it is copied without its tags, which cannot be read: %v", err)
+		return nil, nil
 	}
-	if sum := checksumIn(h); sum != nil {
-		if metadata[sum.algorithm.key] = sum.value; h.Get(checksumType) == composite && sum.kind() != composite {
-			metadata[sum.algorithm.key] += fmt.Sprintf("-%d", countParts(client.Object{UserMetadata: metadata}))
+	var tags client.Tags
+	for _, tag := range all.TagSet.Tag {
+		more := tagging{TagSet: tagset.Set{Tag: append(slices.Clone(kept.TagSet.Tag), tag)}}
+		if valid, err := more.toTags(protocol.MaxObjectTags); err != nil {
+			b.fail(v, "it is copied without its tag %s: %s", protocol.Quote(tag.Key), asS3(err).Message)
+		} else {
+			kept, tags = more, valid
 		}
 	}
-	return metadata, nil
+	return tags, nil
 }
 
-func checksumIn(h http.Header) *checksum {
-	for _, a := range algorithms {
-		if value := h.Get(a.header); value != "" {
-			return &checksum{a, value}
-		}
+// readTagsAndLock asks for each by itself. In the headers of an object, S3 hides what the key may not read. A refusal
+// is an error, because a policy or a lifecycle rule may go by a tag, and a version must not be here without its lock.
+func (b *bucketImport) readTagsAndLock(ctx context.Context, v remote.Version) (told client.Object, err error) {
+	if told.Tags, err = b.readTags(ctx, v); err != nil {
+		return told, fmt.Errorf("reading its tags: %w", err)
 	}
-	return nil
-}
-
-func (b *bucketImport) warnOfHeaders(v remote.Version, h http.Header) {
-	if h.Get(encryptionHeader) != "" {
-		b.warn(remote.Version{}, "%s", encryptedWarning)
-	}
-	if class := h.Get(storageClassHeader); class != "" && class != standardClass && class != reducedClass {
-		b.warn(remote.Version{}, "objects of other storage classes are %s here", standardClass)
-	}
-	if h.Get("X-Amz-Missing-Meta") != "" {
-		b.fail(v, "it is copied without the metadata that the source cannot send as headers")
-	}
-	if h.Get("X-Amz-Website-Redirect-Location") != "" {
-		b.fail(v, "it is copied without its website redirect")
-	}
-}
-
-// readTagsAndLock asks for each by itself. In the headers of an object, S3 hides what the key may not read.
-func (b *bucketImport) readTagsAndLock(ctx context.Context, v remote.Version) (tags client.Tags, lock client.Lock, err error) {
 	var (
-		t    tagging
 		r    objectRetention
 		hold legalHold
 	)
-	if err := b.readDocument(ctx, v, "tagging", &t); err != nil {
-		return nil, lock, fmt.Errorf("reading its tags: %w", err)
-	}
-	if tags, err = t.toTags(protocol.MaxObjectTags); err != nil {
-		return nil, lock, asInvalid(err)
-	}
 	if b.locks {
 		if err = b.readDocument(ctx, v, "retention", &r); err == nil {
 			err = b.readDocument(ctx, v, "legal-hold", &hold)
 		}
 		if err != nil {
-			return nil, lock, fmt.Errorf("reading its lock: %w", err)
+			return told, fmt.Errorf("reading its lock: %w", err)
 		}
 	}
-	if lock.LegalHold = legalHolds[hold.Status]; r.Mode != "" {
+	if told.Lock.LegalHold = legalHolds[hold.Status]; r.Mode != "" {
 		until, err := time.Parse(time.RFC3339, r.RetainUntilDate)
-		if lock.Mode = lockModes[r.Mode]; lock.Mode == client.NoRetention || err != nil {
-			return nil, lock, fmt.Errorf("its retention %s until %s cannot be read", protocol.Quote(r.Mode), protocol.Quote(r.RetainUntilDate))
+		if told.Lock.Mode = lockModes[r.Mode]; told.Lock.Mode == client.NoRetention || err != nil {
+			return told, fmt.Errorf("its retention %s until %s cannot be read", protocol.Quote(r.Mode), protocol.Quote(r.RetainUntilDate))
 		}
-		lock.Until = time.UnixMilli(until.Add(time.Millisecond - 1).UnixMilli())
+		told.Lock.Until = time.UnixMilli(until.Add(time.Millisecond - 1).UnixMilli())
 	}
-	return tags, lock, b.reportACL(ctx, v)
+	return told, b.reportACL(ctx, v)
 }
 
 // compareVersion gives a version that is here already the tags and the lock that it has at the source now.
-func (b *bucketImport) compareVersion(ctx context.Context, v remote.Version) error {
+func (b *bucketImport) compareVersion(ctx context.Context, v remote.Version, here ownVersion) error {
 	if v.Marker || b.Quick && !b.Verify {
+		b.reportLeftOut(v, here.leftOut, client.Object{})
 		return nil
 	}
-	tags, lock, err := b.readTagsAndLock(ctx, v)
+	told, err := b.readTagsAndLock(ctx, v)
 	if err != nil {
 		return err
 	}
@@ -226,26 +207,25 @@ func (b *bucketImport) compareVersion(ctx context.Context, v remote.Version) err
 	}
 	var attributes client.AttributeChange
 	var change client.LockChange
-	if !maps.Equal(tags, o.Tags) {
-		attributes = client.AttributeChange{ReplaceTags: true, Tags: tags}
+	if !carry.Tags.Same(told, o) {
+		attributes = client.AttributeChange{ReplaceTags: true, Tags: told.Tags}
 	}
-	if b.locks && (lock.Mode != o.Lock.Mode || !lock.Until.Equal(o.Lock.Until)) {
-		if change.Retention = lock.ToChange().Retention; change.Retention == nil {
-			change.Retention = &client.Retention{}
-		}
+	if b.locks && !carry.Retention.Same(told, o) {
+		change.Retention = cmp.Or(told.Lock.ToChange().Retention, &client.Retention{})
 	}
-	if b.locks && lock.LegalHold != o.Lock.LegalHold {
-		change.LegalHold = &lock.LegalHold
+	if b.locks && !carry.LegalHold.Same(told, o) {
+		change.LegalHold = &told.Lock.LegalHold
 	}
 	switch differs := attributes.ReplaceTags || change != (client.LockChange{}); {
 	case b.Verify && differs:
-		return cmp.Or(b.verifyContent(ctx, v), errors.New("its tags or its lock differ"))
+		return cmp.Or(b.verifyContent(ctx, v, told), errors.New("its tags or its lock differ"))
 	case b.Verify:
-		return b.verifyContent(ctx, v)
-	case !differs:
-		return nil
+		return b.verifyContent(ctx, v, told)
+	case differs:
+		err = b.updateVersion(ctx, v, attributes, change)
 	}
-	return b.updateVersion(ctx, v, attributes, change)
+	b.reportLeftOut(v, here.leftOut, told)
+	return err
 }
 
 // updateVersion changes the retention last and by itself, because a running one refuses to become shorter.
@@ -270,7 +250,7 @@ func (b *bucketImport) updateVersion(ctx context.Context, v remote.Version, attr
 }
 
 // verifyContent reads a version on both sides.
-func (b *bucketImport) verifyContent(ctx context.Context, v remote.Version) error {
+func (b *bucketImport) verifyContent(ctx context.Context, v remote.Version, told client.Object) error {
 	theirs, err := b.store.Open(ctx, v)
 	if err != nil {
 		return err
@@ -288,15 +268,18 @@ func (b *bucketImport) verifyContent(ctx context.Context, v remote.Version) erro
 	if _, err := io.Copy(here, ours); err != nil {
 		return err
 	}
-	want, err := readImportedMetadata(theirs.Header, v)
+	want, err := readImportedHeaders(theirs.Header, v, told)
+	b.reportLeftOut(v, strings.Join(want.leftOut, ", "), told)
+	delete(want.metadata, keyLeftOut)
 	o := ours.Object()
 	got := maps.Clone(o.UserMetadata)
+	delete(got, keyLeftOut)
 	delete(got, keyParts)
 	delete(got, keyPartTable)
 	switch {
 	case !bytes.Equal(there.Sum(nil), here.Sum(nil)):
 		return errors.New("its content differs")
-	case err == nil && (!maps.Equal(want, got) || o.ContentType != theirs.Header.Get("Content-Type")):
+	case err == nil && (!maps.Equal(want.metadata, got) || o.ContentType != want.contentType):
 		return errors.New("its metadata differs")
 	}
 	return err

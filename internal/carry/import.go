@@ -3,13 +3,14 @@ package carry
 var (
 	notInS3     = leftOut("S3's API does not tell it", "set it with `ashlar bucket set`")
 	foreignACLs = leftOut("the ids of another store mean nothing here", "allow the same with a bucket policy")
+	ifValid     = carriedOnly("as far as Ashlar accepts it from a client", "write the object again if you need it")
 )
 
 // Import is `ashlar import`.
 var Import = &Path{
 	Name: "import",
 	Bucket: BucketVerdicts{
-		BucketOwner:       foreignACLs,
+		BucketOwner:       leftOut("the ids of another store mean nothing here", "set it with `ashlar bucket set`"),
 		Versioning:        carried,
 		ObjectLock:        carried,
 		DefaultRetention:  carried,
@@ -21,7 +22,7 @@ var Import = &Path{
 		BucketTags:        carried,
 		Lifecycle:         carried,
 		Notifications:     carriedOnly("if their webhook is registered here", "run `ashlar webhook set` before the last import"),
-		Quota:             notInS3,
+		Quota:             carriedOnly("from MinIO", "set it with `ashlar bucket set`"),
 		Trash:             notInS3,
 		SnapshotSchedule:  notInS3,
 		Feed:              notInS3,
@@ -31,11 +32,11 @@ var Import = &Path{
 	},
 	Version: VersionVerdicts{
 		Content:     carried,
-		ContentType: carried,
-		Metadata:    carried,
+		ContentType: ifValid,
+		Metadata:    ifValid,
 		Checksums:   carried,
-		Parts:       carried,
-		Tags:        carried,
+		Parts:       carriedOnly("if the source tells it", "a read by partNumber gets the object as one part"),
+		Tags:        ifValid,
 		ACL:         foreignACLs,
 		Owner:       foreignACLs,
 		Retention:   carried,

@@ -77,6 +77,9 @@ func (a *API) listFindings(ctx context.Context, q *pb.FindingsRequest) (*pb.Find
 	if facts.Importing, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, func(r state.Reader, _ struct{}) ([]string, error) { return state.UnfinishedImports(r) }); err != nil {
 		return nil, err
 	}
+	if facts.ImportCursors, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, func(r state.Reader, _ struct{}) ([]*pb.ImportCursor, error) { return state.UnfinishedImportCursors(r) }); err != nil {
+		return nil, err
+	}
 	if facts.Replicas, err = readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, func(r state.Reader, _ struct{}) ([]*pb.Replica, error) { return state.Replicas(r) }); err != nil {
 		return nil, err
 	}

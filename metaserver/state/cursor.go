@@ -104,13 +104,22 @@ func ListCursors(r Reader, q *pb.CursorListRequest) (*pb.CursorListAnswer, error
 	})
 }
 
-// UnfinishedImports returns the buckets into which an `ashlar import` runs, or was interrupted.
+// UnfinishedImports returns the buckets into which an `ashlar import` runs, was interrupted, or has left something out.
 func UnfinishedImports(r Reader) (buckets []string, err error) {
-	err = r.Scan([]byte{tableCursors}, prefixEnd([]byte{tableCursors}), func(key, _ []byte) bool {
-		if bucket, name := splitObjectKey(key); strings.HasPrefix(name, protocol.UnfinishedImportCursor) {
-			buckets = append(buckets, bucket)
+	cursors, err := UnfinishedImportCursors(r)
+	for _, c := range cursors {
+		buckets = append(buckets, c.Bucket)
+	}
+	return slices.Compact(buckets), err
+}
+
+// UnfinishedImportCursors returns the cursors behind UnfinishedImports, by bucket.
+func UnfinishedImportCursors(r Reader) (cursors []*pb.ImportCursor, err error) {
+	err = scanRowsBetween(r, []byte{tableCursors}, prefixEnd([]byte{tableCursors}), func(key []byte, c *pb.ImportCursor) bool {
+		if c.Bucket, c.Name = splitObjectKey(key); strings.HasPrefix(c.Name, protocol.UnfinishedImportCursor) {
+			cursors = append(cursors, c)
 		}
 		return true
 	})
-	return slices.Compact(buckets), err
+	return cursors, err
 }

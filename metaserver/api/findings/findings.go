@@ -75,6 +75,8 @@ type Facts struct {
 	Adopting []string
 	// Importing are the buckets whose import runs or was interrupted.
 	Importing []string
+	// ImportCursors are their cursors, which say what a run that has ended has left out.
+	ImportCursors []*pb.ImportCursor
 	// Replicas are the buckets that follow another cluster.
 	Replicas []*pb.Replica
 	// Quotas has the share of its quota that each bucket uses.

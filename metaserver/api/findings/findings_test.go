@@ -242,6 +242,12 @@ func TestList(t *testing.T) {
 		}, note, "in maintenance", "--end"},
 		{"adoption-unfinished", func(f *Facts) { f.Adopting = []string{"docs", "site"} }, note, "2 buckets", "ashlar s3 adopt docs site"},
 		{"import-unfinished", func(f *Facts) { f.Importing = []string{"docs"} }, note, "1 bucket is not finished: docs", "ashlar import"},
+		{"import-incomplete", func(f *Facts) {
+			f.ImportCursors = []*pb.ImportCursor{{Bucket: "docs", Value: []byte(`{"ended":true,"problems":2,"example":"no policy"}`)}}
+		}, warning, `has left something out: docs; for example "no policy"`, "--forget"},
+		{"import-warned", func(f *Facts) {
+			f.ImportCursors = []*pb.ImportCursor{{Bucket: "docs", Value: []byte(`{"ended":true,"warnings":1,"example":"no events"}`)}}
+		}, note, "no events", "--forget"},
 		{"inventory", func(f *Facts) { f.Nodes[0].Node.Suspect = true }, note, "lists what it holds", ""},
 		{"paused", func(f *Facts) { f.Status.PausedClasses = 1 << 3 }, note, "paused: delete", "ashlar gc resume"},
 		{"paused", func(f *Facts) { f.Status.PausedClasses, f.Status.Locks = 1<<3, &pb.LockStatus{Restored: true} }, note, "paused: delete", "ashlar cluster last-resort"},

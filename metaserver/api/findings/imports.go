@@ -1,11 +1,45 @@
 package findings
 
-import "strings"
+import (
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/internal/importrecord"
+)
 
 // noteImports names the buckets that look usable, but have only a part of their source.
 func (j *judge) noteImports() {
-	if n := len(j.Importing); n > 0 {
-		j.add(note, "import-unfinished", "if it is not running, the same `ashlar import` resumes it; `ashlar import --forget BUCKET` gives it up",
-			"the import into %s is not finished: %s", countOf(uint64(n), "bucket"), strings.Join(j.Importing[:min(n, maxNamed)], ", "))
+	var incomplete, warned []string
+	var problem, caution string
+	ended := map[string]bool{}
+	for _, c := range j.ImportCursors {
+		r, bucket := importrecord.Decode(c.GetValue()), c.GetBucket()
+		all, seen := ended[bucket]
+		switch ended[bucket] = r.Ended && (all || !seen); {
+		case r.Problems > 0:
+			if incomplete = append(incomplete, bucket); len(incomplete) == 1 {
+				problem = r.Example
+			}
+		case r.Warnings > 0:
+			if warned = append(warned, bucket); len(warned) == 1 {
+				caution = r.Example
+			}
+		}
 	}
+	if buckets := slices.Compact(incomplete); len(buckets) > 0 {
+		j.add(warning, "import-incomplete", "the same `ashlar import`, without --quick, lists all of it and brings what it can; `ashlar import --forget BUCKET` accepts the rest",
+			"the import into %s has left something out: %s; for example %q", countOf(uint64(len(buckets)), "bucket"), nameBuckets(buckets), problem)
+	}
+	if buckets := slices.Compact(warned); len(buckets) > 0 {
+		j.add(note, "import-warned", "the same `ashlar import` with --dry-run lists the warnings; `ashlar import --forget BUCKET` accepts them",
+			"the import into %s has ended with warnings: %s; for example %q", countOf(uint64(len(buckets)), "bucket"), nameBuckets(buckets), caution)
+	}
+	if buckets := slices.DeleteFunc(slices.Clone(j.Importing), func(bucket string) bool { return ended[bucket] }); len(buckets) > 0 {
+		j.add(note, "import-unfinished", "if it is not running, the same `ashlar import` resumes it; `ashlar import --forget BUCKET` gives it up",
+			"the import into %s is not finished: %s", countOf(uint64(len(buckets)), "bucket"), nameBuckets(buckets))
+	}
+}
+
+func nameBuckets(buckets []string) string {
+	return strings.Join(buckets[:min(len(buckets), maxNamed)], ", ")
 }

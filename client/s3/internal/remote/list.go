@@ -1,21 +1,22 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"encoding/xml"
 	"fmt"
 	"iter"
-	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// MaxVersionsOfName bounds the versions of one name, which are in memory together.
-const MaxVersionsOfName = 1 << 20
+const (
+	// MaxVersionsOfName bounds the versions of one name, which are in memory together.
+	MaxVersionsOfName = 1 << 20
+	// otherPageSize is a prime, so that its pages end elsewhere than those of a store's own size.
+	otherPageSize = 613
+)
 
 // Version is an object version or a delete marker, as a listing shows it.
 type Version struct {
@@ -27,6 +28,8 @@ type Version struct {
 	Size           int64
 	Modified       time.Time
 	Marker, Latest bool
+	// isFolder is set for a common prefix.
+	isFolder bool
 }
 
 func (v Version) call(method string, query ...string) call {
@@ -39,7 +42,7 @@ func (v Version) call(method string, query ...string) call {
 // Buckets returns the names of all buckets that the key may list.
 func (s *Store) Buckets(ctx context.Context) ([]string, error) {
 	var names, query []string
-	for {
+	for tokens := map[string]bool{}; ; {
 		var page struct {
 			XMLName           xml.Name `xml:"ListAllMyBucketsResult"`
 			Names             []string `xml:"Buckets>Bucket>Name"`
@@ -53,140 +56,101 @@ func (s *Store) Buckets(ctx context.Context) ([]string, error) {
 			return nil, fmt.Errorf("the source does not answer as S3 does; is this the port of its web console? %w", err)
 		}
 		if names = append(names, page.Names...); page.ContinuationToken == "" {
-			return names, nil
+			slices.Sort(names)
+			return slices.Compact(names), nil
 		}
-		if slices.Contains(query, page.ContinuationToken) {
+		if tokens[page.ContinuationToken] || len(tokens) == maxIdlePages {
 			return nil, fmt.Errorf("the source's list of buckets does not go on after %d names", len(names))
 		}
-		query = []string{"continuation-token", page.ContinuationToken}
+		query, tokens[page.ContinuationToken] = []string{"continuation-token", page.ContinuationToken}, true
 	}
 }
 
-// Names iterates over the names with a prefix, in the store's order. For each it gives the versions, the oldest
-// first. Without versioning, it asks only for the current objects. An error ends the iteration.
-func (s *Store) Names(ctx context.Context, bucket, prefix string, versioning bool) iter.Seq2[[]Version, error] {
-	return func(yield func([]Version, error) bool) {
-		kind := []string{"list-type", "2"}
-		if versioning {
-			kind = []string{"versions", ""}
-		}
-		var ofName []Version
-		for from := []string{}; from != nil; {
-			text, _, err := s.fetch(ctx, call{bucket: bucket, query: slices.Concat(kind, from, []string{"encoding-type", "url", "prefix", prefix})})
-			var page []Version
-			before := from
-			if err == nil {
-				page, from, err = parsePage(text, bucket, versioning)
-			}
-			if err == nil && from != nil && slices.Equal(from, before) {
-				err = fmt.Errorf("the source's listing stands still at %q", from)
-			}
-			for _, v := range page {
-				if len(ofName) > 0 && ofName[0].Name != v.Name {
-					if !yield(oldestFirst(ofName), nil) {
-						return
-					}
-					ofName = nil
+// Listing says what to list, and how.
+type Listing struct {
+	Bucket, Prefix string
+	// Versions asks for all versions and delete markers, and not only for the current objects.
+	Versions bool
+	// OtherBorders makes the pages end elsewhere, to check a listing without it.
+	OtherBorders bool
+}
+
+// Names iterates over the names of a listing, in the store's order. For each it gives the versions, the oldest first.
+// An error ends the iteration.
+func (s *Store) Names(ctx context.Context, l Listing) iter.Seq2[[]Version, error] {
+	p := pager{Listing: l, store: s, decoder: &nameDecoder{}, kind: []string{"list-type", "2"}}
+	if l.Versions {
+		p.kind = []string{"versions", ""}
+	}
+	return p.names(ctx)
+}
+
+// Walk iterates over the current objects folder by folder, with the first version of ListObjects. So it shares neither
+// the request nor the markers with Names.
+func (s *Store) Walk(ctx context.Context, bucket, prefix string) iter.Seq2[Version, error] {
+	return func(yield func(Version, error) bool) {
+		decoder := &nameDecoder{}
+		var walk func(prefix string) bool
+		walk = func(prefix string) bool {
+			p := pager{Listing: Listing{Bucket: bucket, Prefix: prefix, OtherBorders: true}, store: s, decoder: decoder, kind: []string{"delimiter", "/"}}
+			for lines, err := range p.names(ctx) {
+				if err != nil {
+					yield(Version{}, err)
+					return false
 				}
-				ofName = append(ofName, v)
+				switch v := lines[0]; {
+				case !v.isFolder:
+					if !yield(v, nil) {
+						return false
+					}
+				case len(v.Name) > len(prefix) && len(v.Name) <= protocol.MaxNameLength && !walk(v.Name):
+					return false
+				}
 			}
-			if len(ofName) > MaxVersionsOfName {
-				err = protocol.Errorf(protocol.LimitExceeded, "%s has more than %d versions; expire some at the source", protocol.Quote(ofName[0].Name), MaxVersionsOfName)
-			}
-			if err != nil {
-				yield(nil, err)
-				return
-			}
+			return true
 		}
-		if len(ofName) > 0 {
-			yield(oldestFirst(ofName), nil)
-		}
+		walk(prefix)
 	}
 }
 
-// listing is a response to ListObjectsV2 or to ListObjectVersions.
-type listing struct {
-	XMLName                                            xml.Name
-	EncodingType, NextContinuationToken, NextKeyMarker string
-	NextVersionID                                      string `xml:"NextVersionIdMarker"`
-	IsTruncated                                        bool
-	// Lines keeps versions and delete markers in the order of the document. It has other elements too.
-	Lines []struct {
-		XMLName                 xml.Name
-		Key, ETag, LastModified string
-		ID                      string `xml:"VersionId"`
-		Size                    int64
-		IsLatest                bool
-	} `xml:",any"`
-}
-
-// parsePage returns the lines of a page by name, and the query for the next page; nil if there is none.
-func parsePage(text []byte, bucket string, versioning bool) (page []Version, next []string, err error) {
-	var l listing
-	if err := xml.Unmarshal(text, &l); err != nil {
-		return nil, nil, fmt.Errorf("the source's listing is no XML: %w", err)
-	}
-	// Anything else must not pass for an empty bucket.
-	if root := l.XMLName.Local; versioning && root != "ListVersionsResult" || !versioning && root != "ListBucketResult" {
-		return nil, nil, fmt.Errorf("the source sends %s in place of a listing", protocol.Quote(root))
-	}
-	decode := func(name string) (string, error) { return name, nil }
-	if l.EncodingType == "url" {
-		decode = url.QueryUnescape
-	}
-	for _, line := range l.Lines {
-		if !slices.Contains([]string{"Contents", "Version", "DeleteMarker"}, line.XMLName.Local) {
-			continue
-		}
-		v := Version{Bucket: bucket, ETag: strings.Trim(line.ETag, `"`), Size: line.Size, Latest: line.IsLatest || !versioning}
-		if line.XMLName.Local == "DeleteMarker" {
-			v.Marker, v.ETag, v.Size = true, "", 0
-		}
-		if versioning {
-			v.ID = cmp.Or(line.ID, protocol.NullVersionID)
-		}
-		var badName, badDate error
-		v.Name, badName = decode(line.Key)
-		v.Modified, badDate = time.Parse(time.RFC3339, line.LastModified)
-		if badName != nil || badDate != nil || v.Name == "" || v.Size < 0 {
-			return nil, nil, fmt.Errorf("the source lists %s with a broken name, date or size", protocol.Quote(line.Key))
-		}
-		page = append(page, v)
-	}
-	slices.SortStableFunc(page, func(x, y Version) int { return strings.Compare(x.Name, y.Name) })
-	marker, err := decode(l.NextKeyMarker)
-	switch {
-	case !l.IsTruncated:
-		return page, nil, nil
-	case !versioning && l.NextContinuationToken != "":
-		return page, []string{"continuation-token", l.NextContinuationToken}, nil
-	case !versioning || marker == "" || err != nil:
-		return nil, nil, fmt.Errorf("the source's listing is truncated, and does not say where it goes on")
-	case l.NextVersionID == "":
-		return page, []string{"key-marker", marker}, nil
-	}
-	return page, []string{"key-marker", marker, "version-id-marker", l.NextVersionID}, nil
-}
-
-// oldestFirst reverses the lines of one name. Some stores list versions and delete markers apart. Only then do
-// the dates decide, because clocks go back, and two versions can have one date.
-func oldestFirst(lines []Version) []Version {
-	turns := 0
+// turnsOf counts how often lines change between versions and delete markers.
+func turnsOf(lines []Version) (turns int) {
 	for i := 1; i < len(lines); i++ {
 		if lines[i].Marker != lines[i-1].Marker {
 			turns++
 		}
 	}
-	if turns == 1 {
-		slices.SortStableFunc(lines, func(x, y Version) int {
-			switch {
-			case x.Latest == y.Latest:
-				return y.Modified.Compare(x.Modified)
-			case x.Latest:
-				return -1
-			}
-			return 1
-		})
+	return turns
+}
+
+// interleave orders the lines of one name if its versions and its delete markers are listed apart. Only then do the
+// dates decide, because clocks go back, and two versions can have one date.
+func interleave(lines []Version) []Version {
+	if turnsOf(lines) != 1 {
+		return lines
+	}
+	turn := slices.IndexFunc(lines, func(v Version) bool { return v.Marker != lines[0].Marker })
+	x, y, merged := lines[:turn], lines[turn:], make([]Version, 0, len(lines))
+	for len(x) > 0 && len(y) > 0 {
+		if y[0].Latest && !x[0].Latest || y[0].Latest == x[0].Latest && y[0].Modified.After(x[0].Modified) {
+			merged, y = append(merged, y[0]), y[1:]
+		} else {
+			merged, x = append(merged, x[0]), x[1:]
+		}
+	}
+	return slices.Concat(merged, x, y)
+}
+
+// oldestFirst reverses the lines of one name. The first that the store calls the latest ends up last, wherever it was
+// listed. Some stores say that of a line on each page.
+func oldestFirst(lines []Version) []Version {
+	latest := slices.IndexFunc(lines, func(v Version) bool { return v.Latest })
+	for i := range lines {
+		lines[i].Latest = i == latest
+	}
+	lines = interleave(lines)
+	if at := slices.IndexFunc(lines, func(v Version) bool { return v.Latest }); at > 0 {
+		lines = slices.Concat(lines[at:at+1], lines[:at], lines[at+1:])
 	}
 	slices.Reverse(lines)
 	return lines

@@ -32,15 +32,20 @@ func TestOrderOfVersions(t *testing.T) {
 		for _, l := range c.lines {
 			text += line(l)
 		}
-		page, next, err := parsePage([]byte(text+"</ListVersionsResult>"), "docs", true)
+		page, err := parsePage([]byte(text+"</ListVersionsResult>"), "docs", true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		decoder := nameDecoder{probes: maxNameProbes}
+		err = decoder.decodePage(t.Context(), nil, page)
 		var ids []string
-		for _, v := range oldestFirst(page) {
+		for _, v := range oldestFirst(page.lines) {
 			if ids = append(ids, v.ID); v.Name != "a b+c" || v.Marker != (v.ID[0] == 'm') {
 				t.Errorf("%s: read %+v", name, v)
 			}
 		}
-		if got := strings.Join(ids, " "); got != c.want || next != nil || err != nil {
-			t.Errorf("%s: %s, %v, %v; want %s", name, got, next, err, c.want)
+		if got := strings.Join(ids, " "); got != c.want || page.IsTruncated || err != nil {
+			t.Errorf("%s: %s, %v, %v; want %s", name, got, page.IsTruncated, err, c.want)
 		}
 	}
 }
@@ -57,7 +62,7 @@ var brokenListings = []string{
 // A broken listing must not pass for a short one.
 func TestBrokenListings(t *testing.T) {
 	for _, text := range brokenListings {
-		if page, _, err := parsePage([]byte(text), "docs", true); err == nil {
+		if page, err := parsePage([]byte(text), "docs", true); err == nil {
 			t.Errorf("%q gives %v", text, page)
 		}
 	}
@@ -68,8 +73,14 @@ func FuzzListing(f *testing.F) {
 		f.Add([]byte(text), true)
 	}
 	f.Fuzz(func(t *testing.T, text []byte, versioning bool) {
-		page, next, _ := parsePage(text, "docs", versioning)
-		if len(next)%2 != 0 || slices.ContainsFunc(oldestFirst(page), func(v Version) bool { return v.Name == "" || v.Size < 0 || (v.ID != "") != versioning }) {
+		page, err := parsePage(text, "docs", versioning)
+		decoder := nameDecoder{probes: maxNameProbes}
+		if err != nil || decoder.decodePage(t.Context(), nil, page) != nil {
+			return
+		}
+		p := pager{Listing: Listing{Versions: versioning}, kind: []string{"versions", ""}, recent: map[string]bool{}, openIDs: map[string]bool{}}
+		lines := slices.Concat(append(p.take(page), p.open)...)
+		if next := p.markerOf(page); len(next)%2 != 0 || slices.ContainsFunc(oldestFirst(lines), func(v Version) bool { return v.Name == "" || v.Size < 0 || (v.ID != "") != versioning }) {
 			t.Fatalf("%+v, %q", page, next)
 		}
 	})

@@ -15,6 +15,8 @@ var (
 	ErrGone = errors.New("the source has listed it, and now says that it has no such version")
 	// ErrChanged means that a version is not what the listing has said.
 	ErrChanged = errors.New("it has changed at the source since it was listed; import again")
+
+	errNoRest = errors.New("the connection broke, and the source cannot send the rest of an object")
 )
 
 var withChecksums = []string{"X-Amz-Checksum-Mode", "ENABLED"}
@@ -31,6 +33,27 @@ func (s *Store) Has(ctx context.Context, v Version) (bool, error) {
 	return err == nil, err
 }
 
+// Current asks for the current object with a name, without a listing. Its date has whole seconds, and its ID is empty if
+// the store names none.
+func (s *Store) Current(ctx context.Context, bucket, name string) (v Version, found bool, err error) {
+	v = Version{Bucket: bucket, Name: name, Latest: true}
+	_, h, err := s.fetch(ctx, v.call(http.MethodHead))
+	if StatusOf(err) == http.StatusNotFound {
+		return v, false, nil
+	} else if err != nil {
+		return v, false, err
+	}
+	v.ID, v.ETag = h.Get("X-Amz-Version-Id"), etagIn(h)
+	v.Size, _ = strconv.ParseInt(h.Get("Content-Length"), 10, 64) // Open refuses a wrong size.
+	v.Modified, _ = http.ParseTime(h.Get("Last-Modified"))        // The caller sees a zero date.
+	return v, true, nil
+}
+
+// etagIn returns the ETag without its quotes, also if it is marked as weak.
+func etagIn(h http.Header) string {
+	return strings.Trim(strings.TrimPrefix(h.Get("Etag"), "W/"), `"`)
+}
+
 // Part is one part of a multipart object.
 type Part struct {
 	Size int64
@@ -45,7 +68,7 @@ func (s *Store) Parts(ctx context.Context, v Version, count int) (parts []Part, 
 		c := v.call(http.MethodHead, "partNumber", strconv.Itoa(number))
 		c.header = withChecksums
 		_, header, err := s.fetch(ctx, c)
-		if StatusOf(err) != 0 && !mayPass(err) {
+		if IsRefusal(err) && StatusOf(err) != http.StatusForbidden {
 			return nil, nil
 		} else if err != nil {
 			return nil, err
@@ -73,6 +96,10 @@ type Content struct {
 	version Version
 	body    io.ReadCloser
 	done    int64
+	// packed means that the store sends the stored bytes only to those who accept gzip.
+	packed bool
+	// unsized means that the response has no length, so it may have more bytes than were listed.
+	unsized bool
 }
 
 // Open begins to read a version. Errors of Open and Read may be ErrGone or ErrChanged.
@@ -81,31 +108,73 @@ func (s *Store) Open(ctx context.Context, v Version) (*Content, error) {
 	return c, s.retry(ctx, c.connect)
 }
 
-func (c *Content) connect() error {
-	v := c.version
-	get := v.call(http.MethodGet)
-	if get.header = withChecksums; c.done > 0 {
+func (c *Content) get(acceptsGzip bool) (*http.Response, error) {
+	get := c.version.call(http.MethodGet)
+	if get.header, get.acceptsGzip = withChecksums, acceptsGzip; c.done > 0 {
 		get.header = []string{"Range", fmt.Sprintf("bytes=%d-", c.done)}
 	}
 	response, err := c.store.send(c.ctx, get)
 	if r, refused := errors.AsType[*Refusal](err); refused && (r.Code == "NoSuchKey" || r.Code == "NoSuchVersion") {
-		return lasting{ErrGone}
-	} else if err != nil {
+		return nil, lasting{ErrGone}
+	}
+	return response, err
+}
+
+// How well the headers of a response fit the listed version. A greater number is better.
+const (
+	fitsNot = iota
+	fitsWeakETag
+	fitsETag
+	fitsWeakETagAndSize
+	fitsExactly
+)
+
+func (c *Content) fit(r *http.Response) int {
+	v, weak := c.version, strings.HasPrefix(r.Header.Get("Etag"), "W/")
+	switch sized := r.ContentLength >= 0; {
+	case v.ETag != "" && etagIn(r.Header) != v.ETag, sized && r.ContentLength != v.Size-c.done:
+		return fitsNot
+	case sized && weak:
+		return fitsWeakETagAndSize
+	case sized:
+		return fitsExactly
+	case weak:
+		return fitsWeakETag
+	}
+	return fitsETag
+}
+
+// connect accepts gzip only if that gives a better response. Some stores unpack a stored gzip object for those who do
+// not accept it, and some proxies pack a plain object for those who do.
+func (c *Content) connect() error {
+	response, err := c.get(c.packed)
+	if err != nil {
 		return err
 	}
-	switch h := response.Header; {
-	case strings.Trim(h.Get("Etag"), `"`) != v.ETag:
+	if c.Header == nil && c.fit(response) != fitsExactly {
+		other, err := c.get(true)
+		if err != nil {
+			response.Body.Close()
+			return err
+		}
+		if c.packed = c.fit(other) > c.fit(response); c.packed {
+			response, other = other, response
+		}
+		other.Body.Close()
+	}
+	switch {
+	case c.done > 0 && response.StatusCode == http.StatusOK && etagIn(response.Header) == c.version.ETag:
+		err = errNoRest
+	case c.fit(response) == fitsNot:
 		err = ErrChanged
-	case c.done > 0 && !strings.HasPrefix(h.Get("Content-Range"), fmt.Sprintf("bytes %d-", c.done)):
-		err = errors.New("the connection broke, and the source cannot send the rest of an object")
-	case response.ContentLength >= 0 && response.ContentLength != v.Size-c.done:
-		err = ErrChanged
+	case c.done > 0 && !strings.HasPrefix(response.Header.Get("Content-Range"), fmt.Sprintf("bytes %d-", c.done)):
+		err = errNoRest
 	}
 	if err != nil {
 		response.Body.Close()
 		return lasting{err}
 	}
-	if c.body = response.Body; c.Header == nil {
+	if c.body, c.unsized = response.Body, response.ContentLength < 0; c.Header == nil {
 		c.Header = response.Header
 	}
 	return nil
@@ -114,6 +183,11 @@ func (c *Content) connect() error {
 // Read implements io.Reader. Bytes that arrive give it all attempts again.
 func (c *Content) Read(p []byte) (n int, err error) {
 	if c.done == c.version.Size {
+		if c.unsized && c.body != nil {
+			if more, _ := io.ReadFull(c.body, make([]byte, 1)); more > 0 {
+				return 0, ErrChanged
+			}
+		}
 		return 0, io.EOF
 	}
 	err = c.store.retry(c.ctx, func() (err error) {

@@ -112,6 +112,9 @@ func StatusOf(err error) int {
 	return 0
 }
 
+// IsRefusal reports whether the store has said no, and would say it again.
+func IsRefusal(err error) bool { return StatusOf(err) != 0 && !mayPass(err) }
+
 // lasting is an error that a retry cannot mend.
 type lasting struct{ error }
 
@@ -131,6 +134,8 @@ type call struct {
 	method, bucket, name string
 	// query has pairs of keys and values, and header pairs of names and values.
 	query, header []string
+	// acceptsGzip is not signed, because proxies change that header.
+	acceptsGzip bool
 }
 
 // retry runs try until it succeeds or fails for good. If only passing errors came, it returns Unavailable.
@@ -174,7 +179,7 @@ func (s *Store) sendIn(ctx context.Context, c call, region string) (*http.Respon
 		return nil, err
 	}
 	body.ReadCloser, response.Body = response.Body, body
-	if strings.HasPrefix(response.Header.Get("Server"), "MinIO") {
+	if strings.HasPrefix(response.Header.Get("Server"), "MinIO") || response.Header.Get("X-Minio-Error-Code") != "" {
 		s.isMinIO.Store(true)
 	}
 	if response.StatusCode/100 == 2 {
@@ -208,6 +213,9 @@ func (s *Store) sign(ctx context.Context, c call, region string) *http.Request {
 		r.Header.Set("X-Amz-Security-Token", s.cfg.Token)
 	}
 	sigv4.Sign(r, s.cfg.KeyID, s.cfg.Secret, region, hashOfNothing, time.Now())
+	if c.acceptsGzip {
+		r.Header.Set("Accept-Encoding", "gzip")
+	}
 	return r
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -35,8 +36,8 @@ func importCommand(a *app.App) *cobra.Command {
 		Short: "Copy buckets from MinIO or another S3 store, with all their versions",
 		Long: "import copies buckets from the S3 store at URL, or all of its buckets. Every version keeps its id, date,\n" +
 			"ETag, metadata, tags and lock. Each bucket keeps its versioning, object lock, policy, lifecycle rules,\n" +
-			"CORS rules, tags, and the notification rules of webhooks that are registered here. import only reads\n" +
-			"the source, and checks the content against its ETag or checksum.\n\n" +
+			"CORS rules, tags, its quota in MinIO, and the notification rules of webhooks that are registered here.\n" +
+			"import only reads the source, and checks the content against its ETag or checksum.\n\n" +
 			"You can stop import at any time. The same command resumes it, and later brings what has changed. It\n" +
 			"ends with a list of what it could not bring, and then exits with 10.\n\n" +
 			"--source-key names a file with the source's key, in any form that `ashlar key import` reads. With\n" +
@@ -159,10 +160,22 @@ func runImport(ctx context.Context, a *app.App, m s3.Import, places []s3.ImportP
 		count.Set(uint64(versions))
 	}
 	err := m.Run(ctx, places...)
-	if flush(); err == nil && outcome.Failed > 0 {
+	if flush(); err == nil && !a.Screen.JSON {
+		a.Screen.Notef("an import never brings a bucket's %s", neverImported())
+	}
+	if err == nil && outcome.Failed > 0 {
 		return &outcome
 	}
 	return err
+}
+
+// neverImported names what no source tells, or tells in its own terms.
+func neverImported() string {
+	var names []string
+	for _, p := range carry.Import.Bucket.With(carry.LeftOut) {
+		names = append(names, p.Name)
+	}
+	return strings.Join(names, ", ")
 }
 
 func printImported(a *app.App, m s3.Import, p s3.ImportProgress) {

@@ -78,8 +78,17 @@ func TestImportCommand(plain *testing.T) {
 	defer secure.Close()
 	t.expect(app.ExitFailed, "--source-ca", "import", secure.URL, "--source-key", t.keyFile)
 	t.expect(app.ExitFailed, "HTTPS server", "import", "http://"+secure.Listener.Addr().String(), "--source-key", t.keyFile)
+	t.expect(0, "", "put", t.keyFile, "docs/b")
+	t.expect(0, "", "put", t.keyFile, "copy/b")
+	t.expect(app.ExitPartial, "never brings a bucket's owner", from("docs", "--into", "copy")...)
+	if said := t.expect(-1, "has left something out: copy", "doctor"); strings.Contains(said, "is not finished") {
+		t.Error("doctor takes an import that has ended for one that runs")
+	}
 	t.expect(0, "cursor import ", "audit", "--kind", "import")
 	t.expect(0, "has forgotten", "import", "--forget", "copy")
+	if strings.Contains(t.expect(-1, "", "doctor"), "import") {
+		t.Error("doctor still names the import")
+	}
 }
 
 // findTool looks in the folders of .ci/tools, and then in PATH. It returns "" if there is no such program.
@@ -103,7 +112,7 @@ func startMinIO(t *testing.T, webhook string) (address string) {
 	}
 	address = freeAddress(t)
 	server := exec.Command(program, "server", "--quiet", "--address", address, filepath.Join(home, "data"))
-	server.Env = []string{"HOME=" + home, "MINIO_ROOT_USER=" + sourceKey.ID, "MINIO_ROOT_PASSWORD=" + sourceKey.Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off"}
+	server.Env = []string{"HOME=" + home, "MINIO_ROOT_USER=" + sourceKey.ID, "MINIO_ROOT_PASSWORD=" + sourceKey.Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_SCANNER_SPEED=fastest"}
 	server.Env = append(server.Env, "MINIO_NOTIFY_WEBHOOK_ENABLE_PRIMARY=on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_PRIMARY="+webhook)
 	server.Stdout, server.Stderr = t.Output(), t.Output()
 	if err := server.Start(); err != nil {

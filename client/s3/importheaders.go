@@ -1,0 +1,143 @@
+package s3
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/internal/remote"
+	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// keyLeftOut names what an imported version lacks, with commas between. So every later run reports it too, without
+	// a request to the source. It is cut to maxLeftOut bytes.
+	keyLeftOut = own + "left-out"
+	maxLeftOut = 200
+	// maxImportedChecksum is above the length of every checksum, in bytes.
+	maxImportedChecksum = 128
+
+	encryptionHeader = "X-Amz-Server-Side-Encryption"
+)
+
+// importedHeaders is what a gateway would have stored for an object with certain headers.
+type importedHeaders struct {
+	contentType string
+	metadata    map[string]string
+	// leftOut has the names of headers and of properties.
+	leftOut []string
+}
+
+// readImportedHeaders leaves out each header that Ashlar cannot store. told has the tags and the lock that the source
+// has told on request.
+func readImportedHeaders(h http.Header, v remote.Version, told client.Object) (out importedHeaders, err error) {
+	out.leftOut = untoldProperties(h, told)
+	if out.contentType = h.Get("Content-Type"); protocol.CheckContentType(out.contentType) != nil {
+		out.contentType, out.leftOut = "", append(out.leftOut, "Content-Type")
+	}
+	if h.Get("X-Amz-Missing-Meta") != "" {
+		out.leftOut = append(out.leftOut, "the metadata that the source cannot send as headers")
+	}
+	if h.Get("X-Amz-Website-Redirect-Location") != "" {
+		out.leftOut = append(out.leftOut, "its website redirect")
+	}
+	sum := checksumIn(h)
+	if sum != nil && (len(sum.value) > maxImportedChecksum || protocol.CheckUserMetadata(sum.algorithm.key, sum.value) != nil) {
+		sum, out.leftOut = nil, append(out.leftOut, sum.algorithm.header)
+	}
+	kept, odd := chooseHeaders(h, maxKeptHeaders)
+	if len(odd)+len(out.leftOut) > 0 {
+		kept, odd = chooseHeaders(h, maxKeptHeaders-len(keyLeftOut)-maxLeftOut)
+	}
+	out.leftOut = append(out.leftOut, odd...)
+	if out.metadata, err = readMetadata(kept); err != nil {
+		return out, asInvalid(err)
+	}
+	if out.metadata[protocol.GatewayMark] = ""; v.ETag != "" {
+		out.metadata[keyETag] = v.ETag
+	}
+	if sum != nil {
+		if out.metadata[sum.algorithm.key] = sum.value; h.Get(checksumType) == composite && sum.kind() != composite {
+			out.metadata[sum.algorithm.key] += fmt.Sprintf("-%d", countParts(client.Object{UserMetadata: out.metadata}))
+		}
+	}
+	if list := strings.Join(out.leftOut, ", "); len(list) > maxLeftOut {
+		out.metadata[keyLeftOut] = list[:maxLeftOut-len("...")] + "..."
+	} else if list != "" {
+		out.metadata[keyLeftOut] = list
+	}
+	return out, nil
+}
+
+// untoldProperties returns what the headers show, although the source has denied it when it was asked.
+func untoldProperties(h http.Header, told client.Object) (names []string) {
+	for p, shown := range map[*carry.VersionProperty]bool{
+		carry.Tags:      cmp.Or(h.Get("X-Amz-Tagging-Count"), "0") != "0",
+		carry.Retention: h.Get("X-Amz-Object-Lock-Mode") != "",
+		carry.LegalHold: h.Get("X-Amz-Object-Lock-Legal-Hold") == "ON",
+	} {
+		if shown && !p.Has(told) {
+			names = append(names, p.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// chooseHeaders returns the headers that become metadata, and the names of those that are invalid or do not fit.
+// Short ones go first, so that few are left out.
+func chooseHeaders(h http.Header, ownRoom int) (kept http.Header, odd []string) {
+	kept, userRoom := http.Header{}, protocol.MaxUserMetadata
+	length := func(name string) int { return len(name) + len(strings.Join(h[name], ",")) }
+	for _, name := range slices.SortedFunc(maps.Keys(h), func(x, y string) int { return cmp.Or(length(x)-length(y), strings.Compare(x, y)) }) {
+		one, err := readMetadata(http.Header{name: h[name]})
+		var size protocol.MetadataSize
+		for key, value := range one {
+			size.Add(key, value)
+			err = cmp.Or(err, protocol.CheckUserMetadata(key, value))
+		}
+		if strings.HasPrefix(name, metaHeader) {
+			size.User = length(name) - len(metaHeader)
+		}
+		if err != nil || size.User > userRoom || size.Own > ownRoom {
+			odd = append(odd, strings.Trim(fmt.Sprintf("%+q", name), `"`))
+			continue
+		}
+		kept[name], userRoom, ownRoom = h[name], userRoom-size.User, ownRoom-size.Own
+	}
+	slices.Sort(odd)
+	return kept, odd
+}
+
+func checksumIn(h http.Header) *checksum {
+	for _, a := range algorithms {
+		if value := h.Get(a.header); value != "" {
+			return &checksum{a, value}
+		}
+	}
+	return nil
+}
+
+// reportLeftOut reports the names in a value of keyLeftOut, but not of the properties that the version has got since.
+func (b *bucketImport) reportLeftOut(v remote.Version, leftOut string, has client.Object) {
+	names := slices.DeleteFunc(strings.Split(leftOut, ", "), func(name string) bool {
+		return name == "" || slices.ContainsFunc(carry.VersionProperties, func(p *carry.VersionProperty) bool { return p.Name == name && p.Has(has) })
+	})
+	if len(names) > 0 {
+		b.fail(v, "it is copied without %s, which the source does not tell or Ashlar cannot store; if you need that, write the object again", strings.Join(names, ", "))
+	}
+}
+
+func (b *bucketImport) warnOfHeaders(h http.Header) {
+	if h.Get(encryptionHeader) != "" {
+		b.leave("%s", encryptedWarning)
+	}
+	if class := h.Get(storageClassHeader); class != "" && class != standardClass && class != reducedClass {
+		b.leave("objects of other storage classes are %s here", standardClass)
+	}
+}

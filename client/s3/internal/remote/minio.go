@@ -1,0 +1,64 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+)
+
+func adminCall(name string, query ...string) call {
+	return call{bucket: "minio", name: "admin/v3/" + name, query: query}
+}
+
+// Usage is what MinIO's scanner has last found on its disks. It does not use a listing.
+type Usage struct {
+	Counted time.Time `json:"lastUpdate"`
+	Buckets map[string]struct {
+		// Names counts deleted ones too, while they have versions.
+		Names int64 `json:"objectsCount"`
+	} `json:"bucketsUsageInfo"`
+}
+
+// Usage returns an empty result if the store is not MinIO, or does not tell this key.
+func (s *Store) Usage(ctx context.Context) (u Usage) {
+	if !s.IsMinIO() {
+		return u
+	}
+	if text, _, err := s.fetch(ctx, adminCall("datausageinfo")); err != nil || json.Unmarshal(text, &u) != nil {
+		return Usage{}
+	}
+	return u
+}
+
+// Quota returns the limit of a bucket in bytes, or 0 if it has none. S3 has no request for it, so told is set only for
+// MinIO, whose admin API has one.
+func (s *Store) Quota(ctx context.Context, bucket string) (bytes int64, told bool, err error) {
+	if !s.IsMinIO() {
+		// A proxy replaces the header Server. MinIO also names itself when it refuses a HEAD.
+		if _, _, err := s.Current(ctx, bucket, "ashlar-import-probe"); err != nil && !IsRefusal(err) {
+			return 0, false, err
+		}
+	}
+	if !s.IsMinIO() {
+		return 0, false, nil
+	}
+	text, _, err := s.fetch(ctx, adminCall("get-bucket-quota", "bucket", bucket))
+	if err != nil {
+		return 0, false, err
+	}
+	var limit struct {
+		// Releases differ in which of the two they fill.
+		Size, Quota int64
+		// The type "fifo" of old releases refuses nothing.
+		QuotaType string
+	}
+	if err := json.Unmarshal(text, &limit); err != nil || limit.Size < 0 || limit.Quota < 0 {
+		return 0, false, fmt.Errorf("the source's response is no quota: %.80q", text)
+	}
+	if limit.QuotaType == "fifo" {
+		return 0, true, nil
+	}
+	return cmp.Or(limit.Size, limit.Quota), true, nil
+}

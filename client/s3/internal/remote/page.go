@@ -1,0 +1,175 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// maxNameProbes bounds the lines for which a listing asks how their names are encoded.
+const maxNameProbes = 100
+
+// page is a response to ListObjects, ListObjectsV2 or ListObjectVersions.
+type page struct {
+	XMLName                                                        xml.Name
+	EncodingType, NextContinuationToken, NextKeyMarker, NextMarker string
+	NextVersionID                                                  string `xml:"NextVersionIdMarker"`
+	IsTruncated                                                    bool
+	// Elements keeps versions and delete markers in the order of the document. It has other elements too.
+	Elements []struct {
+		XMLName                         xml.Name
+		Key, Prefix, ETag, LastModified string
+		ID                              string `xml:"VersionId"`
+		Size                            int64
+		IsLatest                        bool
+	} `xml:",any"`
+	// lines are in the order of the document.
+	lines []Version
+}
+
+// parsePage leaves the names as the store has written them.
+func parsePage(text []byte, bucket string, versions bool) (*page, error) {
+	p := &page{}
+	if err := xml.Unmarshal(text, p); err != nil {
+		return nil, fmt.Errorf("the source's listing is no XML: %w", err)
+	}
+	// Anything else must not pass for an empty bucket.
+	if root := p.XMLName.Local; versions && root != "ListVersionsResult" || !versions && root != "ListBucketResult" {
+		return nil, fmt.Errorf("the source sends %s in place of a listing", protocol.Quote(root))
+	}
+	for _, e := range p.Elements {
+		v := Version{Bucket: bucket, Name: e.Key, ETag: strings.Trim(e.ETag, `"`), Size: e.Size, Latest: e.IsLatest || !versions}
+		var badDate error
+		switch v.Modified, badDate = time.Parse(time.RFC3339, e.LastModified); e.XMLName.Local {
+		case "Contents", "Version":
+		case "DeleteMarker":
+			v.Marker, v.ETag, v.Size = true, "", 0
+		case "CommonPrefixes":
+			v.Name, v.isFolder, badDate = e.Prefix, true, nil
+		default:
+			continue
+		}
+		if versions {
+			v.ID = cmp.Or(e.ID, protocol.NullVersionID)
+		}
+		if badDate != nil || v.Name == "" || v.Size < 0 {
+			return nil, fmt.Errorf("the source lists %s with a broken name, date or size", protocol.Quote(v.Name))
+		}
+		p.lines = append(p.lines, v)
+	}
+	if p.IsTruncated && len(p.lines) == 0 && p.NextContinuationToken+p.NextKeyMarker+p.NextMarker == "" {
+		return nil, fmt.Errorf("the source's listing is truncated, and does not say where it goes on")
+	}
+	return p, nil
+}
+
+// decoding is one way to read a name in a listing.
+type decoding func(string) (string, error)
+
+func asWritten(name string) (string, error) { return name, nil }
+
+// nameDecoder finds out how a store writes names. Stores ignore encoding-type, confirm it without encoding, encode
+// without confirming it, and differ in whether + is a space.
+type nameDecoder struct {
+	// possible has the decodings that nothing has ruled out, the likeliest first.
+	possible []decoding
+	probes   int
+}
+
+// decodePage replaces the names of p. Where decodings disagree about one, it asks the store which name exists.
+func (d *nameDecoder) decodePage(ctx context.Context, s *Store, p *page) error {
+	switch {
+	case d.possible != nil || len(p.lines) == 0:
+	case p.EncodingType == "url":
+		d.possible = []decoding{url.QueryUnescape, url.PathUnescape, asWritten}
+	default:
+		d.possible = []decoding{asWritten, url.QueryUnescape, url.PathUnescape}
+	}
+	for _, v := range p.lines {
+		d.possible = slices.DeleteFunc(d.possible, func(decode decoding) bool {
+			_, err := decode(v.Name)
+			return err != nil
+		})
+		if len(d.possible) == 0 {
+			return fmt.Errorf("the source encodes the names in its listing, but not %s", protocol.Quote(v.Name))
+		}
+	}
+	for _, v := range p.lines {
+		if err := d.probe(ctx, s, v); err != nil {
+			return err
+		}
+	}
+	for i := range p.lines {
+		p.lines[i].Name, _ = d.possible[0](p.lines[i].Name) // It has not failed above.
+	}
+	return nil
+}
+
+func (d *nameDecoder) probe(ctx context.Context, s *Store, v Version) error {
+	if v.isFolder || d.probes == maxNameProbes || !strings.ContainsAny(v.Name, "%+") {
+		return nil
+	}
+	names, exists := make([]string, len(d.possible)), map[string]bool{}
+	for i, decode := range d.possible {
+		names[i], _ = decode(v.Name)
+		exists[names[i]] = false
+	}
+	if len(exists) == 1 {
+		return nil
+	}
+	d.probes++
+	for name := range exists {
+		v.Name = name
+		_, h, err := s.fetch(ctx, v.call(http.MethodHead))
+		if err != nil && !IsRefusal(err) {
+			return err
+		}
+		exists[name] = v.Marker && StatusOf(err) == http.StatusMethodNotAllowed || !v.Marker && err == nil && (v.ETag == "" || etagIn(h) == v.ETag)
+	}
+	var confirmed []decoding
+	for i, decode := range d.possible {
+		if exists[names[i]] {
+			confirmed = append(confirmed, decode)
+		}
+	}
+	if confirmed != nil {
+		d.possible = confirmed
+	}
+	return nil
+}
+
+// readMarker returns what a marker of a decoded page means. A store may encode it although it does not encode names,
+// and the other way round, as older Ceph does. names are those of the page, in order.
+func readMarker(written string, names []string) string {
+	readings := []string{written}
+	for _, decode := range []decoding{url.PathUnescape, url.QueryUnescape} {
+		if marker, err := decode(written); err == nil {
+			readings = slices.Insert(readings, 0, marker)
+		}
+	}
+	if len(names) == 0 {
+		return slices.Min(readings) // It may repeat lines, and skips none.
+	}
+	for _, name := range slices.Backward(names) {
+		if slices.Contains(readings, name) {
+			return name
+		}
+	}
+	last := names[len(names)-1]
+	// MinIO appends the id of its cache.
+	if at := slices.IndexFunc(readings, func(marker string) bool { return strings.HasPrefix(marker, last+"[") }); at >= 0 {
+		return readings[at]
+	}
+	if later := slices.DeleteFunc(slices.Clone(readings), func(marker string) bool { return marker < last }); len(later) > 0 {
+		return slices.Min(later)
+	}
+	return readings[0]
+}
