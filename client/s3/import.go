@@ -178,8 +178,8 @@ type bucketImport struct {
 	// unfinished is the version of the cursor that `ashlar doctor` reads, and earlier is what it said before this run.
 	unfinished client.Version
 	earlier    importrecord.Record
-	// begun means that this run has moved that cursor.
-	begun bool
+	// recorded means that the outcome of this run goes into that cursor.
+	recorded bool
 	// otherSource is the cursor of another source of the bucket, or empty. An imported version may then be of either.
 	otherSource string
 
@@ -199,6 +199,8 @@ func (b *bucketImport) run(ctx context.Context) error {
 	}
 	settings, err := b.readSettings(ctx)
 	if err != nil {
+		// A bucket that an earlier run has filled looks complete, so `ashlar doctor` must learn of this one.
+		b.recorded = b.writes() && b.recall(ctx) == nil && !b.cursor.IsZero()
 		return err
 	}
 	if err := b.begin(ctx); err != nil {

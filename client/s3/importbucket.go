@@ -49,13 +49,13 @@ func (b *bucketImport) begin(ctx context.Context) error {
 	}
 	b.record.Prefix = []byte(b.place.Prefix[:min(len(b.place.Prefix), protocol.MaxNameLength)])
 	err = b.storeRecord(ctx, b.record.Join(b.earlier))
-	b.begun = err == nil
+	b.recorded = err == nil
 	return err
 }
 
 // end records what is left out. What earlier runs have left out stays, unless this one has looked at all of it again.
 func (b *bucketImport) end(ctx context.Context, isThrough bool) error {
-	if !b.begun {
+	if !b.recorded {
 		return nil
 	}
 	r := b.record

@@ -114,6 +114,7 @@ func testImportRefusals(t *testing.T, w *importWorld) {
 			if run(); last.Problems != 1 {
 				t.Errorf("%s: %+v; want one problem", name, last)
 			}
+			w.wantRecord(1, 0)
 			w.fault.Store(nil)
 			if run(); last.Problems != 0 {
 				t.Errorf("%s, with a full key: %+v", name, last)

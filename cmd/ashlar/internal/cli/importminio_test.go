@@ -65,7 +65,7 @@ func TestImportHabitsOfMinIO(plain *testing.T) {
 		return strings.Contains(t.expect(0, "no check can name", from(t.keyFile, "--verify")...), "has counted 2 objects")
 	})
 	t.expect(0, "copied 1 version", from(t.keyFile, "vault/a/b")...)
-	t.expect(0, "hidden content", "cat", "vault/a/b")
+	t.expect(0, "hidden content", "get", "vault/a/b", "-")
 	if strings.Contains(t.expect(0, "that it does not list", from(t.keyFile, "--verify")...), "has counted") {
 		t.Error("an object that is here still counts as hidden")
 	}
