@@ -145,7 +145,15 @@ func (c *cluster) testTrashOfDeletedBucket(t *testing.T) {
 	stored, err := tenant.Stat(ctx, "tenant-bin", "secret")
 	must(t, err)
 	must(t, tenant.Delete(ctx, "tenant-bin", "secret"))
+	id := strings.Repeat("b", protocol.MultipartIDLength)
+	upload := []string{protocol.MultipartPrefix + "tenant-bin/open  " + id, protocol.PartPrefix + id + "/00001"}
+	for _, name := range upload {
+		must(t, errorOf(c.operator.Put(ctx, protocol.GatewayBucket, name, strings.NewReader(Content))))
+	}
 	must(t, errorOf(tenant.DeleteBucket(ctx, "tenant-bin")))
+	for _, name := range upload {
+		wantKind(t, "find the upload of a deleted bucket", errorOf(c.operator.Stat(ctx, protocol.GatewayBucket, name)), protocol.NotFound)
+	}
 	must(t, errorOf(tenant.CreateBucket(ctx, "tenant-bin", client.BucketChange{})))
 	next := c.setUp(t, "beside-bin", Case{Keys: []Key{{Name: "next", Allow: "all:tenant-bin history:tenant-bin"}}})["next"]
 	for _, key := range []*client.Client{tenant, next} {

@@ -249,6 +249,21 @@ func TestNewBucketInheritsNoTrash(t *testing.T) {
 	l.wantTrash(true, "first")
 }
 
+func TestRestoreTakesNoVersionOfAnotherBucket(t *testing.T) {
+	l := newLifeTest(t, 4, ofAlice(versioningEnabled))
+	l.Put("a", "of the first")
+	first := l.Version()
+	l.wipe(newestFirst)
+	l.mustApply(createBucketCommand("docs", ofAlice(versioningEnabled)))
+	l.Put("a", "of the second")
+	second, picture := l.Version(), l.picture()
+	l.wipe(newestFirst)
+	l.restore("", first)
+	l.wipe(newestFirst)
+	l.restore("", second)
+	l.wantPicture(picture)
+}
+
 func TestUndeleteHandsNoObjectToAFormerOwner(t *testing.T) {
 	for _, level := range []uint32{3, 4} {
 		l := newLifeTest(t, level, ofAlice(0))
@@ -337,6 +352,7 @@ func TestLivesOfAName(t *testing.T) {
 	events := map[string]int{}
 	rapid.Check(t, func(rt *rapid.T) {
 		draw, l := newDraw(rt), newLifeTest(t, 4, ofAlice(0))
+		l.unchecked = true
 		life, lives, hasLost := 1, 1, false
 		var moments []lifeMoment
 		// putBy has the life that has put each content, and returned the lines that a restore has brought back.
@@ -403,6 +419,7 @@ func TestLivesOfAName(t *testing.T) {
 				l.wipe(draw)
 				life = 0
 			}
+			l.must(state.Check(l.table))
 			for _, former := range []bool{false, true} {
 				for _, o := range l.trashed(former) {
 					if life != 0 && (putBy[o.Object.ContentType] != life) != former {
@@ -414,6 +431,7 @@ func TestLivesOfAName(t *testing.T) {
 		}
 		l.wipe(draw)
 		l.empty(slices.Concat(l.trashed(false), l.trashed(true))...)
+		l.unchecked = false
 		l.setTrash("docs", 0)
 		if row, err := state.BucketRow(l.table, "docs"); err != nil || row.Version != nil {
 			rt.Fatalf("left is %v: %v", row, err)

@@ -66,6 +66,9 @@ func (s *copyStep) readReturning(n named) (found []returning, cursor []byte) {
 	if n.object != nil { // A newer version was out of the bucket then, and has been back since.
 		newest = FirstVersion(n.object)
 	}
+	// Another bucket of this name may have had a version before that moment, and again after it.
+	row := s.bucketRow(s.job.Bucket)
+	own := ownVersions{VersionFromPB(row.Created), row.Returned.GetTenures()}
 	var last []byte
 	for _, table := range []byte{tableSpans, tableTrash} {
 		lower, upper := append(keyOfName(table, s.job.Bucket, n.name), 0), keyAfterName(table, s.job.Bucket, n.name)
@@ -82,7 +85,7 @@ func (s *copyStep) readReturning(n named) (found []returning, cursor []byte) {
 			}
 			passed, size, last = passed+1, size+len(value), bytes.Clone(key)
 			r, ended := s.decodeReturning(key, value)
-			if r.Object != nil && !newest.Less(FirstVersion(r.Object)) && at.Less(VersionFromPB(ended)) {
+			if r.Object != nil && !newest.Less(FirstVersion(r.Object)) && at.Less(VersionFromPB(ended)) && own.contains(ended) {
 				found = append(found, r)
 			}
 			return s.err == nil
