@@ -23,6 +23,7 @@ var rooms = []room{
 	{"client/ashlartest", []string{"protocol", "client", "client/embedded", "metaserver/replica"}},
 
 	{"internal/carry", []string{"client", "protocol", "protocol/lifecycle", "protocol/pb"}},
+	{"internal/damage", []string{"protocol", "protocol/pb", "protocol/rpc"}},
 	{"internal/direct", []string{"protocol", "protocol/pb", "protocol/trust"}},
 	{"internal/parity", []string{"protocol", "protocol/pb"}},
 	{"internal/s3event", []string{"protocol", "protocol/pb"}},
