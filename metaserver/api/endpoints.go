@@ -131,8 +131,8 @@ var endpoints = []endpoint{
 	forOperators(protocol.PathKeyRevoke, inKeys((*keys.Verbs).Revoke)),
 	forOperators(protocol.PathKeySigning, inKeys((*keys.Verbs).Signing)),
 	forOperators(protocol.PathKeyVerify, inKeys((*keys.Verbs).Verify)),
-	// For a second site: the first at its source, the others at the site.
-	forClients(protocol.PathKeyExport, inKeys((*keys.Verbs).Export), access.Operate, needsOfKeyExport),
+	// For a second site: the first at its source, only with the grant secrets; the others at the site.
+	forClients(protocol.PathKeyExport, inKeys((*keys.Verbs).Export), access.Connect, needsOfKeyExport),
 	forOperators(protocol.PathKeyStandby, inKeys((*keys.Verbs).PutStandby)),
 	forOperators(protocol.PathKeyStandbyList, inKeys((*keys.Verbs).ListStandby)),
 	forOperators(protocol.PathKeyPromote, inKeys((*keys.Verbs).Promote)),

@@ -165,6 +165,8 @@ func KeyNeeds(path string) string {
 		return "as each request"
 	case path == protocol.PathKeyTicket || path == protocol.PathKeyOwners:
 		return "gateway or admin"
+	case path == protocol.PathKeyExport:
+		return "secrets or admin"
 	case e.action.Verbs() == 0:
 		return "any key"
 	case e.action == access.Operate:

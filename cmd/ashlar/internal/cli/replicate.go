@@ -202,7 +202,7 @@ func printReplicated(a *app.App, outcome replicate.Outcome, dryRun bool) (err er
 
 func printSurvey(a *app.App, s replicate.Survey, dryRun bool) {
 	if s.Keys > 0 {
-		a.Screen.Printf("keys that become valid here at the promotion: %d\n", s.Keys)
+		a.Screen.Printf("keys kept for the promotion: %d\n", s.Keys)
 	}
 	printLines(a, "incomplete: ", s.Lacks.List())
 	printLines(a, "note: ", s.Notes.List())

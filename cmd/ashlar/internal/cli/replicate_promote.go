@@ -79,6 +79,9 @@ func (f *promoteFlags) run(ctx context.Context, a *app.App, args []string) error
 }
 
 func (f *promoteFlags) printPromotions(a *app.App, done []replicate.Promotion, keys []replicate.KeyPromotion) {
+	if f.DryRun {
+		a.Screen.Printf("nothing was changed; a promotion would say:\n")
+	}
 	for _, p := range done {
 		if p.Unknown {
 			a.Screen.Printf("%s: no replicator has stored the source's settings; set its owner, policy, default retention, versioning and rules by hand\n", p.Bucket)
@@ -107,9 +110,6 @@ func (f *promoteFlags) printPromotions(a *app.App, done []replicate.Promotion, k
 	}
 	if waiting > 0 {
 		a.Screen.Printf("keys that are not valid until all buckets of their source are promoted: %d\n", waiting)
-	}
-	if f.DryRun {
-		a.Screen.Printf("nothing was changed\n")
 	}
 }
 

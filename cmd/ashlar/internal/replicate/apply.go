@@ -219,6 +219,10 @@ func (t *turn) deleteVersion(ctx context.Context, v version, next func() *pb.Rep
 	})
 	if errors.Is(err, client.ErrLocked) { // Nothing is missing here, and a lock is meant to outlast the source.
 		t.log.Info("a version that the source has deleted stays, because it is locked", "name", t.step.name, "version_id", v.id)
+		t.changeHead(func(head *pb.Replica) { head.Purges = false }) // The next run tries again.
+		t.changeRemarks(func(r *remarks) {
+			r.locked = "versions that the source has deleted stay, because they are locked here; the log names them"
+		})
 		return nil
 	}
 	t.countIf(err, func(r *Result) { r.Deletes++ })

@@ -44,8 +44,6 @@ type bucket struct {
 	hasStandby, sourceIsThorough bool
 	// settingsVersion is that of the source's settings which the target has.
 	settingsVersion client.Version
-	// settingsLack and damageLack make up Result.Lacks.
-	settingsLack, damageLack string
 	// mended is when this run has last checked the objects for lost blocks.
 	mended time.Time
 	// held is the cursor that the source's reader is known to have.
@@ -61,8 +59,9 @@ type bucket struct {
 	// owned is false while this run must not store the head.
 	owned bool
 
-	mu     sync.Mutex
-	result Result
+	mu      sync.Mutex
+	result  Result
+	remarks remarks
 	// commits counts the moves of lanes, and the batches.
 	commits int64
 }
@@ -170,6 +169,16 @@ func (b *bucket) count(change func(*Result)) {
 	if b.Progress != nil && after != before {
 		b.Progress(after)
 	}
+}
+
+// remarks make up Result.Lacks and Result.Notes. Each may be empty.
+type remarks struct{ settings, damage, snapshots, locked string }
+
+func (b *bucket) changeRemarks(change func(*remarks)) {
+	b.count(func(r *Result) {
+		change(&b.remarks)
+		r.Lacks, r.Notes = joinLines(b.remarks.settings, b.remarks.damage), joinLines(b.remarks.snapshots, b.remarks.locked)
+	})
 }
 
 func (b *bucket) noteCommit() {

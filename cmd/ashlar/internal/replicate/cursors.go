@@ -24,7 +24,7 @@ const (
 	laneCount = 16
 	// maxReason bounds the text of an error in a cursor, in bytes.
 	maxReason = 700
-	// maxLack and maxNote bound the other sentences of a report. A head has room for four of each.
+	// maxLack and maxNote bound the other sentences of a report. All that a report can have fit into a cursor.
 	maxLack = 290
 	maxNote = 190
 )

@@ -159,6 +159,14 @@ func readStandbyKeys(ctx context.Context, target *client.Client) (map[string]*pb
 	}
 }
 
+// hasStandbyKeys reports whether the first page of the target's standby keys has one of the source. It only chooses a note.
+func (r *replicator) hasStandbyKeys(ctx context.Context) bool {
+	var ans pb.KeyStandbyListAnswer
+	source := r.Source.Cluster()
+	return r.Target.Ask(ctx, protocol.PathKeyStandbyList, &pb.KeyStandbyListRequest{}, &ans) == nil &&
+		slices.ContainsFunc(ans.GetKeys(), func(s *pb.StandbyKey) bool { return bytes.Equal(s.GetSource(), source[:]) })
+}
+
 func forgetStandbyKey(ctx context.Context, target *client.Client, id string) error {
 	q := &pb.KeyStandbyRequest{Standby: &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}}, Remove: true}
 	return target.Ask(ctx, protocol.PathKeyStandby, q, &pb.KeyStandbyAnswer{})

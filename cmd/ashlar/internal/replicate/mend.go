@@ -50,9 +50,9 @@ func (b *bucket) mend(ctx context.Context) error {
 	}
 	b.mended = time.Now()
 	b.changeHead(func(head *pb.Replica) { head.Unchecked = lack != "" })
+	b.changeRemarks(func(r *remarks) { r.damage = lack })
 	b.count(func(r *Result) {
-		b.damageLack = lack
-		r.MendedBlocks, r.DamagedObjects, r.Lacks = r.MendedBlocks+done.MendedBlocks, done.DamagedObjects, joinLines(b.settingsLack, b.damageLack)
+		r.MendedBlocks, r.DamagedObjects = r.MendedBlocks+done.MendedBlocks, done.DamagedObjects
 	})
 	return b.checkpoint(ctx)
 }

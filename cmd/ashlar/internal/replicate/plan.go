@@ -21,6 +21,9 @@ func (b *bucket) plan(ctx context.Context) error {
 		return err
 	}
 	source, err := b.Source.Bucket(ctx, b.name)
+	if errors.Is(err, client.ErrNoSuchBucket) { // what a key of another owner than the default one hears
+		source.State, err = client.BucketAbsent, nil
+	}
 	switch {
 	case err != nil:
 		return atSource(err)

@@ -30,6 +30,7 @@ func TestNothingIsLeftOutInSilence(t *testing.T) {
 	s.with("hidden", locked, testHiddenParts)
 	s.with("earlier release", locked, testRepairsEarlierRelease)
 	s.with("purge later", versioned, testPurgeCatchesUp)
+	s.with("purge locked", locked, testPurgeWaitsForLock)
 	s.with("dormant", plain, testSettingsWaitForPromotion)
 	s.with("older rules", plain, testOlderRules)
 	s.with("own settings", plain, testOwnSettingsStay)
@@ -175,6 +176,22 @@ func testPurgeCatchesUp(s *sites) {
 	}
 }
 
+func testPurgeWaitsForLock(s *sites) {
+	ctx, cfg := s.Context(), Config{Purge: true}
+	o := s.put(s.source, "a", "1", client.WithLock(client.LockChange{LegalHold: new(true)}))
+	s.replicate(cfg)
+	release := client.LockChange{LegalHold: new(false)}
+	s.must(s.source.SetLock(ctx, s.bucket, "a", release))
+	s.deleteByID(s.source, "a", o.VersionID)
+	if r := s.replicate(cfg); !strings.Contains(string(r.Notes), "locked") {
+		s.Errorf("%+v", r)
+	}
+	s.must(s.target.SetLock(ctx, s.bucket, "a", release))
+	if r := s.replicate(cfg); r.Deletes != 1 || r.Notes != "" {
+		s.Errorf("%+v", r)
+	}
+}
+
 func testSettingsWaitForPromotion(s *sites) {
 	s.put(s.source, "by-acl", "1", client.WithACL(publicRead))
 	s.put(s.source, "by-policy", "2")
@@ -309,6 +326,9 @@ func testOtherOwners(s *sites) {
 			s.Errorf("request %d with the grant replicate: %v", i, err)
 		}
 	}
+	if r := s.try(Config{Source: s.withKey(&pb.KeyCreateRequest{Owner: "finance", Grants: grants(access.Read | access.List)}), Filter: s.filter("absent", "")}); !strings.Contains(r.Error, "has no bucket") {
+		s.Errorf("%+v", r)
+	}
 	before := s.settings(s.target).Owner
 	if s.promote(s.target); before == "finance" || s.settings(s.target).Owner != "finance" {
 		s.Errorf("the owner was %q, and is %q", before, s.settings(s.target).Owner)
@@ -391,6 +411,9 @@ func testKeys(s *sites) {
 	app = rotate(s.source, app)
 	s.must(admin.New(s.source).RevokeKey(ctx, gone.ID))
 	run(cfg, 4)
+	if done, err := Run(ctx, s.config(Config{})); err != nil || !strings.Contains(string(done.Notes), "stale") {
+		s.Errorf("without Keys: %+v, %v", done, err)
+	}
 	if err := cfg.Source.Ask(ctx, protocol.PathKeyExport, &pb.KeyExportRequest{Id: operator.ID}, &pb.KeyExportAnswer{}); !errors.Is(err, client.ErrUnauthorized) {
 		s.Errorf("the secret of an operator: %v", err)
 	}

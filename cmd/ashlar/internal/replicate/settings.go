@@ -214,10 +214,7 @@ func (b *bucket) noteSettings(ctx context.Context, s *pb.Standby) error {
 	case len(past.Snapshots) > 0 || s.GetSource().GetSnapshotSchedule() != nil:
 		note = "its snapshots are not copied; take some here with `ashlar snapshot`"
 	}
-	b.count(func(r *Result) {
-		b.settingsLack = lack
-		r.Lacks, r.Notes = joinLines(b.settingsLack, b.damageLack), joinLines(note)
-	})
+	b.changeRemarks(func(r *remarks) { r.settings, r.snapshots = lack, note })
 	return nil
 }
 

@@ -86,6 +86,8 @@ func (r *replicator) findHidden(ctx context.Context) (lack, note string, err err
 
 func (r *replicator) surveyKeys(ctx context.Context, source following) (waiting int, lack, note string) {
 	switch {
+	case !r.Keys && len(source.replicated) > 0 && r.hasStandbyKeys(ctx):
+		return 0, "", "without --keys, the keys that earlier runs have copied grow stale; a promotion would also bring those that were revoked since"
 	case !r.Keys:
 		return 0, "", "access keys are not copied without --keys"
 	case source.promoted > 0 && len(source.replicated) == 0 && r.Rejoin.IsZero() && !r.StartOver:

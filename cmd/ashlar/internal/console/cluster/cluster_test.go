@@ -89,7 +89,7 @@ func TestPages(t *testing.T) {
 		_, err = replicate.Run(ctx, replicate.Config{Source: source, Target: c.Client})
 		must(t, err)
 		operator.Get("/cluster").Expect(200, "photos Caught up", "0 changes pending")
-		_, err = replicate.Promote(ctx, c.Client, "photos")
+		_, _, err = replicate.Promoter{Target: c.Client}.Promote(ctx, "photos")
 		must(t, err)
 		operator.Get("/cluster").Expect(200, "photos Promoted")
 	})

@@ -172,9 +172,13 @@ func describeReplication(s replicate.Status) task {
 	case protocol.PhasePromoted:
 		t.Tone, t.Text = "", "the replication has ended"
 	}
-	if leftOut := s.Conflicts + s.Failures; leftOut > 0 {
+	if leftOut := s.Conflicts + s.Failures; leftOut > 0 && s.Phase != protocol.PhasePromoted {
 		t.Tone = slices.MinFunc([]string{t.Tone, "warn"}, compareTones)
 		t.Text += fmt.Sprintf("; %s left out (`ashlar replicate status`)", report.CountText(leftOut, "change"))
+	}
+	if len(s.Lacks) > 0 && s.Phase != protocol.PhasePromoted {
+		t.Tone = slices.MinFunc([]string{t.Tone, "warn"}, compareTones)
+		t.Text += "; incomplete: " + s.Lacks[0]
 	}
 	t.State = cmp.Or(t.State, "Starting")
 	return t
