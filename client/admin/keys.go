@@ -15,6 +15,15 @@ import (
 // CreateKey makes a key for clients, and draws its id and its secret. The secret is only in this answer. An owner,
 // a policy or a verb outside of all needs feature level 3. A policy that is refused fails with [protocol.MalformedPolicy].
 func (a *Client) CreateKey(ctx context.Context, q *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error) {
+	if slices.ContainsFunc(q.GetGrants(), func(g *pb.Grant) bool { return access.Verbs(g.GetVerbs())&access.OfSite != 0 }) {
+		status, err := a.c.Status(ctx)
+		if err == nil && status.GetFeatureLevel() < 4 {
+			err = protocol.Errorf(protocol.Unsupported, "the grants replicate and secrets need feature level 4, and the cluster is at %d; upgrade all metaservers", status.GetFeatureLevel())
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
 	isNew := func(g *pb.Grant) bool { return access.Verbs(g.GetVerbs())&(access.Special|access.Gateway) != 0 }
 	if q.GetOwner() != "" || q.GetPolicy() != "" || slices.ContainsFunc(q.GetGrants(), isNew) {
 		// A leader of an earlier release would make the key without its owner and policy, and so with more power.
