@@ -33,8 +33,8 @@ type treeFlags struct {
 	// Only cp sets this.
 	at moment
 	// Only sync sets these.
-	sync, deletes  bool
-	bytesPerSecond int64
+	sync, deletes, force bool
+	bytesPerSecond       int64
 }
 
 func (f *treeFlags) bind(cmd *cobra.Command, which string) {
@@ -213,7 +213,7 @@ func (f *treeFlags) copyTree(ctx context.Context, a *app.App, label, where strin
 	defer c.Close()
 	cfg := f.choice.configure(a, label)
 	cfg.Client, cfg.Parallel, cfg.Checksum = c, f.parallel, f.checksum
-	cfg.Sync, cfg.Delete, cfg.BytesPerSecond = f.sync, f.deletes, f.bytesPerSecond
+	cfg.Sync, cfg.Delete, cfg.Force, cfg.BytesPerSecond = f.sync, f.deletes, f.force, f.bytesPerSecond
 	summary, err := move(cfg)
 	cfg.Progress.Done()
 	if err != nil && app.ExitCode(err) != app.ExitPartial {

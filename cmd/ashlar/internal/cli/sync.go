@@ -22,7 +22,8 @@ func syncCommand(a *app.App) *cobra.Command {
 			"It reads and writes times as rclone does. Begin a folder with \"/\", \"./\" or \"../\", or a name in the\n" +
 			"cluster with \"ashlar://\". Within the cluster, both begin with \"ashlar://\", and no bytes move.\n\n" +
 			"--delete then deletes what only TARGET has, except what the filters exclude. It does so only if\n" +
-			"everything was copied, and never if SOURCE is missing or empty.\n\n" + filterHelp,
+			"everything was copied, and never if SOURCE is missing. A SOURCE without one file to sync, such as a new\n" +
+			"disk with lost+found, deletes nothing unless you add --force.\n\n" + filterHelp,
 		Example: "  ashlar sync ./photos ashlar://backup/photos --delete --dry-run\n" +
 			"  ashlar sync ashlar://backup/photos ./photos --include '*.jpg' --bwlimit 10MiB\n" +
 			"  ashlar sync ashlar://backup ashlar://archive --exclude /tmp/",
@@ -31,12 +32,16 @@ func syncCommand(a *app.App) *cobra.Command {
 			if f.bytesPerSecond, err = parseBandwidth(bwlimit); err != nil {
 				return err
 			}
+			if f.force && !f.deletes {
+				return protocol.Errorf(protocol.InvalidArgument, "--force has an effect only with --delete")
+			}
 			return f.runSync(cmd.Context(), a, args[0], args[1])
 		},
 	}
 	f.bind(cmd, "")
 	f.choice.bind(cmd, "")
 	cmd.Flags().BoolVar(&f.deletes, "delete", false, "delete what TARGET has and SOURCE lacks")
+	cmd.Flags().BoolVar(&f.force, "force", false, "with --delete: delete even if SOURCE has no file to sync")
 	cmd.Flags().StringVar(&bwlimit, "bwlimit", "", "limit the throughput to this `rate` per second, as in 10MiB")
 	return cmd
 }

@@ -43,37 +43,18 @@ func (m *mover) mayDelete(target string) bool {
 	return false
 }
 
-func errEmptySource(source, target string) error {
-	return protocol.Errorf(protocol.PreconditionFailed, "%s is empty, so --delete would empty %s; check the source, or delete the target with `rm -r`", protocol.Quote(source), protocol.Quote(target))
-}
-
-// checkFilled returns an error if from has no object besides its own folder mark.
-func (m *mover) checkFilled(ctx context.Context, from place.Object, target string) error {
-	err := m.checkAny(ctx, from, client.StartAfter(from.Below()))
-	if errors.Is(err, client.ErrNotFound) {
-		return errEmptySource(from.String(), target)
-	}
-	return err
-}
-
-// refuseEmptying is for a source folder that is empty. It returns an error if the target has objects to delete.
-func (m *mover) refuseEmptying(ctx context.Context, to place.Object) error {
-	there := m.listTarget(ctx, to, func(client.Object) error {
-		return errEmptySource(m.root.path, to.String())
-	})
-	defer there.stop()
-	return there.finish()
-}
-
 // deleteExtraObjects deletes the objects below to that m.root has no item for. It stops where it cannot read the folder.
 func (m *mover) deleteExtraObjects(ctx context.Context, to place.Object) error {
+	if err := m.refuseEmptying(ctx, to); err != nil {
+		return err
+	}
 	var unread error
 	return m.deleteObjects(ctx, to, func(emit func(client.Object) error) error {
 		return m.pairItems(ctx, to, func(o client.Object) error {
 			switch {
 			case unread != nil:
 				return fmt.Errorf("--delete has stopped, because a part of the source cannot be read: %w", unread)
-			case !m.isRootThere() || isEmptyFolder(m.root.path):
+			case !m.isRootThere() || !m.Force && isEmptyFolder(m.root.path):
 				return protocol.Errorf(protocol.NotFound, "--delete has stopped, because %s was removed, replaced or emptied meanwhile", protocol.Quote(m.root.path))
 			}
 			return emit(o)

@@ -27,8 +27,8 @@ func (m *mover) listSource(ctx context.Context, from place.Object, opts ...clien
 }
 
 // checkAny returns NotFound if there is no object below from.
-func (m *mover) checkAny(ctx context.Context, from place.Object, opts ...client.Option) (err error) {
-	for _, err = range m.listSource(ctx, from, append(opts, client.WithPageSize(1))...) {
+func (m *mover) checkAny(ctx context.Context, from place.Object) (err error) {
+	for _, err = range m.listSource(ctx, from, client.WithPageSize(1)) {
 		break
 	}
 	return err

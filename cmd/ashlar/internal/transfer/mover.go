@@ -48,6 +48,8 @@ type Config struct {
 	Sync bool
 	// Delete: after the copies, delete what only the target has.
 	Delete bool
+	// Force: delete even if the source has no file that the filter includes.
+	Force bool
 	// BytesPerSecond limits the throughput of uploads and downloads; 0 sets no limit.
 	BytesPerSecond int64
 	// DryRun: change nothing, and call Planned, which may be nil, for each step.

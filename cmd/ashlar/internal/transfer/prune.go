@@ -17,14 +17,15 @@ func (d *download) deleteExtra(ctx context.Context) error {
 	defer source.stop()
 	shown, unfilled := int64(0), d.checkFilled(ctx, d.from, d.dir)
 	return d.target.Prune(ctx, d.pruning(func(name string) (bool, error) {
-		if unfilled != nil {
-			return false, unfilled
-		}
 		if n := d.deleted.Load(); n >= shown+comparedStep {
 			shown = n
 			d.Progress.ShowDeleted(n)
 		}
-		return source.has(d.from.Below() + name)
+		has, err := source.has(d.from.Below() + name)
+		if !has && err == nil {
+			err = unfilled
+		}
+		return has, err
 	}))
 }
 
@@ -63,6 +64,11 @@ func (d *download) clearWay(ctx context.Context, o client.Object) error {
 	name := d.findInTheWay(o)
 	if name == "" || !d.sourceLacks(ctx, name) {
 		return nil
+	}
+	if strings.HasSuffix(o.Name, "/") { // A file would show that the source has one.
+		if err := d.checkFilled(ctx, d.from, d.dir); err != nil {
+			return err
+		}
 	}
 	if r, err := d.Client.Get(ctx, o.Bucket, o.Name); err == nil {
 		_ = r.Close()

@@ -56,6 +56,7 @@ func TestSync(t *testing.T) {
 	cfg := Config{Client: ashlartest.Start(t).Client(), Parallel: 8, Sync: true, Delete: true}
 	t.Run("RandomTrees", func(t *testing.T) { syncRandomTrees(t, cfg) })
 	t.Run("SourceInTrouble", func(t *testing.T) { syncSourceInTrouble(t, cfg) })
+	t.Run("SourceWithoutFiles", func(t *testing.T) { syncSourceWithoutFiles(t, cfg) })
 	t.Run("OddObjects", func(t *testing.T) { syncOddObjects(t, cfg) })
 	t.Run("OtherPrograms", func(t *testing.T) { syncWithOtherPrograms(t, cfg) })
 	t.Run("WrittenMeanwhile", func(t *testing.T) {

@@ -37,15 +37,14 @@ func Upload(ctx context.Context, cfg Config, dir string, to place.Object) (Summa
 	if m.root.info, err = os.Stat(dir); err != nil {
 		return m.summarize(err)
 	}
-	if isEmptyFolder(dir) {
-		if m.Delete {
-			if err := m.refuseEmptying(ctx, to); err != nil {
-				return m.summarize(err)
-			}
-		}
-		return m.summarize(m.putEmptyFolder(ctx, dir, to.Bucket, to.Below()))
+	if err := m.refuseEmptying(ctx, to); err != nil {
+		return m.summarize(err)
 	}
-	err = m.putAll(ctx, to)
+	if isEmptyFolder(dir) {
+		err, m.hasExtra = m.putEmptyFolder(ctx, dir, to.Bucket, to.Below()), m.Delete
+	} else {
+		err = m.putAll(ctx, to)
+	}
 	if err == nil && m.hasExtra && m.mayDelete(to.String()) {
 		err = m.deleteExtraObjects(ctx, to)
 	}

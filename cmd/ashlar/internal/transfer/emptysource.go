@@ -1,0 +1,64 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// A disk that is not mounted, or a new one in its place, is seldom quite empty: it has lost+found, or folders
+// that a program has made. So Delete needs a source with a file or link that the filter includes, or Force.
+
+// errFound ends the search for a file.
+var errFound = errors.New("found a file")
+
+func errEmptySource(source, target string) error {
+	return protocol.Errorf(protocol.PreconditionFailed, "%s has no file to sync (folders and excluded files do not count), so --delete would empty %s. Nothing is deleted; check that the source is mounted and that the filters are right, or add --force",
+		protocol.Quote(source), protocol.Quote(target))
+}
+
+// checkFilled returns an error if the source from does not allow Delete to delete anything.
+func (m *mover) checkFilled(ctx context.Context, from place.Object, target string) error {
+	if !m.Delete || m.Force {
+		return nil
+	}
+	switch err := m.visitSource(ctx, from, func(_ string, o client.Object) error {
+		if o.Size == 0 && strings.HasSuffix(o.Name, "/") {
+			return nil
+		}
+		return errFound
+	}); {
+	case errors.Is(err, errFound):
+		return nil
+	case err != nil:
+		return err
+	}
+	return errEmptySource(from.String(), target)
+}
+
+// refuseEmptying returns an error if the target has objects to delete, and the folder m.root does not allow that.
+func (m *mover) refuseEmptying(ctx context.Context, to place.Object) error {
+	if !m.Delete || m.Force {
+		return nil
+	}
+	ignore := func(string, error) {} // The copy reports what cannot be read.
+	switch err := tree.WalkChosen(ctx, m.root.path, m.Filter, func(it tree.Item) error {
+		if it.Type == fs.ModeDir {
+			return nil
+		}
+		return errFound
+	}, ignore); {
+	case errors.Is(err, errFound):
+		return nil
+	case err != nil:
+		return err
+	}
+	refuse := func(client.Object) error { return errEmptySource(m.root.path, to.String()) }
+	return m.pairItems(ctx, to, refuse, func(upload) error { return nil }, ignore)
+}
