@@ -187,6 +187,8 @@ func (s *server) runRound() {
 		w.fail("state", "plan: %v %v", err, err2)
 		return
 	}
+	s.deleteUnasked(plan)
+	s.checkLastFiles(plan)
 	for _, b := range s.memory.BeginBatches(s.now(), obs, plan, cluster) {
 		s.sendBatch(b)
 	}

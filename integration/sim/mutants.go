@@ -56,13 +56,17 @@ const (
 	SeamMissingIsAbsent
 	// SeamFormUnread claims the form that an order names, whatever form the file has.
 	SeamFormUnread
+	// SeamDeleteUnasked orders the delete of a dropped file, although the block has come to need it.
+	SeamDeleteUnasked
+	// SeamOwedUncounted lets the inventory leave every dropped file to its delete.
+	SeamOwedUncounted
 	seamEnd
 )
 
 var seamNames = [seamEnd]string{
 	"none", "delete <=, not <", "acknowledge before the sync", "touch without verifying", "lost before absent", "versions fall", "acknowledge before Register",
 	"orders of any generation", "delete before Condemn is applied", "strays without waiting for W",
-	"a missing disk counts as empty", "a form is claimed unread",
+	"a missing disk counts as empty", "a form is claimed unread", "a delete takes the last file", "the inventory skips dropped files",
 }
 
 // String returns the name of the mistake.
@@ -228,6 +232,9 @@ func (s *server) sendDeletesEarly(commands []*record.Command) {
 
 // changeWalk adds the mutant's wrong orders to those that follow from an inventory page.
 func (m Mutant) changeWalk(s *server, page *pb.InventoryPage, walk schedule.Walk) schedule.Walk {
+	if m.Seam == SeamOwedUncounted {
+		walk.Orders = s.leaveOwedFiles(page.Node, walk.Orders)
+	}
 	if m.Seam != SeamStrayAtOnce {
 		return walk
 	}

@@ -278,9 +278,14 @@ func (n *node) rotFile() {
 	for next := 1; (w.frail || w.opt.Stripes) && n.files[i].version.IsZero() && next < len(w.blocks); next++ {
 		i = (i + 1) % len(w.blocks)
 	}
-	if n.files[i].version.IsZero() {
-		return
+	if !n.files[i].version.IsZero() {
+		n.rotBlock(i)
 	}
+}
+
+// rotBlock changes one bit in the node's file of a block.
+func (n *node) rotBlock(i int) {
+	w := n.w
 	if w.chance(0.7) && !w.frail {
 		n.kill()
 	}

@@ -42,6 +42,12 @@ func (w *world) runOperator() {
 	default:
 		w.placeJoining(s)
 	}
+	if w.shape.strands {
+		w.holdDeletes(s)
+		if w.chance(0.1) {
+			w.strandBlock()
+		}
+	}
 	if w.shape.moves && w.disturbs(0.4) {
 		w.pickServer().changePlacement()
 	}

@@ -16,6 +16,9 @@ import (
 // clients are gone. In half of the seeds all objects are deleted too. Within QuietSteps
 // events, everything that nobody needs must be gone.
 func (w *world) runQuiet() {
+	if w.shape.strands {
+		w.strandBlock()
+	}
 	w.calm, w.draining, w.holding = true, true, false
 	w.logf("the faults stop")
 	for _, c := range w.clients {
@@ -64,7 +67,9 @@ func (w *world) finishWork() {
 	}
 	w.addMissingNodes(members)
 	w.placeJoining(s)
-	w.resumeWork(s)
+	if !w.facts.hasStrandedBlock() {
+		w.resumeWork(s)
+	}
 	if w.opt.Stripes {
 		s.retryFailedCoding()
 	}

@@ -42,6 +42,8 @@
 //   - quorum: an existing block gets new references only while it has Q trusted copies.
 //     Those of a job that copies a prefix are left to the checker prefixes.
 //   - orders: no delete order of the present generation can remove a counted copy.
+//   - last: no leader orders the delete of a good file of a live block, unless it knows a trusted
+//     copy on a node that is not away. An operator resumes deletes only when no block depends on a dropped file.
 //   - claims: a node has every block that it acknowledges.
 //   - absent: a node reports no block as absent while its missing disk has the block and may
 //     return.
@@ -233,6 +235,8 @@ type shape struct {
 	changes bool
 	// versions: buckets get versioning, and clients delete versions by id. Only the seed decides it.
 	versions bool
+	// strands: the operator pauses deletes, and the counted copies of blocks with dropped files rot. Only the seed decides it.
+	strands bool
 	// stripes is nil unless buckets ask for codes.
 	stripes *stripeShape
 }
@@ -369,6 +373,7 @@ func (w *world) drawShape() {
 	w.shape.twoDisks = w.opt.Seed%11 < 3
 	w.shape.versions = w.opt.Seed%23 < 7 && w.shape.level >= 3
 	w.shape.backups = w.opt.Seed%17 < 5
+	w.shape.strands = w.opt.Seed%29 >= 25
 	w.restless = w.chance(0.15)
 	w.frail = !w.restless && w.chance(0.15)
 	if w.opt.Stripes {

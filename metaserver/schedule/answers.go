@@ -78,6 +78,8 @@ func (s *interpreter) interpretAnswer(o *pb.Order, a *pb.OrderAnswer) error {
 		return err
 	}
 	switch {
+	case s.isSpareOrder(b, o):
+		err = s.recordSpare(h, b, o, a)
 	case a.Outcome == pb.Outcome_OUTCOME_FAILED:
 		err = s.postponeFailed(h, b, o, a)
 	case o.Kind == pb.OrderKind_ORDER_KIND_DELETE:

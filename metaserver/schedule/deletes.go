@@ -31,7 +31,7 @@ func (p *planner) whyNoDelete(node uint32) string {
 	return ""
 }
 
-// orderDelete orders the delete of one row. The row's lane is the node.
+// orderDelete orders the delete of one row, unless the block needs the file (spare.go). The row's lane is the node.
 func (p *planner) orderDelete(w state.DueWork) (verdict, error) {
 	at := p.batchFor(w.Lane)
 	if len(at.deletes) >= at.slots {
@@ -44,7 +44,10 @@ func (p *planner) orderDelete(w state.DueWork) (verdict, error) {
 	if err != nil {
 		return acted, err
 	}
-	if t, due := owedDelete(b, w.Lane); due {
+	switch t, due := owedDelete(b, w.Lane); {
+	case p.needsDroppedFile(&p.obs, w.Hash, b, w.Lane):
+		at.deletes = append(at.deletes, p.newSpareOrder(w, t))
+	case due:
 		at.deletes = append(at.deletes, newDeleteOrder(w.Hash, t))
 	}
 	return acted, nil

@@ -21,6 +21,7 @@
 //     blocks are marked.
 //   - delete: a node has not yet acknowledged that it has deleted a copy. Deletes have
 //     their own share of a node's slots, so deletes and copies do not delay each other.
+//     A dropped file that its block has come to need is counted again instead.
 //   - condemn: a block is unreferenced and its grace period is over. A command condemns it.
 //     If the newest backup of the metadata may name it, the plan asks for another backup first.
 //   - reap: all nodes have deleted a condemned block. A command deletes its record. The

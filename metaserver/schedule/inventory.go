@@ -209,7 +209,8 @@ func (w *walker) planFile(h protocol.Hash, item *pb.InventoryItem) error {
 		w.checkCountedCopy(h, b, c, item)
 		return nil
 	}
-	if _, due := owedDelete(b, w.node); due && !w.mayNeedFile(b) {
+	// A needed file is not left to its delete, which can wait for long: after a restore, for the very repair that needs it.
+	if _, due := owedDelete(b, w.node); due && !w.needsDroppedFile(&w.obs, h, b, w.node) {
 		return nil // the schedule index has this delete
 	}
 	w.out.Strays++
@@ -226,12 +227,6 @@ func (w *walker) planFile(h protocol.Hash, item *pb.InventoryItem) error {
 		w.out.Waits = w.out.Waits.Max(v)
 	}
 	return nil
-}
-
-// mayNeedFile reports whether a file of the block is a stray although its node owes a delete. That delete can wait for
-// long: after a restore, for the very repair that needs the file. A coded block asks for no copies, but needs its piece.
-func (w *walker) mayNeedFile(b *record.Block) bool {
-	return b.Phase == record.Block_LIVE && w.countTrustedCopies(b) < max(w.redundancy(b), 1)
 }
 
 // checkCountedCopy checks whether a file on the page confirms the counted copy. A page

@@ -1,0 +1,85 @@
+package schedule
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Much time can pass between a drop and its delete, and the copies that allowed the drop can be lost meanwhile.
+// So each delete asks again whether the block can do without the file (reclamation.md, Spare).
+
+// needsDroppedFile reports whether a block may need the file of a node that owes its delete. A file that could be
+// dropped now is never needed. Otherwise it would be counted and dropped in turn.
+func (p *picture) needsDroppedFile(obs *Observation, h protocol.Hash, b *record.Block, node uint32) bool {
+	return p.owesUntrustedFile(b, node) && p.isWeak(obs, b) && !p.canDrop(obs, h, b, node)
+}
+
+// owesUntrustedFile reports whether the delete of a drop can remove the node's file. It keeps a trusted copy,
+// which is newer than the drop.
+func (p *picture) owesUntrustedFile(b *record.Block, node uint32) bool {
+	_, due := owedDelete(b, node)
+	c := copyOn(b, node)
+	return due && b.Phase != record.Block_CONDEMNED && (c == nil || !p.isTrusted(c))
+}
+
+// isWeak reports whether a block lacks copies or pieces that are trusted and can be read now. An unreferenced
+// block needs one copy, because a backup may name it.
+func (p *picture) isWeak(obs *Observation, b *record.Block) bool {
+	answers := func(node uint32) bool {
+		n := obs.node(node)
+		return n != nil && n.Reachable && !p.node(node).GetAway()
+	}
+	copies, wanted := 0, 1
+	for _, c := range b.Copies {
+		if p.isTrusted(c) && answers(c.Node) {
+			copies++
+		}
+	}
+	if b.Phase == record.Block_LIVE {
+		wanted = max(p.redundancy(b), 1)
+	}
+	// The block's other copies may have another form than the piece.
+	isGood := func(piece *record.Piece) bool { return state.IsTrustedPiece(p.cluster, piece) && answers(piece.Node) }
+	return copies < wanted || slices.ContainsFunc(p.seatsOf(b.Stripes), func(s seat) bool {
+		return !s.isForming() && (!isGood(s.piece()) || s.strengthBy(isGood) < state.CopiesUpAfterDrop(p.cluster.Settings, state.CopiesLike(s.code)))
+	})
+}
+
+// newSpareOrder returns the order that a node gets in place of the delete at t. A copy order without sources only
+// touches the file, which is then counted. It fails if there is no good file. So every other attempt is a verify
+// order, which can prove that nothing is left to delete.
+func (p *picture) newSpareOrder(w state.DueWork, t protocol.Version) *pb.Order {
+	if w.Attempts%2 == 0 {
+		return p.newCopyOrder(w.Hash, nil)
+	}
+	return &pb.Order{Kind: pb.OrderKind_ORDER_KIND_VERIFY, Hash: w.Hash[:], Version: state.VersionToPB(t)}
+}
+
+// isSpareOrder reports whether an order is one of newSpareOrder, and its delete is still owed.
+func (s *interpreter) isSpareOrder(b *record.Block, o *pb.Order) bool {
+	t, _ := owedDelete(b, s.node)
+	touches := o.Kind == pb.OrderKind_ORDER_KIND_COPY && len(o.Sources) == 0
+	verifies := o.Kind == pb.OrderKind_ORDER_KIND_VERIFY && !o.Trusted && len(o.Form) == 0 && state.VersionFromPB(o.Version) == t
+	return (touches || verifies) && s.owesUntrustedFile(b, s.node)
+}
+
+// recordSpare handles the response to such an order.
+func (s *interpreter) recordSpare(h protocol.Hash, b *record.Block, o *pb.Order, a *pb.OrderAnswer) error {
+	verifies := o.Kind == pb.OrderKind_ORDER_KIND_VERIFY
+	switch {
+	case a.Outcome == pb.Outcome_OUTCOME_LOST && verifies:
+		s.recordLoss(b, o)
+		s.recordDelete(b, o, &pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_NONE_BELOW})
+	case a.Outcome == pb.Outcome_OUTCOME_HELD:
+		if s.countClaim(h, b, a.Ack); verifies {
+			return s.postponeRow(h, state.ClassDelete, s.node, &pb.OrderAnswer{Kind: uint32(protocol.Changed), Detail: "the node has a good file after all"})
+		}
+	case a.Outcome == pb.Outcome_OUTCOME_FAILED && !IsNodeFailure(o.Kind, protocol.Kind(a.Kind)):
+		return s.postponeRow(h, state.ClassDelete, s.node, a)
+	}
+	return nil
+}
