@@ -369,6 +369,9 @@ func (s *Server) registerAt(ctx context.Context, client *rpc.Client, addr string
 	if answer.GetNode() == 0 || len(answer.GetDiskNumbers()) != len(q.GetDisks()) {
 		return nil, protocol.Errorf(protocol.Internal, "%s answered register for node %d and %d disks; there are %d", addr, answer.GetNode(), len(answer.GetDiskNumbers()), len(q.GetDisks()))
 	}
+	if answer.GetZoneRefused() {
+		s.cfg.Logger.Warn("this node stays in its former zone, because objects would no longer survive the loss of a zone; `ashlar doctor` says how to accept that", "refused_zone", q.GetZone())
+	}
 	v := answer.GetVersion()
 	return &membership{
 		node: protocol.NodeID(answer.GetNode()), incarnation: protocol.Incarnation(answer.GetIncarnation()),

@@ -143,9 +143,20 @@ func (a *Client) Plan(ctx context.Context, changes []*pb.NodeChange) (*pb.Layout
 }
 
 // Apply carries out a plan from Plan. People can read the reason in the list of layouts.
+// It fails with [protocol.PreconditionFailed] if the plan changes zones so that objects no longer survive the loss of one.
 func (a *Client) Apply(ctx context.Context, plan *pb.LayoutPlanAnswer, reason string) (*pb.LayoutApplyAnswer, error) {
+	return a.apply(ctx, plan, reason, false)
+}
+
+// ApplyAcceptingZoneLoss is Apply, also for a plan after which objects no longer survive the loss of a zone.
+func (a *Client) ApplyAcceptingZoneLoss(ctx context.Context, plan *pb.LayoutPlanAnswer, reason string) (*pb.LayoutApplyAnswer, error) {
+	return a.apply(ctx, plan, reason, true)
+}
+
+func (a *Client) apply(ctx context.Context, plan *pb.LayoutPlanAnswer, reason string, acceptZoneLoss bool) (*pb.LayoutApplyAnswer, error) {
 	return call[pb.LayoutApplyAnswer](ctx, a, protocol.PathLayoutApply, &pb.LayoutApplyRequest{
 		IfLayoutVersion: plan.GetLayoutVersion(), Changes: plan.GetChanges(), Algorithm: plan.GetAlgorithm(), TableDigest: plan.GetTableDigest(), Reason: reason,
+		AcceptZoneLoss: acceptZoneLoss,
 	})
 }
 

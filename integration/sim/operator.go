@@ -180,7 +180,7 @@ func (w *world) fewestNodes() int {
 // Without changes, the nodes are balanced. A change that cannot be planned is proposed too,
 // and apply has to refuse it.
 func (s *server) changeLayout(changes ...*pb.NodeChange) {
-	q := &record.ChangeLayout{Changes: changes, Algorithm: state.LayoutAlgorithm, TableDigest: make([]byte, protocol.HashSize)}
+	q := &record.ChangeLayout{Changes: changes, Algorithm: state.LayoutAlgorithm, TableDigest: make([]byte, protocol.HashSize), AcceptZoneLoss: true}
 	cluster, err := state.ClusterRow(s.table)
 	if err != nil {
 		s.w.fail("state", "%v", err)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"unicode/utf8"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -96,7 +97,7 @@ func (a *applier) changeLayout(q *record.ChangeLayout) *record.Result {
 	}
 	c, err := planLayoutChange(a, a.cluster, a.m.nodes, a.m.layout, q.Changes)
 	if err == nil {
-		err = a.guardLockedLayout(q.Changes, c.settings)
+		err = cmp.Or(a.guardLockedLayout(q.Changes, c.settings), a.guardZoneChanges(q, c))
 	}
 	if err != nil {
 		return a.refuseWith(err)
@@ -109,6 +110,7 @@ func (a *applier) changeLayout(q *record.ChangeLayout) *record.Result {
 	for i := range c.sites {
 		a.changeNode(uint32(i+1), &c.sites[i])
 	}
+	a.forgetZoneHistory(q.Changes)
 	row.Cause, row.Reason, row.Changes = LayoutAsked, q.Reason, knownChangeFields(q.Changes)
 	a.followNodes(func(uint32) {
 		a.setLayout(row)

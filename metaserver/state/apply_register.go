@@ -138,11 +138,8 @@ func (a *applier) beginIncarnation(id uint32, n *record.Node, q *pb.RegisterRequ
 		n.PastStarts = append(n.PastStarts, n.Start)
 		n.PastStarts = n.PastStarts[max(0, len(n.PastStarts)-maxPastStarts):]
 	}
+	moved := a.takeRegisteredZone(id, n, q.Zone)
 	n.Incarnation = max(n.Incarnation, incarnationBase(a.cluster.Generation)) + 1
-	moved := n.RegisteredZone != q.Zone
-	if moved {
-		n.Zone, n.RegisteredZone = q.Zone, q.Zone
-	}
 	n.Start, n.Address = q.Start, q.Address
 	if hasRolledBackDisk(n.Disks, q.Disks) && a.m.enforces(RegisterCounts) {
 		n.InventoryDue = VersionToPB(version)
@@ -215,7 +212,7 @@ func (a *applier) registerResult(id uint32) *record.Result {
 	}
 	answer := &pb.RegisterAnswer{
 		Node: id, Incarnation: n.Incarnation, Cluster: a.cluster.Cluster, DiskNumbers: numbers,
-		Version: VersionToPB(a.version()), InventoryDue: n.InventoryDue != nil,
+		Version: VersionToPB(a.version()), InventoryDue: n.InventoryDue != nil, ZoneRefused: n.ZoneRefused,
 	}
 	return &record.Result{Version: answer.Version, Body: &record.Result_Register{Register: answer}}
 }

@@ -43,7 +43,7 @@ func guardNodesForStripes(c *record.Cluster, left int) error {
 // (Spread). before and after have the zone of each node.
 func guardZonesForStripes(c *record.Cluster, before, after []string) error {
 	for _, use := range c.Codes {
-		if code := protocol.Code(use.Code); use.Stripes > 0 && !use.AcceptsZoneLoss && placement.FitOf(code, before).SurvivesZone && placement.FitOf(code, after).LosesZone() {
+		if code := protocol.Code(use.Code); endangersStripes(use, before, after) && placement.FitOf(code, after).LosesZone() {
 			return protocol.Errorf(protocol.PreconditionFailed, "the %d stripes of the code %s would no longer survive the loss of a zone, because some zone would hold more than %d of their pieces; add a node to the same zone first, or run `ashlar bucket set BUCKET --code %s --accept-zone-loss`",
 				use.Stripes, code, code.Parity(), code)
 		}

@@ -70,7 +70,7 @@ func (g *generator) anyChangeLayout() *record.Command {
 
 // anyZones returns a change that puts every member into one of three zones.
 func (g *generator) anyZones() *record.Command {
-	q := &record.ChangeLayout{Algorithm: state.LayoutAlgorithm, IfLayoutVersion: g.clusterRow().LayoutVersion}
+	q := &record.ChangeLayout{Algorithm: state.LayoutAlgorithm, IfLayoutVersion: g.clusterRow().LayoutVersion, AcceptZoneLoss: true}
 	for _, node := range g.findNodes(state.IsMember) {
 		q.Changes = append(q.Changes, &pb.NodeChange{Node: node, Kind: pb.NodeChange_ZONE, Zone: g.anyName("zone", 3)})
 	}

@@ -12,6 +12,7 @@ func sampleLevel4() []*record.Command {
 	var all []*record.Command
 	all = append(all, sampleStandby()...)
 	all = append(all, sampleDeletedBuckets()...)
+	all = append(all, sampleZoneLoss())
 	return all
 }
 
@@ -20,6 +21,7 @@ func sampleRowsLevel4() []sample {
 	var all []sample
 	all = append(all, sampleStandbyRows()...)
 	all = append(all, sampleRowsOfDeletedBuckets()...)
+	all = append(all, sampleRefusedZone())
 	return all
 }
 

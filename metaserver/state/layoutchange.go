@@ -22,6 +22,8 @@ type plannedChange struct {
 	own      []*record.OwnTable
 	// restored says that the table is the old one from before a drain that is now canceled.
 	restored bool
+	// zoneLoss says what new zones would cost, or is empty (zoneloss.go).
+	zoneLoss string
 }
 
 func planLayoutChange(r Reader, cluster *record.Cluster, nodes []*record.Node, layout *record.Layout, changes []*pb.NodeChange) (*plannedChange, error) {
@@ -38,6 +40,9 @@ func planLayoutChange(r Reader, cluster *record.Cluster, nodes []*record.Node, l
 			return nil, err
 		}
 		drains = drains || change.Kind == pb.NodeChange_DRAIN
+	}
+	if slices.ContainsFunc(changes, isZoneChange) {
+		c.zoneLoss = describeZoneLoss(cluster, nodes, c.sites)
 	}
 	previous := cluster.Settings.GetRedundancy()
 	c.settings = settingsFor(cmp.Or(cluster.Settings, &record.Settings{}), c.sites)

@@ -43,6 +43,9 @@ func blockNode(id uint32, n *record.Node) *pb.BlockNode {
 		Node: id, Address: n.Address, Zone: n.Zone, State: n.State, Incarnation: n.Incarnation,
 		Suspect: n.InventoryDue != nil,
 	}
+	if n.ZoneRefused {
+		node.RefusedZone = new(n.RegisteredZone)
+	}
 	for _, d := range n.Disks {
 		node.CapacityBytes += d.CapacityBytes
 		node.UsedBytes += d.UsedBytes

@@ -9,7 +9,7 @@ import (
 )
 
 // LayoutPlan is what a change of layout would do. It fills all of pb.LayoutPlanAnswer
-// except the risks, which also depend on what the leader observes of the nodes.
+// except those risks that also depend on what the leader observes of the nodes.
 type LayoutPlan struct {
 	*pb.LayoutPlanAnswer
 	// Restored says that the table is the old one from before a drain that is now canceled.
@@ -47,6 +47,9 @@ func PlanLayout(r Reader, changes []*pb.NodeChange) (*LayoutPlan, error) {
 		MovedPlaces: uint32(moved), LeastPlaces: uint32(min(moved, placement.LeastMoves(c.input))),
 		MovedBlocks: shareOfPlaces(moved, cluster.Counters.GetLiveBlocks()), MovedBytes: shareOfPlaces(moved, cluster.Counters.GetLiveStoredBytes()),
 		Redundancy: c.settings.Redundancy, Zones: uint32(countDistinct(placeableZones(c.sites))),
+	}
+	if c.zoneLoss != "" {
+		answer.Risks = []string{c.zoneLoss}
 	}
 	answer.Shares = layoutShares(p, c, before, cluster.Counters.GetLiveStoredBytes())
 	return &LayoutPlan{answer, c.restored, RedundancySettings(cluster.Settings), RedundancySettings(c.settings)}, nil

@@ -2153,7 +2153,9 @@ type BlockNode struct {
 	// How many of its data folders share a file system with another one, by its own word.
 	SharedDisks uint32 `protobuf:"varint,17,opt,name=shared_disks,json=sharedDisks,proto3" json:"shared_disks,omitempty"`
 	// As in BlockserverStatus, by the last answer to that leader.
-	MakesPieces   bool `protobuf:"varint,100,opt,name=makes_pieces,json=makesPieces,proto3" json:"makes_pieces,omitempty"`
+	MakesPieces bool `protobuf:"varint,100,opt,name=makes_pieces,json=makesPieces,proto3" json:"makes_pieces,omitempty"`
+	// The zone that the node has registered with, if that was refused (RegisterAnswer).
+	RefusedZone   *string `protobuf:"bytes,260,opt,name=refused_zone,json=refusedZone,proto3,oneof" json:"refused_zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2312,6 +2314,13 @@ func (x *BlockNode) GetMakesPieces() bool {
 		return x.MakesPieces
 	}
 	return false
+}
+
+func (x *BlockNode) GetRefusedZone() string {
+	if x != nil && x.RefusedZone != nil {
+		return *x.RefusedZone
+	}
+	return ""
 }
 
 // Scrub tells how far a disk or a node has come with verifying its block files.
@@ -9441,7 +9450,9 @@ type RegisterAnswer struct {
 	// inventory must be taken.
 	InventoryDue bool `protobuf:"varint,6,opt,name=inventory_due,json=inventoryDue,proto3" json:"inventory_due,omitempty"`
 	// A bucket has asked for an erasure code, so the node may have to stand in for others.
-	HasCodes      bool `protobuf:"varint,120,opt,name=has_codes,json=hasCodes,proto3" json:"has_codes,omitempty"`
+	HasCodes bool `protobuf:"varint,120,opt,name=has_codes,json=hasCodes,proto3" json:"has_codes,omitempty"`
+	// The node stays in its former zone, because blocks would no longer survive the loss of a zone.
+	ZoneRefused   bool `protobuf:"varint,260,opt,name=zone_refused,json=zoneRefused,proto3" json:"zone_refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9521,6 +9532,13 @@ func (x *RegisterAnswer) GetInventoryDue() bool {
 func (x *RegisterAnswer) GetHasCodes() bool {
 	if x != nil {
 		return x.HasCodes
+	}
+	return false
+}
+
+func (x *RegisterAnswer) GetZoneRefused() bool {
+	if x != nil {
+		return x.ZoneRefused
 	}
 	return false
 }
@@ -23416,8 +23434,10 @@ type LayoutApplyRequest struct {
 	Algorithm       uint32                 `protobuf:"varint,3,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
 	TableDigest     []byte                 `protobuf:"bytes,4,opt,name=table_digest,json=tableDigest,proto3" json:"table_digest,omitempty"`
 	Reason          string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Change zones although blocks then no longer survive the loss of one.
+	AcceptZoneLoss bool `protobuf:"varint,260,opt,name=accept_zone_loss,json=acceptZoneLoss,proto3" json:"accept_zone_loss,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *LayoutApplyRequest) Reset() {
@@ -23483,6 +23503,13 @@ func (x *LayoutApplyRequest) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *LayoutApplyRequest) GetAcceptZoneLoss() bool {
+	if x != nil {
+		return x.AcceptZoneLoss
+	}
+	return false
 }
 
 type LayoutApplyAnswer struct {
@@ -24958,7 +24985,7 @@ const file_wire_proto_rawDesc = "" +
 	"\afor_key\x18\v \x01(\tR\x06forKey\"H\n" +
 	"\rLayoutRequest\x12&\n" +
 	"\frevoked_mark\x18\x01 \x01(\x04H\x00R\vrevokedMark\x88\x01\x01B\x0f\n" +
-	"\r_revoked_mark\"\xc3\x04\n" +
+	"\r_revoked_mark\"\xfd\x04\n" +
 	"\tBlockNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -24981,7 +25008,9 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"why_silent\x18\x10 \x01(\tR\twhySilent\x12!\n" +
 	"\fshared_disks\x18\x11 \x01(\rR\vsharedDisks\x12!\n" +
-	"\fmakes_pieces\x18d \x01(\bR\vmakesPieces\"\xa8\x02\n" +
+	"\fmakes_pieces\x18d \x01(\bR\vmakesPieces\x12'\n" +
+	"\frefused_zone\x18\x84\x02 \x01(\tH\x00R\vrefusedZone\x88\x01\x01B\x0f\n" +
+	"\r_refused_zone\"\xa8\x02\n" +
 	"\x05Scrub\x12$\n" +
 	"\x0eoldest_unix_ms\x18\x01 \x01(\x03R\foldestUnixMs\x12%\n" +
 	"\x0ewithin_seconds\x18\x02 \x01(\x04R\rwithinSeconds\x12\x16\n" +
@@ -25610,7 +25639,7 @@ const file_wire_proto_rawDesc = "" +
 	"\fhighest_seen\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\vhighestSeen\x12\x14\n" +
 	"\x05start\x18\x06 \x01(\fR\x05start\x121\n" +
 	"\n" +
-	"first_lock\x182 \x01(\v2\x12.ashlar.v1.VersionR\tfirstLock\"\xf3\x01\n" +
+	"first_lock\x182 \x01(\v2\x12.ashlar.v1.VersionR\tfirstLock\"\x97\x02\n" +
 	"\x0eRegisterAnswer\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
@@ -25618,7 +25647,8 @@ const file_wire_proto_rawDesc = "" +
 	"\fdisk_numbers\x18\x04 \x03(\rR\vdiskNumbers\x12,\n" +
 	"\aversion\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
 	"\rinventory_due\x18\x06 \x01(\bR\finventoryDue\x12\x1b\n" +
-	"\thas_codes\x18x \x01(\bR\bhasCodes\"H\n" +
+	"\thas_codes\x18x \x01(\bR\bhasCodes\x12\"\n" +
+	"\fzone_refused\x18\x84\x02 \x01(\bR\vzoneRefused\"H\n" +
 	"\x0fNodeKeysRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12!\n" +
 	"\frevoked_mark\x18\x02 \x01(\x04R\vrevokedMark\"\xb9\x01\n" +
@@ -26850,13 +26880,14 @@ const file_wire_proto_rawDesc = "" +
 	"\fplaces_after\x18\x05 \x01(\rR\vplacesAfter\x12!\n" +
 	"\fbytes_before\x18\x06 \x01(\x04R\vbytesBefore\x12\x1f\n" +
 	"\vbytes_after\x18\a \x01(\x04R\n" +
-	"bytesAfter\"\xca\x01\n" +
+	"bytesAfter\"\xf5\x01\n" +
 	"\x12LayoutApplyRequest\x12*\n" +
 	"\x11if_layout_version\x18\x01 \x01(\x04R\x0fifLayoutVersion\x12/\n" +
 	"\achanges\x18\x02 \x03(\v2\x15.ashlar.v1.NodeChangeR\achanges\x12\x1c\n" +
 	"\talgorithm\x18\x03 \x01(\rR\talgorithm\x12!\n" +
 	"\ftable_digest\x18\x04 \x01(\fR\vtableDigest\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"~\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12)\n" +
+	"\x10accept_zone_loss\x18\x84\x02 \x01(\bR\x0eacceptZoneLoss\"~\n" +
 	"\x11LayoutApplyAnswer\x12%\n" +
 	"\x0elayout_version\x18\x01 \x01(\x04R\rlayoutVersion\x12\x14\n" +
 	"\x05sweep\x18\x02 \x01(\x04R\x05sweep\x12,\n" +
@@ -27912,6 +27943,7 @@ func file_wire_proto_init() {
 		return
 	}
 	file_wire_proto_msgTypes[6].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[7].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[24].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[36].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[40].OneofWrappers = []any{}

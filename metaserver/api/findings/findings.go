@@ -137,6 +137,7 @@ func List(f Facts) []*pb.Finding {
 	j.judgeCopies()
 	j.judgeStripes()
 	j.judgeCodes()
+	j.judgeRefusedZones()
 	j.judgeQuorum()
 	j.judgeMembers()
 	j.judgeSyncs()

@@ -98,6 +98,7 @@ func layoutRisks(p *pb.LayoutPlanAnswer, nodes []*pb.NodeInfo) (lines []string) 
 func (v *Verbs) LayoutApply(ctx context.Context, q *pb.LayoutApplyRequest) (*pb.LayoutApplyAnswer, error) {
 	res, err := v.cfg.Propose(ctx, &record.Command{Body: &record.Command_ChangeLayout{ChangeLayout: &record.ChangeLayout{
 		IfLayoutVersion: q.GetIfLayoutVersion(), Changes: q.GetChanges(), Algorithm: q.GetAlgorithm(), TableDigest: q.GetTableDigest(), Reason: q.GetReason(),
+		AcceptZoneLoss: q.GetAcceptZoneLoss(),
 	}}})
 	if err != nil && protocol.KindOf(err) != protocol.Changed {
 		return nil, err

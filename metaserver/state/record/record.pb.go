@@ -5058,9 +5058,11 @@ type ChangeLayout struct {
 	// big endian).
 	TableDigest []byte `protobuf:"bytes,4,opt,name=table_digest,json=tableDigest,proto3" json:"table_digest,omitempty"`
 	// For people: who asked and why.
-	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// From feature level 4 on, a change of zones that ends zone survival needs this.
+	AcceptZoneLoss bool `protobuf:"varint,260,opt,name=accept_zone_loss,json=acceptZoneLoss,proto3" json:"accept_zone_loss,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ChangeLayout) Reset() {
@@ -5126,6 +5128,13 @@ func (x *ChangeLayout) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *ChangeLayout) GetAcceptZoneLoss() bool {
+	if x != nil {
+		return x.AcceptZoneLoss
+	}
+	return false
 }
 
 // SetNodeState is the consequence of an observation of the leader (down, up, away,
@@ -9545,6 +9554,10 @@ type Node struct {
 	// The zone that it registered with last: one set by an operator stands until
 	// it registers with another.
 	RegisteredZone string `protobuf:"bytes,26,opt,name=registered_zone,json=registeredZone,proto3" json:"registered_zone,omitempty"`
+	// From feature level 4 on: it has not got that zone, because that would end zone survival.
+	ZoneRefused bool `protobuf:"varint,260,opt,name=zone_refused,json=zoneRefused,proto3" json:"zone_refused,omitempty"`
+	// From feature level 4 on: the zone that it has left by registering with its present one.
+	FormerZone *string `protobuf:"bytes,261,opt,name=former_zone,json=formerZone,proto3,oneof" json:"former_zone,omitempty"`
 	// From feature level 3 on: the id of the certificate that it registered with, or got for
 	// a join token, whichever was last. Only this one is renewed after it has expired.
 	Certificate []byte `protobuf:"bytes,70,opt,name=certificate,proto3" json:"certificate,omitempty"`
@@ -9714,6 +9727,20 @@ func (x *Node) GetStateSinceUnixMs() int64 {
 func (x *Node) GetRegisteredZone() string {
 	if x != nil {
 		return x.RegisteredZone
+	}
+	return ""
+}
+
+func (x *Node) GetZoneRefused() bool {
+	if x != nil {
+		return x.ZoneRefused
+	}
+	return false
+}
+
+func (x *Node) GetFormerZone() string {
+	if x != nil && x.FormerZone != nil {
+		return *x.FormerZone
 	}
 	return ""
 }
@@ -12735,13 +12762,14 @@ const file_record_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\"7\n" +
 	"\x0fCancelPrefixJob\x12$\n" +
-	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\xc4\x01\n" +
+	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\xef\x01\n" +
 	"\fChangeLayout\x12*\n" +
 	"\x11if_layout_version\x18\x01 \x01(\x04R\x0fifLayoutVersion\x12/\n" +
 	"\achanges\x18\x02 \x03(\v2\x15.ashlar.v1.NodeChangeR\achanges\x12\x1c\n" +
 	"\talgorithm\x18\x03 \x01(\rR\talgorithm\x12!\n" +
 	"\ftable_digest\x18\x04 \x01(\fR\vtableDigest\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xdb\x01\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12)\n" +
+	"\x10accept_zone_loss\x18\x84\x02 \x01(\bR\x0eacceptZoneLoss\"\xdb\x01\n" +
 	"\fSetNodeState\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12*\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x14.ashlar.v1.NodeStateR\x05state\x12/\n" +
@@ -13127,7 +13155,7 @@ const file_record_proto_rawDesc = "" +
 	"\x0enone_uploading\x18\b \x01(\bR\rnoneUploading\x12*\n" +
 	"\x06opened\x18\t \x01(\v2\x12.ashlar.v1.VersionR\x06opened\x12\x14\n" +
 	"\x05owner\x18\n" +
-	" \x01(\tR\x05owner\"\xe3\x05\n" +
+	" \x01(\tR\x05owner\"\xbe\x06\n" +
 	"\x04Node\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\fR\bidentity\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -13149,9 +13177,13 @@ const file_record_proto_rawDesc = "" +
 	"\x13copies_stored_bytes\x18\x17 \x01(\x04R\x11copiesStoredBytes\x12!\n" +
 	"\fowed_deletes\x18\x18 \x01(\x04R\vowedDeletes\x12-\n" +
 	"\x13state_since_unix_ms\x18\x19 \x01(\x03R\x10stateSinceUnixMs\x12'\n" +
-	"\x0fregistered_zone\x18\x1a \x01(\tR\x0eregisteredZone\x12 \n" +
+	"\x0fregistered_zone\x18\x1a \x01(\tR\x0eregisteredZone\x12\"\n" +
+	"\fzone_refused\x18\x84\x02 \x01(\bR\vzoneRefused\x12%\n" +
+	"\vformer_zone\x18\x85\x02 \x01(\tH\x00R\n" +
+	"formerZone\x88\x01\x01\x12 \n" +
 	"\vcertificate\x18F \x01(\fR\vcertificate\x12.\n" +
-	"\x13stripes_by_strength\x18d \x03(\x04R\x11stripesByStrength\"t\n" +
+	"\x13stripes_by_strength\x18d \x03(\x04R\x11stripesByStrengthB\x0e\n" +
+	"\f_former_zone\"t\n" +
 	"\x04Disk\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x12\n" +
 	"\x04acks\x18\x02 \x01(\x04R\x04acks\x12%\n" +
@@ -14048,6 +14080,7 @@ func file_record_proto_init() {
 		(*Result_Expire)(nil),
 		(*Result_PrefixStep)(nil),
 	}
+	file_record_proto_msgTypes[104].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -136,6 +136,7 @@ func layoutApplyCommand(a *app.App) *cobra.Command {
 	var ch layoutChanges
 	var at uint64
 	var reason string
+	var acceptZoneLoss bool
 	cmd := &cobra.Command{
 		Use: "apply --if-version V", Short: "Make a planned change", Args: cobra.NoArgs,
 		Long: "apply makes the change that `ashlar layout plan` has shown. Use the same flags as for the plan,\n" +
@@ -158,12 +159,13 @@ func layoutApplyCommand(a *app.App) *cobra.Command {
 				if plan.GetLayoutVersion() != at {
 					return protocol.Errorf(protocol.Changed, "the layout is at version %d, not %d: it has changed since the plan. Nothing was done; plan again", plan.GetLayoutVersion(), at)
 				}
-				return applyLayout(ctx, a, c, plan, reason)
+				return applyLayout(ctx, a, c, plan, reason, acceptZoneLoss)
 			})
 		},
 	}
 	ch.bind(cmd)
 	cmd.Flags().Uint64Var(&at, "if-version", 0, "the `version` that layout plan printed")
+	cmd.Flags().BoolVar(&acceptZoneLoss, "accept-zone-loss", false, "change zones although objects then no longer survive the loss of one")
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` that says why; `ashlar layout history` shows it")
 	return cmd
 }
@@ -174,12 +176,16 @@ func changeLayout(ctx context.Context, a *app.App, c *admin.Client, list []*pb.N
 	if err != nil {
 		return err
 	}
-	return applyLayout(ctx, a, c, plan, reason)
+	return applyLayout(ctx, a, c, plan, reason, false)
 }
 
-func applyLayout(ctx context.Context, a *app.App, c *admin.Client, plan *pb.LayoutPlanAnswer, reason string) error {
+func applyLayout(ctx context.Context, a *app.App, c *admin.Client, plan *pb.LayoutPlanAnswer, reason string, acceptZoneLoss bool) error {
+	apply := c.Apply
+	if acceptZoneLoss {
+		apply = c.ApplyAcceptingZoneLoss
+	}
 	noteRedundancy := watchRedundancy(ctx, a, c)
-	ans, err := c.Apply(ctx, plan, reason)
+	ans, err := apply(ctx, plan, reason)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,94 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/metaserver/state/placement"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// From feature level 4 on, a node changes its zone only if all that has survived the loss of a zone still does,
+// or if an operator accepts the loss.
+
+// twoCopies is two copies, written as a code. More copies survive a zone on the same nodes as two do.
+const twoCopies protocol.Code = 1<<8 | 1
+
+// endsZoneSurvival reports whether a code survives the loss of a zone before a change, and not after it. before and
+// after have the zone of each node.
+func endsZoneSurvival(code protocol.Code, before, after []string) bool {
+	return placement.FitOf(code, before).SurvivesZone && !placement.FitOf(code, after).SurvivesZone
+}
+
+// endangersStripes is endsZoneSurvival for a code that has stripes, unless an operator has accepted the loss for it.
+func endangersStripes(use *pb.CodeUse, before, after []string) bool {
+	return use.Stripes > 0 && !use.AcceptsZoneLoss && endsZoneSurvival(protocol.Code(use.Code), before, after)
+}
+
+// describeZoneLoss says what no longer survives the loss of a zone if the nodes become these sites, or returns "".
+func describeZoneLoss(c *record.Cluster, nodes []*record.Node, sites []site) string {
+	before, after := placeableZones(sitesOf(nodes)), placeableZones(sites)
+	var losses []string
+	if c.Counters.GetLiveBlocks() > 0 && HighestRedundancy(c) > 1 && len(after) > 0 && endsZoneSurvival(twoCopies, before, after) {
+		losses = append(losses, fmt.Sprintf("all copies of the %d blocks would be in the zone %s", c.Counters.GetLiveBlocks(), protocol.Quote(after[0])))
+	}
+	for _, use := range c.Codes {
+		if code := protocol.Code(use.Code); endangersStripes(use, before, after) {
+			losses = append(losses, fmt.Sprintf("some zone would hold more than %d pieces of the %d stripes of the code %s", code.Parity(), use.Stripes, code))
+		}
+	}
+	if len(losses) == 0 {
+		return ""
+	}
+	return "objects would no longer survive the loss of a zone: " + strings.Join(losses, ", and ") + ". Choose other zones, or add --accept-zone-loss to `ashlar layout apply`"
+}
+
+func isZoneChange(c *pb.NodeChange) bool { return c.Kind == pb.NodeChange_ZONE }
+
+// guardZoneChanges refuses a change of layout with new zones that ends zone survival.
+func (a *applier) guardZoneChanges(q *record.ChangeLayout, c *plannedChange) error {
+	if a.level() < 4 || q.AcceptZoneLoss || c.zoneLoss == "" {
+		return nil
+	}
+	return protocol.Errorf(protocol.PreconditionFailed, "%s", c.zoneLoss)
+}
+
+// forgetZoneHistory ends what nodes have kept of their registrations, if an operator has set their zones.
+func (a *applier) forgetZoneHistory(changes []*pb.NodeChange) {
+	for _, c := range changes {
+		if n := a.node(c.Node); isZoneChange(c) && (n.ZoneRefused || n.FormerZone != nil) {
+			n.ZoneRefused, n.FormerZone = false, nil
+			a.markNodeDirty(c.Node)
+		}
+	}
+}
+
+// takeRegisteredZone moves a starting node to the zone that it names, if that is a new one. If that would end zone
+// survival, the node starts in the zone that it has: its blocks are needed, and a start cannot accept a loss.
+func (a *applier) takeRegisteredZone(id uint32, n *record.Node, zone string) (moved bool) {
+	if n.RegisteredZone == zone && !n.ZoneRefused {
+		return false
+	}
+	n.RegisteredZone, n.ZoneRefused = zone, false
+	if a.level() >= 4 && n.Incarnation > 0 && n.Zone != zone {
+		sites := sitesOf(a.m.nodes)
+		sites[id-1].zone = zone
+		if n.ZoneRefused = !a.isRenamed(n.Zone, zone) && describeZoneLoss(a.cluster, a.m.nodes, sites) != ""; n.ZoneRefused {
+			return false
+		}
+		n.FormerZone = new(n.Zone)
+	}
+	n.Zone = zone
+	return true
+}
+
+// isRenamed reports whether all nodes of the zone to have come from the zone from. The nodes of a machine that gets
+// another name start one after the other, and only meanwhile seem to be two zones.
+func (a *applier) isRenamed(from, to string) bool {
+	return !slices.ContainsFunc(a.m.nodes, func(n *record.Node) bool {
+		return isPlaceable(n) && n.Zone == to && (n.FormerZone == nil || *n.FormerZone != from)
+	})
+}
