@@ -25,6 +25,13 @@ func (w *world) holdDeletes(s *server) {
 	}
 }
 
+// storeSurplus stores a block that objects use on a random node, as a writer does that has found another node slow.
+func (w *world) storeSurplus() {
+	if i := w.drawBlock(); w.facts.rows[i].GetRefs() > 0 {
+		w.nodes[w.intN(len(w.nodes))].put(i, state.PresentVersion(w.facts.cluster), func(protocol.Claim, error) {})
+	}
+}
+
 // strandBlock lets the counted copies of a block rot, if one has a dropped file.
 func (w *world) strandBlock() {
 	f := &w.facts
@@ -41,12 +48,12 @@ func (w *world) strandBlock() {
 	}
 }
 
-// hasDroppedFile reports whether objects use a block, and a running member has a good file that waits for its delete.
+// hasDroppedFile reports whether objects use a block, and a member has a good file that waits for its delete.
 func (f *facts) hasDroppedFile(i int) bool {
 	row := f.rows[i]
 	return row.GetRefs() > 0 && slices.ContainsFunc(row.Drops, func(d *record.Held) bool {
 		host := f.hostOf(d.Node)
-		return f.isMember(d.Node) && copyOn(row, d.Node) == nil && host != nil && host.isUp() && host.files[i].good
+		return f.isMember(d.Node) && copyOn(row, d.Node) == nil && host != nil && !host.gone && host.files[i].good
 	})
 }
 
@@ -73,6 +80,22 @@ func (s *server) checkLastFiles(plan schedule.Plan) {
 			if row := s.blockRow(o); row.GetPhase() == record.Block_LIVE && !slices.ContainsFunc(row.Copies, s.reliesOn) {
 				w.fail("last", "node %d is to delete %s, of which server %d knows no good copy in %v: %s", batch.Node, w.blockLabel(i), s.id, row, w.facts.explainBlock(i))
 			}
+		}
+	}
+}
+
+// checkDroppedFiles checks that an inventory has an order for each dropped file of a live block for which the server
+// knows no other source. The walk has compared the page above from.
+func (s *server) checkDroppedFiles(obs schedule.Observation, page *pb.InventoryPage, from protocol.Hash, walk schedule.Walk) {
+	for _, item := range page.Items {
+		h, about := protocol.Hash(item.Hash), &pb.Order{Hash: item.Hash}
+		row := s.blockRow(about)
+		switch {
+		case h.Compare(from) <= 0 || h.Compare(walk.Upto) > 0 || slices.Contains(obs.InFlight, schedule.Ref{Hash: h, Node: protocol.NodeID(page.Node)}):
+		case row.GetPhase() != record.Block_LIVE || s.dropOn(page.Node, about) == nil || copyOn(row, page.Node) != nil:
+		case slices.ContainsFunc(row.Copies, s.reliesOn):
+		case !containsOrder(walk.Orders, func(o *pb.Order) bool { return protocol.Hash(o.Hash) == h }):
+			s.w.fail("last", "the inventory of node %d leaves %s to its delete, and server %d knows no good copy in %v", page.Node, s.w.blockLabel(s.w.indexOfBlock(item.Hash)), s.id, row)
 		}
 	}
 }

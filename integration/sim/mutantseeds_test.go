@@ -78,6 +78,7 @@ var lastSeeds = map[string]uint64{
 	"delete before Condemn is applied":      74,
 	"strays without waiting for W":          1,
 	"a missing disk counts as empty":        34,
+	"a delete takes the last file":          42,
 	"without CopyAwaitsQuorum, by prefixes": 2,
 	"without PrefixUpto, by prefixes":       2,
 	"without CopyNamesVersion, by prefixes": 14,

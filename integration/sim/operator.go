@@ -34,7 +34,9 @@ func (w *world) runOperator() {
 		class := uint32(1 + w.intN(5))
 		s.propose(&record.Command{Body: &record.Command_RetryNow{RetryNow: &record.RetryNow{Class: class, Limit: 10}}}, nil)
 	case w.chance(0.2):
-		w.resumeWork(s)
+		if !w.shape.strands || w.chance(0.2) {
+			w.resumeWork(s)
+		}
 		if w.opt.Stripes {
 			w.restartRemovedNodes()
 		}
@@ -44,6 +46,7 @@ func (w *world) runOperator() {
 	}
 	if w.shape.strands {
 		w.holdDeletes(s)
+		w.storeSurplus()
 		if w.chance(0.1) {
 			w.strandBlock()
 		}

@@ -96,6 +96,7 @@ func (s *server) judgePage(t *trip, page *pb.InventoryPage) {
 	if !ok {
 		return
 	}
+	from := t.walk.From()
 	out, err := t.walk.JudgePage(s.table, obs, page)
 	if protocol.KindOf(err) == protocol.Unavailable {
 		s.endWalk(t, err)
@@ -106,6 +107,7 @@ func (s *server) judgePage(t *trip, page *pb.InventoryPage) {
 		return
 	}
 	out = w.opt.Mutant.changeWalk(s, page, out)
+	s.checkDroppedFiles(obs, page, from, out)
 	w.cover.Points[cover.Stray] += out.Strays
 	for _, c := range out.Commands {
 		s.propose(c, nil)

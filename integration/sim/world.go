@@ -43,7 +43,7 @@
 //     Those of a job that copies a prefix are left to the checker prefixes.
 //   - orders: no delete order of the present generation can remove a counted copy.
 //   - last: no leader orders the delete of a good file of a live block, unless it knows a trusted
-//     copy on a node that is not away. An operator resumes deletes only when no block depends on a dropped file.
+//     copy on a node that is not away. Otherwise an inventory counts the file again.
 //   - claims: a node has every block that it acknowledges.
 //   - absent: a node reports no block as absent while its missing disk has the block and may
 //     return.
