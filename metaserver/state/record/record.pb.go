@@ -14080,7 +14080,7 @@ func file_record_proto_init() {
 		(*Result_Expire)(nil),
 		(*Result_PrefixStep)(nil),
 	}
-	file_record_proto_msgTypes[104].OneofWrappers = []any{}
+	file_record_proto_msgTypes[107].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
