@@ -79,6 +79,7 @@ var lastSeeds = map[string]uint64{
 	"strays without waiting for W":          1,
 	"a missing disk counts as empty":        34,
 	"a delete takes the last file":          42,
+	"the inventory skips dropped files":     17,
 	"without CopyAwaitsQuorum, by prefixes": 2,
 	"without PrefixUpto, by prefixes":       2,
 	"without CopyNamesVersion, by prefixes": 14,
