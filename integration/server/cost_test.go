@@ -82,8 +82,10 @@ func TestLostMachinesCostWhatWasSaid(t *testing.T) {
 	m := all[1]
 	awaitStatus(m, "three machines vote", func(s status) bool { return s.voters() == 3 && len(s.Metaservers) == 3 && len(s.Blockservers) == 6 })
 	wait.Until(t, "the code fits", func() bool { _, err := m.Try("bucket", "set", "locked", "--code", "4+2"); return err == nil })
+	m.Run("bucket", "create", "locked")
 	m.Run("bucket", "set", "locked", "--lock", "--retention", "compliance:1d")
 	m.Run("bucket", "set", "trashed", "--code", "4+2", "--trash", "1d")
+	m.Run("bucket", "create", "pinned")
 	m.Run("bucket", "set", "pinned", "--code", "4+2", "--trash", "off")
 	m.Run("gc", "set", "--code-after", "1s")
 	putFiles(t, m, "locked", 1, 12)
