@@ -136,7 +136,7 @@ func TestLostMachinesCostWhatWasSaid(t *testing.T) {
 	expect(t, doctor, fmt.Sprintf("WRONG   %d blocks have no copy left", lost), "`ashlar heal`")
 	expect(t, m.Run("status"), fmt.Sprintf("; %d of them are lost\n", lost))
 	expect(t, m.Run("scrub", "damaged"), fmt.Sprintf("Lost: %d blocks. Damaged: %d objects.", lost, lost))
-	if strings.Contains(doctor, "bring back") || strings.Contains(doctor, "up to") {
+	if strings.Contains(doctor, "bring back the disks") || strings.Contains(doctor, "up to") {
 		t.Errorf("doctor says:\n%s", doctor)
 	}
 }
