@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/ashlar/ashlar/client/internal/cut"
@@ -267,6 +268,9 @@ func (m *composition) inherit(s Source, object *pb.ObjectInfo, whole bool) {
 	}
 	if m.inherits {
 		m.inheritMetadata(object, whole)
+		if slices.ContainsFunc(q.UserMetadata, namesStoredTable) {
+			q.PartsFrom = &pb.ObjectVersion{Bucket: s.Bucket, Name: s.Name}
+		}
 	}
 	switch {
 	case !m.inherits || m.options.noAttributes:
@@ -285,6 +289,10 @@ func (m *composition) inherit(s Source, object *pb.ObjectInfo, whole bool) {
 	if m.moves {
 		q.Removes = &pb.ObjectVersion{Bucket: s.Bucket, Name: s.Name, Version: object.GetVersion()}
 	}
+}
+
+func namesStoredTable(m *pb.Meta) bool {
+	return m.GetKey() == protocol.PartTableKey && strings.HasPrefix(m.GetValue(), protocol.StoredPartTable)
 }
 
 // inheritMetadata takes the source's metadata, unless the caller replaces it. Keys that describe the content

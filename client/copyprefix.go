@@ -33,6 +33,8 @@ type PrefixCopy struct {
 	Deleted uint64   `json:"deleted,omitempty"`
 	// BucketReturn is set if the job restores a moment before its bucket was deleted.
 	BucketReturn *BucketReturn `json:"bucket_return,omitempty"`
+	// LeftOut counts the objects whose copies lack something.
+	LeftOut LeftOut `json:"left_out,omitzero"`
 }
 
 // CopyFailure is an object that a job could not copy or move. It still has its old name.
@@ -108,6 +110,7 @@ func prefixCopyFromWire(c *pb.PrefixCopy) *PrefixCopy {
 		ToBucket: c.GetToBucket(), ToPrefix: c.GetToPrefix(), Moves: c.GetMoves(), Skipped: c.GetSkipped(), Failed: c.GetFailed(),
 		Pending: int(c.GetPending()), Waits: c.GetWaits(), At: versionFromWire(c.GetAt()), Lapsed: c.GetLapsed(), Deleted: c.GetDeleted(),
 		BucketReturn: bucketReturnFromWire(c.GetBucketReturn()),
+		LeftOut: leftOutFromWire(c.GetLeftOut()),
 	}
 	if r := c.GetRestore(); r != nil {
 		out.Restore = &Restore{KeepNew: r.GetKeepsNew(), Undo: r.GetUndo()}

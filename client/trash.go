@@ -35,6 +35,8 @@ type Undeleted struct {
 	Replaced Version
 	// VersionID is empty unless the bucket has versioning.
 	VersionID string
+	// LeftOut has a 1 for what the object had, and has come back without.
+	LeftOut LeftOut
 }
 
 // Emptied is the result of EmptyTrash.
@@ -77,7 +79,7 @@ func (c *Client) Undelete(ctx context.Context, bucket, name string, opts ...Opti
 	err = c.meta.Mutate(ctx, nil, protocol.PathUndelete, func(call *pb.Call) rpc.Message {
 		return &pb.UndeleteRequest{Call: call, Bucket: bucket, Name: name, Version: o.trashed, Precondition: precondition, KeepId: o.keepID, Former: o.former}
 	}, &ans)
-	return Undeleted{versionFromWire(ans.GetVersion()), versionFromWire(ans.GetUndeleted()), versionFromWire(ans.GetReplacedVersion()), ans.GetVersionId()}, err
+	return Undeleted{versionFromWire(ans.GetVersion()), versionFromWire(ans.GetUndeleted()), versionFromWire(ans.GetReplacedVersion()), ans.GetVersionId(), leftOutFromWire(ans.GetLeftOut())}, err
 }
 
 // requireFormer keeps older metaservers from taking the request for one about the bucket's own trash.

@@ -164,7 +164,9 @@ func TestReadParts(t *testing.T) {
 	}
 	u.check(w, "/parts/copy", many, true)
 	w.check(w.c.Move(t.Context(), client.Source{Bucket: "parts", Name: "copy"}, "parts", "left"))
-	w.mustBeOnePart("/parts/left")
+	u.check(w, "/parts/left", many, true)
+	w.must(204, "DELETE", "/parts/left", "")
+	t.Run("follows", func(t *testing.T) { testTableFollows(t, w.in(t), u) })
 
 	// The table of a completion that has not made its object yet stays as long as the upload.
 	id = w.beginUpload("/parts/many", "X-Amz-Checksum-Algorithm", "SHA256", "X-Amz-Meta-Long", strings.Repeat("x", 2000))

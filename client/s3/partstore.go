@@ -24,19 +24,18 @@ import (
 //	part-table/BUCKET/SHA-256 OF THE NAME/ID
 //
 // The id is a hash of the upload's id and the table, so no object finds a table of other content. The table is stored
-// before its object, and deleted by EndAbandonedUploads when neither the upload nor the object is there. An import has
-// no upload, so it stores the table after the object, and every later run looks for it.
+// before its object, and deleted by EndAbandonedUploads when neither the upload nor any version of the object is there.
+// An import has no upload, so it stores the table after the object, and every later run looks for it.
 const (
-	keyPartTable    = own + "part-table"
-	storedTable     = "@"
+	keyPartTable    = protocol.PartTableKey
+	storedTable     = protocol.StoredPartTable
 	partTablePrefix = protocol.PartTablePrefix
 	// maxShortTable bounds the value of keyPartTable. It is half of the room that maxKeptHeaders leaves.
 	maxShortTable = 512
 )
 
 func partTableName(bucket, name, id string) string {
-	sum := sha256.Sum256([]byte(name))
-	return partTablePrefix + bucket + "/" + hex.EncodeToString(sum[:]) + "/" + id
+	return protocol.PartTableName(bucket, name, storedTable+id)
 }
 
 // savePartTable adds the table to the metadata of the request's object, which must have all else.
@@ -78,12 +77,12 @@ func nameStoredTable(upload string, encoded []byte) string {
 func storePartTable(ctx context.Context, c *client.Client, bucket, name string, long []byte, metadata map[string]string) error {
 	id, owner := strings.TrimPrefix(metadata[keyPartTable], storedTable), map[string]string{keyUpload: metadata[keyUpload]}
 	statebucket.StoreName(owner, statebucket.KeyName, name)
-	_, err := c.Put(ctx, StateBucket, partTableName(bucket, name, id), bytes.NewReader(long), client.WithUserMetadata(owner))
+	_, err := c.Put(ctx, StateBucket, partTableName(bucket, name, id), bytes.NewReader(long), client.WithUserMetadata(owner), client.WithBlockSize(maxPartTable))
 	return err
 }
 
-// readPartTable returns the table that an object names, or nil if there is none. A stored table stays behind when
-// something else than a gateway copies or moves the object.
+// readPartTable returns the table that an object names, or nil if there is none. Below feature level 4, a stored
+// table stays behind when something else than a gateway copies or moves the object.
 func (g *Gateway) readPartTable(ctx context.Context, o client.Object) (*partTable, error) {
 	id, stored := strings.CutPrefix(o.UserMetadata[keyPartTable], storedTable)
 	if !stored {
@@ -102,7 +101,8 @@ func (g *Gateway) readPartTable(ctx context.Context, o client.Object) (*partTabl
 	return decodePartTable(encoded), err
 }
 
-// copyPartTable gives a finished copy the stored table of its source. The copy is right without one too.
+// copyPartTable gives a finished copy the stored table of its source. From feature level 4 on, the metaservers have
+// done that already, unless the bytes were copied. The copy is right without a table too.
 func (q *request) copyPartTable(from, to client.Object) {
 	id, stored := strings.CutPrefix(to.UserMetadata[keyPartTable], storedTable)
 	if !stored || from.Bucket == to.Bucket && from.Name == to.Name {
@@ -149,14 +149,23 @@ func (g *Gateway) sweepPartTable(ctx context.Context, table client.Object) error
 	return statebucket.DeleteFound(ctx, g.client, table)
 }
 
-// needsPartTable reports whether the object with this name, a noncurrent version of it, or that of a snapshot, names a table.
+// needsPartTable reports whether any version of this name names a table. It looks in the order in which a version
+// leaves: the bucket, the trash, the snapshots. One that comes back meanwhile stores its table again, which spares it.
 func (g *Gateway) needsPartTable(ctx context.Context, bucket, name, table string) (bool, error) {
+	for _, needs := range []func(ctx context.Context, bucket, name, table string) (bool, error){
+		g.versionsNeedPartTable, g.trashNeedsPartTable, g.snapshotsNeedPartTable,
+	} {
+		if needed, err := needs(ctx, bucket, name, table); needed || err != nil {
+			return needed, err
+		}
+	}
+	return false, nil
+}
+
+func (g *Gateway) versionsNeedPartTable(ctx context.Context, bucket, name, table string) (bool, error) {
 	o, err := g.client.Stat(ctx, bucket, name)
 	if o.UserMetadata[keyPartTable] == table || err != nil && !errors.Is(err, client.ErrNotFound) {
 		return true, err
-	}
-	if needed, err := g.snapshotsNeedPartTable(ctx, bucket, name, table); needed || err != nil {
-		return needed, err
 	}
 	if b, err := g.describeBucket(ctx, bucket); err != nil || !hasVersioning(b) {
 		return false, err
@@ -166,6 +175,18 @@ func (g *Gateway) needsPartTable(ctx context.Context, bucket, name, table string
 			return false, err
 		}
 		if e.UserMetadata[keyPartTable] == table {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+func (g *Gateway) trashNeedsPartTable(ctx context.Context, bucket, name, table string) (bool, error) {
+	for d, err := range g.client.ListDeleted(ctx, bucket, client.WithPrefix(name)) {
+		if err != nil || d.Name != name {
+			return false, err
+		}
+		if d.UserMetadata[keyPartTable] == table {
 			return true, nil
 		}
 	}

@@ -116,20 +116,30 @@ func textOf[V comparable](v V) string {
 func setting(name string, kind pb.SettingKind) *BucketProperty {
 	p := &BucketProperty{Name: name, kind: kind, value: func(b client.Bucket) string {
 		if s, found := b.Setting(kind); found {
-			return "=" + string(sentAt(s, time.Time{}))
+			return "=" + string(meaningOf(s))
 		}
 		return ""
 	}}
 	p.set = func(c *client.BucketChange, b client.Bucket) {
 		s, found := b.Setting(kind)
 		c.Settings = cmp.Or(c.Settings, &client.Settings{})
-		*c.Settings = append(*c.Settings, client.Setting{Kind: kind, Value: sentAt(s, time.Now()), Remove: !found})
+		*c.Settings = append(*c.Settings, client.Setting{Kind: kind, Value: rewriteRules(s, time.Now(), func(*lifecycle.Config) {}), Remove: !found})
 	}
 	return p
 }
 
-// sentAt returns the value of a setting. Lifecycle rules contain the time at which they were sent, which it replaces.
-func sentAt(s client.Setting, sent time.Time) []byte {
+// meaningOf returns the value of a setting without what may differ between equal ones.
+func meaningOf(s client.Setting) []byte {
+	return rewriteRules(s, time.Time{}, func(c *lifecycle.Config) {
+		c.TransitionMinimum = ""
+		for i := range c.Rules {
+			c.Rules[i].Spelling = 0
+		}
+	})
+}
+
+// rewriteRules returns the value of a setting. If that is lifecycle rules, they are changed, and get another time of sending.
+func rewriteRules(s client.Setting, sent time.Time, change func(*lifecycle.Config)) []byte {
 	if s.Kind != pb.SettingKind_SETTING_KIND_LIFECYCLE {
 		return s.Value
 	}
@@ -137,6 +147,7 @@ func sentAt(s client.Setting, sent time.Time) []byte {
 	if err != nil {
 		return s.Value // The cluster refuses it, and says why.
 	}
+	change(&rules)
 	value, err := lifecycle.Encode(rules, sent)
 	if err != nil {
 		return s.Value

@@ -21,6 +21,8 @@ type Property[T any] struct {
 	Name string
 	// value is empty if x does not have the property. Equal values mean the same in any cluster.
 	value func(x T) string
+	// agree, if set, must also hold for the two to be the same.
+	agree func(x, y T) bool
 	// Only properties of a bucket have these. set adds the property of x to a change.
 	set  func(change *client.BucketChange, x T)
 	kind pb.SettingKind
@@ -30,7 +32,9 @@ type Property[T any] struct {
 func (p *Property[T]) Has(x T) bool { return p.value(x) != "" }
 
 // Same reports whether x and y agree in the property.
-func (p *Property[T]) Same(x, y T) bool { return p.value(x) == p.value(y) }
+func (p *Property[T]) Same(x, y T) bool {
+	return p.value(x) == p.value(y) && (p.agree == nil || p.agree(x, y))
+}
 
 // Fate says what a path does with a property.
 type Fate int

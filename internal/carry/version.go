@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
@@ -24,14 +25,23 @@ var VersionProperties = []*VersionProperty{
 // The properties of an object version.
 var (
 	// Content goes by the size and the digest. An object that was made of parts has no digest, but checksums.
-	Content     = versionField("content", func(o client.Object) string { return fmt.Sprint(o.Size, o.Digest) })
+	Content = &VersionProperty{
+		Name: "content", value: func(o client.Object) string { return fmt.Sprint(o.Size) },
+		agree: func(x, y client.Object) bool { return x.Digest == y.Digest || x.Digest.IsZero() || y.Digest.IsZero() },
+	}
 	ContentType = versionField("content type", func(o client.Object) string { return o.ContentType })
 	// Metadata includes headers such as Cache-Control, and the modes and times of files.
 	Metadata  = metadataKeys("metadata", func(key string) bool { return !protocol.IsContentKey(key) })
-	Checksums = metadataKeys("ETag and checksums", func(key string) bool { return protocol.IsContentKey(key) && !isPartsKey(key) })
-	// Parts compares what the version says about its parts. A long table is an object of its own, which that only names.
-	Parts = metadataKeys("table of parts", isPartsKey)
-	Tags  = versionField("tags", func(o client.Object) string {
+	Checksums = metadataKeys("ETag and checksums", func(key string) bool { return protocol.IsContentKey(key) && !isPartsKey(key) && key != keyUpload })
+	// Parts does not look into a long table, which is an object of its own. Its id depends on the upload.
+	Parts = versionField("table of parts", func(o client.Object) string {
+		table := o.UserMetadata[protocol.PartTableKey]
+		if strings.HasPrefix(table, protocol.StoredPartTable) {
+			table = protocol.StoredPartTable
+		}
+		return o.UserMetadata[keyParts] + table
+	})
+	Tags = versionField("tags", func(o client.Object) string {
 		if o.TagsHidden {
 			return "hidden"
 		}
@@ -93,7 +103,10 @@ func metadataKeys(name string, belongs func(key string) bool) *VersionProperty {
 	})
 }
 
-func isPartsKey(key string) bool { return key == "s3:parts" || key == "s3:part-table" }
+// The gateway notes the sizes of the parts, and the id of the upload to recognize a repeated completion.
+const keyParts, keyUpload = protocol.S3KeyPrefix + "parts", protocol.S3KeyPrefix + "upload"
+
+func isPartsKey(key string) bool { return key == keyParts || key == protocol.PartTableKey }
 
 func pairsOf(pairs map[string]string) string {
 	if len(pairs) == 0 {

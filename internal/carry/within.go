@@ -9,20 +9,19 @@ var (
 )
 
 const (
-	setACL     = "set it with PutObjectAcl, or use a bucket policy"
-	allowOwner = "allow the former owner with a bucket policy"
-	sameBucket = "if the bucket was not deleted or adopted since"
-	notPublic  = ", and without public grants under BlockPublicAcls"
+	setACL       = "set it with PutObjectAcl, or use a bucket policy"
+	allowOwner   = "allow the former owner with a bucket policy"
+	sameBucket   = "if the bucket was not deleted or adopted since"
+	trashOrOwner = sameBucket + ", from the trash or by the object's owner"
+	notPublic    = ", and without public grants under BlockPublicAcls"
 )
 
-// Undelete is `ashlar undelete` from the trash. Of a noncurrent version, that command makes a Copy.
+// Undelete is `ashlar undelete`. It takes a version from the trash, or copies a noncurrent one.
 var Undelete = within("undelete", VersionVerdicts{
-	ACL:       carriedOnly(sameBucket+notPublic, setACL),
-	Owner:     carriedOnly(sameBucket, allowOwner),
-	Retention: own("the trash has no locked versions"),
-	LegalHold: own("the trash has no locked versions"),
-	VersionID: carriedOnly("with `--version-id`", "the old id is still free"),
-	Date:      carried,
+	ACL:       carriedOnly(trashOrOwner+notPublic, setACL),
+	Owner:     carriedOnly(trashOrOwner, allowOwner),
+	VersionID: carriedOnly("from the trash with `--version-id`", "the command prints the new one"),
+	Date:      carriedOnly("from the trash", "`ashlar ls --versions` shows the old one"),
 })
 
 // Restore is `ashlar snapshot restore`.
@@ -51,7 +50,7 @@ func within(name string, verdicts VersionVerdicts) *Path {
 		Metadata:    carried,
 		Checksums:   carried,
 		Parts:       carried,
-		Tags:        carried,
+		Tags:        carriedOnly("from a created or adopted bucket, by a key that may read them", "set them with `ashlar tag set`"),
 		Retention:   lockStays,
 		LegalHold:   lockStays,
 		VersionID:   newVersion,

@@ -14,6 +14,8 @@ type applier struct {
 	tx
 	m       *Machine
 	cluster *record.Cluster
+	// promisedRows stay free for a later part of the running command (parttable.go).
+	promisedRows int
 	// dirty lists the nodes whose rows the entry must write, as indexes of m.nodes.
 	dirty []int
 	// nowUnixMs is the proposer's clock, which the command carries. It is only shown to

@@ -195,9 +195,16 @@ func (a *applier) commitObject(q *pb.CommitRequest) *record.Result {
 	if err := a.guardQuota(write{bucket: q.Bucket, name: q.Name, size: q.Size, imported: object.Imported, removes: removes}); err != nil {
 		return a.refuseWith(err)
 	}
+	table := a.findPartTable(object, cmp.Or(q.PartsFrom, q.AttributesFrom), q.Bucket, q.Name)
+	release, hasRoom := a.promiseRows(table)
+	defer release()
+	if !hasRoom {
+		return a.refuseFullEntry()
+	}
 	if refusal := a.attachContent(object, q); refusal != nil {
 		return refusal
 	}
+	a.placePartTable(table)
 	a.keepAdoption(q.Bucket, created)
 	id := a.placeObject(q.Bucket, q.Name, object, old)
 	a.finishImport(q.Bucket, q.Import, overruled)

@@ -113,7 +113,7 @@ func (d *deletion) deleteItem(index int, item *pb.DeleteItem) (*record.Object, e
 		d.byName = append(d.byName, &pb.AuditObject{Name: item.Name, Version: marker.Version, Ended: marker.Version, DeleteMarker: true})
 		return marker, nil
 	}
-	if err := checkPrecondition(item.Precondition, true, VersionFromPB(v.Version)); err != nil {
+	if err := cmp.Or(checkPrecondition(item.Precondition, true, VersionFromPB(v.Version)), d.guardPartTable(v, item.Precondition)); err != nil {
 		return nil, err
 	}
 	if item.VersionId != "" {

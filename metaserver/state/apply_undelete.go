@@ -50,6 +50,13 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 	if err := a.guardQuota(write{bucket: q.Bucket, name: q.Name, size: object.Size, restores: trashed}); err != nil {
 		return a.refuseWith(err)
 	}
+	table := a.findPartTable(object, &pb.ObjectVersion{Bucket: q.Bucket, Name: q.Name}, q.Bucket, q.Name)
+	release, hasRoom := a.promiseRows(table)
+	defer release()
+	if !hasRoom {
+		return a.refuseFullEntry()
+	}
+	a.placePartTable(table)
 	if deleted != nil {
 		a.bringBucketBack(q.Bucket, deleted)
 	}
@@ -66,7 +73,9 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 		a.keepShadow(q.Bucket, q.Name, spanOfTrashed(trashed))
 	}
 	a.forgetFormerOwner(q.Bucket)
+	had := ownAttributes(object)
 	a.restoreAttributes(q.Bucket, object, deletedAt)
+	object.Attributes = a.withoutBlockedGrants(q.Bucket, object.Attributes)
 	a.convertReturned(q.Bucket, object)
 	if q.KeepId {
 		answer.VersionId = VersionID(object)
@@ -78,7 +87,7 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 		}
 		answer.VersionId = a.placeObject(q.Bucket, q.Name, object, live)
 	}
-	answer.Version = object.Version
+	answer.Version, answer.LeftOut = object.Version, a.countLeftOut(nil, had, trashed.Lock, object)
 	if replaced {
 		answer.Replaced, answer.ReplacedVersion = true, live.Version
 		a.auditOverwrite(q.Bucket, q.Name, live.Version, object.Version)

@@ -16,6 +16,9 @@ func validateCommitBucket(q *pb.CommitRequest) error {
 	if from := q.AttributesFrom; from != nil {
 		err = cmp.Or(err, validateObjectName(from.Bucket, from.Name), protocol.CheckVersionID(from.VersionId))
 	}
+	if from := q.PartsFrom; from != nil {
+		err = cmp.Or(err, validateObjectName(from.Bucket, from.Name))
+	}
 	if q.InBucket != nil {
 		err = cmp.Or(err, protocol.CheckBucket(q.InBucket.Bucket))
 	}
@@ -29,6 +32,9 @@ func (f *request) addCommitBucket(q *pb.CommitRequest) {
 	}
 	if from := q.AttributesFrom; from != nil {
 		f.addNumber(145).addVersionID(from.VersionId).addText(from.Bucket).addText(from.Name).addVersion(from.Version)
+	}
+	if from := q.PartsFrom; from != nil {
+		f.addNumber(2100).addText(from.Bucket).addText(from.Name)
 	}
 	if in := q.InBucket; in != nil {
 		f.addNumber(146).addText(in.Bucket).addVersion(in.Created)
@@ -57,7 +63,7 @@ func (a *applier) attachAttributes(object, old *record.Object, q *pb.CommitReque
 		if err != nil {
 			return nil, err
 		}
-		object.Attributes = a.inheritAttributes(from.Bucket, q.Bucket, source, movesItsSource(q), a.callerOwner())
+		object.Attributes = a.withoutBlockedGrants(q.Bucket, a.inheritAttributes(from.Bucket, q.Bucket, source, movesItsSource(q), a.callerOwner()))
 	}
 	object.Attributes = mergeAttributes(q.Attributes, object.Attributes)
 	// The record of a multipart upload keeps the attributes for its object.

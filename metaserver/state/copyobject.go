@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -48,14 +49,25 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 	}
 	key := keyObject(to.ToBucket, name)
 	old := s.findObject(key)
-	attributes := s.attributesOfTarget(source)
+	attributes := s.withoutBlockedGrants(to.ToBucket, s.attributesOfTarget(source))
+	table := s.findPartTable(source, &pb.ObjectVersion{Bucket: cmp.Or(to.PastBucket, s.job.Bucket), Name: p.name}, to.ToBucket, name)
+	release, hasRoom := s.promiseRows(table)
+	defer release()
+	if !hasRoom {
+		s.full = true
+		return false
+	}
 	// An object that has not changed since the restored version is its own source.
 	same, known := old != nil && VersionFromPB(old.Version) == VersionFromPB(source.Version), true
-	if !same && old != nil && !to.Moves && s.hasTags(to.ToBucket, old, attributes.GetTags()) {
+	if !same && old != nil && !to.Moves && s.hasAttributes(old, attributes) {
 		same, known = s.compareObjects(p, source, old)
 	}
 	switch {
 	case same:
+		if table != nil && table.old == nil { // the copy is from before feature level 4
+			s.placePartTable(table)
+		}
+		to.LeftOut = s.countLeftOut(to.LeftOut, ownAttributes(source), source.Lock, old)
 		to.Skipped++
 		return true
 	case s.mustKeep(s.job, old):
@@ -87,7 +99,9 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 		}
 	}
 	s.bytes += len(p.name) + source.SizeVT() + len(key) + old.SizeVT()
+	s.placePartTable(table)
 	s.placeObject(to.ToBucket, name, object, old)
+	to.LeftOut = s.countLeftOut(to.LeftOut, ownAttributes(source), source.Lock, object)
 	if old != nil {
 		s.replaced = append(s.replaced, &pb.AuditObject{Name: name, Version: old.Version, Ended: object.Version})
 	}
@@ -171,9 +185,16 @@ func (s *copyStep) compareObjects(p pendingCopy, source, old *record.Object) (sa
 
 func isSamePair(x, y *pb.Meta) bool { return x.Key == y.Key && x.Value == y.Value }
 
-// hasTags reports whether an earlier copy has the tags of its source, if that has any.
-func (s *copyStep) hasTags(bucket string, old *record.Object, tags *pb.Tags) bool {
-	return tags == nil || slices.EqualFunc(AttributesOf(s.bucketRow(bucket), old).GetTags().GetTags(), tags.Tags, isSamePair)
+// hasAttributes reports whether an earlier copy has the tags of its source, if that has any. From feature level 4 on, a
+// restore asks for exactly the tags, the ACL and the owner that it would store.
+func (s *copyStep) hasAttributes(old *record.Object, wanted *pb.Attributes) bool {
+	isExact := s.level() >= 4 && s.job.Copy.Restore != nil
+	if !isExact && wanted.GetTags() == nil {
+		return true
+	}
+	has := AttributesOf(s.bucketRow(s.job.Copy.ToBucket), old)
+	return slices.EqualFunc(has.GetTags().GetTags(), wanted.GetTags().GetTags(), isSamePair) &&
+		(!isExact || has.GetOwner() == wanted.GetOwner() && slices.Equal(aclEntries(has.GetAcl()), aclEntries(wanted.GetAcl())))
 }
 
 // blocksState says how far the blocks of a copy are.
@@ -225,11 +246,11 @@ func (s *copyStep) referenceAtOnce(source, object *record.Object) bool {
 
 // readPage returns the blocks of source from offset to the end of their page, also grouped by
 // hash. If that fails, so does the entry, and groups is nil.
-func (s *copyStep) readPage(source *record.Object, offset uint64) (blocks *pb.Blocks, groups []mention) {
-	blocks, _, err := s.readBlocksFrom(source, offset)
+func (a *applier) readPage(source *record.Object, offset uint64) (blocks *pb.Blocks, groups []mention) {
+	blocks, _, err := a.readBlocksFrom(source, offset)
 	if err == nil {
-		groups, err = s.groupMentions(blocks, nil)
-		s.noteError(err)
+		groups, err = a.groupMentions(blocks, nil)
+		a.noteError(err)
 	}
 	return blocks, groups
 }

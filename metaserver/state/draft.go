@@ -283,5 +283,5 @@ const reservedRows = 10 + protocol.SessionWindow + maxLayouts
 
 // hasRoom reports whether the entry may touch this many more rows.
 func (a *applier) hasRoom(rows int) bool {
-	return a.countRows()+len(a.dirty)+rows+reservedRows+a.rowsOfVersions() <= protocol.MaxEntryRows
+	return a.countRows()+len(a.dirty)+rows+reservedRows+a.promisedRows+a.rowsOfVersions() <= protocol.MaxEntryRows
 }

@@ -13,6 +13,7 @@ func sampleLevel4() []*record.Command {
 	all = append(all, sampleStandby()...)
 	all = append(all, sampleDeletedBuckets()...)
 	all = append(all, sampleZoneLoss())
+	all = append(all, sampleCopyWithParts())
 	return all
 }
 
@@ -22,6 +23,7 @@ func sampleRowsLevel4() []sample {
 	all = append(all, sampleStandbyRows()...)
 	all = append(all, sampleRowsOfDeletedBuckets()...)
 	all = append(all, sampleRefusedZone())
+	all = append(all, sampleRowsLeftOut()...)
 	return all
 }
 

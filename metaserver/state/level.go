@@ -46,6 +46,7 @@ import (
 //	   a second site keeps the settings and keys of its source, and an import can change an owner (standby.go)
 //	   a deleted bucket keeps its trash to itself (deletedbucket.go), and comes back whole (returnbucket.go, returnversions.go)
 //	   a change of zones that ends zone survival has to be accepted (zoneloss.go)
+//	   copies keep long tables of parts (parttable.go), keep to BlockPublicAcls, and count what they leave out (leftout.go)
 const FeatureLevel = 4
 
 // Level returns the present feature level; 0 before Bootstrap.

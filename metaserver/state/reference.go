@@ -199,9 +199,13 @@ func (a *applier) guardRoom(groups []mention) *record.Result {
 	switch {
 	case a.hasRoom(rows):
 		return nil
-	case rows+reservedRows+a.rowsOfVersions() > protocol.MaxEntryRows:
+	case rows+reservedRows+a.promisedRows+a.rowsOfVersions() > protocol.MaxEntryRows:
 		return a.refuse(protocol.LimitExceeded, "the request touches up to %d rows, of %d that an entry may; name fewer blocks in one", rows, protocol.MaxEntryRows)
 	}
+	return a.refuseFullEntry()
+}
+
+func (a *applier) refuseFullEntry() *record.Result {
 	return a.refuse(protocol.Busy, "the entry touches too many rows; send the request again")
 }
 

@@ -132,7 +132,10 @@ func (s *copyStep) returnVersion(n named, r returning, isVersioned bool) {
 		if r.Replaced == nil {
 			s.keepShadow(v.Bucket, v.Name, spanOfTrashed(r.trashed))
 		}
+		had := ownAttributes(r.Object)
 		s.restoreAttributes(v.Bucket, r.Object, r.trashed.Ended)
+		r.Attributes = s.withoutBlockedGrants(v.Bucket, r.Attributes)
+		s.job.Copy.LeftOut = s.countLeftOut(s.job.Copy.LeftOut, had, nil, r.Object)
 		s.convertReturned(v.Bucket, r.Object)
 		if s.peekBucketRow(v.Bucket).ObjectLock {
 			r.Lock = r.trashed.Lock

@@ -1471,7 +1471,7 @@ func (x KeyTicketAnswer_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use KeyTicketAnswer_Outcome.Descriptor instead.
 func (KeyTicketAnswer_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{256, 0}
+	return file_wire_proto_rawDescGZIP(), []int{257, 0}
 }
 
 type NodeChange_Kind int32
@@ -1534,7 +1534,7 @@ func (x NodeChange_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeChange_Kind.Descriptor instead.
 func (NodeChange_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{265, 0}
+	return file_wire_proto_rawDescGZIP(), []int{266, 0}
 }
 
 type LossOutcome_Data int32
@@ -1585,7 +1585,7 @@ func (x LossOutcome_Data) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LossOutcome_Data.Descriptor instead.
 func (LossOutcome_Data) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{297, 0}
+	return file_wire_proto_rawDescGZIP(), []int{298, 0}
 }
 
 type Finding_Severity int32
@@ -1639,7 +1639,7 @@ func (x Finding_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Finding_Severity.Descriptor instead.
 func (Finding_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{298, 0}
+	return file_wire_proto_rawDescGZIP(), []int{299, 0}
 }
 
 // Version is protocol.Version.
@@ -3126,6 +3126,9 @@ type CommitRequest struct {
 	// has another version, the answer is changed.
 	AttributesFrom *ObjectVersion   `protobuf:"bytes,21,opt,name=attributes_from,json=attributesFrom,proto3" json:"attributes_from,omitempty"`
 	InBucket       *BucketCondition `protobuf:"bytes,22,opt,name=in_bucket,json=inBucket,proto3" json:"in_bucket,omitempty"`
+	// From feature level 4 on: the object is a copy of one with this bucket and name, and gets its
+	// long table of parts. The default is attributes_from.
+	PartsFrom *ObjectVersion `protobuf:"bytes,210,opt,name=parts_from,json=partsFrom,proto3" json:"parts_from,omitempty"`
 	// For a bucket with object lock. Without a retention, the object gets the bucket's default.
 	Lock *LockChange `protobuf:"bytes,50,opt,name=lock,proto3" json:"lock,omitempty"`
 	// For operators: the object comes from another store. It gets no default retention.
@@ -3286,6 +3289,13 @@ func (x *CommitRequest) GetAttributesFrom() *ObjectVersion {
 func (x *CommitRequest) GetInBucket() *BucketCondition {
 	if x != nil {
 		return x.InBucket
+	}
+	return nil
+}
+
+func (x *CommitRequest) GetPartsFrom() *ObjectVersion {
+	if x != nil {
+		return x.PartsFrom
 	}
 	return nil
 }
@@ -14401,7 +14411,9 @@ type UndeleteAnswer struct {
 	Replaced        bool     `protobuf:"varint,3,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	ReplacedVersion *Version `protobuf:"bytes,4,opt,name=replaced_version,json=replacedVersion,proto3" json:"replaced_version,omitempty"`
 	// As in CommitAnswer.
-	VersionId     string `protobuf:"bytes,30,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
+	VersionId string `protobuf:"bytes,30,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
+	// From feature level 4 on.
+	LeftOut       *LeftOut `protobuf:"bytes,210,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14469,6 +14481,13 @@ func (x *UndeleteAnswer) GetVersionId() string {
 		return x.VersionId
 	}
 	return ""
+}
+
+func (x *UndeleteAnswer) GetLeftOut() *LeftOut {
+	if x != nil {
+		return x.LeftOut
+	}
+	return nil
 }
 
 type TrashListRequest struct {
@@ -19089,6 +19108,8 @@ type PrefixCopy struct {
 	Deleted uint64   `protobuf:"varint,88,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// The job was canceled because it could no longer read that version.
 	Lapsed bool `protobuf:"varint,89,opt,name=lapsed,proto3" json:"lapsed,omitempty"`
+	// From feature level 4 on.
+	LeftOut *LeftOut `protobuf:"bytes,210,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	// From feature level 4 on: set if the job restores a moment before its bucket was deleted.
 	BucketReturn  *BucketReturn `protobuf:"bytes,220,opt,name=bucket_return,json=bucketReturn,proto3" json:"bucket_return,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -19216,11 +19237,95 @@ func (x *PrefixCopy) GetLapsed() bool {
 	return false
 }
 
+func (x *PrefixCopy) GetLeftOut() *LeftOut {
+	if x != nil {
+		return x.LeftOut
+	}
+	return nil
+}
+
 func (x *PrefixCopy) GetBucketReturn() *BucketReturn {
 	if x != nil {
 		return x.BucketReturn
 	}
 	return nil
+}
+
+// LeftOut counts the objects that were copied or brought back without something that they had.
+type LeftOut struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tags          uint64                 `protobuf:"varint,1,opt,name=tags,proto3" json:"tags,omitempty"`
+	Acl           uint64                 `protobuf:"varint,2,opt,name=acl,proto3" json:"acl,omitempty"`
+	Owner         uint64                 `protobuf:"varint,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	Retention     uint64                 `protobuf:"varint,4,opt,name=retention,proto3" json:"retention,omitempty"`
+	LegalHold     uint64                 `protobuf:"varint,5,opt,name=legal_hold,json=legalHold,proto3" json:"legal_hold,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeftOut) Reset() {
+	*x = LeftOut{}
+	mi := &file_wire_proto_msgTypes[222]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeftOut) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeftOut) ProtoMessage() {}
+
+func (x *LeftOut) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[222]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeftOut.ProtoReflect.Descriptor instead.
+func (*LeftOut) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{222}
+}
+
+func (x *LeftOut) GetTags() uint64 {
+	if x != nil {
+		return x.Tags
+	}
+	return 0
+}
+
+func (x *LeftOut) GetAcl() uint64 {
+	if x != nil {
+		return x.Acl
+	}
+	return 0
+}
+
+func (x *LeftOut) GetOwner() uint64 {
+	if x != nil {
+		return x.Owner
+	}
+	return 0
+}
+
+func (x *LeftOut) GetRetention() uint64 {
+	if x != nil {
+		return x.Retention
+	}
+	return 0
+}
+
+func (x *LeftOut) GetLegalHold() uint64 {
+	if x != nil {
+		return x.LegalHold
+	}
+	return 0
 }
 
 // BucketReturn says what a restore has brought back of a deleted bucket, beside the current objects.
@@ -19240,7 +19345,7 @@ type BucketReturn struct {
 
 func (x *BucketReturn) Reset() {
 	*x = BucketReturn{}
-	mi := &file_wire_proto_msgTypes[222]
+	mi := &file_wire_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19252,7 +19357,7 @@ func (x *BucketReturn) String() string {
 func (*BucketReturn) ProtoMessage() {}
 
 func (x *BucketReturn) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[222]
+	mi := &file_wire_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19265,7 +19370,7 @@ func (x *BucketReturn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketReturn.ProtoReflect.Descriptor instead.
 func (*BucketReturn) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{222}
+	return file_wire_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *BucketReturn) GetNoncurrentVersions() uint64 {
@@ -19317,7 +19422,7 @@ type CopyFailure struct {
 
 func (x *CopyFailure) Reset() {
 	*x = CopyFailure{}
-	mi := &file_wire_proto_msgTypes[223]
+	mi := &file_wire_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19329,7 +19434,7 @@ func (x *CopyFailure) String() string {
 func (*CopyFailure) ProtoMessage() {}
 
 func (x *CopyFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[223]
+	mi := &file_wire_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19342,7 +19447,7 @@ func (x *CopyFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFailure.ProtoReflect.Descriptor instead.
 func (*CopyFailure) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{223}
+	return file_wire_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *CopyFailure) GetName() string {
@@ -19373,7 +19478,7 @@ type PrefixListRequest struct {
 
 func (x *PrefixListRequest) Reset() {
 	*x = PrefixListRequest{}
-	mi := &file_wire_proto_msgTypes[224]
+	mi := &file_wire_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19385,7 +19490,7 @@ func (x *PrefixListRequest) String() string {
 func (*PrefixListRequest) ProtoMessage() {}
 
 func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[224]
+	mi := &file_wire_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19398,7 +19503,7 @@ func (x *PrefixListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListRequest.ProtoReflect.Descriptor instead.
 func (*PrefixListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{224}
+	return file_wire_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *PrefixListRequest) GetEnded() bool {
@@ -19452,7 +19557,7 @@ type PrefixJobInfo struct {
 
 func (x *PrefixJobInfo) Reset() {
 	*x = PrefixJobInfo{}
-	mi := &file_wire_proto_msgTypes[225]
+	mi := &file_wire_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19464,7 +19569,7 @@ func (x *PrefixJobInfo) String() string {
 func (*PrefixJobInfo) ProtoMessage() {}
 
 func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[225]
+	mi := &file_wire_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19477,7 +19582,7 @@ func (x *PrefixJobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixJobInfo.ProtoReflect.Descriptor instead.
 func (*PrefixJobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{225}
+	return file_wire_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *PrefixJobInfo) GetJob() *Version {
@@ -19589,7 +19694,7 @@ type PrefixListAnswer struct {
 
 func (x *PrefixListAnswer) Reset() {
 	*x = PrefixListAnswer{}
-	mi := &file_wire_proto_msgTypes[226]
+	mi := &file_wire_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19601,7 +19706,7 @@ func (x *PrefixListAnswer) String() string {
 func (*PrefixListAnswer) ProtoMessage() {}
 
 func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[226]
+	mi := &file_wire_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19614,7 +19719,7 @@ func (x *PrefixListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixListAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{226}
+	return file_wire_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *PrefixListAnswer) GetJobs() []*PrefixJobInfo {
@@ -19640,7 +19745,7 @@ type PrefixCancelRequest struct {
 
 func (x *PrefixCancelRequest) Reset() {
 	*x = PrefixCancelRequest{}
-	mi := &file_wire_proto_msgTypes[227]
+	mi := &file_wire_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19652,7 +19757,7 @@ func (x *PrefixCancelRequest) String() string {
 func (*PrefixCancelRequest) ProtoMessage() {}
 
 func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[227]
+	mi := &file_wire_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19665,7 +19770,7 @@ func (x *PrefixCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelRequest.ProtoReflect.Descriptor instead.
 func (*PrefixCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{227}
+	return file_wire_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *PrefixCancelRequest) GetJob() *Version {
@@ -19684,7 +19789,7 @@ type PrefixCancelAnswer struct {
 
 func (x *PrefixCancelAnswer) Reset() {
 	*x = PrefixCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[228]
+	mi := &file_wire_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19696,7 +19801,7 @@ func (x *PrefixCancelAnswer) String() string {
 func (*PrefixCancelAnswer) ProtoMessage() {}
 
 func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[228]
+	mi := &file_wire_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19709,7 +19814,7 @@ func (x *PrefixCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixCancelAnswer.ProtoReflect.Descriptor instead.
 func (*PrefixCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{228}
+	return file_wire_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *PrefixCancelAnswer) GetVersion() *Version {
@@ -19785,7 +19890,7 @@ type AuditRow struct {
 
 func (x *AuditRow) Reset() {
 	*x = AuditRow{}
-	mi := &file_wire_proto_msgTypes[229]
+	mi := &file_wire_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19797,7 +19902,7 @@ func (x *AuditRow) String() string {
 func (*AuditRow) ProtoMessage() {}
 
 func (x *AuditRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[229]
+	mi := &file_wire_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19810,7 +19915,7 @@ func (x *AuditRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRow.ProtoReflect.Descriptor instead.
 func (*AuditRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{229}
+	return file_wire_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *AuditRow) GetVersion() *Version {
@@ -20035,7 +20140,7 @@ type AuditSetting struct {
 
 func (x *AuditSetting) Reset() {
 	*x = AuditSetting{}
-	mi := &file_wire_proto_msgTypes[230]
+	mi := &file_wire_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20047,7 +20152,7 @@ func (x *AuditSetting) String() string {
 func (*AuditSetting) ProtoMessage() {}
 
 func (x *AuditSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[230]
+	mi := &file_wire_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20060,7 +20165,7 @@ func (x *AuditSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditSetting.ProtoReflect.Descriptor instead.
 func (*AuditSetting) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{230}
+	return file_wire_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *AuditSetting) GetName() string {
@@ -20103,7 +20208,7 @@ type AuditObject struct {
 
 func (x *AuditObject) Reset() {
 	*x = AuditObject{}
-	mi := &file_wire_proto_msgTypes[231]
+	mi := &file_wire_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20115,7 +20220,7 @@ func (x *AuditObject) String() string {
 func (*AuditObject) ProtoMessage() {}
 
 func (x *AuditObject) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[231]
+	mi := &file_wire_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20128,7 +20233,7 @@ func (x *AuditObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditObject.ProtoReflect.Descriptor instead.
 func (*AuditObject) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{231}
+	return file_wire_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *AuditObject) GetName() string {
@@ -20191,7 +20296,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_wire_proto_msgTypes[232]
+	mi := &file_wire_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20203,7 +20308,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[232]
+	mi := &file_wire_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20216,7 +20321,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{232}
+	return file_wire_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *AuditRequest) GetAfter() *Version {
@@ -20291,7 +20396,7 @@ type AuditAnswer struct {
 
 func (x *AuditAnswer) Reset() {
 	*x = AuditAnswer{}
-	mi := &file_wire_proto_msgTypes[233]
+	mi := &file_wire_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20303,7 +20408,7 @@ func (x *AuditAnswer) String() string {
 func (*AuditAnswer) ProtoMessage() {}
 
 func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[233]
+	mi := &file_wire_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20316,7 +20421,7 @@ func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditAnswer.ProtoReflect.Descriptor instead.
 func (*AuditAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{233}
+	return file_wire_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *AuditAnswer) GetRows() []*AuditRow {
@@ -20376,7 +20481,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_wire_proto_msgTypes[234]
+	mi := &file_wire_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20388,7 +20493,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[234]
+	mi := &file_wire_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20401,7 +20506,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{234}
+	return file_wire_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *Grant) GetVerbs() uint32 {
@@ -20452,7 +20557,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_wire_proto_msgTypes[235]
+	mi := &file_wire_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20464,7 +20569,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[235]
+	mi := &file_wire_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20477,7 +20582,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{235}
+	return file_wire_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *KeyInfo) GetId() string {
@@ -20584,7 +20689,7 @@ type KeyCreateRequest struct {
 
 func (x *KeyCreateRequest) Reset() {
 	*x = KeyCreateRequest{}
-	mi := &file_wire_proto_msgTypes[236]
+	mi := &file_wire_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20596,7 +20701,7 @@ func (x *KeyCreateRequest) String() string {
 func (*KeyCreateRequest) ProtoMessage() {}
 
 func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[236]
+	mi := &file_wire_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20609,7 +20714,7 @@ func (x *KeyCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateRequest.ProtoReflect.Descriptor instead.
 func (*KeyCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{236}
+	return file_wire_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *KeyCreateRequest) GetName() string {
@@ -20673,7 +20778,7 @@ type KeyCreateAnswer struct {
 
 func (x *KeyCreateAnswer) Reset() {
 	*x = KeyCreateAnswer{}
-	mi := &file_wire_proto_msgTypes[237]
+	mi := &file_wire_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20685,7 +20790,7 @@ func (x *KeyCreateAnswer) String() string {
 func (*KeyCreateAnswer) ProtoMessage() {}
 
 func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[237]
+	mi := &file_wire_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20698,7 +20803,7 @@ func (x *KeyCreateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCreateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCreateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{237}
+	return file_wire_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *KeyCreateAnswer) GetKey() *KeyInfo {
@@ -20752,7 +20857,7 @@ type KeyImportRequest struct {
 
 func (x *KeyImportRequest) Reset() {
 	*x = KeyImportRequest{}
-	mi := &file_wire_proto_msgTypes[238]
+	mi := &file_wire_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20764,7 +20869,7 @@ func (x *KeyImportRequest) String() string {
 func (*KeyImportRequest) ProtoMessage() {}
 
 func (x *KeyImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[238]
+	mi := &file_wire_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20777,7 +20882,7 @@ func (x *KeyImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyImportRequest.ProtoReflect.Descriptor instead.
 func (*KeyImportRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{238}
+	return file_wire_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *KeyImportRequest) GetId() string {
@@ -20877,7 +20982,7 @@ type KeyExportRequest struct {
 
 func (x *KeyExportRequest) Reset() {
 	*x = KeyExportRequest{}
-	mi := &file_wire_proto_msgTypes[239]
+	mi := &file_wire_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20889,7 +20994,7 @@ func (x *KeyExportRequest) String() string {
 func (*KeyExportRequest) ProtoMessage() {}
 
 func (x *KeyExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[239]
+	mi := &file_wire_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20902,7 +21007,7 @@ func (x *KeyExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyExportRequest.ProtoReflect.Descriptor instead.
 func (*KeyExportRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{239}
+	return file_wire_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *KeyExportRequest) GetAfter() string {
@@ -20937,7 +21042,7 @@ type KeyExportAnswer struct {
 
 func (x *KeyExportAnswer) Reset() {
 	*x = KeyExportAnswer{}
-	mi := &file_wire_proto_msgTypes[240]
+	mi := &file_wire_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20949,7 +21054,7 @@ func (x *KeyExportAnswer) String() string {
 func (*KeyExportAnswer) ProtoMessage() {}
 
 func (x *KeyExportAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[240]
+	mi := &file_wire_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20962,7 +21067,7 @@ func (x *KeyExportAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyExportAnswer.ProtoReflect.Descriptor instead.
 func (*KeyExportAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{240}
+	return file_wire_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *KeyExportAnswer) GetKeys() []*KeyInfo {
@@ -20999,7 +21104,7 @@ type StandbyKey struct {
 
 func (x *StandbyKey) Reset() {
 	*x = StandbyKey{}
-	mi := &file_wire_proto_msgTypes[241]
+	mi := &file_wire_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21011,7 +21116,7 @@ func (x *StandbyKey) String() string {
 func (*StandbyKey) ProtoMessage() {}
 
 func (x *StandbyKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[241]
+	mi := &file_wire_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21024,7 +21129,7 @@ func (x *StandbyKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyKey.ProtoReflect.Descriptor instead.
 func (*StandbyKey) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{241}
+	return file_wire_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *StandbyKey) GetKey() *KeyInfo {
@@ -21060,7 +21165,7 @@ type KeyStandbyRequest struct {
 
 func (x *KeyStandbyRequest) Reset() {
 	*x = KeyStandbyRequest{}
-	mi := &file_wire_proto_msgTypes[242]
+	mi := &file_wire_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21072,7 +21177,7 @@ func (x *KeyStandbyRequest) String() string {
 func (*KeyStandbyRequest) ProtoMessage() {}
 
 func (x *KeyStandbyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[242]
+	mi := &file_wire_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21085,7 +21190,7 @@ func (x *KeyStandbyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStandbyRequest.ProtoReflect.Descriptor instead.
 func (*KeyStandbyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{242}
+	return file_wire_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *KeyStandbyRequest) GetStandby() *StandbyKey {
@@ -21118,7 +21223,7 @@ type KeyStandbyAnswer struct {
 
 func (x *KeyStandbyAnswer) Reset() {
 	*x = KeyStandbyAnswer{}
-	mi := &file_wire_proto_msgTypes[243]
+	mi := &file_wire_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21130,7 +21235,7 @@ func (x *KeyStandbyAnswer) String() string {
 func (*KeyStandbyAnswer) ProtoMessage() {}
 
 func (x *KeyStandbyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[243]
+	mi := &file_wire_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21143,7 +21248,7 @@ func (x *KeyStandbyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStandbyAnswer.ProtoReflect.Descriptor instead.
 func (*KeyStandbyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{243}
+	return file_wire_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *KeyStandbyAnswer) GetVersion() *Version {
@@ -21162,7 +21267,7 @@ type KeyStandbyListRequest struct {
 
 func (x *KeyStandbyListRequest) Reset() {
 	*x = KeyStandbyListRequest{}
-	mi := &file_wire_proto_msgTypes[244]
+	mi := &file_wire_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21174,7 +21279,7 @@ func (x *KeyStandbyListRequest) String() string {
 func (*KeyStandbyListRequest) ProtoMessage() {}
 
 func (x *KeyStandbyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[244]
+	mi := &file_wire_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21187,7 +21292,7 @@ func (x *KeyStandbyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStandbyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyStandbyListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{244}
+	return file_wire_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *KeyStandbyListRequest) GetAfter() string {
@@ -21207,7 +21312,7 @@ type KeyStandbyListAnswer struct {
 
 func (x *KeyStandbyListAnswer) Reset() {
 	*x = KeyStandbyListAnswer{}
-	mi := &file_wire_proto_msgTypes[245]
+	mi := &file_wire_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21219,7 +21324,7 @@ func (x *KeyStandbyListAnswer) String() string {
 func (*KeyStandbyListAnswer) ProtoMessage() {}
 
 func (x *KeyStandbyListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[245]
+	mi := &file_wire_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21232,7 +21337,7 @@ func (x *KeyStandbyListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStandbyListAnswer.ProtoReflect.Descriptor instead.
 func (*KeyStandbyListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{245}
+	return file_wire_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *KeyStandbyListAnswer) GetKeys() []*StandbyKey {
@@ -21263,7 +21368,7 @@ type KeyPromoteRequest struct {
 
 func (x *KeyPromoteRequest) Reset() {
 	*x = KeyPromoteRequest{}
-	mi := &file_wire_proto_msgTypes[246]
+	mi := &file_wire_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21275,7 +21380,7 @@ func (x *KeyPromoteRequest) String() string {
 func (*KeyPromoteRequest) ProtoMessage() {}
 
 func (x *KeyPromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[246]
+	mi := &file_wire_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21288,7 +21393,7 @@ func (x *KeyPromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyPromoteRequest.ProtoReflect.Descriptor instead.
 func (*KeyPromoteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{246}
+	return file_wire_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *KeyPromoteRequest) GetId() string {
@@ -21329,7 +21434,7 @@ type KeyPromoteAnswer struct {
 
 func (x *KeyPromoteAnswer) Reset() {
 	*x = KeyPromoteAnswer{}
-	mi := &file_wire_proto_msgTypes[247]
+	mi := &file_wire_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21341,7 +21446,7 @@ func (x *KeyPromoteAnswer) String() string {
 func (*KeyPromoteAnswer) ProtoMessage() {}
 
 func (x *KeyPromoteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[247]
+	mi := &file_wire_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21354,7 +21459,7 @@ func (x *KeyPromoteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyPromoteAnswer.ProtoReflect.Descriptor instead.
 func (*KeyPromoteAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{247}
+	return file_wire_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *KeyPromoteAnswer) GetOutcome() string {
@@ -21378,7 +21483,7 @@ type KeyImportAnswer struct {
 
 func (x *KeyImportAnswer) Reset() {
 	*x = KeyImportAnswer{}
-	mi := &file_wire_proto_msgTypes[248]
+	mi := &file_wire_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21390,7 +21495,7 @@ func (x *KeyImportAnswer) String() string {
 func (*KeyImportAnswer) ProtoMessage() {}
 
 func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[248]
+	mi := &file_wire_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21403,7 +21508,7 @@ func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyImportAnswer.ProtoReflect.Descriptor instead.
 func (*KeyImportAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{248}
+	return file_wire_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *KeyImportAnswer) GetKey() *KeyInfo {
@@ -21448,7 +21553,7 @@ type KeyListRequest struct {
 
 func (x *KeyListRequest) Reset() {
 	*x = KeyListRequest{}
-	mi := &file_wire_proto_msgTypes[249]
+	mi := &file_wire_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21460,7 +21565,7 @@ func (x *KeyListRequest) String() string {
 func (*KeyListRequest) ProtoMessage() {}
 
 func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[249]
+	mi := &file_wire_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21473,7 +21578,7 @@ func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{249}
+	return file_wire_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *KeyListRequest) GetId() string {
@@ -21508,7 +21613,7 @@ type KeyListAnswer struct {
 
 func (x *KeyListAnswer) Reset() {
 	*x = KeyListAnswer{}
-	mi := &file_wire_proto_msgTypes[250]
+	mi := &file_wire_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21520,7 +21625,7 @@ func (x *KeyListAnswer) String() string {
 func (*KeyListAnswer) ProtoMessage() {}
 
 func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[250]
+	mi := &file_wire_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21533,7 +21638,7 @@ func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListAnswer.ProtoReflect.Descriptor instead.
 func (*KeyListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{250}
+	return file_wire_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *KeyListAnswer) GetKeys() []*KeyInfo {
@@ -21574,7 +21679,7 @@ type KeyRotateRequest struct {
 
 func (x *KeyRotateRequest) Reset() {
 	*x = KeyRotateRequest{}
-	mi := &file_wire_proto_msgTypes[251]
+	mi := &file_wire_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21586,7 +21691,7 @@ func (x *KeyRotateRequest) String() string {
 func (*KeyRotateRequest) ProtoMessage() {}
 
 func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[251]
+	mi := &file_wire_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21599,7 +21704,7 @@ func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateRequest.ProtoReflect.Descriptor instead.
 func (*KeyRotateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{251}
+	return file_wire_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *KeyRotateRequest) GetId() string {
@@ -21641,7 +21746,7 @@ type KeyRotateAnswer struct {
 
 func (x *KeyRotateAnswer) Reset() {
 	*x = KeyRotateAnswer{}
-	mi := &file_wire_proto_msgTypes[252]
+	mi := &file_wire_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21653,7 +21758,7 @@ func (x *KeyRotateAnswer) String() string {
 func (*KeyRotateAnswer) ProtoMessage() {}
 
 func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[252]
+	mi := &file_wire_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21666,7 +21771,7 @@ func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRotateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{252}
+	return file_wire_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *KeyRotateAnswer) GetKey() *KeyInfo {
@@ -21705,7 +21810,7 @@ type KeySigningRequest struct {
 
 func (x *KeySigningRequest) Reset() {
 	*x = KeySigningRequest{}
-	mi := &file_wire_proto_msgTypes[253]
+	mi := &file_wire_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21717,7 +21822,7 @@ func (x *KeySigningRequest) String() string {
 func (*KeySigningRequest) ProtoMessage() {}
 
 func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[253]
+	mi := &file_wire_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21730,7 +21835,7 @@ func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningRequest.ProtoReflect.Descriptor instead.
 func (*KeySigningRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{253}
+	return file_wire_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *KeySigningRequest) GetId() string {
@@ -21773,7 +21878,7 @@ type KeySigningAnswer struct {
 
 func (x *KeySigningAnswer) Reset() {
 	*x = KeySigningAnswer{}
-	mi := &file_wire_proto_msgTypes[254]
+	mi := &file_wire_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21785,7 +21890,7 @@ func (x *KeySigningAnswer) String() string {
 func (*KeySigningAnswer) ProtoMessage() {}
 
 func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[254]
+	mi := &file_wire_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21798,7 +21903,7 @@ func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningAnswer.ProtoReflect.Descriptor instead.
 func (*KeySigningAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{254}
+	return file_wire_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *KeySigningAnswer) GetKey() *KeyInfo {
@@ -21840,7 +21945,7 @@ type KeyTicketRequest struct {
 
 func (x *KeyTicketRequest) Reset() {
 	*x = KeyTicketRequest{}
-	mi := &file_wire_proto_msgTypes[255]
+	mi := &file_wire_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21852,7 +21957,7 @@ func (x *KeyTicketRequest) String() string {
 func (*KeyTicketRequest) ProtoMessage() {}
 
 func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[255]
+	mi := &file_wire_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21865,7 +21970,7 @@ func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketRequest.ProtoReflect.Descriptor instead.
 func (*KeyTicketRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{255}
+	return file_wire_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *KeyTicketRequest) GetId() string {
@@ -21921,7 +22026,7 @@ type KeyTicketAnswer struct {
 
 func (x *KeyTicketAnswer) Reset() {
 	*x = KeyTicketAnswer{}
-	mi := &file_wire_proto_msgTypes[256]
+	mi := &file_wire_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21933,7 +22038,7 @@ func (x *KeyTicketAnswer) String() string {
 func (*KeyTicketAnswer) ProtoMessage() {}
 
 func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[256]
+	mi := &file_wire_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21946,7 +22051,7 @@ func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketAnswer.ProtoReflect.Descriptor instead.
 func (*KeyTicketAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{256}
+	return file_wire_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *KeyTicketAnswer) GetOutcome() KeyTicketAnswer_Outcome {
@@ -22008,7 +22113,7 @@ type KeyOwnersRequest struct {
 
 func (x *KeyOwnersRequest) Reset() {
 	*x = KeyOwnersRequest{}
-	mi := &file_wire_proto_msgTypes[257]
+	mi := &file_wire_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22020,7 +22125,7 @@ func (x *KeyOwnersRequest) String() string {
 func (*KeyOwnersRequest) ProtoMessage() {}
 
 func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[257]
+	mi := &file_wire_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22033,7 +22138,7 @@ func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersRequest.ProtoReflect.Descriptor instead.
 func (*KeyOwnersRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{257}
+	return file_wire_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *KeyOwnersRequest) GetOwners() []string {
@@ -22053,7 +22158,7 @@ type KeyOwnersAnswer struct {
 
 func (x *KeyOwnersAnswer) Reset() {
 	*x = KeyOwnersAnswer{}
-	mi := &file_wire_proto_msgTypes[258]
+	mi := &file_wire_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22065,7 +22170,7 @@ func (x *KeyOwnersAnswer) String() string {
 func (*KeyOwnersAnswer) ProtoMessage() {}
 
 func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[258]
+	mi := &file_wire_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22078,7 +22183,7 @@ func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersAnswer.ProtoReflect.Descriptor instead.
 func (*KeyOwnersAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{258}
+	return file_wire_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *KeyOwnersAnswer) GetUnknown() []string {
@@ -22103,7 +22208,7 @@ type KeyVerifyRequest struct {
 
 func (x *KeyVerifyRequest) Reset() {
 	*x = KeyVerifyRequest{}
-	mi := &file_wire_proto_msgTypes[259]
+	mi := &file_wire_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22115,7 +22220,7 @@ func (x *KeyVerifyRequest) String() string {
 func (*KeyVerifyRequest) ProtoMessage() {}
 
 func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[259]
+	mi := &file_wire_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22128,7 +22233,7 @@ func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyRequest.ProtoReflect.Descriptor instead.
 func (*KeyVerifyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{259}
+	return file_wire_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *KeyVerifyRequest) GetId() string {
@@ -22162,7 +22267,7 @@ type KeyVerifyAnswer struct {
 
 func (x *KeyVerifyAnswer) Reset() {
 	*x = KeyVerifyAnswer{}
-	mi := &file_wire_proto_msgTypes[260]
+	mi := &file_wire_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22174,7 +22279,7 @@ func (x *KeyVerifyAnswer) String() string {
 func (*KeyVerifyAnswer) ProtoMessage() {}
 
 func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[260]
+	mi := &file_wire_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22187,7 +22292,7 @@ func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyAnswer.ProtoReflect.Descriptor instead.
 func (*KeyVerifyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{260}
+	return file_wire_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *KeyVerifyAnswer) GetValid() bool {
@@ -22218,7 +22323,7 @@ type KeyCanRequest struct {
 
 func (x *KeyCanRequest) Reset() {
 	*x = KeyCanRequest{}
-	mi := &file_wire_proto_msgTypes[261]
+	mi := &file_wire_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22230,7 +22335,7 @@ func (x *KeyCanRequest) String() string {
 func (*KeyCanRequest) ProtoMessage() {}
 
 func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[261]
+	mi := &file_wire_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22243,7 +22348,7 @@ func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanRequest.ProtoReflect.Descriptor instead.
 func (*KeyCanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{261}
+	return file_wire_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *KeyCanRequest) GetId() string {
@@ -22313,7 +22418,7 @@ type KeyCanAnswer struct {
 
 func (x *KeyCanAnswer) Reset() {
 	*x = KeyCanAnswer{}
-	mi := &file_wire_proto_msgTypes[262]
+	mi := &file_wire_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22325,7 +22430,7 @@ func (x *KeyCanAnswer) String() string {
 func (*KeyCanAnswer) ProtoMessage() {}
 
 func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[262]
+	mi := &file_wire_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22338,7 +22443,7 @@ func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{262}
+	return file_wire_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *KeyCanAnswer) GetAllowed() bool {
@@ -22392,7 +22497,7 @@ type KeyRevokeRequest struct {
 
 func (x *KeyRevokeRequest) Reset() {
 	*x = KeyRevokeRequest{}
-	mi := &file_wire_proto_msgTypes[263]
+	mi := &file_wire_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22404,7 +22509,7 @@ func (x *KeyRevokeRequest) String() string {
 func (*KeyRevokeRequest) ProtoMessage() {}
 
 func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[263]
+	mi := &file_wire_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22417,7 +22522,7 @@ func (x *KeyRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeRequest.ProtoReflect.Descriptor instead.
 func (*KeyRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{263}
+	return file_wire_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *KeyRevokeRequest) GetId() string {
@@ -22436,7 +22541,7 @@ type KeyRevokeAnswer struct {
 
 func (x *KeyRevokeAnswer) Reset() {
 	*x = KeyRevokeAnswer{}
-	mi := &file_wire_proto_msgTypes[264]
+	mi := &file_wire_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22448,7 +22553,7 @@ func (x *KeyRevokeAnswer) String() string {
 func (*KeyRevokeAnswer) ProtoMessage() {}
 
 func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[264]
+	mi := &file_wire_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22461,7 +22566,7 @@ func (x *KeyRevokeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRevokeAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRevokeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{264}
+	return file_wire_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *KeyRevokeAnswer) GetVersion() *Version {
@@ -22484,7 +22589,7 @@ type NodeChange struct {
 
 func (x *NodeChange) Reset() {
 	*x = NodeChange{}
-	mi := &file_wire_proto_msgTypes[265]
+	mi := &file_wire_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22496,7 +22601,7 @@ func (x *NodeChange) String() string {
 func (*NodeChange) ProtoMessage() {}
 
 func (x *NodeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[265]
+	mi := &file_wire_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22509,7 +22614,7 @@ func (x *NodeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChange.ProtoReflect.Descriptor instead.
 func (*NodeChange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{265}
+	return file_wire_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *NodeChange) GetNode() uint32 {
@@ -22551,7 +22656,7 @@ type NodeListRequest struct {
 
 func (x *NodeListRequest) Reset() {
 	*x = NodeListRequest{}
-	mi := &file_wire_proto_msgTypes[266]
+	mi := &file_wire_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22563,7 +22668,7 @@ func (x *NodeListRequest) String() string {
 func (*NodeListRequest) ProtoMessage() {}
 
 func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[266]
+	mi := &file_wire_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22576,7 +22681,7 @@ func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListRequest.ProtoReflect.Descriptor instead.
 func (*NodeListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{266}
+	return file_wire_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *NodeListRequest) GetLevel() Level {
@@ -22625,7 +22730,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_wire_proto_msgTypes[267]
+	mi := &file_wire_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22637,7 +22742,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[267]
+	mi := &file_wire_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22650,7 +22755,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{267}
+	return file_wire_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *NodeInfo) GetNode() *BlockNode {
@@ -22775,7 +22880,7 @@ type NodeListAnswer struct {
 
 func (x *NodeListAnswer) Reset() {
 	*x = NodeListAnswer{}
-	mi := &file_wire_proto_msgTypes[268]
+	mi := &file_wire_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22787,7 +22892,7 @@ func (x *NodeListAnswer) String() string {
 func (*NodeListAnswer) ProtoMessage() {}
 
 func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[268]
+	mi := &file_wire_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22800,7 +22905,7 @@ func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListAnswer.ProtoReflect.Descriptor instead.
 func (*NodeListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{268}
+	return file_wire_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *NodeListAnswer) GetNodes() []*NodeInfo {
@@ -22829,7 +22934,7 @@ type NodeStopRequest struct {
 
 func (x *NodeStopRequest) Reset() {
 	*x = NodeStopRequest{}
-	mi := &file_wire_proto_msgTypes[269]
+	mi := &file_wire_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22841,7 +22946,7 @@ func (x *NodeStopRequest) String() string {
 func (*NodeStopRequest) ProtoMessage() {}
 
 func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[269]
+	mi := &file_wire_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22854,7 +22959,7 @@ func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopRequest.ProtoReflect.Descriptor instead.
 func (*NodeStopRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{269}
+	return file_wire_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *NodeStopRequest) GetNode() uint32 {
@@ -22887,7 +22992,7 @@ type NodeStopAnswer struct {
 
 func (x *NodeStopAnswer) Reset() {
 	*x = NodeStopAnswer{}
-	mi := &file_wire_proto_msgTypes[270]
+	mi := &file_wire_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22899,7 +23004,7 @@ func (x *NodeStopAnswer) String() string {
 func (*NodeStopAnswer) ProtoMessage() {}
 
 func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[270]
+	mi := &file_wire_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22912,7 +23017,7 @@ func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopAnswer.ProtoReflect.Descriptor instead.
 func (*NodeStopAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{270}
+	return file_wire_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *NodeStopAnswer) GetMayStop() bool {
@@ -22963,7 +23068,7 @@ type NodeSetRequest struct {
 
 func (x *NodeSetRequest) Reset() {
 	*x = NodeSetRequest{}
-	mi := &file_wire_proto_msgTypes[271]
+	mi := &file_wire_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22975,7 +23080,7 @@ func (x *NodeSetRequest) String() string {
 func (*NodeSetRequest) ProtoMessage() {}
 
 func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[271]
+	mi := &file_wire_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22988,7 +23093,7 @@ func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetRequest.ProtoReflect.Descriptor instead.
 func (*NodeSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{271}
+	return file_wire_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *NodeSetRequest) GetNode() uint32 {
@@ -23021,7 +23126,7 @@ type NodeSetAnswer struct {
 
 func (x *NodeSetAnswer) Reset() {
 	*x = NodeSetAnswer{}
-	mi := &file_wire_proto_msgTypes[272]
+	mi := &file_wire_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23033,7 +23138,7 @@ func (x *NodeSetAnswer) String() string {
 func (*NodeSetAnswer) ProtoMessage() {}
 
 func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[272]
+	mi := &file_wire_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23046,7 +23151,7 @@ func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetAnswer.ProtoReflect.Descriptor instead.
 func (*NodeSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{272}
+	return file_wire_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *NodeSetAnswer) GetVersion() *Version {
@@ -23066,7 +23171,7 @@ type NodeRemoveRequest struct {
 
 func (x *NodeRemoveRequest) Reset() {
 	*x = NodeRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[273]
+	mi := &file_wire_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23078,7 +23183,7 @@ func (x *NodeRemoveRequest) String() string {
 func (*NodeRemoveRequest) ProtoMessage() {}
 
 func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[273]
+	mi := &file_wire_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23091,7 +23196,7 @@ func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveRequest.ProtoReflect.Descriptor instead.
 func (*NodeRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{273}
+	return file_wire_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *NodeRemoveRequest) GetNode() uint32 {
@@ -23117,7 +23222,7 @@ type NodeRemoveAnswer struct {
 
 func (x *NodeRemoveAnswer) Reset() {
 	*x = NodeRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[274]
+	mi := &file_wire_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23129,7 +23234,7 @@ func (x *NodeRemoveAnswer) String() string {
 func (*NodeRemoveAnswer) ProtoMessage() {}
 
 func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[274]
+	mi := &file_wire_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23142,7 +23247,7 @@ func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*NodeRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{274}
+	return file_wire_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *NodeRemoveAnswer) GetVersion() *Version {
@@ -23162,7 +23267,7 @@ type LayoutPlanRequest struct {
 
 func (x *LayoutPlanRequest) Reset() {
 	*x = LayoutPlanRequest{}
-	mi := &file_wire_proto_msgTypes[275]
+	mi := &file_wire_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23174,7 +23279,7 @@ func (x *LayoutPlanRequest) String() string {
 func (*LayoutPlanRequest) ProtoMessage() {}
 
 func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[275]
+	mi := &file_wire_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23187,7 +23292,7 @@ func (x *LayoutPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanRequest.ProtoReflect.Descriptor instead.
 func (*LayoutPlanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{275}
+	return file_wire_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *LayoutPlanRequest) GetChanges() []*NodeChange {
@@ -23222,7 +23327,7 @@ type LayoutPlanAnswer struct {
 
 func (x *LayoutPlanAnswer) Reset() {
 	*x = LayoutPlanAnswer{}
-	mi := &file_wire_proto_msgTypes[276]
+	mi := &file_wire_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23234,7 +23339,7 @@ func (x *LayoutPlanAnswer) String() string {
 func (*LayoutPlanAnswer) ProtoMessage() {}
 
 func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[276]
+	mi := &file_wire_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23247,7 +23352,7 @@ func (x *LayoutPlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutPlanAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutPlanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{276}
+	return file_wire_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *LayoutPlanAnswer) GetLayoutVersion() uint64 {
@@ -23350,7 +23455,7 @@ type LayoutShare struct {
 
 func (x *LayoutShare) Reset() {
 	*x = LayoutShare{}
-	mi := &file_wire_proto_msgTypes[277]
+	mi := &file_wire_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23362,7 +23467,7 @@ func (x *LayoutShare) String() string {
 func (*LayoutShare) ProtoMessage() {}
 
 func (x *LayoutShare) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[277]
+	mi := &file_wire_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23375,7 +23480,7 @@ func (x *LayoutShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutShare.ProtoReflect.Descriptor instead.
 func (*LayoutShare) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{277}
+	return file_wire_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *LayoutShare) GetNode() uint32 {
@@ -23442,7 +23547,7 @@ type LayoutApplyRequest struct {
 
 func (x *LayoutApplyRequest) Reset() {
 	*x = LayoutApplyRequest{}
-	mi := &file_wire_proto_msgTypes[278]
+	mi := &file_wire_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23454,7 +23559,7 @@ func (x *LayoutApplyRequest) String() string {
 func (*LayoutApplyRequest) ProtoMessage() {}
 
 func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[278]
+	mi := &file_wire_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23467,7 +23572,7 @@ func (x *LayoutApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyRequest.ProtoReflect.Descriptor instead.
 func (*LayoutApplyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{278}
+	return file_wire_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *LayoutApplyRequest) GetIfLayoutVersion() uint64 {
@@ -23523,7 +23628,7 @@ type LayoutApplyAnswer struct {
 
 func (x *LayoutApplyAnswer) Reset() {
 	*x = LayoutApplyAnswer{}
-	mi := &file_wire_proto_msgTypes[279]
+	mi := &file_wire_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23535,7 +23640,7 @@ func (x *LayoutApplyAnswer) String() string {
 func (*LayoutApplyAnswer) ProtoMessage() {}
 
 func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[279]
+	mi := &file_wire_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23548,7 +23653,7 @@ func (x *LayoutApplyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutApplyAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutApplyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{279}
+	return file_wire_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *LayoutApplyAnswer) GetLayoutVersion() uint64 {
@@ -23580,7 +23685,7 @@ type LayoutHistoryRequest struct {
 
 func (x *LayoutHistoryRequest) Reset() {
 	*x = LayoutHistoryRequest{}
-	mi := &file_wire_proto_msgTypes[280]
+	mi := &file_wire_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23592,7 +23697,7 @@ func (x *LayoutHistoryRequest) String() string {
 func (*LayoutHistoryRequest) ProtoMessage() {}
 
 func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[280]
+	mi := &file_wire_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23605,7 +23710,7 @@ func (x *LayoutHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryRequest.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{280}
+	return file_wire_proto_rawDescGZIP(), []int{281}
 }
 
 type LayoutHistoryAnswer struct {
@@ -23617,7 +23722,7 @@ type LayoutHistoryAnswer struct {
 
 func (x *LayoutHistoryAnswer) Reset() {
 	*x = LayoutHistoryAnswer{}
-	mi := &file_wire_proto_msgTypes[281]
+	mi := &file_wire_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23629,7 +23734,7 @@ func (x *LayoutHistoryAnswer) String() string {
 func (*LayoutHistoryAnswer) ProtoMessage() {}
 
 func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[281]
+	mi := &file_wire_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23642,7 +23747,7 @@ func (x *LayoutHistoryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutHistoryAnswer.ProtoReflect.Descriptor instead.
 func (*LayoutHistoryAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{281}
+	return file_wire_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *LayoutHistoryAnswer) GetLayouts() []*LayoutEvent {
@@ -23669,7 +23774,7 @@ type LayoutEvent struct {
 
 func (x *LayoutEvent) Reset() {
 	*x = LayoutEvent{}
-	mi := &file_wire_proto_msgTypes[282]
+	mi := &file_wire_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23681,7 +23786,7 @@ func (x *LayoutEvent) String() string {
 func (*LayoutEvent) ProtoMessage() {}
 
 func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[282]
+	mi := &file_wire_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23694,7 +23799,7 @@ func (x *LayoutEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutEvent.ProtoReflect.Descriptor instead.
 func (*LayoutEvent) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{282}
+	return file_wire_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *LayoutEvent) GetLayoutVersion() uint64 {
@@ -23756,7 +23861,7 @@ type JobListRequest struct {
 
 func (x *JobListRequest) Reset() {
 	*x = JobListRequest{}
-	mi := &file_wire_proto_msgTypes[283]
+	mi := &file_wire_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23768,7 +23873,7 @@ func (x *JobListRequest) String() string {
 func (*JobListRequest) ProtoMessage() {}
 
 func (x *JobListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[283]
+	mi := &file_wire_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23781,7 +23886,7 @@ func (x *JobListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListRequest.ProtoReflect.Descriptor instead.
 func (*JobListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{283}
+	return file_wire_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *JobListRequest) GetEnded() bool {
@@ -23818,7 +23923,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_wire_proto_msgTypes[284]
+	mi := &file_wire_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23830,7 +23935,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[284]
+	mi := &file_wire_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23843,7 +23948,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{284}
+	return file_wire_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *JobInfo) GetId() string {
@@ -23954,7 +24059,7 @@ type JobListAnswer struct {
 
 func (x *JobListAnswer) Reset() {
 	*x = JobListAnswer{}
-	mi := &file_wire_proto_msgTypes[285]
+	mi := &file_wire_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23966,7 +24071,7 @@ func (x *JobListAnswer) String() string {
 func (*JobListAnswer) ProtoMessage() {}
 
 func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[285]
+	mi := &file_wire_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23979,7 +24084,7 @@ func (x *JobListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobListAnswer.ProtoReflect.Descriptor instead.
 func (*JobListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{285}
+	return file_wire_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *JobListAnswer) GetJobs() []*JobInfo {
@@ -24005,7 +24110,7 @@ type JobCancelRequest struct {
 
 func (x *JobCancelRequest) Reset() {
 	*x = JobCancelRequest{}
-	mi := &file_wire_proto_msgTypes[286]
+	mi := &file_wire_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24017,7 +24122,7 @@ func (x *JobCancelRequest) String() string {
 func (*JobCancelRequest) ProtoMessage() {}
 
 func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[286]
+	mi := &file_wire_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24030,7 +24135,7 @@ func (x *JobCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelRequest.ProtoReflect.Descriptor instead.
 func (*JobCancelRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{286}
+	return file_wire_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *JobCancelRequest) GetId() string {
@@ -24049,7 +24154,7 @@ type JobCancelAnswer struct {
 
 func (x *JobCancelAnswer) Reset() {
 	*x = JobCancelAnswer{}
-	mi := &file_wire_proto_msgTypes[287]
+	mi := &file_wire_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24061,7 +24166,7 @@ func (x *JobCancelAnswer) String() string {
 func (*JobCancelAnswer) ProtoMessage() {}
 
 func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[287]
+	mi := &file_wire_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24074,7 +24179,7 @@ func (x *JobCancelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCancelAnswer.ProtoReflect.Descriptor instead.
 func (*JobCancelAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{287}
+	return file_wire_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *JobCancelAnswer) GetVersion() *Version {
@@ -24093,7 +24198,7 @@ type MemberListRequest struct {
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_wire_proto_msgTypes[288]
+	mi := &file_wire_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24105,7 +24210,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[288]
+	mi := &file_wire_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24118,7 +24223,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{288}
+	return file_wire_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *MemberListRequest) GetLevel() Level {
@@ -24143,7 +24248,7 @@ type MemberListAnswer struct {
 
 func (x *MemberListAnswer) Reset() {
 	*x = MemberListAnswer{}
-	mi := &file_wire_proto_msgTypes[289]
+	mi := &file_wire_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24155,7 +24260,7 @@ func (x *MemberListAnswer) String() string {
 func (*MemberListAnswer) ProtoMessage() {}
 
 func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[289]
+	mi := &file_wire_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24168,7 +24273,7 @@ func (x *MemberListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListAnswer.ProtoReflect.Descriptor instead.
 func (*MemberListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{289}
+	return file_wire_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *MemberListAnswer) GetMembers() []*MetaMember {
@@ -24205,7 +24310,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_wire_proto_msgTypes[290]
+	mi := &file_wire_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24217,7 +24322,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[290]
+	mi := &file_wire_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24230,7 +24335,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{290}
+	return file_wire_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *MemberRemoveRequest) GetId() string {
@@ -24260,7 +24365,7 @@ type MemberRemoveAnswer struct {
 
 func (x *MemberRemoveAnswer) Reset() {
 	*x = MemberRemoveAnswer{}
-	mi := &file_wire_proto_msgTypes[291]
+	mi := &file_wire_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24272,7 +24377,7 @@ func (x *MemberRemoveAnswer) String() string {
 func (*MemberRemoveAnswer) ProtoMessage() {}
 
 func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[291]
+	mi := &file_wire_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24285,7 +24390,7 @@ func (x *MemberRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*MemberRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{291}
+	return file_wire_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *MemberRemoveAnswer) GetVoters() uint32 {
@@ -24320,7 +24425,7 @@ type MemberTransferRequest struct {
 
 func (x *MemberTransferRequest) Reset() {
 	*x = MemberTransferRequest{}
-	mi := &file_wire_proto_msgTypes[292]
+	mi := &file_wire_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24332,7 +24437,7 @@ func (x *MemberTransferRequest) String() string {
 func (*MemberTransferRequest) ProtoMessage() {}
 
 func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[292]
+	mi := &file_wire_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24345,7 +24450,7 @@ func (x *MemberTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferRequest.ProtoReflect.Descriptor instead.
 func (*MemberTransferRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{292}
+	return file_wire_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *MemberTransferRequest) GetTo() string {
@@ -24366,7 +24471,7 @@ type MemberTransferAnswer struct {
 
 func (x *MemberTransferAnswer) Reset() {
 	*x = MemberTransferAnswer{}
-	mi := &file_wire_proto_msgTypes[293]
+	mi := &file_wire_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24378,7 +24483,7 @@ func (x *MemberTransferAnswer) String() string {
 func (*MemberTransferAnswer) ProtoMessage() {}
 
 func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[293]
+	mi := &file_wire_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24391,7 +24496,7 @@ func (x *MemberTransferAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberTransferAnswer.ProtoReflect.Descriptor instead.
 func (*MemberTransferAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{293}
+	return file_wire_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *MemberTransferAnswer) GetFrom() string {
@@ -24418,7 +24523,7 @@ type FindingsRequest struct {
 
 func (x *FindingsRequest) Reset() {
 	*x = FindingsRequest{}
-	mi := &file_wire_proto_msgTypes[294]
+	mi := &file_wire_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24430,7 +24535,7 @@ func (x *FindingsRequest) String() string {
 func (*FindingsRequest) ProtoMessage() {}
 
 func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[294]
+	mi := &file_wire_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24443,7 +24548,7 @@ func (x *FindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsRequest.ProtoReflect.Descriptor instead.
 func (*FindingsRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{294}
+	return file_wire_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *FindingsRequest) GetLevel() Level {
@@ -24470,7 +24575,7 @@ type FindingsAnswer struct {
 
 func (x *FindingsAnswer) Reset() {
 	*x = FindingsAnswer{}
-	mi := &file_wire_proto_msgTypes[295]
+	mi := &file_wire_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24482,7 +24587,7 @@ func (x *FindingsAnswer) String() string {
 func (*FindingsAnswer) ProtoMessage() {}
 
 func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[295]
+	mi := &file_wire_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24495,7 +24600,7 @@ func (x *FindingsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingsAnswer.ProtoReflect.Descriptor instead.
 func (*FindingsAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{295}
+	return file_wire_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *FindingsAnswer) GetFindings() []*Finding {
@@ -24551,7 +24656,7 @@ type Survival struct {
 
 func (x *Survival) Reset() {
 	*x = Survival{}
-	mi := &file_wire_proto_msgTypes[296]
+	mi := &file_wire_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24563,7 +24668,7 @@ func (x *Survival) String() string {
 func (*Survival) ProtoMessage() {}
 
 func (x *Survival) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[296]
+	mi := &file_wire_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24576,7 +24681,7 @@ func (x *Survival) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survival.ProtoReflect.Descriptor instead.
 func (*Survival) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{296}
+	return file_wire_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *Survival) GetText() string {
@@ -24627,7 +24732,7 @@ type LossOutcome struct {
 
 func (x *LossOutcome) Reset() {
 	*x = LossOutcome{}
-	mi := &file_wire_proto_msgTypes[297]
+	mi := &file_wire_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24639,7 +24744,7 @@ func (x *LossOutcome) String() string {
 func (*LossOutcome) ProtoMessage() {}
 
 func (x *LossOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[297]
+	mi := &file_wire_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24652,7 +24757,7 @@ func (x *LossOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossOutcome.ProtoReflect.Descriptor instead.
 func (*LossOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{297}
+	return file_wire_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *LossOutcome) GetName() string {
@@ -24691,7 +24796,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_wire_proto_msgTypes[298]
+	mi := &file_wire_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24703,7 +24808,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[298]
+	mi := &file_wire_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24716,7 +24821,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{298}
+	return file_wire_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *Finding) GetSeverity() Finding_Severity {
@@ -24760,7 +24865,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_wire_proto_msgTypes[299]
+	mi := &file_wire_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24772,7 +24877,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[299]
+	mi := &file_wire_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24785,7 +24890,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{299}
+	return file_wire_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *BatchRequest) GetPath() string {
@@ -24812,7 +24917,7 @@ type BatchAnswer struct {
 
 func (x *BatchAnswer) Reset() {
 	*x = BatchAnswer{}
-	mi := &file_wire_proto_msgTypes[300]
+	mi := &file_wire_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24824,7 +24929,7 @@ func (x *BatchAnswer) String() string {
 func (*BatchAnswer) ProtoMessage() {}
 
 func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[300]
+	mi := &file_wire_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24837,7 +24942,7 @@ func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchAnswer.ProtoReflect.Descriptor instead.
 func (*BatchAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{300}
+	return file_wire_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *BatchAnswer) GetOutcomes() []*BatchOutcome {
@@ -24864,7 +24969,7 @@ type BatchOutcome struct {
 
 func (x *BatchOutcome) Reset() {
 	*x = BatchOutcome{}
-	mi := &file_wire_proto_msgTypes[301]
+	mi := &file_wire_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24876,7 +24981,7 @@ func (x *BatchOutcome) String() string {
 func (*BatchOutcome) ProtoMessage() {}
 
 func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[301]
+	mi := &file_wire_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24889,7 +24994,7 @@ func (x *BatchOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOutcome.ProtoReflect.Descriptor instead.
 func (*BatchOutcome) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{301}
+	return file_wire_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *BatchOutcome) GetAnswer() []byte {
@@ -25080,7 +25185,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x13SessionCloseRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\fR\asession\"B\n" +
 	"\x12SessionCloseAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xa7\x06\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xe1\x06\n" +
 	"\rCommitRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x12\n" +
@@ -25102,7 +25207,9 @@ const file_wire_proto_rawDesc = "" +
 	"attributes\x18\x14 \x01(\v2\x15.ashlar.v1.AttributesR\n" +
 	"attributes\x12A\n" +
 	"\x0fattributes_from\x18\x15 \x01(\v2\x18.ashlar.v1.ObjectVersionR\x0eattributesFrom\x127\n" +
-	"\tin_bucket\x18\x16 \x01(\v2\x1a.ashlar.v1.BucketConditionR\binBucket\x12)\n" +
+	"\tin_bucket\x18\x16 \x01(\v2\x1a.ashlar.v1.BucketConditionR\binBucket\x128\n" +
+	"\n" +
+	"parts_from\x18\xd2\x01 \x01(\v2\x18.ashlar.v1.ObjectVersionR\tpartsFrom\x12)\n" +
 	"\x04lock\x182 \x01(\v2\x15.ashlar.v1.LockChangeR\x04lock\x12)\n" +
 	"\x06import\x18F \x01(\v2\x11.ashlar.v1.ImportR\x06import\"W\n" +
 	"\x0fBucketCondition\x12\x16\n" +
@@ -26099,14 +26206,15 @@ const file_wire_proto_rawDesc = "" +
 	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12;\n" +
 	"\fprecondition\x18\x05 \x01(\v2\x17.ashlar.v1.PreconditionR\fprecondition\x12\x17\n" +
 	"\akeep_id\x18\x1e \x01(\bR\x06keepId\x12\x17\n" +
-	"\x06former\x18\xdc\x01 \x01(\bR\x06former\"\xea\x01\n" +
+	"\x06former\x18\xdc\x01 \x01(\bR\x06former\"\x9a\x02\n" +
 	"\x0eUndeleteAnswer\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x120\n" +
 	"\tundeleted\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\tundeleted\x12\x1a\n" +
 	"\breplaced\x18\x03 \x01(\bR\breplaced\x12=\n" +
 	"\x10replaced_version\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\x0freplacedVersion\x12\x1d\n" +
 	"\n" +
-	"version_id\x18\x1e \x01(\tR\tversionId\"\x9d\x02\n" +
+	"version_id\x18\x1e \x01(\tR\tversionId\x12.\n" +
+	"\bleft_out\x18\xd2\x01 \x01(\v2\x12.ashlar.v1.LeftOutR\aleftOut\"\x9d\x02\n" +
 	"\x10TrashListRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
@@ -26508,7 +26616,7 @@ const file_wire_proto_rawDesc = "" +
 	"\tto_prefix\x18\x05 \x01(\tR\btoPrefix\x12\x14\n" +
 	"\x05moves\x18\x06 \x01(\bR\x05moves\"8\n" +
 	"\x10CopyPrefixAnswer\x12$\n" +
-	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\xd6\x03\n" +
+	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\"\x86\x04\n" +
 	"\n" +
 	"PrefixCopy\x12\x1b\n" +
 	"\tto_bucket\x18\x01 \x01(\tR\btoBucket\x12\x1b\n" +
@@ -26524,8 +26632,16 @@ const file_wire_proto_rawDesc = "" +
 	"pastBucket\x12,\n" +
 	"\arestore\x18W \x01(\v2\x12.ashlar.v1.RestoreR\arestore\x12\x18\n" +
 	"\adeleted\x18X \x01(\x04R\adeleted\x12\x16\n" +
-	"\x06lapsed\x18Y \x01(\bR\x06lapsed\x12=\n" +
-	"\rbucket_return\x18\xdc\x01 \x01(\v2\x17.ashlar.v1.BucketReturnR\fbucketReturn\"\xec\x01\n" +
+	"\x06lapsed\x18Y \x01(\bR\x06lapsed\x12.\n" +
+	"\bleft_out\x18\xd2\x01 \x01(\v2\x12.ashlar.v1.LeftOutR\aleftOut\x12=\n" +
+	"\rbucket_return\x18\xdc\x01 \x01(\v2\x17.ashlar.v1.BucketReturnR\fbucketReturn\"\x82\x01\n" +
+	"\aLeftOut\x12\x12\n" +
+	"\x04tags\x18\x01 \x01(\x04R\x04tags\x12\x10\n" +
+	"\x03acl\x18\x02 \x01(\x04R\x03acl\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\x04R\x05owner\x12\x1c\n" +
+	"\tretention\x18\x04 \x01(\x04R\tretention\x12\x1d\n" +
+	"\n" +
+	"legal_hold\x18\x05 \x01(\x04R\tlegalHold\"\xec\x01\n" +
 	"\fBucketReturn\x12/\n" +
 	"\x13noncurrent_versions\x18\x01 \x01(\x04R\x12noncurrentVersions\x12%\n" +
 	"\x0edelete_markers\x18\x02 \x01(\x04R\rdeleteMarkers\x12%\n" +
@@ -27169,7 +27285,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_proto_enumTypes = make([]protoimpl.EnumInfo, 24)
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 302)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 303)
 var file_wire_proto_goTypes = []any{
 	(Level)(0),                       // 0: ashlar.v1.Level
 	(NodeState)(0),                   // 1: ashlar.v1.NodeState
@@ -27417,86 +27533,87 @@ var file_wire_proto_goTypes = []any{
 	(*CopyPrefixRequest)(nil),        // 243: ashlar.v1.CopyPrefixRequest
 	(*CopyPrefixAnswer)(nil),         // 244: ashlar.v1.CopyPrefixAnswer
 	(*PrefixCopy)(nil),               // 245: ashlar.v1.PrefixCopy
-	(*BucketReturn)(nil),             // 246: ashlar.v1.BucketReturn
-	(*CopyFailure)(nil),              // 247: ashlar.v1.CopyFailure
-	(*PrefixListRequest)(nil),        // 248: ashlar.v1.PrefixListRequest
-	(*PrefixJobInfo)(nil),            // 249: ashlar.v1.PrefixJobInfo
-	(*PrefixListAnswer)(nil),         // 250: ashlar.v1.PrefixListAnswer
-	(*PrefixCancelRequest)(nil),      // 251: ashlar.v1.PrefixCancelRequest
-	(*PrefixCancelAnswer)(nil),       // 252: ashlar.v1.PrefixCancelAnswer
-	(*AuditRow)(nil),                 // 253: ashlar.v1.AuditRow
-	(*AuditSetting)(nil),             // 254: ashlar.v1.AuditSetting
-	(*AuditObject)(nil),              // 255: ashlar.v1.AuditObject
-	(*AuditRequest)(nil),             // 256: ashlar.v1.AuditRequest
-	(*AuditAnswer)(nil),              // 257: ashlar.v1.AuditAnswer
-	(*Grant)(nil),                    // 258: ashlar.v1.Grant
-	(*KeyInfo)(nil),                  // 259: ashlar.v1.KeyInfo
-	(*KeyCreateRequest)(nil),         // 260: ashlar.v1.KeyCreateRequest
-	(*KeyCreateAnswer)(nil),          // 261: ashlar.v1.KeyCreateAnswer
-	(*KeyImportRequest)(nil),         // 262: ashlar.v1.KeyImportRequest
-	(*KeyExportRequest)(nil),         // 263: ashlar.v1.KeyExportRequest
-	(*KeyExportAnswer)(nil),          // 264: ashlar.v1.KeyExportAnswer
-	(*StandbyKey)(nil),               // 265: ashlar.v1.StandbyKey
-	(*KeyStandbyRequest)(nil),        // 266: ashlar.v1.KeyStandbyRequest
-	(*KeyStandbyAnswer)(nil),         // 267: ashlar.v1.KeyStandbyAnswer
-	(*KeyStandbyListRequest)(nil),    // 268: ashlar.v1.KeyStandbyListRequest
-	(*KeyStandbyListAnswer)(nil),     // 269: ashlar.v1.KeyStandbyListAnswer
-	(*KeyPromoteRequest)(nil),        // 270: ashlar.v1.KeyPromoteRequest
-	(*KeyPromoteAnswer)(nil),         // 271: ashlar.v1.KeyPromoteAnswer
-	(*KeyImportAnswer)(nil),          // 272: ashlar.v1.KeyImportAnswer
-	(*KeyListRequest)(nil),           // 273: ashlar.v1.KeyListRequest
-	(*KeyListAnswer)(nil),            // 274: ashlar.v1.KeyListAnswer
-	(*KeyRotateRequest)(nil),         // 275: ashlar.v1.KeyRotateRequest
-	(*KeyRotateAnswer)(nil),          // 276: ashlar.v1.KeyRotateAnswer
-	(*KeySigningRequest)(nil),        // 277: ashlar.v1.KeySigningRequest
-	(*KeySigningAnswer)(nil),         // 278: ashlar.v1.KeySigningAnswer
-	(*KeyTicketRequest)(nil),         // 279: ashlar.v1.KeyTicketRequest
-	(*KeyTicketAnswer)(nil),          // 280: ashlar.v1.KeyTicketAnswer
-	(*KeyOwnersRequest)(nil),         // 281: ashlar.v1.KeyOwnersRequest
-	(*KeyOwnersAnswer)(nil),          // 282: ashlar.v1.KeyOwnersAnswer
-	(*KeyVerifyRequest)(nil),         // 283: ashlar.v1.KeyVerifyRequest
-	(*KeyVerifyAnswer)(nil),          // 284: ashlar.v1.KeyVerifyAnswer
-	(*KeyCanRequest)(nil),            // 285: ashlar.v1.KeyCanRequest
-	(*KeyCanAnswer)(nil),             // 286: ashlar.v1.KeyCanAnswer
-	(*KeyRevokeRequest)(nil),         // 287: ashlar.v1.KeyRevokeRequest
-	(*KeyRevokeAnswer)(nil),          // 288: ashlar.v1.KeyRevokeAnswer
-	(*NodeChange)(nil),               // 289: ashlar.v1.NodeChange
-	(*NodeListRequest)(nil),          // 290: ashlar.v1.NodeListRequest
-	(*NodeInfo)(nil),                 // 291: ashlar.v1.NodeInfo
-	(*NodeListAnswer)(nil),           // 292: ashlar.v1.NodeListAnswer
-	(*NodeStopRequest)(nil),          // 293: ashlar.v1.NodeStopRequest
-	(*NodeStopAnswer)(nil),           // 294: ashlar.v1.NodeStopAnswer
-	(*NodeSetRequest)(nil),           // 295: ashlar.v1.NodeSetRequest
-	(*NodeSetAnswer)(nil),            // 296: ashlar.v1.NodeSetAnswer
-	(*NodeRemoveRequest)(nil),        // 297: ashlar.v1.NodeRemoveRequest
-	(*NodeRemoveAnswer)(nil),         // 298: ashlar.v1.NodeRemoveAnswer
-	(*LayoutPlanRequest)(nil),        // 299: ashlar.v1.LayoutPlanRequest
-	(*LayoutPlanAnswer)(nil),         // 300: ashlar.v1.LayoutPlanAnswer
-	(*LayoutShare)(nil),              // 301: ashlar.v1.LayoutShare
-	(*LayoutApplyRequest)(nil),       // 302: ashlar.v1.LayoutApplyRequest
-	(*LayoutApplyAnswer)(nil),        // 303: ashlar.v1.LayoutApplyAnswer
-	(*LayoutHistoryRequest)(nil),     // 304: ashlar.v1.LayoutHistoryRequest
-	(*LayoutHistoryAnswer)(nil),      // 305: ashlar.v1.LayoutHistoryAnswer
-	(*LayoutEvent)(nil),              // 306: ashlar.v1.LayoutEvent
-	(*JobListRequest)(nil),           // 307: ashlar.v1.JobListRequest
-	(*JobInfo)(nil),                  // 308: ashlar.v1.JobInfo
-	(*JobListAnswer)(nil),            // 309: ashlar.v1.JobListAnswer
-	(*JobCancelRequest)(nil),         // 310: ashlar.v1.JobCancelRequest
-	(*JobCancelAnswer)(nil),          // 311: ashlar.v1.JobCancelAnswer
-	(*MemberListRequest)(nil),        // 312: ashlar.v1.MemberListRequest
-	(*MemberListAnswer)(nil),         // 313: ashlar.v1.MemberListAnswer
-	(*MemberRemoveRequest)(nil),      // 314: ashlar.v1.MemberRemoveRequest
-	(*MemberRemoveAnswer)(nil),       // 315: ashlar.v1.MemberRemoveAnswer
-	(*MemberTransferRequest)(nil),    // 316: ashlar.v1.MemberTransferRequest
-	(*MemberTransferAnswer)(nil),     // 317: ashlar.v1.MemberTransferAnswer
-	(*FindingsRequest)(nil),          // 318: ashlar.v1.FindingsRequest
-	(*FindingsAnswer)(nil),           // 319: ashlar.v1.FindingsAnswer
-	(*Survival)(nil),                 // 320: ashlar.v1.Survival
-	(*LossOutcome)(nil),              // 321: ashlar.v1.LossOutcome
-	(*Finding)(nil),                  // 322: ashlar.v1.Finding
-	(*BatchRequest)(nil),             // 323: ashlar.v1.BatchRequest
-	(*BatchAnswer)(nil),              // 324: ashlar.v1.BatchAnswer
-	(*BatchOutcome)(nil),             // 325: ashlar.v1.BatchOutcome
+	(*LeftOut)(nil),                  // 246: ashlar.v1.LeftOut
+	(*BucketReturn)(nil),             // 247: ashlar.v1.BucketReturn
+	(*CopyFailure)(nil),              // 248: ashlar.v1.CopyFailure
+	(*PrefixListRequest)(nil),        // 249: ashlar.v1.PrefixListRequest
+	(*PrefixJobInfo)(nil),            // 250: ashlar.v1.PrefixJobInfo
+	(*PrefixListAnswer)(nil),         // 251: ashlar.v1.PrefixListAnswer
+	(*PrefixCancelRequest)(nil),      // 252: ashlar.v1.PrefixCancelRequest
+	(*PrefixCancelAnswer)(nil),       // 253: ashlar.v1.PrefixCancelAnswer
+	(*AuditRow)(nil),                 // 254: ashlar.v1.AuditRow
+	(*AuditSetting)(nil),             // 255: ashlar.v1.AuditSetting
+	(*AuditObject)(nil),              // 256: ashlar.v1.AuditObject
+	(*AuditRequest)(nil),             // 257: ashlar.v1.AuditRequest
+	(*AuditAnswer)(nil),              // 258: ashlar.v1.AuditAnswer
+	(*Grant)(nil),                    // 259: ashlar.v1.Grant
+	(*KeyInfo)(nil),                  // 260: ashlar.v1.KeyInfo
+	(*KeyCreateRequest)(nil),         // 261: ashlar.v1.KeyCreateRequest
+	(*KeyCreateAnswer)(nil),          // 262: ashlar.v1.KeyCreateAnswer
+	(*KeyImportRequest)(nil),         // 263: ashlar.v1.KeyImportRequest
+	(*KeyExportRequest)(nil),         // 264: ashlar.v1.KeyExportRequest
+	(*KeyExportAnswer)(nil),          // 265: ashlar.v1.KeyExportAnswer
+	(*StandbyKey)(nil),               // 266: ashlar.v1.StandbyKey
+	(*KeyStandbyRequest)(nil),        // 267: ashlar.v1.KeyStandbyRequest
+	(*KeyStandbyAnswer)(nil),         // 268: ashlar.v1.KeyStandbyAnswer
+	(*KeyStandbyListRequest)(nil),    // 269: ashlar.v1.KeyStandbyListRequest
+	(*KeyStandbyListAnswer)(nil),     // 270: ashlar.v1.KeyStandbyListAnswer
+	(*KeyPromoteRequest)(nil),        // 271: ashlar.v1.KeyPromoteRequest
+	(*KeyPromoteAnswer)(nil),         // 272: ashlar.v1.KeyPromoteAnswer
+	(*KeyImportAnswer)(nil),          // 273: ashlar.v1.KeyImportAnswer
+	(*KeyListRequest)(nil),           // 274: ashlar.v1.KeyListRequest
+	(*KeyListAnswer)(nil),            // 275: ashlar.v1.KeyListAnswer
+	(*KeyRotateRequest)(nil),         // 276: ashlar.v1.KeyRotateRequest
+	(*KeyRotateAnswer)(nil),          // 277: ashlar.v1.KeyRotateAnswer
+	(*KeySigningRequest)(nil),        // 278: ashlar.v1.KeySigningRequest
+	(*KeySigningAnswer)(nil),         // 279: ashlar.v1.KeySigningAnswer
+	(*KeyTicketRequest)(nil),         // 280: ashlar.v1.KeyTicketRequest
+	(*KeyTicketAnswer)(nil),          // 281: ashlar.v1.KeyTicketAnswer
+	(*KeyOwnersRequest)(nil),         // 282: ashlar.v1.KeyOwnersRequest
+	(*KeyOwnersAnswer)(nil),          // 283: ashlar.v1.KeyOwnersAnswer
+	(*KeyVerifyRequest)(nil),         // 284: ashlar.v1.KeyVerifyRequest
+	(*KeyVerifyAnswer)(nil),          // 285: ashlar.v1.KeyVerifyAnswer
+	(*KeyCanRequest)(nil),            // 286: ashlar.v1.KeyCanRequest
+	(*KeyCanAnswer)(nil),             // 287: ashlar.v1.KeyCanAnswer
+	(*KeyRevokeRequest)(nil),         // 288: ashlar.v1.KeyRevokeRequest
+	(*KeyRevokeAnswer)(nil),          // 289: ashlar.v1.KeyRevokeAnswer
+	(*NodeChange)(nil),               // 290: ashlar.v1.NodeChange
+	(*NodeListRequest)(nil),          // 291: ashlar.v1.NodeListRequest
+	(*NodeInfo)(nil),                 // 292: ashlar.v1.NodeInfo
+	(*NodeListAnswer)(nil),           // 293: ashlar.v1.NodeListAnswer
+	(*NodeStopRequest)(nil),          // 294: ashlar.v1.NodeStopRequest
+	(*NodeStopAnswer)(nil),           // 295: ashlar.v1.NodeStopAnswer
+	(*NodeSetRequest)(nil),           // 296: ashlar.v1.NodeSetRequest
+	(*NodeSetAnswer)(nil),            // 297: ashlar.v1.NodeSetAnswer
+	(*NodeRemoveRequest)(nil),        // 298: ashlar.v1.NodeRemoveRequest
+	(*NodeRemoveAnswer)(nil),         // 299: ashlar.v1.NodeRemoveAnswer
+	(*LayoutPlanRequest)(nil),        // 300: ashlar.v1.LayoutPlanRequest
+	(*LayoutPlanAnswer)(nil),         // 301: ashlar.v1.LayoutPlanAnswer
+	(*LayoutShare)(nil),              // 302: ashlar.v1.LayoutShare
+	(*LayoutApplyRequest)(nil),       // 303: ashlar.v1.LayoutApplyRequest
+	(*LayoutApplyAnswer)(nil),        // 304: ashlar.v1.LayoutApplyAnswer
+	(*LayoutHistoryRequest)(nil),     // 305: ashlar.v1.LayoutHistoryRequest
+	(*LayoutHistoryAnswer)(nil),      // 306: ashlar.v1.LayoutHistoryAnswer
+	(*LayoutEvent)(nil),              // 307: ashlar.v1.LayoutEvent
+	(*JobListRequest)(nil),           // 308: ashlar.v1.JobListRequest
+	(*JobInfo)(nil),                  // 309: ashlar.v1.JobInfo
+	(*JobListAnswer)(nil),            // 310: ashlar.v1.JobListAnswer
+	(*JobCancelRequest)(nil),         // 311: ashlar.v1.JobCancelRequest
+	(*JobCancelAnswer)(nil),          // 312: ashlar.v1.JobCancelAnswer
+	(*MemberListRequest)(nil),        // 313: ashlar.v1.MemberListRequest
+	(*MemberListAnswer)(nil),         // 314: ashlar.v1.MemberListAnswer
+	(*MemberRemoveRequest)(nil),      // 315: ashlar.v1.MemberRemoveRequest
+	(*MemberRemoveAnswer)(nil),       // 316: ashlar.v1.MemberRemoveAnswer
+	(*MemberTransferRequest)(nil),    // 317: ashlar.v1.MemberTransferRequest
+	(*MemberTransferAnswer)(nil),     // 318: ashlar.v1.MemberTransferAnswer
+	(*FindingsRequest)(nil),          // 319: ashlar.v1.FindingsRequest
+	(*FindingsAnswer)(nil),           // 320: ashlar.v1.FindingsAnswer
+	(*Survival)(nil),                 // 321: ashlar.v1.Survival
+	(*LossOutcome)(nil),              // 322: ashlar.v1.LossOutcome
+	(*Finding)(nil),                  // 323: ashlar.v1.Finding
+	(*BatchRequest)(nil),             // 324: ashlar.v1.BatchRequest
+	(*BatchAnswer)(nil),              // 325: ashlar.v1.BatchAnswer
+	(*BatchOutcome)(nil),             // 326: ashlar.v1.BatchOutcome
 }
 var file_wire_proto_depIdxs = []int32{
 	15,  // 0: ashlar.v1.Precondition.kind:type_name -> ashlar.v1.Precondition.Kind
@@ -27523,418 +27640,421 @@ var file_wire_proto_depIdxs = []int32{
 	45,  // 21: ashlar.v1.CommitRequest.attributes:type_name -> ashlar.v1.Attributes
 	82,  // 22: ashlar.v1.CommitRequest.attributes_from:type_name -> ashlar.v1.ObjectVersion
 	44,  // 23: ashlar.v1.CommitRequest.in_bucket:type_name -> ashlar.v1.BucketCondition
-	60,  // 24: ashlar.v1.CommitRequest.lock:type_name -> ashlar.v1.LockChange
-	62,  // 25: ashlar.v1.CommitRequest.import:type_name -> ashlar.v1.Import
-	24,  // 26: ashlar.v1.BucketCondition.created:type_name -> ashlar.v1.Version
-	46,  // 27: ashlar.v1.Attributes.tags:type_name -> ashlar.v1.Tags
-	53,  // 28: ashlar.v1.Attributes.acl:type_name -> ashlar.v1.ACL
-	27,  // 29: ashlar.v1.Tags.tags:type_name -> ashlar.v1.Meta
-	48,  // 30: ashlar.v1.Lifecycle.rules:type_name -> ashlar.v1.LifecycleRule
-	27,  // 31: ashlar.v1.LifecycleRule.tags:type_name -> ashlar.v1.Meta
-	50,  // 32: ashlar.v1.LifecyclePreviewRequest.after:type_name -> ashlar.v1.LifecycleCursor
-	24,  // 33: ashlar.v1.LifecycleCursor.first:type_name -> ashlar.v1.Version
-	52,  // 34: ashlar.v1.LifecyclePreviewAnswer.items:type_name -> ashlar.v1.Expiry
-	50,  // 35: ashlar.v1.LifecyclePreviewAnswer.next:type_name -> ashlar.v1.LifecycleCursor
-	24,  // 36: ashlar.v1.LifecyclePreviewAnswer.version:type_name -> ashlar.v1.Version
-	2,   // 37: ashlar.v1.Expiry.action:type_name -> ashlar.v1.ExpiryAction
-	54,  // 38: ashlar.v1.ACL.entries:type_name -> ashlar.v1.ACLEntry
-	46,  // 39: ashlar.v1.AttributeChange.tags:type_name -> ashlar.v1.Tags
-	53,  // 40: ashlar.v1.AttributeChange.acl:type_name -> ashlar.v1.ACL
-	29,  // 41: ashlar.v1.AttributesRequest.call:type_name -> ashlar.v1.Call
-	24,  // 42: ashlar.v1.AttributesRequest.if_version:type_name -> ashlar.v1.Version
-	55,  // 43: ashlar.v1.AttributesRequest.change:type_name -> ashlar.v1.AttributeChange
-	24,  // 44: ashlar.v1.AttributesAnswer.version:type_name -> ashlar.v1.Version
-	3,   // 45: ashlar.v1.ObjectLock.mode:type_name -> ashlar.v1.LockMode
-	3,   // 46: ashlar.v1.Retention.mode:type_name -> ashlar.v1.LockMode
-	59,  // 47: ashlar.v1.LockChange.retention:type_name -> ashlar.v1.Retention
-	29,  // 48: ashlar.v1.LockRequest.call:type_name -> ashlar.v1.Call
-	60,  // 49: ashlar.v1.LockRequest.change:type_name -> ashlar.v1.LockChange
-	24,  // 50: ashlar.v1.Import.after:type_name -> ashlar.v1.Version
-	63,  // 51: ashlar.v1.Import.cursor:type_name -> ashlar.v1.CursorMove
-	24,  // 52: ashlar.v1.CursorMove.from:type_name -> ashlar.v1.Version
-	29,  // 53: ashlar.v1.ImportRequest.call:type_name -> ashlar.v1.Call
-	17,  // 54: ashlar.v1.ImportRequest.step:type_name -> ashlar.v1.ImportRequest.Step
-	62,  // 55: ashlar.v1.ImportRequest.import:type_name -> ashlar.v1.Import
-	55,  // 56: ashlar.v1.ImportRequest.attributes:type_name -> ashlar.v1.AttributeChange
-	60,  // 57: ashlar.v1.ImportRequest.lock:type_name -> ashlar.v1.LockChange
-	24,  // 58: ashlar.v1.ImportAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 59: ashlar.v1.ImportCursor.version:type_name -> ashlar.v1.Version
-	24,  // 60: ashlar.v1.Replica.source_bucket:type_name -> ashlar.v1.Version
-	24,  // 61: ashlar.v1.Replica.began:type_name -> ashlar.v1.Version
-	24,  // 62: ashlar.v1.Replica.rejoined:type_name -> ashlar.v1.Version
-	24,  // 63: ashlar.v1.Replica.position:type_name -> ashlar.v1.Version
-	24,  // 64: ashlar.v1.Replica.complete:type_name -> ashlar.v1.Version
-	68,  // 65: ashlar.v1.Replica.report:type_name -> ashlar.v1.ReplicaReport
-	24,  // 66: ashlar.v1.ReplicaLane.position:type_name -> ashlar.v1.Version
-	199, // 67: ashlar.v1.Standby.source:type_name -> ashlar.v1.BucketInfo
-	11,  // 68: ashlar.v1.Standby.unknown:type_name -> ashlar.v1.SettingKind
-	66,  // 69: ashlar.v1.CursorListAnswer.cursors:type_name -> ashlar.v1.ImportCursor
-	24,  // 70: ashlar.v1.LockAnswer.version:type_name -> ashlar.v1.Version
-	58,  // 71: ashlar.v1.LockRefusal.lock:type_name -> ashlar.v1.ObjectLock
-	3,   // 72: ashlar.v1.DefaultRetention.mode:type_name -> ashlar.v1.LockMode
-	24,  // 73: ashlar.v1.LastResortAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 74: ashlar.v1.LockStatus.first:type_name -> ashlar.v1.Version
-	24,  // 75: ashlar.v1.FirstLockRequest.first:type_name -> ashlar.v1.Version
-	24,  // 76: ashlar.v1.Labels.origin:type_name -> ashlar.v1.Version
-	24,  // 77: ashlar.v1.ObjectVersion.version:type_name -> ashlar.v1.Version
-	24,  // 78: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 79: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
-	29,  // 80: ashlar.v1.UploadCreateRequest.call:type_name -> ashlar.v1.Call
-	24,  // 81: ashlar.v1.UploadCreateAnswer.version:type_name -> ashlar.v1.Version
-	29,  // 82: ashlar.v1.UploadAppendRequest.call:type_name -> ashlar.v1.Call
-	26,  // 83: ashlar.v1.UploadAppendRequest.blocks:type_name -> ashlar.v1.Blocks
-	25,  // 84: ashlar.v1.UploadAppendRequest.claims:type_name -> ashlar.v1.Claim
-	24,  // 85: ashlar.v1.UploadAppendAnswer.version:type_name -> ashlar.v1.Version
-	29,  // 86: ashlar.v1.UploadCopyRequest.call:type_name -> ashlar.v1.Call
-	89,  // 87: ashlar.v1.UploadCopyRequest.sources:type_name -> ashlar.v1.CopySource
-	24,  // 88: ashlar.v1.CopySource.version:type_name -> ashlar.v1.Version
-	24,  // 89: ashlar.v1.CopySource.at:type_name -> ashlar.v1.Version
-	29,  // 90: ashlar.v1.UploadAbortRequest.call:type_name -> ashlar.v1.Call
-	24,  // 91: ashlar.v1.UploadAbortAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 92: ashlar.v1.HoldRequest.version:type_name -> ashlar.v1.Version
-	26,  // 93: ashlar.v1.HoldRequest.blocks:type_name -> ashlar.v1.Blocks
-	24,  // 94: ashlar.v1.HoldRequest.at:type_name -> ashlar.v1.Version
-	24,  // 95: ashlar.v1.HoldAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 96: ashlar.v1.LookupRequest.level:type_name -> ashlar.v1.Level
-	24,  // 97: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
-	24,  // 98: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
-	24,  // 99: ashlar.v1.LookupRequest.at:type_name -> ashlar.v1.Version
-	24,  // 100: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
-	27,  // 101: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
-	81,  // 102: ashlar.v1.ObjectInfo.labels:type_name -> ashlar.v1.Labels
-	45,  // 103: ashlar.v1.ObjectInfo.attributes:type_name -> ashlar.v1.Attributes
-	24,  // 104: ashlar.v1.ObjectInfo.first:type_name -> ashlar.v1.Version
-	58,  // 105: ashlar.v1.ObjectInfo.lock:type_name -> ashlar.v1.ObjectLock
-	96,  // 106: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
-	26,  // 107: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
-	97,  // 108: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
-	24,  // 109: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 110: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
-	0,   // 111: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
-	24,  // 112: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
-	24,  // 113: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
-	96,  // 114: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
-	24,  // 115: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 116: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
-	0,   // 117: ashlar.v1.FindRequest.level:type_name -> ashlar.v1.Level
-	24,  // 118: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
-	27,  // 119: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
-	0,   // 120: ashlar.v1.VersionListRequest.level:type_name -> ashlar.v1.Level
-	24,  // 121: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
-	96,  // 122: ashlar.v1.VersionListAnswer.versions:type_name -> ashlar.v1.ObjectInfo
-	24,  // 123: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
-	29,  // 124: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
-	105, // 125: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
-	28,  // 126: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
-	24,  // 127: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
-	107, // 128: ashlar.v1.DeleteAnswer.versions:type_name -> ashlar.v1.DeletedVersion
-	74,  // 129: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
-	26,  // 130: ashlar.v1.ClaimsRequest.blocks:type_name -> ashlar.v1.Blocks
-	25,  // 131: ashlar.v1.ClaimsRequest.claims:type_name -> ashlar.v1.Claim
-	24,  // 132: ashlar.v1.ClaimsAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 133: ashlar.v1.BlockListRequest.level:type_name -> ashlar.v1.Level
-	115, // 134: ashlar.v1.ContentsAnswer.pages:type_name -> ashlar.v1.ContentPage
-	156, // 135: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
-	98,  // 136: ashlar.v1.ContentPage.content:type_name -> ashlar.v1.LookupAnswer
-	121, // 137: ashlar.v1.BlockListAnswer.blocks:type_name -> ashlar.v1.BlockInfoAnswer
-	24,  // 138: ashlar.v1.BlockListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 139: ashlar.v1.BlockListAnswer.floor:type_name -> ashlar.v1.Version
-	156, // 140: ashlar.v1.DamagedAnswer.objects:type_name -> ashlar.v1.Holder
-	118, // 141: ashlar.v1.DamagedAnswer.blocks:type_name -> ashlar.v1.DamagedBlock
-	0,   // 142: ashlar.v1.BlockInfoRequest.level:type_name -> ashlar.v1.Level
-	24,  // 143: ashlar.v1.BlockInfoAnswer.floor:type_name -> ashlar.v1.Version
-	122, // 144: ashlar.v1.BlockInfoAnswer.copies:type_name -> ashlar.v1.BlockCopy
-	122, // 145: ashlar.v1.BlockInfoAnswer.drops:type_name -> ashlar.v1.BlockCopy
-	24,  // 146: ashlar.v1.BlockInfoAnswer.version:type_name -> ashlar.v1.Version
-	177, // 147: ashlar.v1.BlockInfoAnswer.stripes:type_name -> ashlar.v1.StripeInfo
-	24,  // 148: ashlar.v1.BlockCopy.version:type_name -> ashlar.v1.Version
-	123, // 149: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
-	24,  // 150: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
-	24,  // 151: ashlar.v1.RegisterRequest.first_lock:type_name -> ashlar.v1.Version
-	24,  // 152: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 153: ashlar.v1.CertificateRevokeAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 154: ashlar.v1.AuthorityReplaceAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 155: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	24,  // 156: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	24,  // 157: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	24,  // 158: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
-	138, // 159: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
-	139, // 160: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	31,  // 161: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	24,  // 162: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	136, // 163: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	78,  // 164: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	179, // 165: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	24,  // 166: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
-	24,  // 167: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
-	141, // 168: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
-	24,  // 169: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
-	144, // 170: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
-	32,  // 171: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
-	146, // 172: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
-	24,  // 173: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
-	24,  // 174: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
-	4,   // 175: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
-	24,  // 176: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
-	173, // 177: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
-	150, // 178: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
-	5,   // 179: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
-	141, // 180: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
-	173, // 181: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
-	152, // 182: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
-	121, // 183: ashlar.v1.ExplainAnswer.block:type_name -> ashlar.v1.BlockInfoAnswer
-	156, // 184: ashlar.v1.ExplainAnswer.holders:type_name -> ashlar.v1.Holder
-	157, // 185: ashlar.v1.ExplainAnswer.work:type_name -> ashlar.v1.WorkRow
-	24,  // 186: ashlar.v1.Holder.version:type_name -> ashlar.v1.Version
-	157, // 187: ashlar.v1.WorkListAnswer.rows:type_name -> ashlar.v1.WorkRow
-	162, // 188: ashlar.v1.WorkListAnswer.settings:type_name -> ashlar.v1.WorkSettings
-	24,  // 189: ashlar.v1.WorkListAnswer.watermark:type_name -> ashlar.v1.Version
-	24,  // 190: ashlar.v1.WorkListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 191: ashlar.v1.WorkListAnswer.backup_pins_after:type_name -> ashlar.v1.Version
-	24,  // 192: ashlar.v1.WorkBackupRequest.asked:type_name -> ashlar.v1.Version
-	24,  // 193: ashlar.v1.WorkBackupAnswer.asked:type_name -> ashlar.v1.Version
-	24,  // 194: ashlar.v1.WorkBackupAnswer.backup:type_name -> ashlar.v1.Version
-	24,  // 195: ashlar.v1.WorkRetryAnswer.version:type_name -> ashlar.v1.Version
-	162, // 196: ashlar.v1.WorkSetAnswer.settings:type_name -> ashlar.v1.WorkSettings
-	24,  // 197: ashlar.v1.WorkSetAnswer.version:type_name -> ashlar.v1.Version
-	169, // 198: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
-	169, // 199: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	24,  // 200: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	172, // 201: ashlar.v1.WorkPlanAnswer.waiting:type_name -> ashlar.v1.WorkWaiting
-	174, // 202: ashlar.v1.Recipe.pieces:type_name -> ashlar.v1.RecipePiece
-	0,   // 203: ashlar.v1.RecipeRequest.level:type_name -> ashlar.v1.Level
-	173, // 204: ashlar.v1.RecipeAnswer.recipes:type_name -> ashlar.v1.Recipe
-	24,  // 205: ashlar.v1.RecipeAnswer.version:type_name -> ashlar.v1.Version
-	6,   // 206: ashlar.v1.StripeInfo.state:type_name -> ashlar.v1.StripeState
-	178, // 207: ashlar.v1.StripeInfo.pieces:type_name -> ashlar.v1.PieceInfo
-	122, // 208: ashlar.v1.PieceInfo.copy:type_name -> ashlar.v1.BlockCopy
-	7,   // 209: ashlar.v1.PieceInfo.use:type_name -> ashlar.v1.PieceUse
-	96,  // 210: ashlar.v1.TrashedObject.object:type_name -> ashlar.v1.ObjectInfo
-	8,   // 211: ashlar.v1.TrashedObject.cause:type_name -> ashlar.v1.TrashCause
-	29,  // 212: ashlar.v1.UndeleteRequest.call:type_name -> ashlar.v1.Call
-	24,  // 213: ashlar.v1.UndeleteRequest.version:type_name -> ashlar.v1.Version
-	28,  // 214: ashlar.v1.UndeleteRequest.precondition:type_name -> ashlar.v1.Precondition
-	24,  // 215: ashlar.v1.UndeleteAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 216: ashlar.v1.UndeleteAnswer.undeleted:type_name -> ashlar.v1.Version
-	24,  // 217: ashlar.v1.UndeleteAnswer.replaced_version:type_name -> ashlar.v1.Version
-	24,  // 218: ashlar.v1.TrashListRequest.after_version:type_name -> ashlar.v1.Version
-	0,   // 219: ashlar.v1.TrashListRequest.level:type_name -> ashlar.v1.Level
-	24,  // 220: ashlar.v1.TrashListRequest.min_version:type_name -> ashlar.v1.Version
-	180, // 221: ashlar.v1.TrashListAnswer.objects:type_name -> ashlar.v1.TrashedObject
-	24,  // 222: ashlar.v1.TrashListAnswer.next_version:type_name -> ashlar.v1.Version
-	24,  // 223: ashlar.v1.TrashListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 224: ashlar.v1.TrashEmptyRequest.after_version:type_name -> ashlar.v1.Version
-	29,  // 225: ashlar.v1.TrashEmptyRequest.call:type_name -> ashlar.v1.Call
-	24,  // 226: ashlar.v1.TrashEmptyAnswer.next_version:type_name -> ashlar.v1.Version
-	24,  // 227: ashlar.v1.TrashEmptyAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 228: ashlar.v1.Snapshot.at:type_name -> ashlar.v1.Version
-	24,  // 229: ashlar.v1.SnapshotRef.at:type_name -> ashlar.v1.Version
-	29,  // 230: ashlar.v1.CopyPastRequest.call:type_name -> ashlar.v1.Call
-	24,  // 231: ashlar.v1.CopyPastRequest.at:type_name -> ashlar.v1.Version
-	191, // 232: ashlar.v1.CopyPastRequest.restore:type_name -> ashlar.v1.Restore
-	29,  // 233: ashlar.v1.SnapshotCreateRequest.call:type_name -> ashlar.v1.Call
-	24,  // 234: ashlar.v1.SnapshotCreateRequest.at:type_name -> ashlar.v1.Version
-	29,  // 235: ashlar.v1.SnapshotDeleteRequest.call:type_name -> ashlar.v1.Call
-	187, // 236: ashlar.v1.SnapshotAnswer.snapshot:type_name -> ashlar.v1.Snapshot
-	24,  // 237: ashlar.v1.SnapshotAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 238: ashlar.v1.SnapshotListRequest.level:type_name -> ashlar.v1.Level
-	24,  // 239: ashlar.v1.SnapshotListRequest.min_version:type_name -> ashlar.v1.Version
-	187, // 240: ashlar.v1.SnapshotListAnswer.snapshots:type_name -> ashlar.v1.Snapshot
-	24,  // 241: ashlar.v1.SnapshotListAnswer.horizon:type_name -> ashlar.v1.Version
-	24,  // 242: ashlar.v1.SnapshotListAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 243: ashlar.v1.PastVersionRequest.level:type_name -> ashlar.v1.Level
-	24,  // 244: ashlar.v1.PastVersionRequest.min_version:type_name -> ashlar.v1.Version
-	24,  // 245: ashlar.v1.PastVersionAnswer.at:type_name -> ashlar.v1.Version
-	24,  // 246: ashlar.v1.PastVersionAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 247: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
-	10,  // 248: ashlar.v1.BucketInfo.state:type_name -> ashlar.v1.BucketState
-	24,  // 249: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
-	201, // 250: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
-	24,  // 251: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
-	9,   // 252: ashlar.v1.BucketInfo.versioning:type_name -> ashlar.v1.Versioning
-	211, // 253: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
-	75,  // 254: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
-	188, // 255: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
-	189, // 256: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	11,  // 257: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
-	24,  // 258: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
-	28,  // 259: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
-	201, // 260: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
-	9,   // 261: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
-	75,  // 262: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
-	188, // 263: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
-	189, // 264: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	29,  // 265: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
-	202, // 266: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
-	29,  // 267: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
-	202, // 268: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
-	24,  // 269: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
-	29,  // 270: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
-	24,  // 271: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
-	199, // 272: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24,  // 273: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
-	18,  // 274: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
-	208, // 275: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
-	24,  // 276: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
-	201, // 277: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
-	24,  // 278: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
-	55,  // 279: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
-	0,   // 280: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
-	24,  // 281: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
-	199, // 282: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
-	24,  // 283: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
-	211, // 284: ashlar.v1.BucketUsage.quota:type_name -> ashlar.v1.Amount
-	211, // 285: ashlar.v1.BucketUsage.total:type_name -> ashlar.v1.Amount
-	211, // 286: ashlar.v1.BucketUsage.current:type_name -> ashlar.v1.Amount
-	211, // 287: ashlar.v1.BucketUsage.noncurrent:type_name -> ashlar.v1.Amount
-	211, // 288: ashlar.v1.BucketUsage.delete_markers:type_name -> ashlar.v1.Amount
-	211, // 289: ashlar.v1.BucketUsage.trash:type_name -> ashlar.v1.Amount
-	211, // 290: ashlar.v1.BucketUsage.uploads:type_name -> ashlar.v1.Amount
-	211, // 291: ashlar.v1.BucketUsage.puts:type_name -> ashlar.v1.Amount
-	211, // 292: ashlar.v1.BucketUsage.snapshots:type_name -> ashlar.v1.Amount
-	24,  // 293: ashlar.v1.FeedEvent.version:type_name -> ashlar.v1.Version
-	12,  // 294: ashlar.v1.FeedEvent.kind:type_name -> ashlar.v1.FeedKind
-	24,  // 295: ashlar.v1.FeedEvent.first:type_name -> ashlar.v1.Version
-	8,   // 296: ashlar.v1.FeedEvent.cause:type_name -> ashlar.v1.TrashCause
-	213, // 297: ashlar.v1.FeedEvent.promoted:type_name -> ashlar.v1.FeedEvent
-	24,  // 298: ashlar.v1.FeedRequest.after:type_name -> ashlar.v1.Version
-	213, // 299: ashlar.v1.FeedAnswer.events:type_name -> ashlar.v1.FeedEvent
-	24,  // 300: ashlar.v1.FeedAnswer.cursor:type_name -> ashlar.v1.Version
-	24,  // 301: ashlar.v1.FeedGetRequest.lag_of:type_name -> ashlar.v1.Version
-	24,  // 302: ashlar.v1.FeedInfo.cursor:type_name -> ashlar.v1.Version
-	24,  // 303: ashlar.v1.FeedInfo.oldest:type_name -> ashlar.v1.Version
-	218, // 304: ashlar.v1.FeedInfo.readers:type_name -> ashlar.v1.FeedReader
-	219, // 305: ashlar.v1.FeedInfo.lag:type_name -> ashlar.v1.FeedLag
-	24,  // 306: ashlar.v1.FeedReader.cursor:type_name -> ashlar.v1.Version
-	219, // 307: ashlar.v1.FeedReader.lag:type_name -> ashlar.v1.FeedLag
-	19,  // 308: ashlar.v1.FeedReaderRequest.step:type_name -> ashlar.v1.FeedReaderRequest.Step
-	24,  // 309: ashlar.v1.FeedReaderRequest.cursor:type_name -> ashlar.v1.Version
-	24,  // 310: ashlar.v1.FeedReaderAnswer.version:type_name -> ashlar.v1.Version
-	224, // 311: ashlar.v1.Notifications.rules:type_name -> ashlar.v1.NotificationRule
-	222, // 312: ashlar.v1.WebhookSetRequest.webhook:type_name -> ashlar.v1.Webhook
-	24,  // 313: ashlar.v1.WebhookSkipRequest.upto:type_name -> ashlar.v1.Version
-	222, // 314: ashlar.v1.WebhookChangeAnswer.before:type_name -> ashlar.v1.Webhook
-	231, // 315: ashlar.v1.WebhookListAnswer.webhooks:type_name -> ashlar.v1.WebhookInfo
-	24,  // 316: ashlar.v1.WebhookListAnswer.version:type_name -> ashlar.v1.Version
-	222, // 317: ashlar.v1.WebhookInfo.webhook:type_name -> ashlar.v1.Webhook
-	232, // 318: ashlar.v1.WebhookInfo.deliveries:type_name -> ashlar.v1.DeliveryInfo
-	24,  // 319: ashlar.v1.DeliveryInfo.cursor:type_name -> ashlar.v1.Version
-	219, // 320: ashlar.v1.DeliveryInfo.lag:type_name -> ashlar.v1.FeedLag
-	24,  // 321: ashlar.v1.DeliveryInfo.failed:type_name -> ashlar.v1.Version
-	0,   // 322: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
-	24,  // 323: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
-	212, // 324: ashlar.v1.UsageAnswer.buckets:type_name -> ashlar.v1.BucketUsage
-	24,  // 325: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 326: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 327: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
-	199, // 328: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24,  // 329: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 330: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
-	24,  // 331: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
-	11,  // 332: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
-	199, // 333: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24,  // 334: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
-	29,  // 335: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
-	24,  // 336: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
-	29,  // 337: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
-	24,  // 338: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
-	247, // 339: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
-	24,  // 340: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
-	191, // 341: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
-	246, // 342: ashlar.v1.PrefixCopy.bucket_return:type_name -> ashlar.v1.BucketReturn
-	24,  // 343: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
-	24,  // 344: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
-	24,  // 345: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
-	245, // 346: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
-	249, // 347: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
-	24,  // 348: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 349: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
-	24,  // 350: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 351: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
-	14,  // 352: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
-	255, // 353: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
-	24,  // 354: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
-	24,  // 355: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
-	254, // 356: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
-	289, // 357: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 358: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
-	24,  // 359: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
-	24,  // 360: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
-	14,  // 361: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
-	0,   // 362: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
-	253, // 363: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
-	24,  // 364: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
-	24,  // 365: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
-	24,  // 366: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
-	258, // 367: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
-	24,  // 368: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
-	24,  // 369: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
-	258, // 370: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
-	259, // 371: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 372: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
-	258, // 373: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
-	259, // 374: ashlar.v1.KeyExportAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	259, // 375: ashlar.v1.StandbyKey.key:type_name -> ashlar.v1.KeyInfo
-	265, // 376: ashlar.v1.KeyStandbyRequest.standby:type_name -> ashlar.v1.StandbyKey
-	24,  // 377: ashlar.v1.KeyStandbyAnswer.version:type_name -> ashlar.v1.Version
-	265, // 378: ashlar.v1.KeyStandbyListAnswer.keys:type_name -> ashlar.v1.StandbyKey
-	24,  // 379: ashlar.v1.KeyPromoteRequest.rejoined:type_name -> ashlar.v1.Version
-	259, // 380: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
-	259, // 381: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
-	24,  // 382: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
-	259, // 383: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	24,  // 384: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 385: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
-	259, // 386: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 387: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
-	259, // 388: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 389: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
-	20,  // 390: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
-	258, // 391: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
-	24,  // 392: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
-	27,  // 393: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
-	24,  // 394: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 395: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
-	21,  // 396: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
-	0,   // 397: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
-	31,  // 398: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
-	291, // 399: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
-	24,  // 400: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 401: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
-	1,   // 402: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
-	24,  // 403: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 404: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
-	289, // 405: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
-	289, // 406: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
-	301, // 407: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
-	289, // 408: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 409: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
-	306, // 410: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
-	289, // 411: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 412: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
-	24,  // 413: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
-	308, // 414: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
-	24,  // 415: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 416: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 417: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	139, // 418: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	0,   // 419: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	322, // 420: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	24,  // 421: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	320, // 422: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	320, // 423: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	321, // 424: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	321, // 425: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	321, // 426: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	321, // 427: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	22,  // 428: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	23,  // 429: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	325, // 430: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
-	431, // [431:431] is the sub-list for method output_type
-	431, // [431:431] is the sub-list for method input_type
-	431, // [431:431] is the sub-list for extension type_name
-	431, // [431:431] is the sub-list for extension extendee
-	0,   // [0:431] is the sub-list for field type_name
+	82,  // 24: ashlar.v1.CommitRequest.parts_from:type_name -> ashlar.v1.ObjectVersion
+	60,  // 25: ashlar.v1.CommitRequest.lock:type_name -> ashlar.v1.LockChange
+	62,  // 26: ashlar.v1.CommitRequest.import:type_name -> ashlar.v1.Import
+	24,  // 27: ashlar.v1.BucketCondition.created:type_name -> ashlar.v1.Version
+	46,  // 28: ashlar.v1.Attributes.tags:type_name -> ashlar.v1.Tags
+	53,  // 29: ashlar.v1.Attributes.acl:type_name -> ashlar.v1.ACL
+	27,  // 30: ashlar.v1.Tags.tags:type_name -> ashlar.v1.Meta
+	48,  // 31: ashlar.v1.Lifecycle.rules:type_name -> ashlar.v1.LifecycleRule
+	27,  // 32: ashlar.v1.LifecycleRule.tags:type_name -> ashlar.v1.Meta
+	50,  // 33: ashlar.v1.LifecyclePreviewRequest.after:type_name -> ashlar.v1.LifecycleCursor
+	24,  // 34: ashlar.v1.LifecycleCursor.first:type_name -> ashlar.v1.Version
+	52,  // 35: ashlar.v1.LifecyclePreviewAnswer.items:type_name -> ashlar.v1.Expiry
+	50,  // 36: ashlar.v1.LifecyclePreviewAnswer.next:type_name -> ashlar.v1.LifecycleCursor
+	24,  // 37: ashlar.v1.LifecyclePreviewAnswer.version:type_name -> ashlar.v1.Version
+	2,   // 38: ashlar.v1.Expiry.action:type_name -> ashlar.v1.ExpiryAction
+	54,  // 39: ashlar.v1.ACL.entries:type_name -> ashlar.v1.ACLEntry
+	46,  // 40: ashlar.v1.AttributeChange.tags:type_name -> ashlar.v1.Tags
+	53,  // 41: ashlar.v1.AttributeChange.acl:type_name -> ashlar.v1.ACL
+	29,  // 42: ashlar.v1.AttributesRequest.call:type_name -> ashlar.v1.Call
+	24,  // 43: ashlar.v1.AttributesRequest.if_version:type_name -> ashlar.v1.Version
+	55,  // 44: ashlar.v1.AttributesRequest.change:type_name -> ashlar.v1.AttributeChange
+	24,  // 45: ashlar.v1.AttributesAnswer.version:type_name -> ashlar.v1.Version
+	3,   // 46: ashlar.v1.ObjectLock.mode:type_name -> ashlar.v1.LockMode
+	3,   // 47: ashlar.v1.Retention.mode:type_name -> ashlar.v1.LockMode
+	59,  // 48: ashlar.v1.LockChange.retention:type_name -> ashlar.v1.Retention
+	29,  // 49: ashlar.v1.LockRequest.call:type_name -> ashlar.v1.Call
+	60,  // 50: ashlar.v1.LockRequest.change:type_name -> ashlar.v1.LockChange
+	24,  // 51: ashlar.v1.Import.after:type_name -> ashlar.v1.Version
+	63,  // 52: ashlar.v1.Import.cursor:type_name -> ashlar.v1.CursorMove
+	24,  // 53: ashlar.v1.CursorMove.from:type_name -> ashlar.v1.Version
+	29,  // 54: ashlar.v1.ImportRequest.call:type_name -> ashlar.v1.Call
+	17,  // 55: ashlar.v1.ImportRequest.step:type_name -> ashlar.v1.ImportRequest.Step
+	62,  // 56: ashlar.v1.ImportRequest.import:type_name -> ashlar.v1.Import
+	55,  // 57: ashlar.v1.ImportRequest.attributes:type_name -> ashlar.v1.AttributeChange
+	60,  // 58: ashlar.v1.ImportRequest.lock:type_name -> ashlar.v1.LockChange
+	24,  // 59: ashlar.v1.ImportAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 60: ashlar.v1.ImportCursor.version:type_name -> ashlar.v1.Version
+	24,  // 61: ashlar.v1.Replica.source_bucket:type_name -> ashlar.v1.Version
+	24,  // 62: ashlar.v1.Replica.began:type_name -> ashlar.v1.Version
+	24,  // 63: ashlar.v1.Replica.rejoined:type_name -> ashlar.v1.Version
+	24,  // 64: ashlar.v1.Replica.position:type_name -> ashlar.v1.Version
+	24,  // 65: ashlar.v1.Replica.complete:type_name -> ashlar.v1.Version
+	68,  // 66: ashlar.v1.Replica.report:type_name -> ashlar.v1.ReplicaReport
+	24,  // 67: ashlar.v1.ReplicaLane.position:type_name -> ashlar.v1.Version
+	199, // 68: ashlar.v1.Standby.source:type_name -> ashlar.v1.BucketInfo
+	11,  // 69: ashlar.v1.Standby.unknown:type_name -> ashlar.v1.SettingKind
+	66,  // 70: ashlar.v1.CursorListAnswer.cursors:type_name -> ashlar.v1.ImportCursor
+	24,  // 71: ashlar.v1.LockAnswer.version:type_name -> ashlar.v1.Version
+	58,  // 72: ashlar.v1.LockRefusal.lock:type_name -> ashlar.v1.ObjectLock
+	3,   // 73: ashlar.v1.DefaultRetention.mode:type_name -> ashlar.v1.LockMode
+	24,  // 74: ashlar.v1.LastResortAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 75: ashlar.v1.LockStatus.first:type_name -> ashlar.v1.Version
+	24,  // 76: ashlar.v1.FirstLockRequest.first:type_name -> ashlar.v1.Version
+	24,  // 77: ashlar.v1.Labels.origin:type_name -> ashlar.v1.Version
+	24,  // 78: ashlar.v1.ObjectVersion.version:type_name -> ashlar.v1.Version
+	24,  // 79: ashlar.v1.CommitAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 80: ashlar.v1.CommitAnswer.replaced_version:type_name -> ashlar.v1.Version
+	29,  // 81: ashlar.v1.UploadCreateRequest.call:type_name -> ashlar.v1.Call
+	24,  // 82: ashlar.v1.UploadCreateAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 83: ashlar.v1.UploadAppendRequest.call:type_name -> ashlar.v1.Call
+	26,  // 84: ashlar.v1.UploadAppendRequest.blocks:type_name -> ashlar.v1.Blocks
+	25,  // 85: ashlar.v1.UploadAppendRequest.claims:type_name -> ashlar.v1.Claim
+	24,  // 86: ashlar.v1.UploadAppendAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 87: ashlar.v1.UploadCopyRequest.call:type_name -> ashlar.v1.Call
+	89,  // 88: ashlar.v1.UploadCopyRequest.sources:type_name -> ashlar.v1.CopySource
+	24,  // 89: ashlar.v1.CopySource.version:type_name -> ashlar.v1.Version
+	24,  // 90: ashlar.v1.CopySource.at:type_name -> ashlar.v1.Version
+	29,  // 91: ashlar.v1.UploadAbortRequest.call:type_name -> ashlar.v1.Call
+	24,  // 92: ashlar.v1.UploadAbortAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 93: ashlar.v1.HoldRequest.version:type_name -> ashlar.v1.Version
+	26,  // 94: ashlar.v1.HoldRequest.blocks:type_name -> ashlar.v1.Blocks
+	24,  // 95: ashlar.v1.HoldRequest.at:type_name -> ashlar.v1.Version
+	24,  // 96: ashlar.v1.HoldAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 97: ashlar.v1.LookupRequest.level:type_name -> ashlar.v1.Level
+	24,  // 98: ashlar.v1.LookupRequest.min_version:type_name -> ashlar.v1.Version
+	24,  // 99: ashlar.v1.LookupRequest.if_version:type_name -> ashlar.v1.Version
+	24,  // 100: ashlar.v1.LookupRequest.at:type_name -> ashlar.v1.Version
+	24,  // 101: ashlar.v1.ObjectInfo.version:type_name -> ashlar.v1.Version
+	27,  // 102: ashlar.v1.ObjectInfo.user_metadata:type_name -> ashlar.v1.Meta
+	81,  // 103: ashlar.v1.ObjectInfo.labels:type_name -> ashlar.v1.Labels
+	45,  // 104: ashlar.v1.ObjectInfo.attributes:type_name -> ashlar.v1.Attributes
+	24,  // 105: ashlar.v1.ObjectInfo.first:type_name -> ashlar.v1.Version
+	58,  // 106: ashlar.v1.ObjectInfo.lock:type_name -> ashlar.v1.ObjectLock
+	96,  // 107: ashlar.v1.LookupAnswer.object:type_name -> ashlar.v1.ObjectInfo
+	26,  // 108: ashlar.v1.LookupAnswer.blocks:type_name -> ashlar.v1.Blocks
+	97,  // 109: ashlar.v1.LookupAnswer.copies:type_name -> ashlar.v1.Copy
+	24,  // 110: ashlar.v1.LookupAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 111: ashlar.v1.LookupAnswer.at:type_name -> ashlar.v1.Version
+	0,   // 112: ashlar.v1.ListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 113: ashlar.v1.ListRequest.min_version:type_name -> ashlar.v1.Version
+	24,  // 114: ashlar.v1.ListRequest.at:type_name -> ashlar.v1.Version
+	96,  // 115: ashlar.v1.ListAnswer.objects:type_name -> ashlar.v1.ObjectInfo
+	24,  // 116: ashlar.v1.ListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 117: ashlar.v1.ListAnswer.at:type_name -> ashlar.v1.Version
+	0,   // 118: ashlar.v1.FindRequest.level:type_name -> ashlar.v1.Level
+	24,  // 119: ashlar.v1.FindRequest.min_version:type_name -> ashlar.v1.Version
+	27,  // 120: ashlar.v1.FindRequest.tags:type_name -> ashlar.v1.Meta
+	0,   // 121: ashlar.v1.VersionListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 122: ashlar.v1.VersionListRequest.min_version:type_name -> ashlar.v1.Version
+	96,  // 123: ashlar.v1.VersionListAnswer.versions:type_name -> ashlar.v1.ObjectInfo
+	24,  // 124: ashlar.v1.VersionListAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 125: ashlar.v1.DeleteRequest.call:type_name -> ashlar.v1.Call
+	105, // 126: ashlar.v1.DeleteRequest.items:type_name -> ashlar.v1.DeleteItem
+	28,  // 127: ashlar.v1.DeleteItem.precondition:type_name -> ashlar.v1.Precondition
+	24,  // 128: ashlar.v1.DeleteAnswer.version:type_name -> ashlar.v1.Version
+	107, // 129: ashlar.v1.DeleteAnswer.versions:type_name -> ashlar.v1.DeletedVersion
+	74,  // 130: ashlar.v1.DeleteAnswer.locked:type_name -> ashlar.v1.LockRefusal
+	26,  // 131: ashlar.v1.ClaimsRequest.blocks:type_name -> ashlar.v1.Blocks
+	25,  // 132: ashlar.v1.ClaimsRequest.claims:type_name -> ashlar.v1.Claim
+	24,  // 133: ashlar.v1.ClaimsAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 134: ashlar.v1.BlockListRequest.level:type_name -> ashlar.v1.Level
+	115, // 135: ashlar.v1.ContentsAnswer.pages:type_name -> ashlar.v1.ContentPage
+	156, // 136: ashlar.v1.ContentPage.holder:type_name -> ashlar.v1.Holder
+	98,  // 137: ashlar.v1.ContentPage.content:type_name -> ashlar.v1.LookupAnswer
+	121, // 138: ashlar.v1.BlockListAnswer.blocks:type_name -> ashlar.v1.BlockInfoAnswer
+	24,  // 139: ashlar.v1.BlockListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 140: ashlar.v1.BlockListAnswer.floor:type_name -> ashlar.v1.Version
+	156, // 141: ashlar.v1.DamagedAnswer.objects:type_name -> ashlar.v1.Holder
+	118, // 142: ashlar.v1.DamagedAnswer.blocks:type_name -> ashlar.v1.DamagedBlock
+	0,   // 143: ashlar.v1.BlockInfoRequest.level:type_name -> ashlar.v1.Level
+	24,  // 144: ashlar.v1.BlockInfoAnswer.floor:type_name -> ashlar.v1.Version
+	122, // 145: ashlar.v1.BlockInfoAnswer.copies:type_name -> ashlar.v1.BlockCopy
+	122, // 146: ashlar.v1.BlockInfoAnswer.drops:type_name -> ashlar.v1.BlockCopy
+	24,  // 147: ashlar.v1.BlockInfoAnswer.version:type_name -> ashlar.v1.Version
+	177, // 148: ashlar.v1.BlockInfoAnswer.stripes:type_name -> ashlar.v1.StripeInfo
+	24,  // 149: ashlar.v1.BlockCopy.version:type_name -> ashlar.v1.Version
+	123, // 150: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
+	24,  // 151: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
+	24,  // 152: ashlar.v1.RegisterRequest.first_lock:type_name -> ashlar.v1.Version
+	24,  // 153: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 154: ashlar.v1.CertificateRevokeAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 155: ashlar.v1.AuthorityReplaceAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 156: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
+	24,  // 157: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	24,  // 158: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	24,  // 159: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	138, // 160: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
+	139, // 161: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
+	31,  // 162: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	24,  // 163: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	136, // 164: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	78,  // 165: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	179, // 166: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	24,  // 167: ashlar.v1.Ack.version:type_name -> ashlar.v1.Version
+	24,  // 168: ashlar.v1.TouchRequest.version:type_name -> ashlar.v1.Version
+	141, // 169: ashlar.v1.TouchAnswer.acks:type_name -> ashlar.v1.Ack
+	24,  // 170: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
+	144, // 171: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
+	32,  // 172: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
+	146, // 173: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
+	24,  // 174: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
+	24,  // 175: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
+	4,   // 176: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
+	24,  // 177: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
+	173, // 178: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
+	150, // 179: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
+	5,   // 180: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
+	141, // 181: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
+	173, // 182: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
+	152, // 183: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
+	121, // 184: ashlar.v1.ExplainAnswer.block:type_name -> ashlar.v1.BlockInfoAnswer
+	156, // 185: ashlar.v1.ExplainAnswer.holders:type_name -> ashlar.v1.Holder
+	157, // 186: ashlar.v1.ExplainAnswer.work:type_name -> ashlar.v1.WorkRow
+	24,  // 187: ashlar.v1.Holder.version:type_name -> ashlar.v1.Version
+	157, // 188: ashlar.v1.WorkListAnswer.rows:type_name -> ashlar.v1.WorkRow
+	162, // 189: ashlar.v1.WorkListAnswer.settings:type_name -> ashlar.v1.WorkSettings
+	24,  // 190: ashlar.v1.WorkListAnswer.watermark:type_name -> ashlar.v1.Version
+	24,  // 191: ashlar.v1.WorkListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 192: ashlar.v1.WorkListAnswer.backup_pins_after:type_name -> ashlar.v1.Version
+	24,  // 193: ashlar.v1.WorkBackupRequest.asked:type_name -> ashlar.v1.Version
+	24,  // 194: ashlar.v1.WorkBackupAnswer.asked:type_name -> ashlar.v1.Version
+	24,  // 195: ashlar.v1.WorkBackupAnswer.backup:type_name -> ashlar.v1.Version
+	24,  // 196: ashlar.v1.WorkRetryAnswer.version:type_name -> ashlar.v1.Version
+	162, // 197: ashlar.v1.WorkSetAnswer.settings:type_name -> ashlar.v1.WorkSettings
+	24,  // 198: ashlar.v1.WorkSetAnswer.version:type_name -> ashlar.v1.Version
+	169, // 199: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
+	169, // 200: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
+	24,  // 201: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	172, // 202: ashlar.v1.WorkPlanAnswer.waiting:type_name -> ashlar.v1.WorkWaiting
+	174, // 203: ashlar.v1.Recipe.pieces:type_name -> ashlar.v1.RecipePiece
+	0,   // 204: ashlar.v1.RecipeRequest.level:type_name -> ashlar.v1.Level
+	173, // 205: ashlar.v1.RecipeAnswer.recipes:type_name -> ashlar.v1.Recipe
+	24,  // 206: ashlar.v1.RecipeAnswer.version:type_name -> ashlar.v1.Version
+	6,   // 207: ashlar.v1.StripeInfo.state:type_name -> ashlar.v1.StripeState
+	178, // 208: ashlar.v1.StripeInfo.pieces:type_name -> ashlar.v1.PieceInfo
+	122, // 209: ashlar.v1.PieceInfo.copy:type_name -> ashlar.v1.BlockCopy
+	7,   // 210: ashlar.v1.PieceInfo.use:type_name -> ashlar.v1.PieceUse
+	96,  // 211: ashlar.v1.TrashedObject.object:type_name -> ashlar.v1.ObjectInfo
+	8,   // 212: ashlar.v1.TrashedObject.cause:type_name -> ashlar.v1.TrashCause
+	29,  // 213: ashlar.v1.UndeleteRequest.call:type_name -> ashlar.v1.Call
+	24,  // 214: ashlar.v1.UndeleteRequest.version:type_name -> ashlar.v1.Version
+	28,  // 215: ashlar.v1.UndeleteRequest.precondition:type_name -> ashlar.v1.Precondition
+	24,  // 216: ashlar.v1.UndeleteAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 217: ashlar.v1.UndeleteAnswer.undeleted:type_name -> ashlar.v1.Version
+	24,  // 218: ashlar.v1.UndeleteAnswer.replaced_version:type_name -> ashlar.v1.Version
+	246, // 219: ashlar.v1.UndeleteAnswer.left_out:type_name -> ashlar.v1.LeftOut
+	24,  // 220: ashlar.v1.TrashListRequest.after_version:type_name -> ashlar.v1.Version
+	0,   // 221: ashlar.v1.TrashListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 222: ashlar.v1.TrashListRequest.min_version:type_name -> ashlar.v1.Version
+	180, // 223: ashlar.v1.TrashListAnswer.objects:type_name -> ashlar.v1.TrashedObject
+	24,  // 224: ashlar.v1.TrashListAnswer.next_version:type_name -> ashlar.v1.Version
+	24,  // 225: ashlar.v1.TrashListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 226: ashlar.v1.TrashEmptyRequest.after_version:type_name -> ashlar.v1.Version
+	29,  // 227: ashlar.v1.TrashEmptyRequest.call:type_name -> ashlar.v1.Call
+	24,  // 228: ashlar.v1.TrashEmptyAnswer.next_version:type_name -> ashlar.v1.Version
+	24,  // 229: ashlar.v1.TrashEmptyAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 230: ashlar.v1.Snapshot.at:type_name -> ashlar.v1.Version
+	24,  // 231: ashlar.v1.SnapshotRef.at:type_name -> ashlar.v1.Version
+	29,  // 232: ashlar.v1.CopyPastRequest.call:type_name -> ashlar.v1.Call
+	24,  // 233: ashlar.v1.CopyPastRequest.at:type_name -> ashlar.v1.Version
+	191, // 234: ashlar.v1.CopyPastRequest.restore:type_name -> ashlar.v1.Restore
+	29,  // 235: ashlar.v1.SnapshotCreateRequest.call:type_name -> ashlar.v1.Call
+	24,  // 236: ashlar.v1.SnapshotCreateRequest.at:type_name -> ashlar.v1.Version
+	29,  // 237: ashlar.v1.SnapshotDeleteRequest.call:type_name -> ashlar.v1.Call
+	187, // 238: ashlar.v1.SnapshotAnswer.snapshot:type_name -> ashlar.v1.Snapshot
+	24,  // 239: ashlar.v1.SnapshotAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 240: ashlar.v1.SnapshotListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 241: ashlar.v1.SnapshotListRequest.min_version:type_name -> ashlar.v1.Version
+	187, // 242: ashlar.v1.SnapshotListAnswer.snapshots:type_name -> ashlar.v1.Snapshot
+	24,  // 243: ashlar.v1.SnapshotListAnswer.horizon:type_name -> ashlar.v1.Version
+	24,  // 244: ashlar.v1.SnapshotListAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 245: ashlar.v1.PastVersionRequest.level:type_name -> ashlar.v1.Level
+	24,  // 246: ashlar.v1.PastVersionRequest.min_version:type_name -> ashlar.v1.Version
+	24,  // 247: ashlar.v1.PastVersionAnswer.at:type_name -> ashlar.v1.Version
+	24,  // 248: ashlar.v1.PastVersionAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 249: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
+	10,  // 250: ashlar.v1.BucketInfo.state:type_name -> ashlar.v1.BucketState
+	24,  // 251: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
+	201, // 252: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
+	24,  // 253: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
+	9,   // 254: ashlar.v1.BucketInfo.versioning:type_name -> ashlar.v1.Versioning
+	211, // 255: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
+	75,  // 256: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
+	188, // 257: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
+	189, // 258: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	11,  // 259: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
+	24,  // 260: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
+	28,  // 261: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
+	201, // 262: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
+	9,   // 263: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
+	75,  // 264: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
+	188, // 265: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
+	189, // 266: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	29,  // 267: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
+	202, // 268: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
+	29,  // 269: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
+	202, // 270: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
+	24,  // 271: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
+	29,  // 272: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
+	24,  // 273: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
+	199, // 274: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 275: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
+	18,  // 276: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
+	208, // 277: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
+	24,  // 278: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
+	201, // 279: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
+	24,  // 280: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
+	55,  // 281: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
+	0,   // 282: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
+	24,  // 283: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
+	199, // 284: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
+	24,  // 285: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
+	211, // 286: ashlar.v1.BucketUsage.quota:type_name -> ashlar.v1.Amount
+	211, // 287: ashlar.v1.BucketUsage.total:type_name -> ashlar.v1.Amount
+	211, // 288: ashlar.v1.BucketUsage.current:type_name -> ashlar.v1.Amount
+	211, // 289: ashlar.v1.BucketUsage.noncurrent:type_name -> ashlar.v1.Amount
+	211, // 290: ashlar.v1.BucketUsage.delete_markers:type_name -> ashlar.v1.Amount
+	211, // 291: ashlar.v1.BucketUsage.trash:type_name -> ashlar.v1.Amount
+	211, // 292: ashlar.v1.BucketUsage.uploads:type_name -> ashlar.v1.Amount
+	211, // 293: ashlar.v1.BucketUsage.puts:type_name -> ashlar.v1.Amount
+	211, // 294: ashlar.v1.BucketUsage.snapshots:type_name -> ashlar.v1.Amount
+	24,  // 295: ashlar.v1.FeedEvent.version:type_name -> ashlar.v1.Version
+	12,  // 296: ashlar.v1.FeedEvent.kind:type_name -> ashlar.v1.FeedKind
+	24,  // 297: ashlar.v1.FeedEvent.first:type_name -> ashlar.v1.Version
+	8,   // 298: ashlar.v1.FeedEvent.cause:type_name -> ashlar.v1.TrashCause
+	213, // 299: ashlar.v1.FeedEvent.promoted:type_name -> ashlar.v1.FeedEvent
+	24,  // 300: ashlar.v1.FeedRequest.after:type_name -> ashlar.v1.Version
+	213, // 301: ashlar.v1.FeedAnswer.events:type_name -> ashlar.v1.FeedEvent
+	24,  // 302: ashlar.v1.FeedAnswer.cursor:type_name -> ashlar.v1.Version
+	24,  // 303: ashlar.v1.FeedGetRequest.lag_of:type_name -> ashlar.v1.Version
+	24,  // 304: ashlar.v1.FeedInfo.cursor:type_name -> ashlar.v1.Version
+	24,  // 305: ashlar.v1.FeedInfo.oldest:type_name -> ashlar.v1.Version
+	218, // 306: ashlar.v1.FeedInfo.readers:type_name -> ashlar.v1.FeedReader
+	219, // 307: ashlar.v1.FeedInfo.lag:type_name -> ashlar.v1.FeedLag
+	24,  // 308: ashlar.v1.FeedReader.cursor:type_name -> ashlar.v1.Version
+	219, // 309: ashlar.v1.FeedReader.lag:type_name -> ashlar.v1.FeedLag
+	19,  // 310: ashlar.v1.FeedReaderRequest.step:type_name -> ashlar.v1.FeedReaderRequest.Step
+	24,  // 311: ashlar.v1.FeedReaderRequest.cursor:type_name -> ashlar.v1.Version
+	24,  // 312: ashlar.v1.FeedReaderAnswer.version:type_name -> ashlar.v1.Version
+	224, // 313: ashlar.v1.Notifications.rules:type_name -> ashlar.v1.NotificationRule
+	222, // 314: ashlar.v1.WebhookSetRequest.webhook:type_name -> ashlar.v1.Webhook
+	24,  // 315: ashlar.v1.WebhookSkipRequest.upto:type_name -> ashlar.v1.Version
+	222, // 316: ashlar.v1.WebhookChangeAnswer.before:type_name -> ashlar.v1.Webhook
+	231, // 317: ashlar.v1.WebhookListAnswer.webhooks:type_name -> ashlar.v1.WebhookInfo
+	24,  // 318: ashlar.v1.WebhookListAnswer.version:type_name -> ashlar.v1.Version
+	222, // 319: ashlar.v1.WebhookInfo.webhook:type_name -> ashlar.v1.Webhook
+	232, // 320: ashlar.v1.WebhookInfo.deliveries:type_name -> ashlar.v1.DeliveryInfo
+	24,  // 321: ashlar.v1.DeliveryInfo.cursor:type_name -> ashlar.v1.Version
+	219, // 322: ashlar.v1.DeliveryInfo.lag:type_name -> ashlar.v1.FeedLag
+	24,  // 323: ashlar.v1.DeliveryInfo.failed:type_name -> ashlar.v1.Version
+	0,   // 324: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
+	24,  // 325: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
+	212, // 326: ashlar.v1.UsageAnswer.buckets:type_name -> ashlar.v1.BucketUsage
+	24,  // 327: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 328: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 329: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
+	199, // 330: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 331: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 332: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
+	24,  // 333: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
+	11,  // 334: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
+	199, // 335: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 336: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 337: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
+	24,  // 338: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
+	29,  // 339: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
+	24,  // 340: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
+	248, // 341: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
+	24,  // 342: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
+	191, // 343: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
+	246, // 344: ashlar.v1.PrefixCopy.left_out:type_name -> ashlar.v1.LeftOut
+	247, // 345: ashlar.v1.PrefixCopy.bucket_return:type_name -> ashlar.v1.BucketReturn
+	24,  // 346: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
+	24,  // 347: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
+	24,  // 348: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
+	245, // 349: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
+	250, // 350: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
+	24,  // 351: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 352: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
+	24,  // 353: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 354: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
+	14,  // 355: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
+	256, // 356: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
+	24,  // 357: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
+	24,  // 358: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
+	255, // 359: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
+	290, // 360: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 361: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
+	24,  // 362: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
+	24,  // 363: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
+	14,  // 364: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
+	0,   // 365: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
+	254, // 366: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
+	24,  // 367: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
+	24,  // 368: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
+	24,  // 369: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
+	259, // 370: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
+	24,  // 371: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
+	24,  // 372: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
+	259, // 373: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
+	260, // 374: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 375: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
+	259, // 376: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
+	260, // 377: ashlar.v1.KeyExportAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	260, // 378: ashlar.v1.StandbyKey.key:type_name -> ashlar.v1.KeyInfo
+	266, // 379: ashlar.v1.KeyStandbyRequest.standby:type_name -> ashlar.v1.StandbyKey
+	24,  // 380: ashlar.v1.KeyStandbyAnswer.version:type_name -> ashlar.v1.Version
+	266, // 381: ashlar.v1.KeyStandbyListAnswer.keys:type_name -> ashlar.v1.StandbyKey
+	24,  // 382: ashlar.v1.KeyPromoteRequest.rejoined:type_name -> ashlar.v1.Version
+	260, // 383: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
+	260, // 384: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
+	24,  // 385: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
+	260, // 386: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	24,  // 387: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 388: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
+	260, // 389: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 390: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
+	260, // 391: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 392: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
+	20,  // 393: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
+	259, // 394: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
+	24,  // 395: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
+	27,  // 396: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
+	24,  // 397: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 398: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
+	21,  // 399: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
+	0,   // 400: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
+	31,  // 401: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
+	292, // 402: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
+	24,  // 403: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 404: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
+	1,   // 405: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
+	24,  // 406: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 407: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
+	290, // 408: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
+	290, // 409: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
+	302, // 410: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
+	290, // 411: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 412: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
+	307, // 413: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
+	290, // 414: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 415: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
+	24,  // 416: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
+	309, // 417: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
+	24,  // 418: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 419: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 420: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	139, // 421: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	0,   // 422: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	323, // 423: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	24,  // 424: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	321, // 425: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	321, // 426: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	322, // 427: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	322, // 428: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	322, // 429: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	322, // 430: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	22,  // 431: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	23,  // 432: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	326, // 433: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
+	434, // [434:434] is the sub-list for method output_type
+	434, // [434:434] is the sub-list for method input_type
+	434, // [434:434] is the sub-list for extension type_name
+	434, // [434:434] is the sub-list for extension extendee
+	0,   // [0:434] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -27954,14 +28074,14 @@ func file_wire_proto_init() {
 	file_wire_proto_msgTypes[178].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[186].OneofWrappers = []any{}
 	file_wire_proto_msgTypes[213].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[238].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[239].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      24,
-			NumMessages:   302,
+			NumMessages:   303,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

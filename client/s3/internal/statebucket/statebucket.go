@@ -14,19 +14,17 @@ import (
 
 const (
 	// KeyName has the name of the object that a setting or a table belongs to.
-	KeyName = protocol.S3KeyPrefix + "name"
+	KeyName = protocol.GatewayNameKey
 	// EncodedName follows a key whose value is a name in Base64, because metadata cannot have control characters.
-	EncodedName = "-base64"
+	EncodedName = protocol.EncodedNameSuffix
 	// MaxSweeping bounds the objects that a sweep checks at once. The SDK sends their lookups in batches.
 	MaxSweeping = 32
 )
 
 // StoreName puts the name of an object, or a part of it, into metadata.
 func StoreName(metadata map[string]string, key, name string) {
-	if protocol.HasControl(name) {
-		key, name = key+EncodedName, base64.StdEncoding.EncodeToString([]byte(name))
-	}
-	metadata[key] = name
+	key, value := protocol.NameAsMetadata(key, name)
+	metadata[key] = value
 }
 
 // StoredName is the reverse of StoreName. It returns an empty text if there is no such name.

@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -216,6 +217,7 @@ func (f *treeFlags) copyTree(ctx context.Context, a *app.App, label, where strin
 	cfg.Sync, cfg.Delete, cfg.Force, cfg.BytesPerSecond = f.sync, f.deletes, f.force, f.bytesPerSecond
 	summary, err := move(cfg)
 	cfg.Progress.Done()
+	noteLeftOut(a, carry.Copy, summary.LeftOut)
 	if err != nil && app.ExitCode(err) != app.ExitPartial {
 		if done := summary.Files + summary.Links + summary.Folders; done > 0 && !summary.DryRun {
 			a.Screen.Notef("ashlar: copied %s before the end; the same command again copies the rest", report.CountText(uint64(done), "file"))

@@ -10,6 +10,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -79,13 +81,11 @@ func (f *withinFlags) run(ctx context.Context, a *app.App, from, to string) erro
 	if err != nil {
 		return err
 	}
-	do := c.Copy
-	if f.moves {
-		do = c.Move
-	}
-	o, err := do(ctx, client.Source{Bucket: source.Bucket, Name: source.Key, VersionID: f.versionID, At: at}, target.Bucket, target.Key)
+	path := pathOfCopy(f.moves)
+	o, leftOut, err := transfer.CopyObject(ctx, c, path, client.Source{Bucket: source.Bucket, Name: source.Key, VersionID: f.versionID, At: at}, target.Bucket, target.Key)
 	if err != nil {
 		return f.at.explainMissing(ctx, c, source, err)
 	}
+	noteLeftOut(a, path, carry.Count(client.LeftOut{}, leftOut))
 	return printPut(a, o)
 }

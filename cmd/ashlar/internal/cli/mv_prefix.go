@@ -71,8 +71,9 @@ func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) e
 	}
 	s := transfer.Summary{
 		Files: int64(job.Objects), Bytes: int64(job.Bytes), Skipped: int64(job.Copy.Skipped), Kept: int64(job.Kept),
-		Failed: j.noteFailures(*job), Seconds: time.Since(begun).Seconds(), Direction: kind,
+		Failed: j.noteFailures(*job), Seconds: time.Since(begun).Seconds(), Direction: kind, LeftOut: job.Copy.LeftOut,
 	}
+	noteLeftOut(a, pathOfCopy(f.moves), s.LeftOut)
 	switch {
 	case job.Copy.Lapsed:
 		return protocol.Errorf(protocol.BeyondHorizon, "version %s could no longer be read after the job %s had copied %s; `ashlar snapshot create --at` keeps a moment for as long as a copy needs", job.Copy.At, j.name, amountText(s))

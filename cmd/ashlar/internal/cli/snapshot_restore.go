@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -99,6 +100,8 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	out.Restored, out.Bytes, out.Deleted, out.Unchanged = job.Objects, job.Bytes, job.Copy.Deleted, job.Copy.Skipped
 	out.Kept, out.Failed = job.Kept, uint64(j.noteFailures(*job))
 	out.BucketReturn = job.Copy.BucketReturn
+	out.LeftOut = job.Copy.LeftOut
+	noteLeftOut(a, carry.Restore, out.LeftOut)
 	if job.State != "done" {
 		// A time ago would be another moment in the next run.
 		return protocol.Errorf(protocol.Canceled, "the job %s was canceled, with %s; `ashlar snapshot restore %s %s` with the same flags restores the rest",

@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -100,6 +101,7 @@ func undeleteOptions(version, ifVersion string, replace bool) (opts []client.Opt
 }
 
 func printUndeleted(a *app.App, o place.Object, u client.Undeleted) error {
+	noteLeftOut(a, carry.Undelete, u.LeftOut)
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(report.UndeletedOf(o.Bucket, o.Key, u))
 	}

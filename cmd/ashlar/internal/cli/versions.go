@@ -15,6 +15,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -158,9 +160,9 @@ func (f *undeleteFlags) restoreVersion(ctx context.Context, c *client.Client, o 
 	case f.ifVersion == "":
 		opts = []client.Option{client.IfAbsent()}
 	}
-	made, err := c.Copy(ctx, client.Source{Bucket: o.Bucket, Name: o.Key, Version: found.Version, VersionID: found.VersionID}, o.Bucket, o.Key, opts...)
+	made, leftOut, err := transfer.CopyObject(ctx, c, carry.Copy, client.Source{Bucket: o.Bucket, Name: o.Key, Version: found.Version, VersionID: found.VersionID}, o.Bucket, o.Key, opts...)
 	if errors.Is(err, client.ErrPreconditionFailed) && !f.replace && f.ifVersion == "" {
 		err = app.WithHint(err, "with --replace, the old version takes its place")
 	}
-	return client.Undeleted{Version: made.Version, Was: found.Version, VersionID: made.VersionID}, err
+	return client.Undeleted{Version: made.Version, Was: found.Version, VersionID: made.VersionID, LeftOut: carry.Count(client.LeftOut{}, leftOut)}, err
 }

@@ -63,6 +63,8 @@ type Restored struct {
 	Bytes     uint64 `json:"bytes"`
 	Deleted   uint64 `json:"deleted"`
 	Unchanged uint64 `json:"unchanged"`
+	// LeftOut counts the objects that came back without something.
+	LeftOut client.LeftOut `json:"left_out,omitzero"`
 	// Kept counts the objects that were written after the job began.
 	Kept   uint64 `json:"kept"`
 	Failed uint64 `json:"failed"`

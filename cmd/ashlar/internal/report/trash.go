@@ -81,11 +81,13 @@ type Undeleted struct {
 	Was       string `json:"was"`
 	Replaced  string `json:"replaced,omitempty"`
 	VersionID string `json:"version_id,omitempty"`
+	// LeftOut has a 1 for what the object came back without.
+	LeftOut client.LeftOut `json:"left_out,omitzero"`
 }
 
 // UndeletedOf converts the SDK's type.
 func UndeletedOf(bucket, name string, u client.Undeleted) Undeleted {
-	out := Undeleted{Bucket: bucket, Name: name, Version: u.Version.String(), Was: u.Was.String(), VersionID: u.VersionID}
+	out := Undeleted{Bucket: bucket, Name: name, Version: u.Version.String(), Was: u.Was.String(), VersionID: u.VersionID, LeftOut: u.LeftOut}
 	if !u.Replaced.IsZero() {
 		out.Replaced = u.Replaced.String()
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -114,10 +115,13 @@ func (m *mover) copyObject(ctx context.Context, p pair, to place.Object) error {
 		return m.planCopy(name, Step{Name: p.name, Size: p.source.Size}, 0)
 	}
 	err := retry(ctx, func() error {
-		o, err := m.Client.Copy(ctx, client.Source{Bucket: p.source.Bucket, Name: p.source.Name, At: m.At}, to.Bucket, name)
+		o, leftOut, err := CopyObject(ctx, m.Client, carry.Copy, client.Source{Bucket: p.source.Bucket, Name: p.source.Name, At: m.At}, to.Bucket, name)
 		if err == nil {
 			m.files.Add(1)
 			m.bytes.Add(o.Size)
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			m.leftOut = carry.Count(m.leftOut, leftOut)
 		}
 		return err
 	})

@@ -89,6 +89,8 @@ type Summary struct {
 	Deleted int64 `json:"deleted,omitempty"`
 	// TrashUntil is about when deleted objects leave the trash. It is zero if there is none.
 	TrashUntil time.Time `json:"trash_until,omitzero"`
+	// LeftOut counts the objects whose copies within the cluster lack something.
+	LeftOut client.LeftOut `json:"left_out,omitzero"`
 	// DryRun: nothing was changed, and the counts say what would be.
 	DryRun bool `json:"dry_run,omitempty"`
 }
@@ -96,6 +98,8 @@ type Summary struct {
 // mover runs one transfer.
 type mover struct {
 	Config
+	// leftOut is protected by mu while workers run.
+	leftOut   client.LeftOut
 	direction string
 	start     time.Time
 	// root is the local folder of an upload, as it was at the start.
@@ -173,7 +177,7 @@ func (m *mover) summarize(err error) (Summary, error) {
 	s := Summary{
 		Files: m.files.Load(), Links: m.links.Load(), Folders: m.folders.Load(), Bytes: m.bytes.Load(),
 		Failed: m.failed.Load(), Seconds: time.Since(m.start).Seconds(), Skipped: m.skipped.Load(), Direction: m.direction,
-		Deleted: m.deleted.Load(), TrashUntil: m.trashDue, DryRun: m.DryRun,
+		Deleted: m.deleted.Load(), TrashUntil: m.trashDue, DryRun: m.DryRun, LeftOut: m.leftOut,
 	}
 	if err == nil && s.Failed > 0 {
 		err = &app.Partial{Failed: int(s.Failed), All: int(s.Failed + s.Files + s.Links + s.Folders + s.Skipped + s.Deleted)}

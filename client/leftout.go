@@ -1,0 +1,17 @@
+package client
+
+import "github.com/ashlar/ashlar/protocol/pb"
+
+// LeftOut counts the objects that were copied or brought back without something that they had. Metaservers count
+// from feature level 4 on.
+type LeftOut struct {
+	Tags      uint64 `json:"tags,omitempty"`
+	ACL       uint64 `json:"acl,omitempty"`
+	Owner     uint64 `json:"owner,omitempty"`
+	Retention uint64 `json:"retention,omitempty"`
+	LegalHold uint64 `json:"legal_hold,omitempty"`
+}
+
+func leftOutFromWire(l *pb.LeftOut) LeftOut {
+	return LeftOut{Tags: l.GetTags(), ACL: l.GetAcl(), Owner: l.GetOwner(), Retention: l.GetRetention(), LegalHold: l.GetLegalHold()}
+}

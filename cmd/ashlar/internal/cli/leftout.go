@@ -1,0 +1,24 @@
+package cli
+
+import (
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/carry"
+)
+
+// noteLeftOut prints a line for each property that objects had and their new versions lack.
+func noteLeftOut(a *app.App, path *carry.Path, counts client.LeftOut) {
+	for _, p := range carry.VersionProperties {
+		if n := carry.Counter(&counts, p); n != nil && *n > 0 {
+			a.Screen.Notef("ashlar: left out the %s of %s: %s", p.Name, report.CountText(*n, "object"), path.Version[p].Explain())
+		}
+	}
+}
+
+func pathOfCopy(moves bool) *carry.Path {
+	if moves {
+		return carry.Move
+	}
+	return carry.Copy
+}

@@ -1,0 +1,30 @@
+package carry
+
+import "github.com/ashlar/ashlar/client"
+
+// Counter returns the count of a property in c, or nil if no path within a cluster reports it.
+func Counter(c *client.LeftOut, p *VersionProperty) *uint64 {
+	switch p {
+	case Tags:
+		return &c.Tags
+	case ACL:
+		return &c.ACL
+	case Owner:
+		return &c.Owner
+	case Retention:
+		return &c.Retention
+	case LegalHold:
+		return &c.LegalHold
+	}
+	return nil
+}
+
+// Count returns c with one more for each property.
+func Count(c client.LeftOut, properties []*VersionProperty) client.LeftOut {
+	for _, p := range properties {
+		if n := Counter(&c, p); n != nil {
+			*n++
+		}
+	}
+	return c
+}
