@@ -11,7 +11,7 @@ var (
 const (
 	setACL       = "set it with PutObjectAcl, or use a bucket policy"
 	allowOwner   = "allow the former owner with a bucket policy"
-	sameBucket   = "if the bucket was not deleted or adopted since"
+	sameBucket   = "if the bucket was not created anew or adopted since"
 	trashOrOwner = sameBucket + ", from the trash or by the object's owner"
 	notPublic    = ", and without public grants under BlockPublicAcls"
 )

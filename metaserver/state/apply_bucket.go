@@ -10,8 +10,9 @@ import (
 )
 
 // rowsOfBucket is the most rows that a command about a bucket touches: its own, its settings, cursors and deliveries, and its
-// old marker and settings, each of which ends like any object.
-const rowsOfBucket = 4*fewRows + maxSettingKinds + protocol.MaxCursors + rowsOfDeliveries + rowsOfEnd*(1+maxOldBucketSettings)
+// old marker and settings, each of which ends like any object. It decides which commands of a full entry are refused, so
+// it is part of feature level 3. The row of a deleted bucket fits: only a created one has settings, and that has no old ones.
+const rowsOfBucket = 3*fewRows + maxSettingKinds + protocol.MaxCursors + rowsOfDeliveries + rowsOfEnd*(1+maxOldBucketSettings)
 
 func validateCreateBucket(q *pb.BucketCreateRequest) error {
 	return cmp.Or(validateCall(q.Call), validateBucketChange(q.Bucket, q.Change))
@@ -112,6 +113,12 @@ func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 	jobs, err := PrefixJobs(a, false)
 	if a.noteError(err); slices.ContainsFunc(jobs, func(job *record.PrefixJob) bool { return job.Copy.GetToBucket() == q.Bucket }) {
 		return a.refuse(protocol.BucketNotEmpty, "a job still copies or moves objects into bucket %s; `ashlar job list` shows it, and `ashlar job cancel` ends it", q.Bucket)
+	}
+	// Unlike a move, a copy takes objects that are newer than the job, and so those of the next bucket of this name.
+	if a.level() >= 4 && slices.ContainsFunc(jobs, func(job *record.PrefixJob) bool {
+		return job.Bucket == q.Bucket && job.Copy != nil && !job.Copy.Moves && job.Copy.At == nil
+	}) {
+		return a.refuse(protocol.BucketNotEmpty, "a job still copies objects out of bucket %s; `ashlar job list` shows it, and `ashlar job cancel` ends it", q.Bucket)
 	}
 	if a.hasRows(keyTrashName(q.Bucket, "")) {
 		row.FormerOwner = cmp.Or(a.describeBucket(q.Bucket, row).Owner, row.FormerOwner)

@@ -145,7 +145,7 @@ func (a *applier) findTrashed(q *pb.UndeleteRequest) (t *record.Trashed) {
 		if own.contains(row.Ended) != q.Former {
 			t = row
 		}
-		return t == nil
+		return t == nil && (q.Former || !own.beginAfter(row.Object.GetVersion()))
 	}))
 	return t
 }

@@ -105,6 +105,14 @@ func (o ownVersions) contains(v *pb.Version) bool {
 	return !VersionFromPB(v).Less(o.since) || isWithin(v, o.earlier...)
 }
 
+// beginAfter reports whether the bucket first had its name after a version. An object of that version, or an older one, was never in it.
+func (o ownVersions) beginAfter(v *pb.Version) bool {
+	if len(o.earlier) > 0 {
+		return VersionFromPB(v).Less(VersionFromPB(o.earlier[0].GetBegun()))
+	}
+	return VersionFromPB(v).Less(o.since)
+}
+
 func (a *applier) readOwnVersions(bucket string) ownVersions {
 	since := VersionFromPB(a.findDeletedBefore(bucket, a.version()).GetTenure().GetEnded())
 	if shown := a.findShownDeleted(bucket); shown != nil {

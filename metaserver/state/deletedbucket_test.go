@@ -337,6 +337,48 @@ func TestNameWaitsForTheEndOfItsUploads(t *testing.T) {
 	}
 }
 
+func TestJobCopiesNothingOfTheNextBucket(t *testing.T) {
+	l := newLifeTest(t, 4, ofAlice(0))
+	l.Put("a", "of alice")
+	job := l.mustApply(&record.Command{Body: &record.Command_CopyPrefix{CopyPrefix: &pb.CopyPrefixRequest{Bucket: "docs", ToBucket: "other"}}}).Version
+	l.Delete("a", "")
+	l.refuses(protocol.BucketNotEmpty, deleteBucketCommand("docs"))
+	l.finishRestore(job, 1)
+	l.mustApply(deleteBucketCommand("docs"))
+}
+
+func TestUndeleteDoesNotReadTheFormerTrash(t *testing.T) {
+	const overwrites = 200
+	l := newLifeTest(t, 4, ofAlice(0))
+	l.unchecked = true
+	for i := range overwrites {
+		l.Put("a", fmt.Sprint(i))
+	}
+	l.wipe(newestFirst)
+	l.mustApply(createBucketCommand("docs", ofAlice(0)))
+	traffic := &trafficTable{Table: l.table}
+	m := newMachineOn(t, traffic)
+	m.index, m.unchecked, traffic.scanned = l.index, true, 0
+	if r := m.applyOne(undeleteDocsCommand("a", false)); protocol.Kind(r.Kind) != protocol.NotFound || traffic.scanned > overwrites/2 {
+		t.Errorf("%v, after %d rows", r, traffic.scanned)
+	}
+}
+
+// Metaservers of two releases apply the same entries at feature level 3, so they must agree on what fits into one.
+func TestFullEntryOfBucketsAtLevel3(t *testing.T) {
+	const fitting = 1927
+	m := newMachine(t)
+	m.bootstrapAt(3, 3)
+	m.unchecked = true
+	var commands []*record.Command
+	for i := range protocol.MaxEntryRows / 2 {
+		commands = append(commands, createBucketCommand(fmt.Sprint("bucket", i), nil))
+	}
+	if got := slices.IndexFunc(m.apply(commands...), func(r *record.Result) bool { return r.Kind != 0 }); got != fitting {
+		t.Errorf("%d commands fit, and %d in the release of that level", got, fitting)
+	}
+}
+
 // lifeMoment is what the name showed at a version.
 type lifeMoment struct {
 	at protocol.Version
