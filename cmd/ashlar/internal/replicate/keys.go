@@ -16,6 +16,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
+// maxRevokedKeys bounds the source's list of revoked keys, which only grows.
+const maxRevokedKeys = 100 * protocol.MaxKeys
+
 // keyCopy makes the target's standby keys follow the source's keys. It fetches a secret only if its key has changed.
 type keyCopy struct {
 	*replicator
@@ -25,10 +28,12 @@ type keyCopy struct {
 	// waiting counts the keys that a promotion would bring. ofCluster names those that never leave the source.
 	waiting   int
 	ofCluster []string
+	// stillValid has the ids that the source has revoked, and that the target keeps as its own.
+	stillValid []string
 }
 
-// copyKeys goes on after an error with a single key, and returns the first. rejoined is as in pb.KeyPromoteRequest.
-func (r *replicator) copyKeys(ctx context.Context, rejoined client.Version) (k *keyCopy, err error) {
+// copyKeys goes on after an error with a single key, and returns the first.
+func (r *replicator) copyKeys(ctx context.Context, source following) (k *keyCopy, err error) {
 	k = &keyCopy{replicator: r, source: r.Source.Cluster()}
 	for _, c := range []*client.Client{r.Source, r.Target} {
 		if ok, err := hasLevel4(ctx, c); !ok {
@@ -38,8 +43,11 @@ func (r *replicator) copyKeys(ctx context.Context, rejoined client.Version) (k *
 	if k.stored, err = readStandbyKeys(ctx, r.Target); err != nil {
 		return k, err
 	}
-	keys, err := k.listSource(ctx, false)
-	if err != nil {
+	var keys []*pb.KeyInfo
+	if err := listKeys(ctx, k.askSource, false, func(key *pb.KeyInfo) { keys = append(keys, key) }); err != nil {
+		return k, err
+	}
+	if err := k.checkNotRestored(ctx, source); err != nil {
 		return k, err
 	}
 	var failed error
@@ -51,7 +59,7 @@ func (r *replicator) copyKeys(ctx context.Context, rejoined client.Version) (k *
 	if r.DryRun {
 		return k, failed
 	}
-	if err := k.followRevocations(ctx, rejoined); err != nil {
+	if err := k.followRevocations(ctx, cmp.Or(r.Rejoin, source.rejoined)); err != nil {
 		return k, err
 	}
 	for id, s := range k.stored {
@@ -62,14 +70,47 @@ func (r *replicator) copyKeys(ctx context.Context, rejoined client.Version) (k *
 	return k, failed
 }
 
-func (k *keyCopy) listSource(ctx context.Context, revoked bool) (keys []*pb.KeyInfo, err error) {
-	for q := (&pb.KeyExportRequest{Revoked: revoked}); ; q.After = keys[len(keys)-1].GetId() {
-		var ans pb.KeyExportAnswer
-		if err := k.Source.Ask(ctx, protocol.PathKeyExport, q, &ans); err != nil {
-			return nil, atSource(err)
+// checkNotRestored refuses a source that has gone back to a backup. It lacks newer keys, and has those again that were
+// revoked since.
+func (k *keyCopy) checkNotRestored(ctx context.Context, source following) error {
+	if source.position.IsZero() || k.StartOver || !k.Rejoin.IsZero() {
+		return nil
+	}
+	status, err := k.Source.Status(ctx)
+	if err == nil && status.GetVersion().GetGeneration() != source.position.Generation {
+		return refuse("the source was restored from a backup, so the keys stay as they were before; fail over and back, or go on with --start-over")
+	}
+	return atSource(err)
+}
+
+func (k *keyCopy) askSource(ctx context.Context, q *pb.KeyExportRequest) (*pb.KeyExportAnswer, error) {
+	ans := &pb.KeyExportAnswer{}
+	return ans, atSource(k.Source.Ask(ctx, protocol.PathKeyExport, q, ans))
+}
+
+// listKeys passes the source's valid or revoked keys to fn. The buckets wait for it, so it ends whatever the source sends.
+func listKeys(ctx context.Context, ask func(context.Context, *pb.KeyExportRequest) (*pb.KeyExportAnswer, error), revoked bool, fn func(*pb.KeyInfo)) error {
+	most := protocol.MaxKeys
+	if revoked {
+		most = maxRevokedKeys
+	}
+	for q, listed := (&pb.KeyExportRequest{Revoked: revoked}), 0; ; {
+		ans, err := ask(ctx, q)
+		if err != nil {
+			return err
 		}
-		if keys = append(keys, ans.GetKeys()...); !ans.GetMore() || len(ans.GetKeys()) == 0 {
-			return keys, nil
+		if listed += len(ans.GetKeys()); listed > most {
+			return protocol.Errorf(protocol.LimitExceeded, "the source lists more than %d keys", most)
+		}
+		for _, key := range ans.GetKeys() {
+			if key.GetId() <= q.After {
+				return protocol.Errorf(protocol.Corrupt, "the source lists its keys out of order")
+			}
+			q.After = key.GetId()
+			fn(key)
+		}
+		if !ans.GetMore() || len(ans.GetKeys()) == 0 {
+			return nil
 		}
 	}
 }
@@ -91,14 +132,14 @@ func (k *keyCopy) copyKey(ctx context.Context, key *pb.KeyInfo) error {
 		k.waiting++
 		return nil
 	}
-	var ans pb.KeyExportAnswer
-	if err := k.Source.Ask(ctx, protocol.PathKeyExport, &pb.KeyExportRequest{Id: id}, &ans); err != nil {
-		return atSource(err)
+	ans, err := k.askSource(ctx, &pb.KeyExportRequest{Id: id})
+	if err != nil {
+		return err
 	}
 	if len(ans.GetKeys()) != 1 || ans.GetKeys()[0].GetId() != id {
 		return atSource(errors.New("the response is about another key"))
 	}
-	err := k.store(ctx, &pb.StandbyKey{Key: ans.GetKeys()[0]}, ans.GetSecret())
+	err = k.store(ctx, &pb.StandbyKey{Key: ans.GetKeys()[0]}, ans.GetSecret())
 	if err == nil {
 		k.waiting++
 	}
@@ -113,10 +154,6 @@ func (k *keyCopy) store(ctx context.Context, s *pb.StandbyKey, secret string) er
 // followRevocations is for keys that are valid here since an earlier failover. A revocation opens nothing, so it does not
 // wait for the next promotion.
 func (k *keyCopy) followRevocations(ctx context.Context, rejoined client.Version) error {
-	revoked, err := k.listSource(ctx, true)
-	if err != nil || len(revoked) == 0 {
-		return err
-	}
 	valid := map[string]bool{}
 	for key, err := range admin.New(k.Target).Keys(ctx) {
 		if err != nil {
@@ -124,19 +161,31 @@ func (k *keyCopy) followRevocations(ctx context.Context, rejoined client.Version
 		}
 		valid[key.GetId()] = true
 	}
-	for _, key := range revoked {
-		id := key.GetId()
+	var revoked []string
+	err := listKeys(ctx, k.askSource, true, func(key *pb.KeyInfo) {
+		if valid[key.GetId()] {
+			revoked = append(revoked, key.GetId())
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for _, id := range revoked {
 		stored := k.stored[id]
-		if !valid[id] || stored != nil && !bytes.Equal(stored.GetSource(), k.source[:]) {
+		if stored != nil && !bytes.Equal(stored.GetSource(), k.source[:]) {
 			continue
 		}
 		if delete(k.stored, id); !stored.GetRevoked() {
-			if err := k.store(ctx, &pb.StandbyKey{Key: key, Revoked: true}, ""); err != nil {
+			if err := k.store(ctx, &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}, Revoked: true}, ""); err != nil {
 				return err
 			}
 		}
-		if err := k.Target.Ask(ctx, protocol.PathKeyPromote, &pb.KeyPromoteRequest{Id: id, Rejoined: toWire(rejoined)}, &pb.KeyPromoteAnswer{}); err != nil {
+		var ans pb.KeyPromoteAnswer
+		if err := k.Target.Ask(ctx, protocol.PathKeyPromote, &pb.KeyPromoteRequest{Id: id, Rejoined: toWire(rejoined)}, &ans); err != nil {
 			return err
+		}
+		if ans.GetOutcome() == protocol.KeyKept {
+			k.stillValid = append(k.stillValid, protocol.Quote(id))
 		}
 	}
 	return nil
@@ -193,10 +242,14 @@ func (p Promoter) promoteKeys(ctx context.Context, promoting []string) (done []K
 		return nil, err
 	}
 	keys, err := readStandbyKeys(ctx, p.Target)
-	if err != nil {
+	if err != nil || len(keys) == 0 {
 		return nil, err
 	}
 	heads, err := readHeads(ctx, p.Target)
+	if err != nil {
+		return nil, err
+	}
+	unsent, err := findUnsentKeys(ctx, p.Target)
 	if err != nil {
 		return nil, err
 	}
@@ -213,18 +266,40 @@ func (p Promoter) promoteKeys(ctx context.Context, promoting []string) (done []K
 			source = describeFollowing(heads, s.GetSource())
 			sources[string(s.GetSource())] = source
 		}
-		done = append(done, p.promoteKey(ctx, s.GetKey(), source))
+		switch {
+		// Keys arrive before the first bucket does. The promotion of another source's buckets is not meant for them.
+		case len(source.replicated) > 0, source.promoted == 0 && len(promoting) > 0:
+			done = append(done, KeyPromotion{ID: id, Name: s.GetKey().GetName(), Outcome: KeyWaiting})
+		case unsent[id] && !s.GetRevoked():
+			done = append(done, p.promoteKey(ctx, s.GetKey(), client.Version{}))
+		default:
+			done = append(done, p.promoteKey(ctx, s.GetKey(), source.rejoined))
+		}
 	}
 	return done, ctx.Err()
 }
 
-func (p Promoter) promoteKey(ctx context.Context, key *pb.KeyInfo, source following) KeyPromotion {
-	done := KeyPromotion{ID: key.GetId(), Name: key.GetName(), Outcome: KeyWaiting}
-	if len(source.replicated) > 0 {
-		return done
+// findUnsentKeys returns the keys whose last change no second site has fetched, as far as the audit log goes back. The
+// version for a rejoin does not show them, because keys are copied less often than objects.
+func findUnsentKeys(ctx context.Context, c *client.Client) (map[string]bool, error) {
+	unsent := map[string]bool{}
+	kinds := []pb.AuditKind{
+		pb.AuditKind_AUDIT_KIND_KEY_EXPORTED, pb.AuditKind_AUDIT_KIND_KEY_ROTATED, pb.AuditKind_AUDIT_KIND_KEY_CHANGED, pb.AuditKind_AUDIT_KIND_KEY_IMPORTED,
 	}
+	for row, err := range c.Audit(ctx, client.AuditFilter{Kinds: kinds}) {
+		if err != nil {
+			return nil, err
+		}
+		unsent[row.GetKey()] = row.GetKind() != pb.AuditKind_AUDIT_KIND_KEY_EXPORTED
+	}
+	return unsent, nil
+}
+
+// promoteKey replaces a key of the target only if that has not changed since the version rejoined.
+func (p Promoter) promoteKey(ctx context.Context, key *pb.KeyInfo, rejoined client.Version) KeyPromotion {
+	done := KeyPromotion{ID: key.GetId(), Name: key.GetName()}
 	var ans pb.KeyPromoteAnswer
-	err := p.Target.Ask(ctx, protocol.PathKeyPromote, &pb.KeyPromoteRequest{Id: done.ID, Rejoined: toWire(source.rejoined), Overwrite: p.Overwrite, DryRun: p.DryRun}, &ans)
+	err := p.Target.Ask(ctx, protocol.PathKeyPromote, &pb.KeyPromoteRequest{Id: done.ID, Rejoined: toWire(rejoined), Overwrite: p.Overwrite, DryRun: p.DryRun}, &ans)
 	if done.Outcome = ans.GetOutcome(); err == nil && !p.DryRun && done.Outcome != protocol.KeyKept {
 		err = forgetStandbyKey(ctx, p.Target, done.ID)
 	}
@@ -232,7 +307,7 @@ func (p Promoter) promoteKey(ctx context.Context, key *pb.KeyInfo, source follow
 	case err != nil:
 		done.Outcome, done.Why = KeyFailed, err.Error()
 	case done.Outcome == protocol.KeyKept:
-		done.Why = "this cluster has its own key with this id, or has revoked it; --overwrite takes the source's"
+		done.Why = "this cluster has its own key with this id, or has changed or revoked it; --overwrite takes the source's"
 	case key.GetOldSecretEndsUnixMs() != 0:
 		done.Why = "only its newest secret is valid here"
 	}

@@ -1,6 +1,7 @@
 package replicate
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -28,6 +29,7 @@ func TestNothingIsLeftOutInSilence(t *testing.T) {
 	locked := client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true}
 	s.with("protection", versioned, testProtectionFollows)
 	s.with("hidden", locked, testHiddenParts)
+	s.with("hidden table", client.BucketChange{Owner: new("web")}, testHiddenPartTable)
 	s.with("earlier release", locked, testRepairsEarlierRelease)
 	s.with("purge later", versioned, testPurgeCatchesUp)
 	s.with("purge locked", locked, testPurgeWaitsForLock)
@@ -137,6 +139,21 @@ func testHiddenParts(s *sites) {
 	if done, _ := s.promote(s.target); len(done.Failed) != 1 || done.Failed[0].Name != "policy" {
 		s.Errorf("%+v", done)
 	}
+}
+
+func testHiddenPartTable(s *sites) {
+	table := fmt.Sprintf("%s%s/%x/id", protocol.PartTablePrefix, s.bucket, sha256.Sum256([]byte("a")))
+	s.check(s.source.Put(s.Context(), protocol.GatewayBucket, table, strings.NewReader(s.random(8<<10))))
+	s.put(s.source, "a", "1", client.WithUserMetadata(map[string]string{"s3:part-table": "@id"}))
+	tenant := Config{Source: s.withKey(&pb.KeyCreateRequest{Owner: "web", Grants: grants(access.Read | access.List)})}
+	for range 2 {
+		if r := s.try(tenant); r.Failures != 1 || !strings.Contains(s.status(s.target).LeftOut[0].Why, carry.Parts.Name) {
+			s.Errorf("%+v", r)
+		}
+	}
+	s.expect(s.target, "a", "1")
+	s.replicate(Config{Source: s.withKey(&pb.KeyCreateRequest{Grants: grants(access.Replicate)})})
+	s.check(s.target.Stat(s.Context(), protocol.GatewayBucket, table))
 }
 
 // forgetLevel4 leaves the target's bucket as 206c23f9 would have made it with a key that reads no lock.
@@ -423,19 +440,10 @@ func testKeys(s *sites) {
 		s.Errorf("the audit has %v", rows)
 	}
 
-	promote := func(c *client.Client, buckets ...string) map[string]string {
-		_, keys, err := Promoter{Target: c}.Promote(ctx, buckets...)
-		s.must(err)
-		outcomes := map[string]string{}
-		for _, k := range keys {
-			outcomes[k.ID] = k.Outcome
-		}
-		return outcomes
-	}
-	if got := promote(s.target, "keys-too"); got[app.ID] != KeyWaiting || works(s.target, app) {
+	if got := s.promoteKeys(s.target, "keys-too"); got[app.ID] != KeyWaiting || works(s.target, app) {
 		s.Errorf("with a bucket left: %v", got)
 	}
-	if got := promote(s.target, s.bucket); len(got) != 4 || got[taken.ID] != protocol.KeyKept || !works(s.target, app) || works(s.target, gone) || works(s.target, taken) {
+	if got := s.promoteKeys(s.target, s.bucket); len(got) != 4 || got[taken.ID] != protocol.KeyKept || !works(s.target, app) || works(s.target, gone) || works(s.target, taken) {
 		s.Errorf("%v", got)
 	}
 
@@ -445,7 +453,7 @@ func testKeys(s *sites) {
 	if run(cfg, 3); works(s.source, leaver) || works(s.source, rotated) {
 		s.Error("a revocation waits for the promotion, or a new secret does not")
 	}
-	if got := promote(s.source, s.bucket, "keys-too"); got[app.ID] != protocol.KeyChanged || !works(s.source, rotated) {
+	if got := s.promoteKeys(s.source, s.bucket, "keys-too"); got[app.ID] != protocol.KeyChanged || !works(s.source, rotated) {
 		s.Errorf("%v", got)
 	}
 }

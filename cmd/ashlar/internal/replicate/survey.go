@@ -1,7 +1,6 @@
 package replicate
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -93,14 +92,18 @@ func (r *replicator) surveyKeys(ctx context.Context, source following) (waiting 
 	case source.promoted > 0 && len(source.replicated) == 0 && r.Rejoin.IsZero() && !r.StartOver:
 		return 0, "", "" // The buckets say why.
 	}
-	k, err := r.copyKeys(ctx, cmp.Or(r.Rejoin, source.rejoined))
+	k, err := r.copyKeys(ctx, source)
 	if err != nil {
 		lack = "not all keys are copied: " + err.Error()
 	}
-	if len(k.ofCluster) > 0 {
-		note = "keys with the grant admin or gateway are not copied: " + nameSome(k.ofCluster)
+	var notes []string
+	if len(k.stillValid) > 0 {
+		notes = append(notes, "keys that the source has revoked are valid here until `ashlar key revoke`: "+nameSome(k.stillValid))
 	}
-	return k.waiting, lack, note
+	if len(k.ofCluster) > 0 {
+		notes = append(notes, "keys with the grant admin or gateway are not copied: "+nameSome(k.ofCluster))
+	}
+	return k.waiting, lack, strings.Join(notes, "; ") // A report has room for one.
 }
 
 // following is what the heads of a cluster say about one source.
@@ -108,8 +111,8 @@ type following struct {
 	// replicated has the buckets that are not promoted, and promoted counts the others.
 	replicated []string
 	promoted   int
-	// rejoined is the newest Config.Rejoin.
-	rejoined client.Version
+	// rejoined is the newest Config.Rejoin. position is the source's newest version that a replicated bucket has seen.
+	rejoined, position client.Version
 }
 
 func describeFollowing(heads map[string]*pb.Replica, source []byte) (f following) {
@@ -121,6 +124,9 @@ func describeFollowing(heads map[string]*pb.Replica, source []byte) (f following
 			f.promoted++
 		default:
 			f.replicated = append(f.replicated, bucket)
+			if v := fromWire(head.GetPosition()); f.position.Less(v) {
+				f.position = v
+			}
 		}
 		if v := fromWire(head.GetRejoined()); f.rejoined.Less(v) {
 			f.rejoined = v
