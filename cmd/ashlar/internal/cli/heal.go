@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -89,7 +90,7 @@ func (f *healFlags) run(ctx context.Context, a *app.App, args []string) (err err
 	if err := f.print(a, result); err != nil {
 		return err
 	}
-	switch err := result.Err(); {
+	switch err := cmp.Or(result.Err(), result.RepairErr()); {
 	case err == nil:
 		return nil
 	case result.DamagedObjects > 0:

@@ -186,6 +186,15 @@ func (b *bed) giveUp(i int) {
 	wait.Until(b.t, "the node is removed", func() bool { return admin.New(b.c).Remove(b.t.Context(), uint32(node), true) == nil })
 }
 
+// awaitSilence waits until the leader has noticed that a blockserver does not answer.
+func (b *bed) awaitSilence() {
+	b.t.Helper()
+	wait.Until(b.t, "the node is silent", func() bool {
+		status, err := b.c.Status(b.t.Context())
+		return err == nil && slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool { return !n.GetReachable() })
+	})
+}
+
 func (b *bed) heal(cfg Config) Result {
 	b.t.Helper()
 	cfg.Cluster = b.c

@@ -112,6 +112,22 @@ func TestAllSourcesTogetherDecodeAStripe(t *testing.T) {
 	b.expectContent("coded", "x", content)
 }
 
+func TestAnObjectWithTheBytesOfParity(t *testing.T) {
+	tier.Need(t, tier.Full)
+	b, folder := newBed(t, 5), t.TempDir()
+	content := b.newContent(3 * blockSize)
+	pieces := b.putStripe(content)
+	b.awaitDeletes(pieces)
+	twin, err := b.c.GetBlock(t.Context(), pieces[3])
+	must(t, err)
+	b.put("docs", "twin", twin, client.WithBlockSize(2*blockSize))
+	writeFile(t, filepath.Join(folder, "x"), content)
+	writeFile(t, filepath.Join(folder, "twin"), twin)
+	b.lose(pieces...)
+	b.healAll(Config{Buckets: []string{"docs"}, Files: []string{folder}}, map[string]uint64{"files": 1})
+	b.expectContent("docs", "twin", twin)
+}
+
 // The metadata counts a whole stripe whose files are gone. Unless it learns that first, it drops the new copies.
 func TestAStripeThatVanishedUnnoticed(t *testing.T) {
 	tier.Need(t, tier.Full)

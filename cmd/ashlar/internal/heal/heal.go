@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // DefaultWait is Config.Wait if that is 0.
@@ -72,6 +73,9 @@ type Result struct {
 	ShortOfNodes uint64 `json:"blocks_short_of_nodes"`
 	// UnderReplicatedBlocks is the whole cluster's count at the end. It includes those that an earlier run has mended.
 	UnderReplicatedBlocks uint64 `json:"under_replicated_blocks"`
+	// SilentNodes do not answer, so what only they have counts as lost. FullNodes take no copies.
+	SilentNodes int `json:"silent_nodes"`
+	FullNodes   int `json:"full_nodes"`
 	// LostBlocks are still unreadable. DamagedObjects use them, and Damaged has the first 10,000 of those.
 	LostBlocks     uint64   `json:"lost_blocks"`
 	DamagedObjects uint64   `json:"damaged_objects"`
@@ -93,12 +97,23 @@ type Object struct {
 // Err returns DataLost if objects stay damaged, and Unavailable if mended blocks lack copies.
 func (r Result) Err() error {
 	switch {
+	case r.DamagedObjects > 0 && r.SilentNodes > 0:
+		return protocol.Errorf(protocol.DataLost, "objects that cannot be read: %d; nodes that do not answer and may have their blocks: %d; delete no object before those are started or given up", r.DamagedObjects, r.SilentNodes)
 	case r.DamagedObjects > 0:
 		return protocol.Errorf(protocol.DataLost, "objects that stay damaged: %d; run `ashlar heal` with another source: --from-login, --from-disk or --from-files", r.DamagedObjects)
 	case r.UnprotectedBlocks > 0:
 		return protocol.Errorf(protocol.Unavailable, "every object can be read, but mended blocks lack copies: %d; the cluster goes on making them, and `ashlar status` says what it waits for", r.UnprotectedBlocks)
 	}
 	return nil
+}
+
+// RepairErr returns Unavailable if the cluster lacks copies while a node takes none. Err alone forgets the blocks that an
+// earlier run has left without theirs.
+func (r Result) RepairErr() error {
+	if r.DryRun || r.UnderReplicatedBlocks == 0 || r.SilentNodes+r.FullNodes == 0 {
+		return nil
+	}
+	return protocol.Errorf(protocol.Unavailable, "blocks that lack copies: %d; nodes that do not answer or are full: %d; `ashlar status` names them", r.UnderReplicatedBlocks, r.SilentNodes+r.FullNodes)
 }
 
 // healer is one Run.
@@ -136,6 +151,15 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	}
 	status, err := h.Cluster.Status(ctx)
 	h.result.UnderReplicatedBlocks = status.GetCounters().GetUnderReplicatedBlocks()
+	for _, n := range status.GetNodes() {
+		switch {
+		case n.GetState() == pb.NodeState_NODE_STATE_REMOVED, n.GetState() == pb.NodeState_NODE_STATE_DRAINED:
+		case !n.GetReachable():
+			h.result.SilentNodes++
+		case n.GetFull():
+			h.result.FullNodes++
+		}
+	}
 	return h.result, err
 }
 

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,7 +40,7 @@ func TestFilesMendEveryKindOfObject(t *testing.T) {
 	snapshot, err := b.c.CreateSnapshot(ctx, "shot", "before")
 	must(t, err)
 	must(t, b.c.Delete(ctx, "shot", "kept"))
-	put(protocol.GatewayBucket, partTablePrefix+"vault/1/2", "table")
+	put(protocol.GatewayBucket, protocol.PartTablePrefix+"vault/1/2", "table")
 	before, err := b.c.Stat(ctx, "vault", "a/report", client.WithVersionID(old.VersionID))
 	must(t, err)
 	b.lose(lost...)
@@ -162,8 +163,20 @@ func TestMissingCopiesAreNoSuccess(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	b.expectContent("docs", "x", content)
-	if r := b.heal(Config{}); r.UnderReplicatedBlocks != 1 {
+	b.awaitSilence()
+	if r := b.heal(Config{}); r.UnderReplicatedBlocks != 1 || protocol.KindOf(r.RepairErr()) != protocol.Unavailable {
 		t.Fatalf("the next run: %+v", r)
+	}
+}
+
+func TestASilentNodeIsNoReasonToDelete(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, 1)
+	b.put("docs", "x", b.newContent(blockSize))
+	must(t, b.KillBlockserver(0))
+	b.awaitSilence()
+	if r := b.heal(Config{}); r.DamagedObjects != 1 || !strings.Contains(r.Err().Error(), "delete no object") {
+		t.Fatalf("%+v: %v", r, r.Err())
 	}
 }
 

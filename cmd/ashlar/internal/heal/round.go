@@ -137,8 +137,11 @@ func (r *round) offer(ctx context.Context, source string, read reader) error {
 // framesToStore prefers frames that can be a piece of the block's stripe again.
 func (r *round) framesToStore(b *block, c content) []byte {
 	for _, s := range b.stripes {
-		if frames := r.framesInForm(c, s.Data[slices.Index(s.hashes, b.hash)].Form); frames != nil {
-			return frames
+		// An object can have the bytes of a parity block, which needs no form.
+		if position := slices.Index(s.hashes, b.hash); position >= 0 && position < len(s.Data) {
+			if frames := r.framesInForm(c, s.Data[position].Form); frames != nil {
+				return frames
+			}
 		}
 	}
 	return r.Cluster.CompressBlock(c.plain)

@@ -11,9 +11,6 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// partTablePrefix begins the names of the tables of parts in protocol.GatewayBucket. The bucket's name follows.
-const partTablePrefix = "part-table/"
-
 // object is an object with lost blocks. MissingBlocks counts those that its rounds have not mended.
 type object struct {
 	Object
@@ -59,7 +56,7 @@ func (h *healer) listRequests() (list []*pb.ContentsRequest) {
 	for _, bucket := range slices.Compact(slices.Sorted(slices.Values(h.Buckets))) {
 		list = append(list, &pb.ContentsRequest{Bucket: bucket, OnlyDoubtful: h.Quick})
 		if !slices.Contains(h.Buckets, protocol.GatewayBucket) {
-			list = append(list, &pb.ContentsRequest{Bucket: protocol.GatewayBucket, Prefix: partTablePrefix + bucket + "/", OnlyDoubtful: h.Quick})
+			list = append(list, &pb.ContentsRequest{Bucket: protocol.GatewayBucket, Prefix: protocol.PartTablePrefix + bucket + "/", OnlyDoubtful: h.Quick})
 		}
 	}
 	return list
