@@ -85,7 +85,19 @@ func (r *rebuild) run(ctx context.Context, a *app.App, file string) (err error) 
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(out)
 	}
-	return printRebuilt(a, out, len(sources))
+	return printRebuilt(a, out, countDistinctNodes(sources))
+}
+
+// countDistinctNodes counts a node once although its host has two names, so that it does not hide one that is missing.
+func countDistinctNodes(sources []inventory.Source) (count int) {
+	seen := map[protocol.NodeID]bool{}
+	for _, s := range sources {
+		// Folders do not tell their node.
+		if s.Node() == 0 || !seen[s.Node()] {
+			seen[s.Node()], count = true, count+1
+		}
+	}
+	return count
 }
 
 func (r *rebuild) openSources(ctx context.Context, a *app.App) ([]inventory.Source, error) {
