@@ -45,8 +45,8 @@ type Import struct {
 	Quick bool
 	// DryRun changes nothing, and counts what a run would do.
 	DryRun bool
-	// Verify changes nothing. It reads every version on both sides, and each difference is a problem. It checks the
-	// source's listing against two others, and against a request for each name.
+	// Verify changes no object and no setting. It reads every version on both sides, and each difference is a problem,
+	// which `ashlar doctor` repeats. It checks the source's listing against two others, and against a request for each name.
 	Verify bool
 	// Progress gets the numbers of a bucket so far, and Problem everything that is not brought. Both may be nil.
 	// Their calls do not overlap.
@@ -194,6 +194,7 @@ type bucketImport struct {
 func (b *bucketImport) writes() bool { return !b.DryRun && !b.Verify }
 
 func (b *bucketImport) run(ctx context.Context) error {
+	b.record.Prefix = []byte(b.place.Prefix[:min(len(b.place.Prefix), protocol.MaxNameLength)])
 	if err := CheckBucketName(b.place.Into); err != nil {
 		return fmt.Errorf("%w; --into gives it another name", err)
 	}
@@ -215,7 +216,9 @@ func (b *bucketImport) run(ctx context.Context) error {
 	}
 	b.compareCount()
 	if b.Verify {
-		if err := b.crossCheck(ctx); err != nil {
+		before := b.record.Problems
+		err := b.crossCheck(ctx)
+		if b.record.OfVerify = b.record.OfVerify || b.record.Problems > before; err != nil {
 			return err
 		}
 	}
@@ -267,6 +270,16 @@ func (b *bucketImport) report(p ImportProblem) {
 	if b.Problem != nil {
 		b.Problem(p)
 	}
+}
+
+// onlyVerified returns the outcome of a check that other runs do not make, so they must not clear its problem.
+func (b *bucketImport) onlyVerified(err error) error {
+	if err != nil {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.record.OfVerify = true
+	}
+	return err
 }
 
 // noteProblem needs b.mu.

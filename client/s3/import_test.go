@@ -45,6 +45,7 @@ func TestImport(t *testing.T) {
 		"PolicyOrder": with(testImportPolicyOrder), "Notifications": with(testImportNotifications), "PartTable": with(testImportPartTable),
 		"TwoSources": with(testImportTwoSources), "OddHeaders": with(testImportOddHeaders), "Refusals": with(testImportRefusals),
 		"BlindListing": with(testImportBlindListing), "Unlisted": with(testImportUnlisted), "WrongOrder": with(testImportWrongOrder), "Quota": with(testImportQuota),
+		"RefusedPrefix": with(testImportRefusedPrefix),
 	})
 }
 

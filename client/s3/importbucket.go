@@ -42,12 +42,13 @@ func (b *bucketImport) begin(ctx context.Context) error {
 		return err
 	}
 	if err := b.prepare(ctx, row); err != nil || !b.writes() {
+		// The record of an import that has not ended belongs to that one.
+		b.recorded = err == nil && !b.DryRun && !b.cursor.IsZero() && b.earlier.Ended
 		return err
 	}
 	if err := b.remember(ctx); err != nil {
 		return err
 	}
-	b.record.Prefix = []byte(b.place.Prefix[:min(len(b.place.Prefix), protocol.MaxNameLength)])
 	err = b.storeRecord(ctx, b.record.Join(b.earlier))
 	b.recorded = err == nil
 	return err
@@ -55,11 +56,13 @@ func (b *bucketImport) begin(ctx context.Context) error {
 
 // end records what is left out. What earlier runs have left out stays, unless this one has looked at all of it again.
 func (b *bucketImport) end(ctx context.Context, isThrough bool) error {
-	if !b.recorded {
+	r := b.record
+	if !b.recorded || b.Verify && r.Problems+b.earlier.Problems == 0 {
 		return nil
 	}
-	r := b.record
-	if r.Ended = true; !isThrough || !r.Covers(b.earlier) || b.Quick && b.earlier.OfVersions {
+	// A name with one problem gets no further checks.
+	passedVerify := b.Verify && r.Problems == 0
+	if r.Ended = true; !isThrough || !r.Covers(b.earlier) || b.Quick && b.earlier.OfVersions || b.earlier.OfVerify && !passedVerify {
 		r = r.Join(b.earlier)
 	}
 	return b.storeRecord(ctx, r)

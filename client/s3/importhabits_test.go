@@ -126,6 +126,23 @@ func testImportRefusals(t *testing.T, w *importWorld) {
 	w.run(s3.Import{Verify: true}, s3.ImportProgress{Present: int64(count)})
 }
 
+// testImportRefusedPrefix expects the same command to clear what it has recorded.
+func testImportRefusedPrefix(_ *testing.T, w *importWorld) {
+	w.put("a/x", "content")
+	w.runPrefix("a/")
+	w.setFault(func(_ http.ResponseWriter, r *http.Request, ans *httptest.ResponseRecorder) bool {
+		if r.URL.Query().Has("versioning") {
+			ans.Code = http.StatusForbidden
+		}
+		return false
+	})
+	w.runPrefix("a/")
+	w.wantRecord(1, 0)
+	w.fault.Store(nil)
+	w.runPrefix("a/")
+	w.wantRecord(0, 0)
+}
+
 // testImportBlindListing gives each check of --verify something that only it can find.
 func testImportBlindListing(_ *testing.T, w *importWorld) {
 	w.enableVersioning()
@@ -134,6 +151,9 @@ func testImportBlindListing(_ *testing.T, w *importWorld) {
 	w.hideLines(old, func(r *http.Request) bool { return !r.URL.Query().Has("max-keys") })
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 1})
 	w.run(s3.Import{Verify: true}, s3.ImportProgress{Present: 1}, "only with other page borders")
+	w.wantRecord(1, 0)
+	w.run(s3.Import{}, s3.ImportProgress{Present: 1}) // It is as blind as before.
+	w.wantRecord(1, 0)
 	w.from.must(204, "DELETE", "/"+w.bucket+"/history?versionId="+old, "")
 
 	ofVersions := func(r *http.Request) bool { return r.URL.Query().Has("versions") }
@@ -143,9 +163,12 @@ func testImportBlindListing(_ *testing.T, w *importWorld) {
 	w.runPrefix("deep/folder/name")
 	w.fault.Store(nil)
 	w.run(s3.Import{Verify: true}, s3.ImportProgress{Present: 2})
+	w.wantRecord(0, 0)
 
 	w.hideLines(w.from.must(204, "DELETE", "/"+w.bucket+"/history", "").header.Get("X-Amz-Version-Id"), ofVersions)
 	w.run(s3.Import{Verify: true}, s3.ImportProgress{Present: 2}, "deleted at the source, and can be read here")
+	w.runPrefix("")
+	w.wantRecord(1, 0)
 }
 
 func testImportUnlisted(t *testing.T, w *importWorld) {

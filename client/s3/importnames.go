@@ -218,7 +218,7 @@ func (b *bucketImport) bringObjects(ctx context.Context) error {
 			if err := b.bringName(ctx, planName(theirs, ours)); err != nil || !b.Verify || len(theirs) == 0 {
 				return err
 			}
-			return b.check(ctx, remote.Version{Name: theirs[0].Name}, b.verifyCurrent(ctx, theirs[0].Name, ours))
+			return b.check(ctx, remote.Version{Name: theirs[0].Name}, b.onlyVerified(b.verifyCurrent(ctx, theirs[0].Name, ours)))
 		})
 	})
 	if err := cmp.Or(work.wait(), err); err != nil {

@@ -218,9 +218,9 @@ func (b *bucketImport) compareVersion(ctx context.Context, v remote.Version, her
 	}
 	switch differs := attributes.ReplaceTags || change != (client.LockChange{}); {
 	case b.Verify && differs:
-		return cmp.Or(b.verifyContent(ctx, v, told), errors.New("its tags or its lock differ"))
+		return cmp.Or(b.onlyVerified(b.verifyContent(ctx, v, told)), errors.New("its tags or its lock differ"))
 	case b.Verify:
-		return b.verifyContent(ctx, v, told)
+		return b.onlyVerified(b.verifyContent(ctx, v, told))
 	case differs:
 		err = b.updateVersion(ctx, v, attributes, change)
 	}

@@ -22,6 +22,8 @@ type Record struct {
 	Warnings int64 `json:"warnings,omitempty"`
 	// OfVersions means that a run which compares only listings may not see the problems.
 	OfVersions bool `json:"of_versions,omitempty"`
+	// OfVerify means that only a run which verifies can see some of them.
+	OfVerify bool `json:"of_verify,omitempty"`
 	// Example is the first problem, or else the first warning.
 	Example string `json:"example,omitempty"`
 }
@@ -63,6 +65,7 @@ func (r Record) Join(other Record) Record {
 		r.Prefix = r.Prefix[:len(r.Prefix)-1]
 	}
 	r.Ended, r.OfVersions, r.Example = r.Ended && other.Ended, r.OfVersions || other.OfVersions, cmp.Or(r.Example, other.Example)
+	r.OfVerify = r.OfVerify || other.OfVerify
 	r.Problems, r.Warnings = max(r.Problems, other.Problems), max(r.Warnings, other.Warnings)
 	return r
 }
