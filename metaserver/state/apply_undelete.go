@@ -135,12 +135,13 @@ func (a *applier) putBack(v *Stored) (isCurrent bool) {
 // name. It returns nil if there is none.
 func (a *applier) findTrashed(q *pb.UndeleteRequest) (t *record.Trashed) {
 	lower := append(keyTrashName(q.Bucket, q.Name), 0)
-	upper := prefixEnd(lower)
+	upper, own := prefixEnd(lower), a.readOwnVersions(q.Bucket)
 	if v := VersionFromPB(q.Version); !v.IsZero() {
 		lower = keyTrash(q.Bucket, q.Name, v)
 		upper = append(bytes.Clone(lower), 0)
+	} else if q.Former { // All newer objects are of the present bucket.
+		lower = keyTrash(q.Bucket, q.Name, own.since)
 	}
-	own := a.readOwnVersions(q.Bucket)
 	a.noteError(scanRowsBetween(a, lower, upper, func(_ []byte, row *record.Trashed) bool {
 		if own.contains(row.Ended) != q.Former {
 			t = row

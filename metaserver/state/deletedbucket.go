@@ -148,6 +148,7 @@ func (a *applier) keepDeleted(bucket string, row *record.Bucket, d *record.Delet
 		return
 	}
 	if d.Trashed = a.countTrashed(bucket) - row.FormerTrashed; d.Trashed == 0 {
+		a.handSettingsBack(bucket, d)
 		a.renewFormerOwner(bucket, row)
 		return
 	}
@@ -170,8 +171,24 @@ func (a *applier) uncountFormerTrashed(bucket string, t *record.Trashed) {
 		return
 	}
 	a.delete(key)
+	a.handSettingsBack(bucket, d)
 	a.renewFormerOwner(bucket, row)
 	a.storeBucket(bucket, row)
+}
+
+// handSettingsBack runs when a deletion gets no row, or loses it. If the bucket still has rows of earlier deletions, the
+// newest takes the settings of d. Otherwise the bucket would come back with a policy that it has since replaced.
+func (a *applier) handSettingsBack(bucket string, d *record.DeletedBucket) {
+	for _, t := range slices.Backward(d.Row.GetReturned().GetTenures()) {
+		earlier := a.findDeletedAt(bucket, t.Begun)
+		if earlier == nil || VersionFromPB(earlier.Tenure.GetEnded()) != VersionFromPB(t.Ended) {
+			continue
+		}
+		d.Row.Returned = earlier.Row.GetReturned()
+		earlier.Row, earlier.Settings = d.Row, d.Settings
+		a.store(keyDeletedBucket(bucket, VersionFromPB(t.Begun)), earlier)
+		return
+	}
 }
 
 // renewFormerOwner keeps a name without a created bucket for the owner of the last deleted one that has a trash.

@@ -364,6 +364,51 @@ func TestUndeleteDoesNotReadTheFormerTrash(t *testing.T) {
 	}
 }
 
+func TestUndeleteOfFormerDoesNotReadThePresentTrash(t *testing.T) {
+	const overwrites = 200
+	l := newLifeTest(t, 4, ofAlice(0))
+	l.unchecked = true
+	l.Put("a", "former")
+	l.wipe(newestFirst)
+	l.mustApply(createBucketCommand("docs", ofAlice(0)))
+	for i := range overwrites {
+		l.Put("a", fmt.Sprint(i))
+	}
+	l.Delete("a", "")
+	traffic := &trafficTable{Table: l.table}
+	m := newMachineOn(t, traffic)
+	m.index, m.unchecked, traffic.scanned = l.index, true, 0
+	if r := m.applyOne(undeleteDocsCommand("a", true)); r.Kind != 0 || traffic.scanned > overwrites/2 || l.lookup("a", "").GetContentType() != "former" {
+		t.Errorf("%v, after %d rows", r, traffic.scanned)
+	}
+}
+
+func TestBucketComesBackWithItsLastSettings(t *testing.T) {
+	policy := func(text string) *pb.BucketChange {
+		return &pb.BucketChange{Settings: []*pb.BucketSetting{{Kind: pb.SettingKind_SETTING_KIND_POLICY, Value: []byte(text)}}}
+	}
+	for _, emptiesFirst := range []bool{true, false} {
+		l := newLifeTest(t, 4, policy("open"))
+		l.Put("a", "first")
+		l.Put("b", "second")
+		l.wipe(newestFirst)
+		l.mustApply(undeleteDocsCommand("a", false))
+		l.mustApply(updateBucketCommand("docs", policy("closed")))
+		l.Delete("a", "")
+		if emptiesFirst {
+			l.empty(l.trashed(false)[0])
+		}
+		l.wipe(newestFirst)
+		if !emptiesFirst {
+			l.empty(l.trashed(false)[0])
+		}
+		l.mustApply(undeleteDocsCommand("b", false))
+		if got := l.bucketInfo("docs", pb.SettingKind_SETTING_KIND_POLICY).Settings; len(got) != 1 || string(got[0].Value) != "closed" {
+			t.Errorf("emptied before the deletion: %v; the policy is %v", emptiesFirst, got)
+		}
+	}
+}
+
 // Metaservers of two releases apply the same entries at feature level 3, so they must agree on what fits into one.
 func TestFullEntryOfBucketsAtLevel3(t *testing.T) {
 	const fitting = 1927

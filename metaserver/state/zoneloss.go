@@ -70,6 +70,7 @@ func (a *applier) forgetZoneHistory(changes []*pb.NodeChange) {
 // survival, the node starts in the zone that it has: its blocks are needed, and a start cannot accept a loss.
 func (a *applier) takeRegisteredZone(id uint32, n *record.Node, zone string) (moved bool) {
 	if n.RegisteredZone == zone && !n.ZoneRefused {
+		a.endRenaming(n.Zone)
 		return false
 	}
 	n.RegisteredZone, n.ZoneRefused = zone, false
@@ -83,6 +84,17 @@ func (a *applier) takeRegisteredZone(id uint32, n *record.Node, zone string) (mo
 	}
 	n.Zone = zone
 	return true
+}
+
+// endRenaming runs when a node starts again in its zone. So that zone was split and not renamed, and the nodes that have
+// left it are a zone of their own.
+func (a *applier) endRenaming(zone string) {
+	for i, n := range a.m.nodes {
+		if n.FormerZone != nil && *n.FormerZone == zone && a.hasRoom(2*fewRows) {
+			n.FormerZone = nil
+			a.markNodeDirty(uint32(i + 1))
+		}
+	}
 }
 
 // isRenamed reports whether all nodes of the zone to have come from the zone from. The nodes of a machine that gets

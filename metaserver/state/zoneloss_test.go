@@ -113,3 +113,10 @@ func TestZoneCanBeRenamed(t *testing.T) {
 		t.Errorf("after a split and a refused merge, the zones are %s", b.zones())
 	}
 }
+
+func TestSplitZoneIsNotRenamed(t *testing.T) {
+	b := newZoneBed(t, 4, "aaa", false)
+	if b.start(1, "x") || b.start(2, "x") || b.start(3, "a") || !b.start(3, "x") || b.zones() != "xxa" {
+		t.Errorf("the zones are %s", b.zones())
+	}
+}
