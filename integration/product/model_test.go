@@ -44,8 +44,7 @@ type version struct {
 
 // identity tells a version from all others, at both sites. The id does not: "null" is used again.
 type identity struct {
-	bucket, name, id, modified string
-	payload
+	bucket, name, id, modified, content, metadata string
 }
 
 func (v *version) isLocked() bool { return v.lock != lock{} }
@@ -80,7 +79,7 @@ func (w *world) newBucket(name, owner string) *bucket {
 func (b *bucket) path(name string) string { return b.name + "/" + name }
 
 func (b *bucket) identify(name string, v *version) identity {
-	return identity{b.name, name, v.ID, v.Modified, v.payload}
+	return identity{b.name, name, v.ID, v.Modified, v.Content, v.Metadata}
 }
 
 func (b *bucket) set(setting, value string) {

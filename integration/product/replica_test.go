@@ -9,6 +9,7 @@ import (
 
 // report is a part of what `ashlar replicate` prints.
 type report struct {
+	Notes   []string
 	Buckets []struct {
 		Bucket, Phase       string
 		Conflicts, Failures int
@@ -50,6 +51,8 @@ func (w *world) replicate(key string, flags ...string) (named []string) {
 		}
 		// A weak key may not even see the names of the buckets that it leaves out.
 		isNamed := r.exit != 0 && (isWeak || said.names(name))
+		w.kept[name] = c.source == nil && (w.kept[name] || strings.Contains(strings.Join(said.Notes, "\n"), name))
+		c.noteLocked(r.complaints)
 		differences := c.findHarm()
 		switch {
 		case !isNamed:
@@ -109,7 +112,7 @@ func (c copied) findHarm() (harm []string) {
 		case now != nil && (now.Until < v.Until || v.Mode == compliance && now.Mode != compliance):
 			harm = append(harm, fmt.Sprintf("the retention of %q has become weaker:%s", name, list([]*version{v, now})))
 		case now != nil || v.Marker:
-		case v.Mode == compliance || c.source.find(id) != nil || !c.purges && v.ID != nullID:
+		case v.Mode == compliance || c.source.find(id) != nil && !c.w.reinserted[id] || !c.purges && v.ID != nullID:
 			harm = append(harm, fmt.Sprintf("%q has lost a version:%s", name, list([]*version{v})))
 		}
 	}
@@ -131,7 +134,7 @@ func lastingSettings(source, copy *bucket) (names []string) {
 // findDifferences returns what a run must report.
 func (c copied) findDifferences() (differences []string) {
 	switch {
-	case c.source == nil && c.got == nil:
+	case c.source == nil && (c.got == nil || c.w.kept[c.got.name]):
 		return nil
 	case c.source == nil:
 		return []string{"the source has deleted it, and the run does not say that the copy stays"}
@@ -164,10 +167,28 @@ func (c copied) compareVersions(name string) (why string) {
 			return c.source.versioning() != "" && c.source.find(c.got.identify(name, v)) == nil
 		})
 	}
-	if !slices.EqualFunc(want, got, func(want, got *version) bool { return want.facts == got.facts }) {
+	if !slices.EqualFunc(want, got, func(want, got *version) bool { return c.expect(name, want) == got.facts }) {
 		return "the versions differ"
 	}
 	return ""
+}
+
+// expect returns the facts of a version's copy. If a retention has become shorter, the longer one stays.
+func (c copied) expect(name string, v *version) facts {
+	f := v.facts
+	if old := c.before.find(c.source.identify(name, v)); old != nil && old.Until > f.Until {
+		f.Mode, f.Until = old.Mode, old.Until
+	}
+	return f
+}
+
+// noteLocked accepts that --purge leaves a version that is locked at the target, if the run's log names it.
+func (c copied) noteLocked(log string) {
+	for name, v := range c.got.all {
+		if id := c.got.identify(name, v); v.isLocked() && c.source.find(id) == nil && strings.Contains(log, "version_id="+v.ID+"\n") {
+			c.w.reported[id] = true
+		}
+	}
 }
 
 // explain reports whether the manual gives the run a cause to name the bucket. It notes the versions that it is about.
@@ -177,11 +198,6 @@ func (c copied) explain() (hasCause bool) {
 	}
 	for name, v := range c.source.all {
 		if id := c.source.identify(name, v); c.w.reinserted[id] && c.got.find(id) == nil {
-			c.w.reported[id] = true
-		}
-	}
-	for name, v := range c.got.all {
-		if id := c.got.identify(name, v); v.isLocked() && c.source.find(id) == nil {
 			c.w.reported[id] = true
 		}
 	}

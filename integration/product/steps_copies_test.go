@@ -78,6 +78,7 @@ func undeleteObject(w *world) bool {
 		b.putCopy(name, v)
 	} else {
 		w.active.run("undelete", b.path(name), "--version-id", v.ID)
+		v.lock = lock{} // whoever has deleted it has overruled its retention
 		b.insert(name, v)
 		w.reinserted[b.identify(name, v)] = true
 	}

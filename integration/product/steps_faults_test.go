@@ -304,7 +304,7 @@ type damagedObject struct {
 // namesOf leaves out what S3 clients cannot read anyway: the trash, snapshots, and the cluster's own objects.
 func namesOf(damaged []damagedObject) (names []string) {
 	for _, d := range damaged {
-		if slices.Contains(bucketNames, d.Bucket) && d.Kind != "trash" && d.Kind != "snapshot" {
+		if slices.Contains(bucketNames, d.Bucket) && (d.Kind == "object" || d.Kind == "noncurrent version") {
 			names = append(names, d.Bucket+"/"+d.Name+" "+cmp.Or(d.ID, nullID))
 		}
 	}

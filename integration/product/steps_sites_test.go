@@ -43,11 +43,16 @@ type replication struct {
 	reinserted map[identity]bool
 	// reported has the versions in which the sites differ for good, as a run has reported.
 	reported map[identity]bool
+	// kept has the buckets of which a run has said that only the target has them.
+	kept     map[string]bool
 	loggedIn map[*site]bool
 }
 
 func newReplication() replication {
-	return replication{fullKey: operator, carried: map[string]*bucket{}, reinserted: map[identity]bool{}, reported: map[identity]bool{}, loggedIn: map[*site]bool{}}
+	return replication{
+		fullKey: operator, carried: map[string]*bucket{}, reinserted: map[identity]bool{}, reported: map[identity]bool{},
+		kept: map[string]bool{}, loggedIn: map[*site]bool{},
+	}
 }
 
 // fromOther returns the flags with which a command reads the other site.
@@ -156,6 +161,7 @@ func failOver(w *world) bool {
 		}
 	}
 	clear(w.carried)
+	clear(w.kept)
 	if s.checkAll(); isDown {
 		old.restart()
 	}
