@@ -37,6 +37,7 @@ func TestNothingIsLeftOutInSilence(t *testing.T) {
 	s.with("older rules", plain, testOlderRules)
 	s.with("own settings", plain, testOwnSettingsStay)
 	s.with("settings come back", plain, testSettingsComeBack)
+	s.with("deleted after failover", plain, testRejoinNamesDeletedBucket)
 	s.with("never carried", plain, testFailBackFromEarlierRelease)
 	s.with("tenants", client.BucketChange{Owner: new("finance")}, testOtherOwners)
 	s.with("damaged", plain, testMendsDamage)
@@ -384,6 +385,20 @@ func testMendsDamage(s *sites) {
 	s.expect(s.source, "at both sites", both)
 	s.must(s.source.Delete(s.Context(), s.bucket, "at one site"))
 	s.replicate(back)
+}
+
+func testRejoinNamesDeletedBucket(s *sites) {
+	s.replicate(Config{})
+	_, promoted := s.promote(s.target)
+	back := s.config(Config{Source: s.target, Target: s.source, Rejoin: promoted.Complete, Purge: true, DryRun: true, Filter: s.filter(s.bucket+"*", "")})
+	for _, isDeleted := range []bool{false, true} {
+		if isDeleted {
+			s.check(s.target.DeleteBucket(s.Context(), s.bucket))
+		}
+		if done, err := Run(s.Context(), back); err != nil || strings.Contains(string(done.Notes), s.bucket) != isDeleted {
+			s.Errorf("deleted: %v: %+v, %v", isDeleted, done, err)
+		}
+	}
 }
 
 func TestKeys(t *testing.T) {

@@ -54,12 +54,38 @@ func (r *replicator) survey(ctx context.Context) (names []string, err error) {
 	if len(published) > 0 {
 		publishedNote = fmt.Sprintf("published snapshots are not copied: %s; %s", nameSome(published), carry.Replicate.Bucket[carry.Published].Advice)
 	}
+	onlyHereNote, err := r.findOnlyHere(ctx, slices.Concat(names, source.replicated))
+	if err != nil {
+		return nil, err
+	}
 	keys, keysLack, keysNote := r.surveyKeys(ctx, source)
-	found := &Survey{Lacks: joinLines(hiddenLack, keysLack), Notes: joinLines(hiddenNote, publishedNote, keysNote), Keys: keys}
+	found := &Survey{Lacks: joinLines(hiddenLack, keysLack), Notes: joinLines(hiddenNote, publishedNote, onlyHereNote, keysNote), Keys: keys}
 	if before := r.surveyed.Swap(found); r.isService() && found.Lacks != "" && found.Lacks != before.Lacks {
 		r.Logger.Warn("replication is incomplete", "lacks", string(found.Lacks))
 	}
 	return slices.DeleteFunc(append(names, source.replicated...), func(name string) bool { return !r.chooses(name) }), nil
+}
+
+// findOnlyHere names for a rejoin the buckets that the source lacks. If it has deleted one since the failover, that one
+// would be back after the next promotion. Nothing tells it from a bucket that was never replicated, so it stays.
+func (r *replicator) findOnlyHere(ctx context.Context, replicated []string) (note string, err error) {
+	if r.Rejoin.IsZero() {
+		return "", nil
+	}
+	slices.Sort(replicated)
+	var only []string
+	for b, err := range r.Target.ListBuckets(ctx) {
+		if err != nil {
+			return "", err
+		}
+		if _, found := slices.BinarySearch(replicated, b.Name); !found && r.chooses(b.Name) && !carry.Published.Has(b) {
+			only = append(only, b.Name)
+		}
+	}
+	if len(only) == 0 {
+		return "", nil
+	}
+	return fmt.Sprintf("buckets that the source lacks stay as they are here: %s; if it has deleted one since the failover, delete it here too", nameSome(only)), nil
 }
 
 func (r *replicator) chooses(bucket string) bool {
