@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strings"
 	"time"
 )
@@ -162,17 +163,22 @@ func (s *site) update(v located, subresource string, document []byte) {
 
 func tagVersion(w *world) bool {
 	v, ok := w.pickVersion(func(v located) bool { return !v.Marker })
-	switch {
-	case !ok:
-	case v.Tags != "" && w.oneIn(2):
+	if !ok {
+		return false
+	}
+	// Tags have no history, so a restore may bring the old ones or the new ones.
+	v.b.snapshots = slices.DeleteFunc(v.b.snapshots, func(s snapshot) bool {
+		return s.objects[v.name] != nil && s.objects[v.name].payload == v.payload
+	})
+	if v.Tags != "" && w.oneIn(2) {
 		w.active.change(v.request("DELETE", "tagging"))
 		v.Tags, v.b.changed[v.name] = "", true
-	default:
+	} else {
 		document := tagging(fmt.Sprint(w.next()))
 		w.active.update(v, "tagging", document)
 		v.Tags = describeDocument(document)
 	}
-	return ok
+	return true
 }
 
 func isLockable(v located) bool { return !v.Marker && v.b.hasObjectLock() }
