@@ -34,13 +34,22 @@ func (w *world) runOperator() {
 		class := uint32(1 + w.intN(5))
 		s.propose(&record.Command{Body: &record.Command_RetryNow{RetryNow: &record.RetryNow{Class: class, Limit: 10}}}, nil)
 	case w.chance(0.2):
-		w.resumeWork(s)
+		if !w.shape.strands || w.chance(0.2) {
+			w.resumeWork(s)
+		}
 		if w.opt.Stripes {
 			w.restartRemovedNodes()
 		}
 		w.addMissingNodes(0)
 	default:
 		w.placeJoining(s)
+	}
+	if w.shape.strands {
+		w.holdDeletes(s)
+		w.storeSurplus()
+		if w.chance(0.1) {
+			w.strandBlock()
+		}
 	}
 	if w.shape.moves && w.disturbs(0.4) {
 		w.pickServer().changePlacement()
@@ -174,7 +183,7 @@ func (w *world) fewestNodes() int {
 // Without changes, the nodes are balanced. A change that cannot be planned is proposed too,
 // and apply has to refuse it.
 func (s *server) changeLayout(changes ...*pb.NodeChange) {
-	q := &record.ChangeLayout{Changes: changes, Algorithm: state.LayoutAlgorithm, TableDigest: make([]byte, protocol.HashSize)}
+	q := &record.ChangeLayout{Changes: changes, Algorithm: state.LayoutAlgorithm, TableDigest: make([]byte, protocol.HashSize), AcceptZoneLoss: true}
 	cluster, err := state.ClusterRow(s.table)
 	if err != nil {
 		s.w.fail("state", "%v", err)

@@ -50,6 +50,13 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 	if err := a.guardQuota(write{bucket: q.Bucket, name: q.Name, size: object.Size, restores: trashed}); err != nil {
 		return a.refuseWith(err)
 	}
+	table := a.findPartTable(object, &pb.ObjectVersion{Bucket: q.Bucket, Name: q.Name}, q.Bucket, q.Name)
+	release, hasRoom := a.promiseRows(table)
+	defer release()
+	if !hasRoom {
+		return a.refuseFullEntry()
+	}
+	a.placePartTable(table)
 	if deleted != nil {
 		a.bringBucketBack(q.Bucket, deleted)
 	}
@@ -66,7 +73,9 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 		a.keepShadow(q.Bucket, q.Name, spanOfTrashed(trashed))
 	}
 	a.forgetFormerOwner(q.Bucket)
+	had := ownAttributes(object)
 	a.restoreAttributes(q.Bucket, object, deletedAt)
+	object.Attributes = a.withoutBlockedGrants(q.Bucket, object.Attributes)
 	a.convertReturned(q.Bucket, object)
 	if q.KeepId {
 		answer.VersionId = VersionID(object)
@@ -78,7 +87,7 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 		}
 		answer.VersionId = a.placeObject(q.Bucket, q.Name, object, live)
 	}
-	answer.Version = object.Version
+	answer.Version, answer.LeftOut = object.Version, a.countLeftOut(nil, had, trashed.Lock, object)
 	if replaced {
 		answer.Replaced, answer.ReplacedVersion = true, live.Version
 		a.auditOverwrite(q.Bucket, q.Name, live.Version, object.Version)
@@ -126,17 +135,18 @@ func (a *applier) putBack(v *Stored) (isCurrent bool) {
 // name. It returns nil if there is none.
 func (a *applier) findTrashed(q *pb.UndeleteRequest) (t *record.Trashed) {
 	lower := append(keyTrashName(q.Bucket, q.Name), 0)
-	upper := prefixEnd(lower)
+	upper, own := prefixEnd(lower), a.readOwnVersions(q.Bucket)
 	if v := VersionFromPB(q.Version); !v.IsZero() {
 		lower = keyTrash(q.Bucket, q.Name, v)
 		upper = append(bytes.Clone(lower), 0)
+	} else if q.Former { // All newer objects are of the present bucket.
+		lower = keyTrash(q.Bucket, q.Name, own.since)
 	}
-	own := a.readOwnVersions(q.Bucket)
 	a.noteError(scanRowsBetween(a, lower, upper, func(_ []byte, row *record.Trashed) bool {
 		if own.contains(row.Ended) != q.Former {
 			t = row
 		}
-		return t == nil
+		return t == nil && (q.Former || !own.beginAfter(row.Object.GetVersion()))
 	}))
 	return t
 }

@@ -105,6 +105,14 @@ func (o ownVersions) contains(v *pb.Version) bool {
 	return !VersionFromPB(v).Less(o.since) || isWithin(v, o.earlier...)
 }
 
+// beginAfter reports whether the bucket first had its name after a version. An object of that version, or an older one, was never in it.
+func (o ownVersions) beginAfter(v *pb.Version) bool {
+	if len(o.earlier) > 0 {
+		return VersionFromPB(v).Less(VersionFromPB(o.earlier[0].GetBegun()))
+	}
+	return VersionFromPB(v).Less(o.since)
+}
+
 func (a *applier) readOwnVersions(bucket string) ownVersions {
 	since := VersionFromPB(a.findDeletedBefore(bucket, a.version()).GetTenure().GetEnded())
 	if shown := a.findShownDeleted(bucket); shown != nil {
@@ -140,6 +148,7 @@ func (a *applier) keepDeleted(bucket string, row *record.Bucket, d *record.Delet
 		return
 	}
 	if d.Trashed = a.countTrashed(bucket) - row.FormerTrashed; d.Trashed == 0 {
+		a.handSettingsBack(bucket, d)
 		a.renewFormerOwner(bucket, row)
 		return
 	}
@@ -162,8 +171,24 @@ func (a *applier) uncountFormerTrashed(bucket string, t *record.Trashed) {
 		return
 	}
 	a.delete(key)
+	a.handSettingsBack(bucket, d)
 	a.renewFormerOwner(bucket, row)
 	a.storeBucket(bucket, row)
+}
+
+// handSettingsBack runs when a deletion gets no row, or loses it. If the bucket still has rows of earlier deletions, the
+// newest takes the settings of d. Otherwise the bucket would come back with a policy that it has since replaced.
+func (a *applier) handSettingsBack(bucket string, d *record.DeletedBucket) {
+	for _, t := range slices.Backward(d.Row.GetReturned().GetTenures()) {
+		earlier := a.findDeletedAt(bucket, t.Begun)
+		if earlier == nil || VersionFromPB(earlier.Tenure.GetEnded()) != VersionFromPB(t.Ended) {
+			continue
+		}
+		d.Row.Returned = earlier.Row.GetReturned()
+		earlier.Row, earlier.Settings = d.Row, d.Settings
+		a.store(keyDeletedBucket(bucket, VersionFromPB(t.Begun)), earlier)
+		return
+	}
 }
 
 // renewFormerOwner keeps a name without a created bucket for the owner of the last deleted one that has a trash.

@@ -249,6 +249,21 @@ func TestNewBucketInheritsNoTrash(t *testing.T) {
 	l.wantTrash(true, "first")
 }
 
+func TestRestoreTakesNoVersionOfAnotherBucket(t *testing.T) {
+	l := newLifeTest(t, 4, ofAlice(versioningEnabled))
+	l.Put("a", "of the first")
+	first := l.Version()
+	l.wipe(newestFirst)
+	l.mustApply(createBucketCommand("docs", ofAlice(versioningEnabled)))
+	l.Put("a", "of the second")
+	second, picture := l.Version(), l.picture()
+	l.wipe(newestFirst)
+	l.restore("", first)
+	l.wipe(newestFirst)
+	l.restore("", second)
+	l.wantPicture(picture)
+}
+
 func TestUndeleteHandsNoObjectToAFormerOwner(t *testing.T) {
 	for _, level := range []uint32{3, 4} {
 		l := newLifeTest(t, level, ofAlice(0))
@@ -322,6 +337,93 @@ func TestNameWaitsForTheEndOfItsUploads(t *testing.T) {
 	}
 }
 
+func TestJobCopiesNothingOfTheNextBucket(t *testing.T) {
+	l := newLifeTest(t, 4, ofAlice(0))
+	l.Put("a", "of alice")
+	job := l.mustApply(&record.Command{Body: &record.Command_CopyPrefix{CopyPrefix: &pb.CopyPrefixRequest{Bucket: "docs", ToBucket: "other"}}}).Version
+	l.Delete("a", "")
+	l.refuses(protocol.BucketNotEmpty, deleteBucketCommand("docs"))
+	l.finishRestore(job, 1)
+	l.mustApply(deleteBucketCommand("docs"))
+}
+
+func TestUndeleteDoesNotReadTheFormerTrash(t *testing.T) {
+	const overwrites = 200
+	l := newLifeTest(t, 4, ofAlice(0))
+	l.unchecked = true
+	for i := range overwrites {
+		l.Put("a", fmt.Sprint(i))
+	}
+	l.wipe(newestFirst)
+	l.mustApply(createBucketCommand("docs", ofAlice(0)))
+	traffic := &trafficTable{Table: l.table}
+	m := newMachineOn(t, traffic)
+	m.index, m.unchecked, traffic.scanned = l.index, true, 0
+	if r := m.applyOne(undeleteDocsCommand("a", false)); protocol.Kind(r.Kind) != protocol.NotFound || traffic.scanned > overwrites/2 {
+		t.Errorf("%v, after %d rows", r, traffic.scanned)
+	}
+}
+
+func TestUndeleteOfFormerDoesNotReadThePresentTrash(t *testing.T) {
+	const overwrites = 200
+	l := newLifeTest(t, 4, ofAlice(0))
+	l.unchecked = true
+	l.Put("a", "former")
+	l.wipe(newestFirst)
+	l.mustApply(createBucketCommand("docs", ofAlice(0)))
+	for i := range overwrites {
+		l.Put("a", fmt.Sprint(i))
+	}
+	l.Delete("a", "")
+	traffic := &trafficTable{Table: l.table}
+	m := newMachineOn(t, traffic)
+	m.index, m.unchecked, traffic.scanned = l.index, true, 0
+	if r := m.applyOne(undeleteDocsCommand("a", true)); r.Kind != 0 || traffic.scanned > overwrites/2 || l.lookup("a", "").GetContentType() != "former" {
+		t.Errorf("%v, after %d rows", r, traffic.scanned)
+	}
+}
+
+func TestBucketComesBackWithItsLastSettings(t *testing.T) {
+	policy := func(text string) *pb.BucketChange {
+		return &pb.BucketChange{Settings: []*pb.BucketSetting{{Kind: pb.SettingKind_SETTING_KIND_POLICY, Value: []byte(text)}}}
+	}
+	for _, emptiesFirst := range []bool{true, false} {
+		l := newLifeTest(t, 4, policy("open"))
+		l.Put("a", "first")
+		l.Put("b", "second")
+		l.wipe(newestFirst)
+		l.mustApply(undeleteDocsCommand("a", false))
+		l.mustApply(updateBucketCommand("docs", policy("closed")))
+		l.Delete("a", "")
+		if emptiesFirst {
+			l.empty(l.trashed(false)[0])
+		}
+		l.wipe(newestFirst)
+		if !emptiesFirst {
+			l.empty(l.trashed(false)[0])
+		}
+		l.mustApply(undeleteDocsCommand("b", false))
+		if got := l.bucketInfo("docs", pb.SettingKind_SETTING_KIND_POLICY).Settings; len(got) != 1 || string(got[0].Value) != "closed" {
+			t.Errorf("emptied before the deletion: %v; the policy is %v", emptiesFirst, got)
+		}
+	}
+}
+
+// Metaservers of two releases apply the same entries at feature level 3, so they must agree on what fits into one.
+func TestFullEntryOfBucketsAtLevel3(t *testing.T) {
+	const fitting = 1927
+	m := newMachine(t)
+	m.bootstrapAt(3, 3)
+	m.unchecked = true
+	var commands []*record.Command
+	for i := range protocol.MaxEntryRows / 2 {
+		commands = append(commands, createBucketCommand(fmt.Sprint("bucket", i), nil))
+	}
+	if got := slices.IndexFunc(m.apply(commands...), func(r *record.Result) bool { return r.Kind != 0 }); got != fitting {
+		t.Errorf("%d commands fit, and %d in the release of that level", got, fitting)
+	}
+}
+
 // lifeMoment is what the name showed at a version.
 type lifeMoment struct {
 	at protocol.Version
@@ -337,6 +439,7 @@ func TestLivesOfAName(t *testing.T) {
 	events := map[string]int{}
 	rapid.Check(t, func(rt *rapid.T) {
 		draw, l := newDraw(rt), newLifeTest(t, 4, ofAlice(0))
+		l.unchecked = true
 		life, lives, hasLost := 1, 1, false
 		var moments []lifeMoment
 		// putBy has the life that has put each content, and returned the lines that a restore has brought back.
@@ -403,6 +506,7 @@ func TestLivesOfAName(t *testing.T) {
 				l.wipe(draw)
 				life = 0
 			}
+			l.must(state.Check(l.table))
 			for _, former := range []bool{false, true} {
 				for _, o := range l.trashed(former) {
 					if life != 0 && (putBy[o.Object.ContentType] != life) != former {
@@ -414,6 +518,7 @@ func TestLivesOfAName(t *testing.T) {
 		}
 		l.wipe(draw)
 		l.empty(slices.Concat(l.trashed(false), l.trashed(true))...)
+		l.unchecked = false
 		l.setTrash("docs", 0)
 		if row, err := state.BucketRow(l.table, "docs"); err != nil || row.Version != nil {
 			rt.Fatalf("left is %v: %v", row, err)

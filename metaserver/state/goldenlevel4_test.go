@@ -12,6 +12,8 @@ func sampleLevel4() []*record.Command {
 	var all []*record.Command
 	all = append(all, sampleStandby()...)
 	all = append(all, sampleDeletedBuckets()...)
+	all = append(all, sampleZoneLoss())
+	all = append(all, sampleCopyWithParts())
 	return all
 }
 
@@ -20,6 +22,8 @@ func sampleRowsLevel4() []sample {
 	var all []sample
 	all = append(all, sampleStandbyRows()...)
 	all = append(all, sampleRowsOfDeletedBuckets()...)
+	all = append(all, sampleRefusedZone())
+	all = append(all, sampleRowsLeftOut()...)
 	return all
 }
 

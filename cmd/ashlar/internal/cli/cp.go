@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -33,8 +34,8 @@ type treeFlags struct {
 	// Only cp sets this.
 	at moment
 	// Only sync sets these.
-	sync, deletes  bool
-	bytesPerSecond int64
+	sync, deletes, force bool
+	bytesPerSecond       int64
 }
 
 func (f *treeFlags) bind(cmd *cobra.Command, which string) {
@@ -213,9 +214,10 @@ func (f *treeFlags) copyTree(ctx context.Context, a *app.App, label, where strin
 	defer c.Close()
 	cfg := f.choice.configure(a, label)
 	cfg.Client, cfg.Parallel, cfg.Checksum = c, f.parallel, f.checksum
-	cfg.Sync, cfg.Delete, cfg.BytesPerSecond = f.sync, f.deletes, f.bytesPerSecond
+	cfg.Sync, cfg.Delete, cfg.Force, cfg.BytesPerSecond = f.sync, f.deletes, f.force, f.bytesPerSecond
 	summary, err := move(cfg)
 	cfg.Progress.Done()
+	noteLeftOut(a, carry.Copy, summary.LeftOut)
 	if err != nil && app.ExitCode(err) != app.ExitPartial {
 		if done := summary.Files + summary.Links + summary.Folders; done > 0 && !summary.DryRun {
 			a.Screen.Notef("ashlar: copied %s before the end; the same command again copies the rest", report.CountText(uint64(done), "file"))

@@ -1,6 +1,7 @@
 package replicate
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -28,12 +29,15 @@ func TestNothingIsLeftOutInSilence(t *testing.T) {
 	locked := client.BucketChange{Versioning: client.VersioningEnabled, ObjectLock: true}
 	s.with("protection", versioned, testProtectionFollows)
 	s.with("hidden", locked, testHiddenParts)
+	s.with("hidden table", client.BucketChange{Owner: new("web")}, testHiddenPartTable)
 	s.with("earlier release", locked, testRepairsEarlierRelease)
 	s.with("purge later", versioned, testPurgeCatchesUp)
+	s.with("purge locked", locked, testPurgeWaitsForLock)
 	s.with("dormant", plain, testSettingsWaitForPromotion)
 	s.with("older rules", plain, testOlderRules)
 	s.with("own settings", plain, testOwnSettingsStay)
 	s.with("settings come back", plain, testSettingsComeBack)
+	s.with("deleted after failover", plain, testRejoinNamesDeletedBucket)
 	s.with("never carried", plain, testFailBackFromEarlierRelease)
 	s.with("tenants", client.BucketChange{Owner: new("finance")}, testOtherOwners)
 	s.with("damaged", plain, testMendsDamage)
@@ -138,6 +142,21 @@ func testHiddenParts(s *sites) {
 	}
 }
 
+func testHiddenPartTable(s *sites) {
+	table := fmt.Sprintf("%s%s/%x/id", protocol.PartTablePrefix, s.bucket, sha256.Sum256([]byte("a")))
+	s.check(s.source.Put(s.Context(), protocol.GatewayBucket, table, strings.NewReader(s.random(8<<10))))
+	s.put(s.source, "a", "1", client.WithUserMetadata(map[string]string{"s3:part-table": "@id"}))
+	tenant := Config{Source: s.withKey(&pb.KeyCreateRequest{Owner: "web", Grants: grants(access.Read | access.List)})}
+	for range 2 {
+		if r := s.try(tenant); r.Failures != 1 || !strings.Contains(s.status(s.target).LeftOut[0].Why, carry.Parts.Name) {
+			s.Errorf("%+v", r)
+		}
+	}
+	s.expect(s.target, "a", "1")
+	s.replicate(Config{Source: s.withKey(&pb.KeyCreateRequest{Grants: grants(access.Replicate)})})
+	s.check(s.target.Stat(s.Context(), protocol.GatewayBucket, table))
+}
+
 // forgetLevel4 leaves the target's bucket as 206c23f9 would have made it with a key that reads no lock.
 func (s *sites) forgetLevel4(name string) {
 	ctx, o := s.Context(), s.stat(s.source, name)
@@ -172,6 +191,22 @@ func testPurgeCatchesUp(s *sites) {
 			s.Errorf("%+v", r)
 		}
 		s.requireEqual()
+	}
+}
+
+func testPurgeWaitsForLock(s *sites) {
+	ctx, cfg := s.Context(), Config{Purge: true}
+	o := s.put(s.source, "a", "1", client.WithLock(client.LockChange{LegalHold: new(true)}))
+	s.replicate(cfg)
+	release := client.LockChange{LegalHold: new(false)}
+	s.must(s.source.SetLock(ctx, s.bucket, "a", release))
+	s.deleteByID(s.source, "a", o.VersionID)
+	if r := s.replicate(cfg); !strings.Contains(string(r.Notes), "locked") {
+		s.Errorf("%+v", r)
+	}
+	s.must(s.target.SetLock(ctx, s.bucket, "a", release))
+	if r := s.replicate(cfg); r.Deletes != 1 || r.Notes != "" {
+		s.Errorf("%+v", r)
 	}
 }
 
@@ -309,6 +344,9 @@ func testOtherOwners(s *sites) {
 			s.Errorf("request %d with the grant replicate: %v", i, err)
 		}
 	}
+	if r := s.try(Config{Source: s.withKey(&pb.KeyCreateRequest{Owner: "finance", Grants: grants(access.Read | access.List)}), Filter: s.filter("absent", "")}); !strings.Contains(r.Error, "has no bucket") {
+		s.Errorf("%+v", r)
+	}
 	before := s.settings(s.target).Owner
 	if s.promote(s.target); before == "finance" || s.settings(s.target).Owner != "finance" {
 		s.Errorf("the owner was %q, and is %q", before, s.settings(s.target).Owner)
@@ -347,6 +385,20 @@ func testMendsDamage(s *sites) {
 	s.expect(s.source, "at both sites", both)
 	s.must(s.source.Delete(s.Context(), s.bucket, "at one site"))
 	s.replicate(back)
+}
+
+func testRejoinNamesDeletedBucket(s *sites) {
+	s.replicate(Config{})
+	_, promoted := s.promote(s.target)
+	back := s.config(Config{Source: s.target, Target: s.source, Rejoin: promoted.Complete, Purge: true, DryRun: true, Filter: s.filter(s.bucket+"*", "")})
+	for _, isDeleted := range []bool{false, true} {
+		if isDeleted {
+			s.check(s.target.DeleteBucket(s.Context(), s.bucket))
+		}
+		if done, err := Run(s.Context(), back); err != nil || strings.Contains(string(done.Notes), s.bucket) != isDeleted {
+			s.Errorf("deleted: %v: %+v, %v", isDeleted, done, err)
+		}
+	}
 }
 
 func TestKeys(t *testing.T) {
@@ -391,6 +443,9 @@ func testKeys(s *sites) {
 	app = rotate(s.source, app)
 	s.must(admin.New(s.source).RevokeKey(ctx, gone.ID))
 	run(cfg, 4)
+	if done, err := Run(ctx, s.config(Config{})); err != nil || !strings.Contains(string(done.Notes), "stale") {
+		s.Errorf("without Keys: %+v, %v", done, err)
+	}
 	if err := cfg.Source.Ask(ctx, protocol.PathKeyExport, &pb.KeyExportRequest{Id: operator.ID}, &pb.KeyExportAnswer{}); !errors.Is(err, client.ErrUnauthorized) {
 		s.Errorf("the secret of an operator: %v", err)
 	}
@@ -400,19 +455,10 @@ func testKeys(s *sites) {
 		s.Errorf("the audit has %v", rows)
 	}
 
-	promote := func(c *client.Client, buckets ...string) map[string]string {
-		_, keys, err := Promoter{Target: c}.Promote(ctx, buckets...)
-		s.must(err)
-		outcomes := map[string]string{}
-		for _, k := range keys {
-			outcomes[k.ID] = k.Outcome
-		}
-		return outcomes
-	}
-	if got := promote(s.target, "keys-too"); got[app.ID] != KeyWaiting || works(s.target, app) {
+	if got := s.promoteKeys(s.target, "keys-too"); got[app.ID] != KeyWaiting || works(s.target, app) {
 		s.Errorf("with a bucket left: %v", got)
 	}
-	if got := promote(s.target, s.bucket); len(got) != 4 || got[taken.ID] != protocol.KeyKept || !works(s.target, app) || works(s.target, gone) || works(s.target, taken) {
+	if got := s.promoteKeys(s.target, s.bucket); len(got) != 4 || got[taken.ID] != protocol.KeyKept || !works(s.target, app) || works(s.target, gone) || works(s.target, taken) {
 		s.Errorf("%v", got)
 	}
 
@@ -422,7 +468,7 @@ func testKeys(s *sites) {
 	if run(cfg, 3); works(s.source, leaver) || works(s.source, rotated) {
 		s.Error("a revocation waits for the promotion, or a new secret does not")
 	}
-	if got := promote(s.source, s.bucket, "keys-too"); got[app.ID] != protocol.KeyChanged || !works(s.source, rotated) {
+	if got := s.promoteKeys(s.source, s.bucket, "keys-too"); got[app.ID] != protocol.KeyChanged || !works(s.source, rotated) {
 		s.Errorf("%v", got)
 	}
 }

@@ -1,7 +1,6 @@
 package replicate
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -55,12 +54,38 @@ func (r *replicator) survey(ctx context.Context) (names []string, err error) {
 	if len(published) > 0 {
 		publishedNote = fmt.Sprintf("published snapshots are not copied: %s; %s", nameSome(published), carry.Replicate.Bucket[carry.Published].Advice)
 	}
+	onlyHereNote, err := r.findOnlyHere(ctx, slices.Concat(names, source.replicated))
+	if err != nil {
+		return nil, err
+	}
 	keys, keysLack, keysNote := r.surveyKeys(ctx, source)
-	found := &Survey{Lacks: joinLines(hiddenLack, keysLack), Notes: joinLines(hiddenNote, publishedNote, keysNote), Keys: keys}
+	found := &Survey{Lacks: joinLines(hiddenLack, keysLack), Notes: joinLines(hiddenNote, publishedNote, onlyHereNote, keysNote), Keys: keys}
 	if before := r.surveyed.Swap(found); r.isService() && found.Lacks != "" && found.Lacks != before.Lacks {
 		r.Logger.Warn("replication is incomplete", "lacks", string(found.Lacks))
 	}
 	return slices.DeleteFunc(append(names, source.replicated...), func(name string) bool { return !r.chooses(name) }), nil
+}
+
+// findOnlyHere names for a rejoin the buckets that the source lacks. If it has deleted one since the failover, that one
+// would be back after the next promotion. Nothing tells it from a bucket that was never replicated, so it stays.
+func (r *replicator) findOnlyHere(ctx context.Context, replicated []string) (note string, err error) {
+	if r.Rejoin.IsZero() {
+		return "", nil
+	}
+	slices.Sort(replicated)
+	var only []string
+	for b, err := range r.Target.ListBuckets(ctx) {
+		if err != nil {
+			return "", err
+		}
+		if _, found := slices.BinarySearch(replicated, b.Name); !found && r.chooses(b.Name) && !carry.Published.Has(b) {
+			only = append(only, b.Name)
+		}
+	}
+	if len(only) == 0 {
+		return "", nil
+	}
+	return fmt.Sprintf("buckets that the source lacks stay as they are here: %s; if it has deleted one since the failover, delete it here too", nameSome(only)), nil
 }
 
 func (r *replicator) chooses(bucket string) bool {
@@ -86,19 +111,25 @@ func (r *replicator) findHidden(ctx context.Context) (lack, note string, err err
 
 func (r *replicator) surveyKeys(ctx context.Context, source following) (waiting int, lack, note string) {
 	switch {
+	case !r.Keys && len(source.replicated) > 0 && r.hasStandbyKeys(ctx):
+		return 0, "", "without --keys, the keys that earlier runs have copied grow stale; a promotion would also bring those that were revoked since"
 	case !r.Keys:
 		return 0, "", "access keys are not copied without --keys"
 	case source.promoted > 0 && len(source.replicated) == 0 && r.Rejoin.IsZero() && !r.StartOver:
 		return 0, "", "" // The buckets say why.
 	}
-	k, err := r.copyKeys(ctx, cmp.Or(r.Rejoin, source.rejoined))
+	k, err := r.copyKeys(ctx, source)
 	if err != nil {
 		lack = "not all keys are copied: " + err.Error()
 	}
-	if len(k.ofCluster) > 0 {
-		note = "keys with the grant admin or gateway are not copied: " + nameSome(k.ofCluster)
+	var notes []string
+	if len(k.stillValid) > 0 {
+		notes = append(notes, "keys that the source has revoked are valid here until `ashlar key revoke`: "+nameSome(k.stillValid))
 	}
-	return k.waiting, lack, note
+	if len(k.ofCluster) > 0 {
+		notes = append(notes, "keys with the grant admin or gateway are not copied: "+nameSome(k.ofCluster))
+	}
+	return k.waiting, lack, strings.Join(notes, "; ") // A report has room for one.
 }
 
 // following is what the heads of a cluster say about one source.
@@ -106,8 +137,8 @@ type following struct {
 	// replicated has the buckets that are not promoted, and promoted counts the others.
 	replicated []string
 	promoted   int
-	// rejoined is the newest Config.Rejoin.
-	rejoined client.Version
+	// rejoined is the newest Config.Rejoin. position is the source's newest version that a replicated bucket has seen.
+	rejoined, position client.Version
 }
 
 func describeFollowing(heads map[string]*pb.Replica, source []byte) (f following) {
@@ -119,6 +150,9 @@ func describeFollowing(heads map[string]*pb.Replica, source []byte) (f following
 			f.promoted++
 		default:
 			f.replicated = append(f.replicated, bucket)
+			if v := fromWire(head.GetPosition()); f.position.Less(v) {
+				f.position = v
+			}
 		}
 		if v := fromWire(head.GetRejoined()); f.rejoined.Less(v) {
 			f.rejoined = v
