@@ -66,7 +66,7 @@ func TestImage(t *testing.T) {
 	m.awaitHealthy()
 	m.expect("stat -c %u:%g /proc/$(podman inspect --format '{{.State.Pid}}' ashlar)", "^65532:65532$")
 	m.must("podman exec ashlar ashlar status")
-	m.must("grep -q 'BEGIN CERTIFICATE' /proc/$(podman inspect --format '{{.State.Pid}}' ashlar)/root/etc/ssl/certs/ca-certificates.crt")
+	m.must("podman cp ashlar:/etc/ssl/certs/ca-certificates.crt /tmp/roots && grep -q 'BEGIN CERTIFICATE' /tmp/roots")
 	m.await("podman logs ashlar 2>&1 | grep AWS_SECRET_ACCESS_KEY=")
 	printed := func(name string) string { return m.must(`podman logs ashlar 2>&1 | grep -oP "$1=\K\S+"`, name) }
 	key := s3Key{printed("AWS_ACCESS_KEY_ID"), printed("AWS_SECRET_ACCESS_KEY")}
