@@ -43,6 +43,7 @@ func (c *Client) compose(ctx context.Context, bucket, name string, sources []Sou
 		return Object{}, err
 	}
 	defer end()
+	m.options.copied = m.options.copied || m.inherits
 	m.put = c.newPut(bucket, name, m.options, &source{})
 	defer m.put.uploaded()
 	m.upload, m.page = &upload{put: m.put}, newPage()

@@ -58,6 +58,8 @@ type Event struct {
 	ContentType string
 	Modified    time.Time
 
+	// Copied says that a copy or a move has made the EventPut. It is set from feature level 4 on.
+	Copied bool
 	// Expired says that a lifecycle rule has made the delete.
 	Expired bool
 	// Changed is what an EventUpdate has set.
@@ -78,7 +80,7 @@ func eventFromWire(e *pb.FeedEvent) Event {
 		Version: versionFromWire(e.GetVersion()), Kind: EventKind(e.GetKind()), At: timeFromWire(e.GetAtUnixMs()), Name: e.GetName(),
 		VersionID: e.GetVersionId(), First: versionFromWire(e.GetFirst()), DeleteMarker: e.GetDeleteMarker(), Noncurrent: e.GetNoncurrent(),
 		Size: int64(e.GetSize()), ETag: e.GetEtag(), ContentType: e.GetContentType(), Modified: timeFromWire(e.GetModifiedUnixMs()),
-		Expired: e.GetCause() == pb.TrashCause_TRASH_CAUSE_EXPIRED, Key: e.GetKey(),
+		Copied: e.GetCopied(), Expired: e.GetCause() == pb.TrashCause_TRASH_CAUSE_EXPIRED, Key: e.GetKey(),
 		Changed: EventChanges{
 			Tags: has(pb.FeedChange_FEED_CHANGE_TAGS), Untagged: has(pb.FeedChange_FEED_CHANGE_UNTAGGED), ACL: has(pb.FeedChange_FEED_CHANGE_ACL),
 			Retention: has(pb.FeedChange_FEED_CHANGE_RETENTION), LegalHold: has(pb.FeedChange_FEED_CHANGE_LEGAL_HOLD),

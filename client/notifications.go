@@ -18,7 +18,8 @@ type NotificationRule struct {
 	// Prefix and Suffix select objects by their names.
 	Prefix string `json:"prefix,omitempty"`
 	Suffix string `json:"suffix,omitempty"`
-	// ARN is how an S3 client has spelled Webhook. It is only shown.
+	// ARN is how an S3 client has spelled Webhook. If it begins with arn:minio:, then * in Prefix and Suffix stands for
+	// any text, and ? for one character.
 	ARN string `json:"arn,omitempty"`
 }
 

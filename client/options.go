@@ -88,6 +88,7 @@ type options struct {
 	settings       []pb.SettingKind
 	// removes is an object that the call deletes too.
 	removes      *pb.ObjectVersion
+	copied       bool
 	slowSource   bool
 	blockSize    int
 	cutByContent bool
@@ -201,6 +202,12 @@ func WithFinalMetadata(fn func() (map[string]string, error)) Option {
 // protocol.Unsupported.
 func WithLabels(labels string) Option {
 	return Option{"WithLabels", verbPut | verbCompose, func(o *options) { o.labels = &pb.Labels{Data: []byte(labels)} }}
+}
+
+// AsCopy makes the change feed report a Put or a Compose as a copy, as it does for Copy and Move. It is for the S3
+// gateway, which copies in all these ways. Below feature level 4, it does nothing.
+func AsCopy() Option {
+	return Option{"AsCopy", verbPut | verbCompose, func(o *options) { o.copied = true }}
 }
 
 // WithSlowSource is for a put whose reader may keep it waiting, such as the body of a request

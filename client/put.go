@@ -73,7 +73,7 @@ func (c *Client) newPut(bucket, name string, o options, from *source) *put {
 	p.request = pb.CommitRequest{
 		Bucket: bucket, Name: name, Precondition: o.precondition,
 		ContentType: o.contentType, UserMetadata: o.metadata, Removes: o.removes, Labels: o.labels,
-		Attributes: o.attributes, InBucket: o.inBucket, Lock: o.lock, Import: o.imported,
+		Attributes: o.attributes, InBucket: o.inBucket, Lock: o.lock, Import: o.imported, Copied: o.copied,
 	}
 	return p
 }

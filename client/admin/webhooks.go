@@ -8,8 +8,18 @@ import (
 )
 
 // SetWebhook registers an address that buckets may send their events to, or replaces all that is known of it, also
-// its token. Events that wait go to the new address. The cluster needs feature level 3.
+// its token. Events that wait go to the new address. The cluster needs feature level 3, and 4 for MinIO's format.
 func (a *Client) SetWebhook(ctx context.Context, q *pb.WebhookSetRequest) (*pb.WebhookChangeAnswer, error) {
+	if q.GetWebhook().GetMinioFormat() {
+		// Below that level, the webhook would be stored without its format.
+		status, err := a.c.Status(ctx)
+		if err == nil && status.GetFeatureLevel() < 4 {
+			err = protocol.Errorf(protocol.Unsupported, "MinIO's format of events needs feature level 4, and the cluster is at %d; upgrade all metaservers", status.GetFeatureLevel())
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
 	return call[pb.WebhookChangeAnswer](ctx, a, protocol.PathWebhookSet, q)
 }
 

@@ -251,7 +251,7 @@ func (q *request) planCopy(from client.Object) (p copyPlan, err error) {
 	if err != nil {
 		return p, err
 	}
-	p.metadata, p.options = metadata, slices.Concat(q.storeOptions(at, metadata), p.condition.options, []client.Option{client.WithContentType(contentType)})
+	p.metadata, p.options = metadata, slices.Concat(q.storeOptions(at, metadata), p.condition.options, []client.Option{client.WithContentType(contentType), client.AsCopy()})
 	return p, nil
 }
 

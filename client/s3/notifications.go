@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -78,6 +79,10 @@ func (q *request) putNotifications() error {
 	}
 	if err != nil {
 		return err
+	}
+	if slices.ContainsFunc(rules, func(r client.NotificationRule) bool { return s3event.AsksForReads(r.Events) }) {
+		q.answer.Header().Set("Warning", `299 - "`+s3event.ReadsWarning+`"`)
+		q.gateway.cfg.Logger.Warn("a notification rule asks for reads, which are not reported", "bucket", q.bucket)
 	}
 	q.answer.WriteHeader(http.StatusOK)
 	return nil

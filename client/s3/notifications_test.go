@@ -56,7 +56,7 @@ func testNotifications(t *testing.T, w *world) {
 		{"<Queue>http://receiver.invalid/</Queue>" + event, "the ARN of a webhook"},
 		{queue, "names no event"},
 		{queue + "<Event>s3:ObjectAccessed:*</Event>", "reads are not reported"},
-		{queue + "<Event>s3:ObjectCreated:Copy</Event>", "reported as puts"},
+		{queue + "<Event>s3:ObjectCreated:Post</Event>", "reported as puts"},
 		{queue + event + "<Filter><Key>" + prefix + "</Key></Filter>", "MalformedXML"},
 		{queue + event + "<Filter><S3Key>" + prefix + prefix + "</S3Key></Filter>", "one prefix"},
 	} {
@@ -92,5 +92,12 @@ func TestProgramsNotifications(t *testing.T) {
 	await("s3:ObjectCreated:Put|notified/a.txt||a.txt")
 	w.runProgram("mc", `
 		mc event rm a/notified arn:ashlar:sqs::hook:webhook --event put,delete --suffix .txt
+		test -z "$(mc event ls a/notified)"
+		mc event add a/notified arn:minio:sqs::hook:webhook --prefix 'in/*/' --suffix '*.txt'
+		mc event add a/notified arn:minio:sqs::hook:webhook --prefix 'in/*/' --suffix '*.txt' --ignore-existing
+		mc cp a/notified/a.txt a/notified/in/x/b.txt`, nil)
+	await("s3:ObjectCreated:Copy|notified/in/x/b.txt||in/x/b.txt")
+	w.runProgram("mc", `
+		mc event rm a/notified arn:minio:sqs::hook:webhook --prefix 'in/*/' --suffix '*.txt'
 		test -z "$(mc event ls a/notified)"`, nil)
 }

@@ -1,5 +1,6 @@
 // Package s3event writes the events of a change feed in the JSON of S3's event notifications. Webhooks and the
-// gateway's stream for `mc watch` share it. Where S3 has no name for an event, it takes MinIO's.
+// gateway's stream for `mc watch` share it. Where S3 has no name for an event, it takes MinIO's. The package also says
+// which events a notification rule selects, and writes MinIO's records for the webhooks that want those.
 package s3event
 
 import (
@@ -31,7 +32,7 @@ const (
 	posted       = "s3:ObjectCreated:Post"
 )
 
-// known has the events that a configuration may name. A copy and the post of a form are reported as puts.
+// known has the events that a configuration may name. The post of a form is reported as a put.
 var known = []string{put, completed, retention, legalHold, removed, marked, expired, expiryMarked, tagged, untagged, aclPut, copied, posted}
 
 // Name returns the type of an event, such as s3:ObjectCreated:Put. An update of several things is named after the first.
@@ -57,6 +58,8 @@ func Name(e *pb.FeedEvent) string {
 		return aclPut
 	case e.GetKind() == pb.FeedKind_FEED_KIND_UPDATE:
 		return tagged
+	case e.GetCopied():
+		return copied
 	case countsParts(e.GetEtag()):
 		return completed
 	}
@@ -77,7 +80,8 @@ func countsParts(etag string) bool {
 // changes of locks, because programs that are written for S3 would take them for new objects.
 func Matches(pattern, name string) bool {
 	group, isGroup := strings.CutSuffix(pattern, ":*")
-	return pattern == name || isGroup && strings.HasPrefix(name, group+":") && (group == "s3" || name != retention && name != legalHold)
+	return pattern == name || pattern == minioTagged && name == tagged || pattern == minioUntagged && name == untagged ||
+		isGroup && strings.HasPrefix(name, group+":") && (group == "s3" || name != retention && name != legalHold)
 }
 
 // MatchesAny is Matches for several patterns.
@@ -90,9 +94,9 @@ func IsKnown(pattern string) bool {
 	return slices.ContainsFunc(known, func(name string) bool { return Matches(pattern, name) })
 }
 
-// MissesCopies reports whether patterns ask for copies or posts of forms, but not for the puts as which these are reported.
-func MissesCopies(patterns []string) bool {
-	return (slices.Contains(patterns, copied) || slices.Contains(patterns, posted)) && !MatchesAny(patterns, put)
+// NeedsCopies reports whether patterns ask for copies, but not for the puts as which these are reported below feature level 4.
+func NeedsCopies(patterns []string) bool {
+	return slices.Contains(patterns, copied) && !MatchesAny(patterns, put)
 }
 
 // Message is the body of one notification.
@@ -100,7 +104,7 @@ type Message struct {
 	Records []Record
 }
 
-// Record is one event, in version 2.3 of S3's format.
+// Record is one event, in version 2.3 of S3's format, or in MinIO's.
 type Record struct {
 	EventVersion      string            `json:"eventVersion"`
 	EventSource       string            `json:"eventSource"`
@@ -111,6 +115,7 @@ type Record struct {
 	RequestParameters map[string]string `json:"requestParameters"`
 	ResponseElements  map[string]string `json:"responseElements"`
 	S3                Entity            `json:"s3"`
+	Origin            *Origin           `json:"source,omitempty"`
 }
 
 // Identity names a key or an owner.
@@ -135,12 +140,14 @@ type Bucket struct {
 
 // Object is the object of an event. A delete has no size and no ETag.
 type Object struct {
-	// Key is encoded like a value of a URL's query, but keeps its slashes.
+	// Key is encoded like a value of a URL's query, but keeps its slashes in S3's format.
 	Key         string  `json:"key"`
 	Size        *uint64 `json:"size,omitempty"`
 	ETag        string  `json:"eTag,omitempty"`
 	ContentType string  `json:"contentType,omitempty"`
-	VersionID   string  `json:"versionId,omitempty"`
+	// UserMetadata is only in MinIO's format.
+	UserMetadata map[string]string `json:"userMetadata,omitempty"`
+	VersionID    string            `json:"versionId,omitempty"`
 	// Sequencer is the event's version in 24 hexadecimal digits. It orders all events of a cluster.
 	Sequencer string `json:"sequencer"`
 }

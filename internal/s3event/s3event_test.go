@@ -15,6 +15,7 @@ func TestNames(t *testing.T) {
 	}{
 		{put, &pb.FeedEvent{Kind: stores, Etag: "ab-blake3"}},
 		{completed, &pb.FeedEvent{Kind: stores, Etag: "ab-12"}},
+		{copied, &pb.FeedEvent{Kind: stores, Etag: "ab-12", Copied: true}},
 		{removed, &pb.FeedEvent{Kind: deletes}},
 		{removed, &pb.FeedEvent{Kind: pb.FeedKind_FEED_KIND_DELETE_VERSION, DeleteMarker: true}},
 		{marked, &pb.FeedEvent{Kind: deletes, DeleteMarker: true}},

@@ -33,7 +33,7 @@ func (a *API) bucketAdopt(ctx context.Context, q *pb.BucketAdoptRequest) (*pb.Bu
 }
 
 func (a *API) changeBucket(ctx context.Context, cmd *record.Command) (*pb.BucketChangeAnswer, error) {
-	if err := cmp.Or(checkEventNames(cmd.GetCreateBucket().GetChange()), checkEventNames(cmd.GetUpdateBucket().GetChange())); err != nil {
+	if err := cmp.Or(a.checkEventNames(ctx, cmd.GetCreateBucket().GetChange()), a.checkEventNames(ctx, cmd.GetUpdateBucket().GetChange())); err != nil {
 		return nil, err
 	}
 	if a.cfg.Webhooks != nil {

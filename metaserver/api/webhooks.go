@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -60,32 +59,46 @@ func (a *API) webhookList(ctx context.Context, q *pb.WebhookListRequest) (*pb.We
 
 func (a *API) listWebhooks(r state.Reader, q *pb.WebhookListRequest) (*pb.WebhookListAnswer, error) {
 	ans, err := state.ListWebhooks(r, q)
+	if err != nil {
+		return nil, err
+	}
 	if a.cfg.Webhooks != nil {
 		a.cfg.Webhooks.AddFailures(ans.GetWebhooks())
 	}
-	return ans, err
+	for _, w := range ans.GetWebhooks() {
+		for _, info := range w.GetDeliveries() {
+			d, err := state.FindDelivery(r, info.GetBucket(), w.GetWebhook().GetName())
+			if err != nil {
+				return nil, err
+			}
+			present := d.GetPeriods()[len(d.GetPeriods())-1].GetRules()
+			info.AsksForReads = slices.ContainsFunc(present, func(r *pb.NotificationRule) bool { return s3event.AsksForReads(r.GetEvents()) })
+		}
+	}
+	return ans, nil
 }
 
 // checkEventNames refuses notification rules that wait for an event that never comes.
-func checkEventNames(c *pb.BucketChange) error {
+func (a *API) checkEventNames(ctx context.Context, c *pb.BucketChange) error {
 	at := slices.IndexFunc(c.GetSettings(), isStored(pb.SettingKind_SETTING_KIND_NOTIFICATIONS))
 	if at < 0 || len(c.Settings[at].GetValue()) > protocol.MaxNotificationsSize {
 		return nil
 	}
 	var n pb.Notifications
 	_ = n.UnmarshalVT(c.Settings[at].GetValue()) // propose reports a wrong form or size
+	needsCopies := false
 	for _, r := range n.GetRules() {
-		if s3event.MissesCopies(r.GetEvents()) {
-			return protocol.Errorf(protocol.InvalidArgument, "copies and posts of forms are reported as puts; add s3:ObjectCreated:Put to the rule")
+		if err := s3event.CheckPatterns(r.GetEvents()); err != nil {
+			return err
 		}
-		for _, pattern := range r.GetEvents() {
-			switch {
-			case strings.HasPrefix(pattern, "s3:ObjectAccessed:"):
-				return protocol.Errorf(protocol.InvalidArgument, "reads are not reported, so there is no event %s; with mc, write --event put,delete", protocol.Quote(pattern))
-			case !s3event.IsKnown(pattern):
-				return protocol.Errorf(protocol.InvalidArgument, "there is no event %s; s3:ObjectCreated:*, s3:ObjectRemoved:*, s3:LifecycleExpiration:*, s3:ObjectTagging:* and s3:ObjectAcl:Put are some", protocol.Quote(pattern))
-			}
-		}
+		needsCopies = needsCopies || s3event.NeedsCopies(r.GetEvents())
 	}
-	return nil
+	if !needsCopies {
+		return nil
+	}
+	cluster, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, clusterRow)
+	if err == nil && cluster.GetSettings().GetFeatureLevel() < 4 {
+		return protocol.Errorf(protocol.InvalidArgument, "below feature level 4, copies are reported as puts; add s3:ObjectCreated:Put to the rule, or upgrade all metaservers")
+	}
+	return err
 }

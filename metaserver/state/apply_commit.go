@@ -206,7 +206,7 @@ func (a *applier) commitObject(q *pb.CommitRequest) *record.Result {
 	}
 	a.placePartTable(table)
 	a.keepAdoption(q.Bucket, created)
-	id := a.placeObject(q.Bucket, q.Name, object, old)
+	id := a.placeObject(q.Bucket, q.Name, object, old, &eventDetails{copied: q.Copied})
 	a.finishImport(q.Bucket, q.Import, overruled)
 	answer := &pb.CommitAnswer{Version: object.Version, VersionId: id}
 	if replaced {
@@ -222,7 +222,7 @@ func (a *applier) commitObject(q *pb.CommitRequest) *record.Result {
 
 // placeObject stores an object under its name, at a version of its own. old is the current object,
 // or nil. It returns the new version id, which is empty if the bucket's versioning is off.
-func (a *applier) placeObject(bucket, name string, object, old *record.Object) (id string) {
+func (a *applier) placeObject(bucket, name string, object, old *record.Object, details *eventDetails) (id string) {
 	versioning := versioningFor(object, a.versioningOf(bucket))
 	a.avoidImportedID(bucket, name, object, versioning)
 	a.beginVersion(object, versioning)
@@ -230,7 +230,7 @@ func (a *applier) placeObject(bucket, name string, object, old *record.Object) (
 	a.makeWay(bucket, name, old, versioning, pb.TrashCause_TRASH_CAUSE_OVERWRITTEN)
 	placed := &Stored{Bucket: bucket, Name: name, Object: object}
 	a.enter(placed)
-	a.publish(pb.FeedKind_FEED_KIND_PUT, placed, nil)
+	a.publish(pb.FeedKind_FEED_KIND_PUT, placed, details)
 	return answeredID(object, versioning)
 }
 

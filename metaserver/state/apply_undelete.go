@@ -85,7 +85,7 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 		if a.cluster.Past != nil {
 			object.Born = VersionToPB(bornVersion(object))
 		}
-		answer.VersionId = a.placeObject(q.Bucket, q.Name, object, live)
+		answer.VersionId = a.placeObject(q.Bucket, q.Name, object, live, nil)
 	}
 	answer.Version, answer.LeftOut = object.Version, a.countLeftOut(nil, had, trashed.Lock, object)
 	if replaced {

@@ -60,7 +60,7 @@ func (a *applier) putWebhook(q *record.Webhook) *record.Result {
 		}
 	}
 	a.cluster.WebhooksChanged = VersionToPB(a.takeVersion())
-	target := &pb.Webhook{Name: w.Name, Url: w.Url, Buckets: w.Buckets, Ca: w.Ca, Batch: w.Batch}
+	target := &pb.Webhook{Name: w.Name, Url: w.Url, Buckets: w.Buckets, Ca: w.Ca, Batch: w.Batch, MinioFormat: w.MinioFormat}
 	a.store(keyWebhook(w.Name), &record.Webhook{Target: target, SealedToken: q.SealedToken, Version: a.cluster.WebhooksChanged})
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_WEBHOOK_SET, Changed: []string{"webhook " + w.Name}, Address: originOf(w.Url)})
 	return a.success()

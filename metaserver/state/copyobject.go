@@ -100,7 +100,7 @@ func (s *copyStep) copyObject(p pendingCopy, source *record.Object) (finished bo
 	}
 	s.bytes += len(p.name) + source.SizeVT() + len(key) + old.SizeVT()
 	s.placePartTable(table)
-	s.placeObject(to.ToBucket, name, object, old)
+	s.placeObject(to.ToBucket, name, object, old, &eventDetails{copied: true})
 	to.LeftOut = s.countLeftOut(to.LeftOut, ownAttributes(source), source.Lock, object)
 	if old != nil {
 		s.replaced = append(s.replaced, &pb.AuditObject{Name: name, Version: old.Version, Ended: object.Version})

@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -108,6 +109,7 @@ func (a *applier) findFeed(bucket string) *record.Feed {
 type eventDetails struct {
 	cause   pb.TrashCause
 	changed pb.FeedChange
+	copied  bool
 	// promoted has become the newest of its name.
 	promoted *Stored
 }
@@ -128,10 +130,13 @@ func (a *applier) publish(kind pb.FeedKind, v *Stored, details *eventDetails) {
 		e.Key = a.asked.forKey
 	}
 	if details != nil {
-		e.Cause, e.Changed = details.cause, uint32(details.changed)
+		e.Cause, e.Changed, e.Copied = details.cause, uint32(details.changed), details.copied && a.level() >= 4
 		if next := details.promoted; next != nil && !next.DeleteMarker {
 			e.Promoted = a.describeInEvent(next)
 		}
+	}
+	if a.level() >= 4 && (storesObject(e) || kind == pb.FeedKind_FEED_KIND_UPDATE) && HasSetting(a.peekBucketRow(v.Bucket), kindNotifications) {
+		e.UserMetadata = metadataOfEvent(v.UserMetadata)
 	}
 	key := keyEvent(v.Bucket, version)
 	value, err := (&record.FeedRow{Event: e, ElapsedMs: a.cluster.ElapsedMs, Written: feed.Written, WrittenSize: feed.WrittenSize}).MarshalVT()
@@ -163,6 +168,22 @@ func (a *applier) describeInEvent(v *Stored) *pb.FeedEvent {
 	}
 	return e
 }
+
+// metadataOfEvent returns the metadata that S3 clients see. The event keeps it, because its object may be gone before a
+// webhook has it. It does so for every format of webhooks, because the format can change while events wait.
+func metadataOfEvent(metadata []*pb.Meta) (shown []*pb.Meta) {
+	for _, m := range metadata {
+		own, isOwn := strings.CutPrefix(m.Key, protocol.S3KeyPrefix)
+		isUsers := !isOwn && !strings.HasPrefix(m.Key, protocol.FileKeyPrefix)
+		if isUsers || isOwn && (strings.HasPrefix(own, "meta:") || slices.Contains(headersOfEvents, own)) {
+			shown = append(shown, m)
+		}
+	}
+	return shown
+}
+
+// headersOfEvents are the gateway's keys for headers, without protocol.S3KeyPrefix.
+var headersOfEvents = []string{"cache-control", "content-disposition", "content-encoding", "content-language", "expires", "storage-class"}
 
 func changesOfAttributes(c *pb.AttributeChange, after *pb.Attributes) (changed pb.FeedChange) {
 	if changesTags(c) {

@@ -10,6 +10,7 @@ import (
 // samples beside its tests.
 func sampleLevel4() []*record.Command {
 	var all []*record.Command
+	all = append(all, sampleEvents()...)
 	all = append(all, sampleStandby()...)
 	all = append(all, sampleDeletedBuckets()...)
 	all = append(all, sampleZoneLoss())
@@ -20,6 +21,7 @@ func sampleLevel4() []*record.Command {
 // sampleRowsLevel4 returns every row with fields that are new in feature level 4. Only these fields are set.
 func sampleRowsLevel4() []sample {
 	var all []sample
+	all = append(all, sampleRowsOfEvents()...)
 	all = append(all, sampleStandbyRows()...)
 	all = append(all, sampleRowsOfDeletedBuckets()...)
 	all = append(all, sampleRefusedZone())

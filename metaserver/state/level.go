@@ -43,6 +43,9 @@ import (
 //	   a drop leaves copies on nodes that are up (apply_drop.go)
 //	   buckets can have a code, and blocks stripes (codes.go, apply_addstripes.go)
 //	4  a second site keeps the settings and keys of its source, and an import can change an owner (standby.go)
+//	4  a member that does not support it is refused, as at every level
+//	   a second site keeps the settings and keys of its source, and an import can change an owner (standby.go)
+//	   events tell copies from puts and keep metadata for webhooks (feed.go); a webhook has a format, and its rules their ARN
 //	   a deleted bucket keeps its trash to itself (deletedbucket.go), and comes back whole (returnbucket.go, returnversions.go)
 //	   a change of zones that ends zone survival has to be accepted (zoneloss.go)
 //	   copies keep long tables of parts (parttable.go), keep to BlockPublicAcls, and count what they leave out (leftout.go)

@@ -78,12 +78,17 @@ func namedWebhooks(rules []*pb.NotificationRule) (names []string) {
 	return slices.Compact(names)
 }
 
-// rulesFor returns the rules of one webhook, with only the fields that select events.
-func rulesFor(rules []*pb.NotificationRule, webhook string) (own []*pb.NotificationRule) {
+// rulesFor returns the rules of one webhook, with only the fields that select events. The ARN is one from feature level 4 on.
+func rulesFor(rules []*pb.NotificationRule, webhook string, withARN bool) (own []*pb.NotificationRule) {
 	for _, r := range rules {
-		if r.Webhook == webhook {
-			own = append(own, &pb.NotificationRule{Id: r.Id, Events: r.Events, Prefix: r.Prefix, Suffix: r.Suffix})
+		if r.Webhook != webhook {
+			continue
 		}
+		rule := &pb.NotificationRule{Id: r.Id, Events: r.Events, Prefix: r.Prefix, Suffix: r.Suffix}
+		if withARN {
+			rule.Arn = r.Arn
+		}
+		own = append(own, rule)
 	}
 	return own
 }
@@ -91,7 +96,7 @@ func rulesFor(rules []*pb.NotificationRule, webhook string) (own []*pb.Notificat
 // hasRules reports whether these are the present rules.
 func hasRules(d *record.Delivery, rules []*pb.NotificationRule) bool {
 	return len(d.Periods) > 0 && slices.EqualFunc(d.Periods[len(d.Periods)-1].Rules, rules, func(a, b *pb.NotificationRule) bool {
-		return a.Id == b.Id && a.Prefix == b.Prefix && a.Suffix == b.Suffix && slices.Equal(a.Events, b.Events)
+		return a.Id == b.Id && a.Prefix == b.Prefix && a.Suffix == b.Suffix && a.Arn == b.Arn && slices.Equal(a.Events, b.Events)
 	})
 }
 
@@ -123,7 +128,7 @@ func changeNotifications(a *applier, bucket string, row *record.Bucket, c *pb.Bu
 
 // planDelivery returns the delivery as it is once the bucket has these rules, from the next version on.
 func (a *applier) planDelivery(bucket, webhook string, rules []*pb.NotificationRule) *record.Delivery {
-	d, own := &record.Delivery{}, rulesFor(rules, webhook)
+	d, own := &record.Delivery{}, rulesFor(rules, webhook, a.level() >= 4)
 	if !a.load(keyDelivery(bucket, webhook), d) {
 		d.Cursor = a.nextVersion()
 	}
@@ -184,7 +189,7 @@ func checkWebhooks(w *world) error {
 			if expected++; hook == nil || !allowsBucket(hook.Target, bucket) || b.row.FeedKeepMs == 0 {
 				return brokenInvariant("webhooks", "bucket %s names the webhook %s, but may not use it or has no feed", bucket, name)
 			}
-			if d == nil || !hasRules(d, rulesFor(rules, name)) || len(d.Periods) > maxRulePeriods || present.Less(VersionFromPB(d.Cursor)) {
+			if d == nil || !hasRules(d, rulesFor(rules, name, true)) && !hasRules(d, rulesFor(rules, name, false)) || len(d.Periods) > maxRulePeriods || present.Less(VersionFromPB(d.Cursor)) {
 				return brokenInvariant("webhooks", "bucket %s has the rules %v, and for %s the delivery %v", bucket, rules, name, d)
 			}
 		}

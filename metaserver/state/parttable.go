@@ -80,7 +80,7 @@ func (a *applier) placePartTable(t *partTableCopy) {
 			return // no gateway has stored this
 		}
 	}
-	a.placeObject(protocol.GatewayBucket, t.name, table, t.old)
+	a.placeObject(protocol.GatewayBucket, t.name, table, t.old, nil)
 }
 
 // maxPartTableUsers bounds the rows of one name that guardPartTable looks at. With more, the table stays.

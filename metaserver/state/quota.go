@@ -136,7 +136,7 @@ func (a *applier) tryWrite(w write, bucket string) amount {
 	if w.restores != nil {
 		trial.takeFromTrash(w.bucket, w.name, w.restores)
 	}
-	trial.placeObject(w.bucket, w.name, &record.Object{Size: w.size, Imported: w.imported}, trial.findObject(keyObject(w.bucket, w.name)))
+	trial.placeObject(w.bucket, w.name, &record.Object{Size: w.size, Imported: w.imported}, trial.findObject(keyObject(w.bucket, w.name)), nil)
 	if r := w.removes; r != nil {
 		if removed := trial.findObject(keyObject(r.Bucket, r.Name)); removed != nil {
 			trial.removeObject(r.Bucket, r.Name, removed, pb.TrashCause_TRASH_CAUSE_DELETED)

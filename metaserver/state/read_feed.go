@@ -102,15 +102,21 @@ func (f *feedView) checkCursor(cursor, oldest protocol.Version) error {
 }
 
 // ReadFeed returns the next events after a cursor. It fails with NoFeed, or with CursorExpired if one might be missing.
+// The events have no user metadata, because the right to list is enough to read them.
 func ReadFeed(r Reader, q *pb.FeedRequest) (*pb.FeedAnswer, error) {
 	f, err := openFeed(r, q.Bucket)
 	if err != nil {
 		return nil, err
 	}
-	return f.readPage(q, f.oldest())
+	answer, err := f.readPage(q, f.oldest())
+	for _, e := range answer.GetEvents() {
+		e.UserMetadata = nil
+	}
+	return answer, err
 }
 
 // ReadKeptFeed is ReadFeed for a cursor that is kept in the log. It was restored with the feed, so it outlives its generation.
+// It is for webhooks, and its events have their user metadata.
 func ReadKeptFeed(r Reader, q *pb.FeedRequest) (*pb.FeedAnswer, error) {
 	f, err := openFeed(r, q.Bucket)
 	if err != nil {

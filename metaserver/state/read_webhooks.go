@@ -32,6 +32,21 @@ func FindDelivery(r Reader, bucket, webhook string) (*Delivery, error) {
 	return &Delivery{bucket, webhook, row}, nil
 }
 
+// FindDeliveryToSend is FindDelivery for the leader's sender. It takes the present rules from the bucket, because a
+// delivery from before feature level 4 lacks their ARNs.
+func FindDeliveryToSend(r Reader, bucket, webhook string) (*Delivery, error) {
+	d, err := FindDelivery(r, bucket, webhook)
+	if d == nil {
+		return nil, err
+	}
+	setting, err := BucketSetting(r, bucket, kindNotifications)
+	if err != nil {
+		return nil, err
+	}
+	d.Periods[len(d.Periods)-1].Rules = rulesFor(decodeRules(setting.GetValue()), webhook, true)
+	return d, nil
+}
+
 // Deliveries returns all deliveries, by bucket.
 func Deliveries(r Reader) ([]Delivery, error) { return scanDeliveries(r, []byte{tableDeliveries}) }
 

@@ -3132,7 +3132,9 @@ type CommitRequest struct {
 	// For a bucket with object lock. Without a retention, the object gets the bucket's default.
 	Lock *LockChange `protobuf:"bytes,50,opt,name=lock,proto3" json:"lock,omitempty"`
 	// For operators: the object comes from another store. It gets no default retention.
-	Import        *Import `protobuf:"bytes,70,opt,name=import,proto3" json:"import,omitempty"`
+	Import *Import `protobuf:"bytes,70,opt,name=import,proto3" json:"import,omitempty"`
+	// Ignored below feature level 4. The feed reports the object as a copy.
+	Copied        bool `protobuf:"varint,290,opt,name=copied,proto3" json:"copied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3312,6 +3314,13 @@ func (x *CommitRequest) GetImport() *Import {
 		return x.Import
 	}
 	return nil
+}
+
+func (x *CommitRequest) GetCopied() bool {
+	if x != nil {
+		return x.Copied
+	}
+	return false
 }
 
 // BucketCondition lets a commit fail with no-such-bucket unless a bucket exists. For a part of
@@ -16922,8 +16931,13 @@ type FeedEvent struct {
 	// delete-version: the object that has become current. It has the fields 4 to 13.
 	Promoted *FeedEvent `protobuf:"bytes,16,opt,name=promoted,proto3" json:"promoted,omitempty"`
 	// Who has made the change: the id of a key, and an IP address of 4 or 16 bytes. Only operators see them.
-	Key           string `protobuf:"bytes,17,opt,name=key,proto3" json:"key,omitempty"`
-	From          []byte `protobuf:"bytes,18,opt,name=from,proto3" json:"from,omitempty"`
+	Key  string `protobuf:"bytes,17,opt,name=key,proto3" json:"key,omitempty"`
+	From []byte `protobuf:"bytes,18,opt,name=from,proto3" json:"from,omitempty"`
+	// From feature level 4 on. put: it is a copy or a move.
+	Copied bool `protobuf:"varint,290,opt,name=copied,proto3" json:"copied,omitempty"`
+	// From feature level 4 on, while the bucket has notification rules: the metadata that S3 clients see. It is
+	// for webhooks, and no response has it.
+	UserMetadata  []*Meta `protobuf:"bytes,291,rep,name=user_metadata,json=userMetadata,proto3" json:"user_metadata,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17080,6 +17094,20 @@ func (x *FeedEvent) GetKey() string {
 func (x *FeedEvent) GetFrom() []byte {
 	if x != nil {
 		return x.From
+	}
+	return nil
+}
+
+func (x *FeedEvent) GetCopied() bool {
+	if x != nil {
+		return x.Copied
+	}
+	return false
+}
+
+func (x *FeedEvent) GetUserMetadata() []*Meta {
+	if x != nil {
+		return x.UserMetadata
 	}
 	return nil
 }
@@ -17656,7 +17684,9 @@ type Webhook struct {
 	// The certificates in PEM that are trusted for it. Empty: those of the leader's system.
 	Ca []byte `protobuf:"bytes,4,opt,name=ca,proto3" json:"ca,omitempty"`
 	// The most events in one request; 0: one.
-	Batch         uint32 `protobuf:"varint,5,opt,name=batch,proto3" json:"batch,omitempty"`
+	Batch uint32 `protobuf:"varint,5,opt,name=batch,proto3" json:"batch,omitempty"`
+	// From feature level 4 on: it gets MinIO's records instead of S3's.
+	MinioFormat   bool `protobuf:"varint,290,opt,name=minio_format,json=minioFormat,proto3" json:"minio_format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17726,6 +17756,13 @@ func (x *Webhook) GetBatch() uint32 {
 	return 0
 }
 
+func (x *Webhook) GetMinioFormat() bool {
+	if x != nil {
+		return x.MinioFormat
+	}
+	return false
+}
+
 // Notifications are the rules that say which events of a bucket go to which webhook.
 type Notifications struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -17780,7 +17817,7 @@ type NotificationRule struct {
 	Events []string `protobuf:"bytes,3,rep,name=events,proto3" json:"events,omitempty"`
 	Prefix string   `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Suffix string   `protobuf:"bytes,5,opt,name=suffix,proto3" json:"suffix,omitempty"`
-	// How an S3 client has spelled the webhook. It is only shown.
+	// How an S3 client has spelled the webhook. With MinIO's ARN, prefix and suffix can have wildcards.
 	Arn           string `protobuf:"bytes,6,opt,name=arn,proto3" json:"arn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -18246,8 +18283,10 @@ type DeliveryInfo struct {
 	Gaps      uint64 `protobuf:"varint,4,opt,name=gaps,proto3" json:"gaps,omitempty"`
 	GapUnixMs int64  `protobuf:"varint,5,opt,name=gap_unix_ms,json=gapUnixMs,proto3" json:"gap_unix_ms,omitempty"`
 	// Only the leader knows these: why the last request has failed, and the last event in it.
-	Failure       string   `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`
-	Failed        *Version `protobuf:"bytes,7,opt,name=failed,proto3" json:"failed,omitempty"`
+	Failure string   `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`
+	Failed  *Version `protobuf:"bytes,7,opt,name=failed,proto3" json:"failed,omitempty"`
+	// A rule also asks for reads, which are not reported.
+	AsksForReads  bool `protobuf:"varint,290,opt,name=asks_for_reads,json=asksForReads,proto3" json:"asks_for_reads,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18329,6 +18368,13 @@ func (x *DeliveryInfo) GetFailed() *Version {
 		return x.Failed
 	}
 	return nil
+}
+
+func (x *DeliveryInfo) GetAsksForReads() bool {
+	if x != nil {
+		return x.AsksForReads
+	}
+	return false
 }
 
 type UsageRequest struct {
@@ -25185,7 +25231,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x13SessionCloseRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\fR\asession\"B\n" +
 	"\x12SessionCloseAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xe1\x06\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xfa\x06\n" +
 	"\rCommitRequest\x12#\n" +
 	"\x04call\x18\x01 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x12\n" +
@@ -25211,7 +25257,8 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"parts_from\x18\xd2\x01 \x01(\v2\x18.ashlar.v1.ObjectVersionR\tpartsFrom\x12)\n" +
 	"\x04lock\x182 \x01(\v2\x15.ashlar.v1.LockChangeR\x04lock\x12)\n" +
-	"\x06import\x18F \x01(\v2\x11.ashlar.v1.ImportR\x06import\"W\n" +
+	"\x06import\x18F \x01(\v2\x11.ashlar.v1.ImportR\x06import\x12\x17\n" +
+	"\x06copied\x18\xa2\x02 \x01(\bR\x06copied\"W\n" +
 	"\x0fBucketCondition\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12,\n" +
 	"\acreated\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\acreated\"i\n" +
@@ -26439,7 +26486,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05trash\x18\a \x01(\v2\x11.ashlar.v1.AmountR\x05trash\x12+\n" +
 	"\auploads\x18\b \x01(\v2\x11.ashlar.v1.AmountR\auploads\x12%\n" +
 	"\x04puts\x18\t \x01(\v2\x11.ashlar.v1.AmountR\x04puts\x12/\n" +
-	"\tsnapshots\x18P \x01(\v2\x11.ashlar.v1.AmountR\tsnapshots\"\xce\x04\n" +
+	"\tsnapshots\x18P \x01(\v2\x11.ashlar.v1.AmountR\tsnapshots\"\x9e\x05\n" +
 	"\tFeedEvent\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.ashlar.v1.FeedKindR\x04kind\x12\x1c\n" +
@@ -26463,7 +26510,9 @@ const file_wire_proto_rawDesc = "" +
 	"\achanged\x18\x0f \x01(\rR\achanged\x120\n" +
 	"\bpromoted\x18\x10 \x01(\v2\x14.ashlar.v1.FeedEventR\bpromoted\x12\x10\n" +
 	"\x03key\x18\x11 \x01(\tR\x03key\x12\x12\n" +
-	"\x04from\x18\x12 \x01(\fR\x04from\"\x96\x01\n" +
+	"\x04from\x18\x12 \x01(\fR\x04from\x12\x17\n" +
+	"\x06copied\x18\xa2\x02 \x01(\bR\x06copied\x125\n" +
+	"\ruser_metadata\x18\xa3\x02 \x03(\v2\x0f.ashlar.v1.MetaR\fuserMetadata\"\x96\x01\n" +
 	"\vFeedRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12(\n" +
@@ -26511,13 +26560,14 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"\x06REMOVE\x10\x03\"@\n" +
 	"\x10FeedReaderAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"o\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x93\x01\n" +
 	"\aWebhook\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x18\n" +
 	"\abuckets\x18\x03 \x03(\tR\abuckets\x12\x0e\n" +
 	"\x02ca\x18\x04 \x01(\fR\x02ca\x12\x14\n" +
-	"\x05batch\x18\x05 \x01(\rR\x05batch\"B\n" +
+	"\x05batch\x18\x05 \x01(\rR\x05batch\x12\"\n" +
+	"\fminio_format\x18\xa2\x02 \x01(\bR\vminioFormat\"B\n" +
 	"\rNotifications\x121\n" +
 	"\x05rules\x18\x01 \x03(\v2\x1b.ashlar.v1.NotificationRuleR\x05rules\"\x96\x01\n" +
 	"\x10NotificationRule\x12\x0e\n" +
@@ -26550,7 +26600,7 @@ const file_wire_proto_rawDesc = "" +
 	"\thas_token\x18\x02 \x01(\bR\bhasToken\x127\n" +
 	"\n" +
 	"deliveries\x18\x03 \x03(\v2\x17.ashlar.v1.DeliveryInfoR\n" +
-	"deliveries\"\xf2\x01\n" +
+	"deliveries\"\x99\x02\n" +
 	"\fDeliveryInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12*\n" +
 	"\x06cursor\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\x06cursor\x12$\n" +
@@ -26558,7 +26608,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x04gaps\x18\x04 \x01(\x04R\x04gaps\x12\x1e\n" +
 	"\vgap_unix_ms\x18\x05 \x01(\x03R\tgapUnixMs\x12\x18\n" +
 	"\afailure\x18\x06 \x01(\tR\afailure\x12*\n" +
-	"\x06failed\x18\a \x01(\v2\x12.ashlar.v1.VersionR\x06failed\"\x83\x01\n" +
+	"\x06failed\x18\a \x01(\v2\x12.ashlar.v1.VersionR\x06failed\x12%\n" +
+	"\x0easks_for_reads\x18\xa2\x02 \x01(\bR\fasksForReads\"\x83\x01\n" +
 	"\fUsageRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12&\n" +
 	"\x05level\x18\x02 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x123\n" +
@@ -27916,145 +27967,146 @@ var file_wire_proto_depIdxs = []int32{
 	24,  // 297: ashlar.v1.FeedEvent.first:type_name -> ashlar.v1.Version
 	8,   // 298: ashlar.v1.FeedEvent.cause:type_name -> ashlar.v1.TrashCause
 	213, // 299: ashlar.v1.FeedEvent.promoted:type_name -> ashlar.v1.FeedEvent
-	24,  // 300: ashlar.v1.FeedRequest.after:type_name -> ashlar.v1.Version
-	213, // 301: ashlar.v1.FeedAnswer.events:type_name -> ashlar.v1.FeedEvent
-	24,  // 302: ashlar.v1.FeedAnswer.cursor:type_name -> ashlar.v1.Version
-	24,  // 303: ashlar.v1.FeedGetRequest.lag_of:type_name -> ashlar.v1.Version
-	24,  // 304: ashlar.v1.FeedInfo.cursor:type_name -> ashlar.v1.Version
-	24,  // 305: ashlar.v1.FeedInfo.oldest:type_name -> ashlar.v1.Version
-	218, // 306: ashlar.v1.FeedInfo.readers:type_name -> ashlar.v1.FeedReader
-	219, // 307: ashlar.v1.FeedInfo.lag:type_name -> ashlar.v1.FeedLag
-	24,  // 308: ashlar.v1.FeedReader.cursor:type_name -> ashlar.v1.Version
-	219, // 309: ashlar.v1.FeedReader.lag:type_name -> ashlar.v1.FeedLag
-	19,  // 310: ashlar.v1.FeedReaderRequest.step:type_name -> ashlar.v1.FeedReaderRequest.Step
-	24,  // 311: ashlar.v1.FeedReaderRequest.cursor:type_name -> ashlar.v1.Version
-	24,  // 312: ashlar.v1.FeedReaderAnswer.version:type_name -> ashlar.v1.Version
-	224, // 313: ashlar.v1.Notifications.rules:type_name -> ashlar.v1.NotificationRule
-	222, // 314: ashlar.v1.WebhookSetRequest.webhook:type_name -> ashlar.v1.Webhook
-	24,  // 315: ashlar.v1.WebhookSkipRequest.upto:type_name -> ashlar.v1.Version
-	222, // 316: ashlar.v1.WebhookChangeAnswer.before:type_name -> ashlar.v1.Webhook
-	231, // 317: ashlar.v1.WebhookListAnswer.webhooks:type_name -> ashlar.v1.WebhookInfo
-	24,  // 318: ashlar.v1.WebhookListAnswer.version:type_name -> ashlar.v1.Version
-	222, // 319: ashlar.v1.WebhookInfo.webhook:type_name -> ashlar.v1.Webhook
-	232, // 320: ashlar.v1.WebhookInfo.deliveries:type_name -> ashlar.v1.DeliveryInfo
-	24,  // 321: ashlar.v1.DeliveryInfo.cursor:type_name -> ashlar.v1.Version
-	219, // 322: ashlar.v1.DeliveryInfo.lag:type_name -> ashlar.v1.FeedLag
-	24,  // 323: ashlar.v1.DeliveryInfo.failed:type_name -> ashlar.v1.Version
-	0,   // 324: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
-	24,  // 325: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
-	212, // 326: ashlar.v1.UsageAnswer.buckets:type_name -> ashlar.v1.BucketUsage
-	24,  // 327: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 328: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 329: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
-	199, // 330: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24,  // 331: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 332: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
-	24,  // 333: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
-	11,  // 334: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
-	199, // 335: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	24,  // 336: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
-	29,  // 337: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
-	24,  // 338: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
-	29,  // 339: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
-	24,  // 340: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
-	248, // 341: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
-	24,  // 342: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
-	191, // 343: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
-	246, // 344: ashlar.v1.PrefixCopy.left_out:type_name -> ashlar.v1.LeftOut
-	247, // 345: ashlar.v1.PrefixCopy.bucket_return:type_name -> ashlar.v1.BucketReturn
-	24,  // 346: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
-	24,  // 347: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
-	24,  // 348: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
-	245, // 349: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
-	250, // 350: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
-	24,  // 351: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 352: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
-	24,  // 353: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 354: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
-	14,  // 355: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
-	256, // 356: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
-	24,  // 357: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
-	24,  // 358: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
-	255, // 359: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
-	290, // 360: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 361: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
-	24,  // 362: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
-	24,  // 363: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
-	14,  // 364: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
-	0,   // 365: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
-	254, // 366: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
-	24,  // 367: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
-	24,  // 368: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
-	24,  // 369: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
-	259, // 370: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
-	24,  // 371: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
-	24,  // 372: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
-	259, // 373: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
-	260, // 374: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 375: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
-	259, // 376: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
-	260, // 377: ashlar.v1.KeyExportAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	260, // 378: ashlar.v1.StandbyKey.key:type_name -> ashlar.v1.KeyInfo
-	266, // 379: ashlar.v1.KeyStandbyRequest.standby:type_name -> ashlar.v1.StandbyKey
-	24,  // 380: ashlar.v1.KeyStandbyAnswer.version:type_name -> ashlar.v1.Version
-	266, // 381: ashlar.v1.KeyStandbyListAnswer.keys:type_name -> ashlar.v1.StandbyKey
-	24,  // 382: ashlar.v1.KeyPromoteRequest.rejoined:type_name -> ashlar.v1.Version
-	260, // 383: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
-	260, // 384: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
-	24,  // 385: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
-	260, // 386: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	24,  // 387: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 388: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
-	260, // 389: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 390: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
-	260, // 391: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
-	24,  // 392: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
-	20,  // 393: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
-	259, // 394: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
-	24,  // 395: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
-	27,  // 396: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
-	24,  // 397: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 398: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
-	21,  // 399: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
-	0,   // 400: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
-	31,  // 401: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
-	292, // 402: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
-	24,  // 403: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 404: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
-	1,   // 405: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
-	24,  // 406: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 407: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
-	290, // 408: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
-	290, // 409: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
-	302, // 410: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
-	290, // 411: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 412: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
-	307, // 413: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
-	290, // 414: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
-	24,  // 415: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
-	24,  // 416: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
-	309, // 417: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
-	24,  // 418: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
-	24,  // 419: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
-	0,   // 420: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	139, // 421: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	0,   // 422: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	323, // 423: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	24,  // 424: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	321, // 425: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	321, // 426: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	322, // 427: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	322, // 428: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	322, // 429: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	322, // 430: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	22,  // 431: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	23,  // 432: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	326, // 433: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
-	434, // [434:434] is the sub-list for method output_type
-	434, // [434:434] is the sub-list for method input_type
-	434, // [434:434] is the sub-list for extension type_name
-	434, // [434:434] is the sub-list for extension extendee
-	0,   // [0:434] is the sub-list for field type_name
+	27,  // 300: ashlar.v1.FeedEvent.user_metadata:type_name -> ashlar.v1.Meta
+	24,  // 301: ashlar.v1.FeedRequest.after:type_name -> ashlar.v1.Version
+	213, // 302: ashlar.v1.FeedAnswer.events:type_name -> ashlar.v1.FeedEvent
+	24,  // 303: ashlar.v1.FeedAnswer.cursor:type_name -> ashlar.v1.Version
+	24,  // 304: ashlar.v1.FeedGetRequest.lag_of:type_name -> ashlar.v1.Version
+	24,  // 305: ashlar.v1.FeedInfo.cursor:type_name -> ashlar.v1.Version
+	24,  // 306: ashlar.v1.FeedInfo.oldest:type_name -> ashlar.v1.Version
+	218, // 307: ashlar.v1.FeedInfo.readers:type_name -> ashlar.v1.FeedReader
+	219, // 308: ashlar.v1.FeedInfo.lag:type_name -> ashlar.v1.FeedLag
+	24,  // 309: ashlar.v1.FeedReader.cursor:type_name -> ashlar.v1.Version
+	219, // 310: ashlar.v1.FeedReader.lag:type_name -> ashlar.v1.FeedLag
+	19,  // 311: ashlar.v1.FeedReaderRequest.step:type_name -> ashlar.v1.FeedReaderRequest.Step
+	24,  // 312: ashlar.v1.FeedReaderRequest.cursor:type_name -> ashlar.v1.Version
+	24,  // 313: ashlar.v1.FeedReaderAnswer.version:type_name -> ashlar.v1.Version
+	224, // 314: ashlar.v1.Notifications.rules:type_name -> ashlar.v1.NotificationRule
+	222, // 315: ashlar.v1.WebhookSetRequest.webhook:type_name -> ashlar.v1.Webhook
+	24,  // 316: ashlar.v1.WebhookSkipRequest.upto:type_name -> ashlar.v1.Version
+	222, // 317: ashlar.v1.WebhookChangeAnswer.before:type_name -> ashlar.v1.Webhook
+	231, // 318: ashlar.v1.WebhookListAnswer.webhooks:type_name -> ashlar.v1.WebhookInfo
+	24,  // 319: ashlar.v1.WebhookListAnswer.version:type_name -> ashlar.v1.Version
+	222, // 320: ashlar.v1.WebhookInfo.webhook:type_name -> ashlar.v1.Webhook
+	232, // 321: ashlar.v1.WebhookInfo.deliveries:type_name -> ashlar.v1.DeliveryInfo
+	24,  // 322: ashlar.v1.DeliveryInfo.cursor:type_name -> ashlar.v1.Version
+	219, // 323: ashlar.v1.DeliveryInfo.lag:type_name -> ashlar.v1.FeedLag
+	24,  // 324: ashlar.v1.DeliveryInfo.failed:type_name -> ashlar.v1.Version
+	0,   // 325: ashlar.v1.UsageRequest.level:type_name -> ashlar.v1.Level
+	24,  // 326: ashlar.v1.UsageRequest.min_version:type_name -> ashlar.v1.Version
+	212, // 327: ashlar.v1.UsageAnswer.buckets:type_name -> ashlar.v1.BucketUsage
+	24,  // 328: ashlar.v1.UsageAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 329: ashlar.v1.QuotaCheckAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 330: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
+	199, // 331: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 332: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 333: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
+	24,  // 334: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
+	11,  // 335: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
+	199, // 336: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	24,  // 337: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
+	29,  // 338: ashlar.v1.DeletePrefixRequest.call:type_name -> ashlar.v1.Call
+	24,  // 339: ashlar.v1.DeletePrefixAnswer.job:type_name -> ashlar.v1.Version
+	29,  // 340: ashlar.v1.CopyPrefixRequest.call:type_name -> ashlar.v1.Call
+	24,  // 341: ashlar.v1.CopyPrefixAnswer.job:type_name -> ashlar.v1.Version
+	248, // 342: ashlar.v1.PrefixCopy.failures:type_name -> ashlar.v1.CopyFailure
+	24,  // 343: ashlar.v1.PrefixCopy.at:type_name -> ashlar.v1.Version
+	191, // 344: ashlar.v1.PrefixCopy.restore:type_name -> ashlar.v1.Restore
+	246, // 345: ashlar.v1.PrefixCopy.left_out:type_name -> ashlar.v1.LeftOut
+	247, // 346: ashlar.v1.PrefixCopy.bucket_return:type_name -> ashlar.v1.BucketReturn
+	24,  // 347: ashlar.v1.PrefixListRequest.job:type_name -> ashlar.v1.Version
+	24,  // 348: ashlar.v1.PrefixJobInfo.job:type_name -> ashlar.v1.Version
+	24,  // 349: ashlar.v1.PrefixJobInfo.ended:type_name -> ashlar.v1.Version
+	245, // 350: ashlar.v1.PrefixJobInfo.copy:type_name -> ashlar.v1.PrefixCopy
+	250, // 351: ashlar.v1.PrefixListAnswer.jobs:type_name -> ashlar.v1.PrefixJobInfo
+	24,  // 352: ashlar.v1.PrefixListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 353: ashlar.v1.PrefixCancelRequest.job:type_name -> ashlar.v1.Version
+	24,  // 354: ashlar.v1.PrefixCancelAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 355: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
+	14,  // 356: ashlar.v1.AuditRow.kind:type_name -> ashlar.v1.AuditKind
+	256, // 357: ashlar.v1.AuditRow.objects:type_name -> ashlar.v1.AuditObject
+	24,  // 358: ashlar.v1.AuditRow.causes:type_name -> ashlar.v1.Version
+	24,  // 359: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
+	255, // 360: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
+	290, // 361: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 362: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
+	24,  // 363: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
+	24,  // 364: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
+	14,  // 365: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
+	0,   // 366: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
+	254, // 367: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
+	24,  // 368: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
+	24,  // 369: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
+	24,  // 370: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
+	259, // 371: ashlar.v1.KeyInfo.grants:type_name -> ashlar.v1.Grant
+	24,  // 372: ashlar.v1.KeyInfo.version:type_name -> ashlar.v1.Version
+	24,  // 373: ashlar.v1.KeyInfo.created:type_name -> ashlar.v1.Version
+	259, // 374: ashlar.v1.KeyCreateRequest.grants:type_name -> ashlar.v1.Grant
+	260, // 375: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 376: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
+	259, // 377: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
+	260, // 378: ashlar.v1.KeyExportAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	260, // 379: ashlar.v1.StandbyKey.key:type_name -> ashlar.v1.KeyInfo
+	266, // 380: ashlar.v1.KeyStandbyRequest.standby:type_name -> ashlar.v1.StandbyKey
+	24,  // 381: ashlar.v1.KeyStandbyAnswer.version:type_name -> ashlar.v1.Version
+	266, // 382: ashlar.v1.KeyStandbyListAnswer.keys:type_name -> ashlar.v1.StandbyKey
+	24,  // 383: ashlar.v1.KeyPromoteRequest.rejoined:type_name -> ashlar.v1.Version
+	260, // 384: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
+	260, // 385: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
+	24,  // 386: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
+	260, // 387: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	24,  // 388: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 389: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
+	260, // 390: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 391: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
+	260, // 392: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
+	24,  // 393: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
+	20,  // 394: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
+	259, // 395: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
+	24,  // 396: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
+	27,  // 397: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
+	24,  // 398: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 399: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
+	21,  // 400: ashlar.v1.NodeChange.kind:type_name -> ashlar.v1.NodeChange.Kind
+	0,   // 401: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
+	31,  // 402: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
+	292, // 403: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
+	24,  // 404: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 405: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
+	1,   // 406: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
+	24,  // 407: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 408: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
+	290, // 409: ashlar.v1.LayoutPlanRequest.changes:type_name -> ashlar.v1.NodeChange
+	290, // 410: ashlar.v1.LayoutPlanAnswer.changes:type_name -> ashlar.v1.NodeChange
+	302, // 411: ashlar.v1.LayoutPlanAnswer.shares:type_name -> ashlar.v1.LayoutShare
+	290, // 412: ashlar.v1.LayoutApplyRequest.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 413: ashlar.v1.LayoutApplyAnswer.version:type_name -> ashlar.v1.Version
+	307, // 414: ashlar.v1.LayoutHistoryAnswer.layouts:type_name -> ashlar.v1.LayoutEvent
+	290, // 415: ashlar.v1.LayoutEvent.changes:type_name -> ashlar.v1.NodeChange
+	24,  // 416: ashlar.v1.LayoutEvent.applied:type_name -> ashlar.v1.Version
+	24,  // 417: ashlar.v1.LayoutEvent.retired:type_name -> ashlar.v1.Version
+	309, // 418: ashlar.v1.JobListAnswer.jobs:type_name -> ashlar.v1.JobInfo
+	24,  // 419: ashlar.v1.JobListAnswer.version:type_name -> ashlar.v1.Version
+	24,  // 420: ashlar.v1.JobCancelAnswer.version:type_name -> ashlar.v1.Version
+	0,   // 421: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	139, // 422: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	0,   // 423: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	323, // 424: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	24,  // 425: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	321, // 426: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	321, // 427: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	322, // 428: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	322, // 429: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	322, // 430: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	322, // 431: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	22,  // 432: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	23,  // 433: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	326, // 434: ashlar.v1.BatchAnswer.outcomes:type_name -> ashlar.v1.BatchOutcome
+	435, // [435:435] is the sub-list for method output_type
+	435, // [435:435] is the sub-list for method input_type
+	435, // [435:435] is the sub-list for extension type_name
+	435, // [435:435] is the sub-list for extension extendee
+	0,   // [0:435] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }

@@ -1338,6 +1338,18 @@ func (m *CommitRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Copied {
+		i--
+		if m.Copied {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x12
+		i--
+		dAtA[i] = 0x90
+	}
 	if m.PartsFrom != nil {
 		size, err := m.PartsFrom.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -14302,6 +14314,32 @@ func (m *FeedEvent) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.UserMetadata) > 0 {
+		for iNdEx := len(m.UserMetadata) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.UserMetadata[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x12
+			i--
+			dAtA[i] = 0x9a
+		}
+	}
+	if m.Copied {
+		i--
+		if m.Copied {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x12
+		i--
+		dAtA[i] = 0x90
+	}
 	if len(m.From) > 0 {
 		i -= len(m.From)
 		copy(dAtA[i:], m.From)
@@ -14986,6 +15024,18 @@ func (m *Webhook) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MinioFormat {
+		i--
+		if m.MinioFormat {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x12
+		i--
+		dAtA[i] = 0x90
+	}
 	if m.Batch != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Batch))
 		i--
@@ -15548,6 +15598,18 @@ func (m *DeliveryInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.AsksForReads {
+		i--
+		if m.AsksForReads {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x12
+		i--
+		dAtA[i] = 0x90
 	}
 	if m.Failed != nil {
 		size, err := m.Failed.MarshalToSizedBufferVT(dAtA[:i])
@@ -22427,6 +22489,9 @@ func (m *CommitRequest) SizeVT() (n int) {
 		l = m.PartsFrom.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Copied {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -27457,6 +27522,15 @@ func (m *FeedEvent) SizeVT() (n int) {
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Copied {
+		n += 3
+	}
+	if len(m.UserMetadata) > 0 {
+		for _, e := range m.UserMetadata {
+			l = e.SizeVT()
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -27689,6 +27763,9 @@ func (m *Webhook) SizeVT() (n int) {
 	if m.Batch != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Batch))
 	}
+	if m.MinioFormat {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -27906,6 +27983,9 @@ func (m *DeliveryInfo) SizeVT() (n int) {
 	if m.Failed != nil {
 		l = m.Failed.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.AsksForReads {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -34438,6 +34518,26 @@ func (m *CommitRequest) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 290:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Copied", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Copied = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -68185,6 +68285,60 @@ func (m *FeedEvent) UnmarshalVT(dAtA []byte) error {
 				m.From = []byte{}
 			}
 			iNdEx = postIndex
+		case 290:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Copied", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Copied = bool(v != 0)
+		case 291:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field UserMetadata", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.UserMetadata = append(m.UserMetadata, &Meta{})
+			if err := m.UserMetadata[len(m.UserMetadata)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -69720,6 +69874,26 @@ func (m *Webhook) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 290:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MinioFormat", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MinioFormat = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -71122,6 +71296,26 @@ func (m *DeliveryInfo) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 290:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AsksForReads", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AsksForReads = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

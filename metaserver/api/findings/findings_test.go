@@ -206,6 +206,9 @@ func TestList(t *testing.T) {
 				{Bucket: "logs", Lag: &pb.FeedLag{Events: 1, SinceUnixMs: f.Now.Add(-time.Hour).UnixMilli()}, Failure: "status 500"},
 			}}}
 		}, note, "webhooks: hook of bucket logs (for 1h0m0s: status 500)", "`ashlar webhook list`"},
+		{"webhook-reads", func(f *Facts) {
+			f.Webhooks = []*pb.WebhookInfo{{Webhook: &pb.Webhook{Name: "hook"}, Deliveries: []*pb.DeliveryInfo{{Bucket: "docs"}, {Bucket: "logs", AsksForReads: true}}}}
+		}, note, "ask for them: hook of bucket logs", "--event put,delete"},
 		{"webhook-gap", func(f *Facts) {
 			f.Webhooks = []*pb.WebhookInfo{{Webhook: &pb.Webhook{Name: "hook"}, Deliveries: []*pb.DeliveryInfo{
 				{Bucket: "docs", Gaps: 1, GapUnixMs: f.Now.UnixMilli()}, {Bucket: "logs", Lag: &pb.FeedLag{Expired: true}},

@@ -15,12 +15,15 @@ const (
 
 // judgeWebhooks warns only of lost events. A receiver that is down loses nothing yet, and the cluster itself is healthy.
 func (j *judge) judgeWebhooks() {
-	var late, lost []string
+	var late, lost, reads []string
 	for _, w := range j.Webhooks {
 		for _, d := range w.GetDeliveries() {
 			name, lag := fmt.Sprintf("%s of bucket %s", w.GetWebhook().GetName(), d.GetBucket()), d.GetLag()
 			if lag.GetExpired() || d.GetGaps() > 0 && j.Now.Sub(time.UnixMilli(d.GetGapUnixMs())) < gapShown {
 				lost = append(lost, name)
+			}
+			if d.GetAsksForReads() {
+				reads = append(reads, name)
 			}
 			if age := j.Now.Sub(time.UnixMilli(lag.GetSinceUnixMs())); lag.GetEvents() > 0 && age >= webhookLate {
 				late = append(late, fmt.Sprintf("%s (for %s: %s)", name, age.Round(time.Minute), cmp.Or(d.GetFailure(), "no request has failed")))
@@ -30,6 +33,10 @@ func (j *judge) judgeWebhooks() {
 	if len(lost) > 0 {
 		j.add(warning, "webhook-gap", "let the receiver list the bucket again; `ashlar audit --kind webhook-gap` says which events it lacks, once it accepts others",
 			"the change feed has deleted events before these webhooks had them: %s", nameSome(lost, maxNamed))
+	}
+	if len(reads) > 0 {
+		j.add(note, "webhook-reads", "if the receiver needs no reads, take s3:ObjectAccessed out of the rule; with mc, write `--event put,delete`",
+			"reads are not reported, although the rules of these webhooks ask for them: %s", nameSome(reads, maxNamed))
 	}
 	if len(late) > 0 {
 		j.add(note, "webhook-behind", "mend the receiver before the feed's time is over; `ashlar webhook list` shows what waits, and `ashlar webhook skip` gives it up",

@@ -3,7 +3,6 @@ package notify
 import (
 	"cmp"
 	"context"
-	"strings"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/s3event"
@@ -111,7 +110,7 @@ func (l *lane) sendPage(ctx context.Context) (more bool, err error) {
 }
 
 func (l *lane) readPage(r state.Reader) (p page, err error) {
-	d, err := state.FindDelivery(r, l.bucket, l.webhook)
+	d, err := state.FindDeliveryToSend(r, l.bucket, l.webhook)
 	if d == nil {
 		return p, err
 	}
@@ -126,20 +125,23 @@ func (l *lane) readPage(r state.Reader) (p page, err error) {
 	if p.feed, err = state.ReadKeptFeed(r, &pb.FeedRequest{Bucket: l.bucket, After: state.VersionToPB(after), Limit: lanePage}); err != nil {
 		return p, err
 	}
+	webhook, newRecord := l.to.row.GetTarget(), s3event.NewRecord
+	if webhook.GetMinioFormat() {
+		newRecord = s3event.NewMinIORecord
+	}
 	for _, e := range p.feed.GetEvents() {
-		if rule := selectRule(d.RulesAt(state.VersionFromPB(e.GetVersion())), e); rule != nil {
+		if rule := selectRule(d.RulesAt(state.VersionFromPB(e.GetVersion())), webhook, e); rule != nil {
 			source := s3event.Source{Bucket: l.bucket, Owner: state.BucketOwner(row), Region: region, Configuration: rule.GetId()}
-			p.records, p.versions = append(p.records, s3event.NewRecord(source, e)), append(p.versions, e.GetVersion())
+			p.records, p.versions = append(p.records, newRecord(source, e)), append(p.versions, e.GetVersion())
 		}
 	}
 	return p, nil
 }
 
 // selectRule returns the first rule that selects an event, or nil. So rules that overlap send it once.
-func selectRule(rules []*pb.NotificationRule, e *pb.FeedEvent) *pb.NotificationRule {
-	name := s3event.Name(e)
+func selectRule(rules []*pb.NotificationRule, to *pb.Webhook, e *pb.FeedEvent) *pb.NotificationRule {
 	for _, r := range rules {
-		if strings.HasPrefix(e.GetName(), r.GetPrefix()) && strings.HasSuffix(e.GetName(), r.GetSuffix()) && s3event.MatchesAny(r.GetEvents(), name) {
+		if s3event.Selects(r, to, e) {
 			return r
 		}
 	}

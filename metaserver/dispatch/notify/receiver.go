@@ -130,7 +130,7 @@ func (r *receiver) newRequest(ctx context.Context, records []s3event.Record) (*h
 	b := body{Message: s3event.Message{Records: records}}
 	if only := records[0]; len(records) == 1 {
 		name, _ := url.QueryUnescape(only.S3.Object.Key) // NewRecord has escaped it
-		b.EventName, b.Key = "s3:"+only.EventName, only.S3.Bucket.Name+"/"+name
+		b.EventName, b.Key = "s3:"+strings.TrimPrefix(only.EventName, "s3:"), only.S3.Bucket.Name+"/"+name
 	}
 	text, err := json.Marshal(b)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -33,7 +34,7 @@ func webhookCommand(a *app.App) *cobra.Command {
 }
 
 func webhookSetCommand(a *app.App) *cobra.Command {
-	var tokenFile, caFile, batch string
+	var tokenFile, caFile, batch, format string
 	var buckets []string
 	cmd := &cobra.Command{
 		Use:   "set NAME URL",
@@ -47,6 +48,9 @@ func webhookSetCommand(a *app.App) *cobra.Command {
 			q, given := &pb.WebhookSetRequest{Webhook: w}, cmd.Flags().Changed
 			if w.Batch, err = setup.ParseBatch(batch); err != nil {
 				return protocol.Errorf(protocol.InvalidArgument, "--batch is %w", err)
+			}
+			if w.MinioFormat, err = setup.ParseFormat(format); err != nil {
+				return protocol.Errorf(protocol.InvalidArgument, "--format is %w", err)
 			}
 			if given("buckets") && len(buckets) == 0 {
 				return protocol.Errorf(protocol.InvalidArgument, "--buckets is empty; leave it out to allow all buckets")
@@ -68,6 +72,9 @@ func webhookSetCommand(a *app.App) *cobra.Command {
 				if ans.GetTokenChanged() && q.Token == "" {
 					a.Screen.Notef("the webhook had a token, and now has none; --token-file gives it one")
 				}
+				if ans.GetBefore().GetMinioFormat() && !given("format") && !w.MinioFormat {
+					a.Screen.Notef("the webhook had MinIO's format, and now has S3's; --format minio brings it back")
+				}
 				return showWebhooks(ctx, a, operator, w.Name)
 			})
 		},
@@ -76,6 +83,7 @@ func webhookSetCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&caFile, "ca-file", "", "`file` with the certificate authority (CA) of the URL, in PEM; the default is the system's")
 	cmd.Flags().StringSliceVar(&buckets, "buckets", nil, "the `buckets` that may subscribe, with * for any end; the default is all")
 	cmd.Flags().StringVar(&batch, "batch", "1", "most `events` in one request")
+	cmd.Flags().StringVar(&format, "format", "s3", "`format` of the records: s3, or minio for a receiver that was written for MinIO")
 	return cmd
 }
 
@@ -163,7 +171,7 @@ func showWebhooks(ctx context.Context, a *app.App, operator *admin.Client, name 
 		return err
 	}
 	all := []report.Webhook{}
-	webhooks, deliveries := [][]string{{"NAME", "URL", "TOKEN", "FOR BUCKETS", "ARN"}}, [][]string{{"WEBHOOK", "BUCKET", "GAPS", "STATE"}}
+	webhooks, deliveries := [][]string{{"NAME", "URL", "FORMAT", "TOKEN", "FOR BUCKETS", "ARN"}}, [][]string{{"WEBHOOK", "BUCKET", "GAPS", "STATE"}}
 	for _, info := range list.GetWebhooks() {
 		w, token := report.WebhookOf(info), "no"
 		if name != "" && w.Name != name {
@@ -172,9 +180,12 @@ func showWebhooks(ctx context.Context, a *app.App, operator *admin.Client, name 
 		if w.HasToken {
 			token = "yes"
 		}
-		all, webhooks = append(all, w), append(webhooks, []string{w.Name, terminal.SafeName(w.URL), token, cmp.Or(strings.Join(w.Buckets, ","), "*"), w.ARN})
+		all, webhooks = append(all, w), append(webhooks, []string{w.Name, terminal.SafeName(w.URL), w.Format, token, cmp.Or(strings.Join(w.Buckets, ","), "*"), w.ARN})
 		for _, d := range w.Deliveries {
 			deliveries = append(deliveries, []string{w.Name, d.Bucket, fmt.Sprint(d.Gaps), describeDelivery(d)})
+			if d.AsksForReads {
+				a.Screen.Notef("webhook %s of bucket %s: %s", w.Name, d.Bucket, s3event.ReadsWarning)
+			}
 		}
 	}
 	switch {

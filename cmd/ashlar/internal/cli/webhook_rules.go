@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -103,6 +104,14 @@ func changeNotifications(cmd *cobra.Command, a *app.App, bucket string, change f
 
 func showNotifications(ctx context.Context, a *app.App, c *client.Client, bucket string) error {
 	rules, _, err := c.Notifications(ctx, bucket)
+	for _, r := range rules {
+		if s3event.AsksForReads(r.Events) {
+			a.Screen.Notef("webhook %s: %s", r.Webhook, s3event.ReadsWarning)
+		}
+		if strings.Contains(r.Prefix+r.Suffix, "*") && !s3event.HasWildcards(r.ARN, r.Prefix, r.Suffix) {
+			a.Screen.Notef("webhook %s: the * in its filter matches only a *; it is a wildcard in a rule with the ARN arn:minio:sqs::%[1]s:webhook", r.Webhook)
+		}
+	}
 	switch {
 	case err != nil:
 		return err

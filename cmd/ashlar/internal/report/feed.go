@@ -20,6 +20,8 @@ type Event struct {
 	Size         int64     `json:"size"`
 	ETag         string    `json:"etag,omitempty"`
 	ContentType  string    `json:"content_type,omitempty"`
+	// Copied says that a copy or a move has made the put.
+	Copied bool `json:"copied,omitempty"`
 	// Expired says that a lifecycle rule has made the delete.
 	Expired bool `json:"expired,omitempty"`
 	// Changed has tags, acl, retention or legal-hold.
@@ -34,7 +36,7 @@ type Event struct {
 func EventOf(e client.Event) Event {
 	out := Event{
 		At: e.At, Name: e.Name, VersionID: e.VersionID, DeleteMarker: e.DeleteMarker, Noncurrent: e.Noncurrent,
-		Size: e.Size, ETag: e.ETag, ContentType: e.ContentType, Expired: e.Expired, Key: e.Key,
+		Size: e.Size, ETag: e.ETag, ContentType: e.ContentType, Copied: e.Copied, Expired: e.Expired, Key: e.Key,
 	}
 	if !e.Version.IsZero() {
 		out.Cursor, out.Kind = e.Version.String(), e.Kind.String()

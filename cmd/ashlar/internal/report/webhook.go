@@ -13,10 +13,12 @@ type Webhook struct {
 	ARN  string `json:"arn"`
 	URL  string `json:"url"`
 	// Buckets may use it; empty: all.
-	Buckets    []string   `json:"buckets,omitempty"`
-	HasToken   bool       `json:"has_token"`
-	HasCA      bool       `json:"has_ca"`
-	Batch      uint32     `json:"batch"`
+	Buckets  []string `json:"buckets,omitempty"`
+	HasToken bool     `json:"has_token"`
+	HasCA    bool     `json:"has_ca"`
+	Batch    uint32   `json:"batch"`
+	// Format is s3 or minio.
+	Format     string     `json:"format"`
 	Deliveries []Delivery `json:"deliveries"`
 }
 
@@ -30,6 +32,8 @@ type Delivery struct {
 	// Gaps is how often the feed has deleted events before they were sent.
 	Gaps    uint64 `json:"gaps"`
 	Failure string `json:"failure,omitempty"`
+	// AsksForReads says that a rule also asks for reads, which are not reported.
+	AsksForReads bool `json:"asks_for_reads,omitempty"`
 }
 
 // WebhookOf converts the message.
@@ -37,11 +41,14 @@ func WebhookOf(info *pb.WebhookInfo) Webhook {
 	w := info.GetWebhook()
 	out := Webhook{
 		Name: w.GetName(), ARN: protocol.WebhookARN(w.GetName()), URL: w.GetUrl(), Buckets: w.GetBuckets(),
-		HasToken: info.GetHasToken(), HasCA: len(w.GetCa()) > 0, Batch: max(1, w.GetBatch()), Deliveries: []Delivery{},
+		HasToken: info.GetHasToken(), HasCA: len(w.GetCa()) > 0, Batch: max(1, w.GetBatch()), Format: "s3", Deliveries: []Delivery{},
+	}
+	if w.GetMinioFormat() {
+		out.Format = "minio"
 	}
 	for _, d := range info.GetDeliveries() {
 		cursor := protocol.Version{Generation: d.GetCursor().GetGeneration(), Counter: d.GetCursor().GetCounter()}
-		one := Delivery{Bucket: d.GetBucket(), Cursor: cursor.String(), BehindEvents: d.GetLag().GetEvents(), Gaps: d.GetGaps(), Failure: d.GetFailure()}
+		one := Delivery{Bucket: d.GetBucket(), Cursor: cursor.String(), BehindEvents: d.GetLag().GetEvents(), Gaps: d.GetGaps(), Failure: d.GetFailure(), AsksForReads: d.GetAsksForReads()}
 		if one.BehindEvents > 0 {
 			one.BehindSince = time.UnixMilli(d.GetLag().GetSinceUnixMs()).UTC()
 		}

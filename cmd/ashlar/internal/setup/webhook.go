@@ -62,7 +62,7 @@ func parseWebhook(e entry, around Surroundings) (*pb.WebhookSetRequest, error) {
 	if err := protocol.CheckWebhookName(w.Name); err != nil {
 		return nil, e.key.locate(err)
 	}
-	fields, err := e.value.fields("url", "token-file", "token-env", "ca-file", "buckets", "batch")
+	fields, err := e.value.fields("url", "token-file", "token-env", "ca-file", "buckets", "batch", "format")
 	if err != nil {
 		return nil, err
 	}
@@ -75,6 +75,7 @@ func parseWebhook(e entry, around Surroundings) (*pb.WebhookSetRequest, error) {
 		parseField(fields, "url", &w.Url, node.word),
 		parseField(fields, "buckets", &w.Buckets, parseAllowedBuckets),
 		parseField(fields, "batch", &w.Batch, expect(ParseBatch)),
+		parseField(fields, "format", &w.MinioFormat, expect(ParseFormat)),
 		parseField(fields, "ca-file", &w.Ca, parseWith(func(path string) ([]byte, error) { return ReadCA(around.locate(path)) })),
 		parseField(fields, "token-env", &q.Token, parseWith(around.readVariable)),
 		parseField(fields, "token-file", &fromFile, parseWith(func(path string) (string, error) { return keyfile.ReadSecret(around.locate(path)) })),
@@ -110,6 +111,14 @@ func ParseBatch(text string) (uint32, error) {
 		return uint32(n), nil
 	}
 	return 0, nil
+}
+
+// ParseFormat reads the format of a webhook's records, and returns pb.Webhook.MinioFormat.
+func ParseFormat(text string) (minio bool, err error) {
+	if minio = strings.EqualFold(text, "minio"); !minio && !strings.EqualFold(text, "s3") {
+		return false, fmt.Errorf("s3 or minio, not %s", protocol.Quote(text))
+	}
+	return minio, nil
 }
 
 func planWebhooks(ctx context.Context, p *Plan, c *client.Client, webhooks []*pb.WebhookSetRequest) error {
@@ -150,6 +159,9 @@ func showWebhook(w *pb.Webhook) string {
 	}
 	if w.GetBatch() > 0 {
 		text += fmt.Sprint(" batch=", w.GetBatch())
+	}
+	if w.GetMinioFormat() {
+		text += " format=minio"
 	}
 	if len(w.GetCa()) > 0 {
 		sum = sha256.Sum256(w.GetCa())
@@ -200,20 +212,26 @@ func parseNotifications(n node) (rules []client.NotificationRule, err error) {
 		return nil, n.errorf("the value is missing; write [] to remove all rules")
 	}
 	for _, item := range n.items() {
-		fields, err := item.fields("webhook", "events", "prefix", "suffix", "id")
+		fields, err := item.fields("webhook", "events", "prefix", "suffix", "id", "arn")
 		if err != nil {
 			return nil, err
 		}
 		r := client.NotificationRule{Events: DefaultEvents()}
 		err = cmp.Or(
 			parseField(fields, "webhook", &r.Webhook, node.word), parseField(fields, "events", &r.Events, node.words), parseField(fields, "id", &r.ID, node.text),
-			parseField(fields, "prefix", &r.Prefix, node.text), parseField(fields, "suffix", &r.Suffix, node.text),
+			parseField(fields, "prefix", &r.Prefix, node.text), parseField(fields, "suffix", &r.Suffix, node.text), parseField(fields, "arn", &r.ARN, node.word),
 		)
 		if err = cmp.Or(err, item.locate(protocol.CheckWebhookName(r.Webhook))); err != nil {
 			return nil, err
 		}
-		if len(r.Events) == 0 || slices.ContainsFunc(r.Events, func(pattern string) bool { return !s3event.IsKnown(pattern) }) {
+		if len(r.Events) == 0 || slices.ContainsFunc(r.Events, func(pattern string) bool { return !s3event.IsKnown(pattern) && !s3event.IsRead(pattern) }) {
 			return nil, fields["events"].errorf("expected events of S3, such as %s", strings.Join(DefaultEvents(), ", "))
+		}
+		if err := s3event.CheckPatterns(r.Events); err != nil {
+			return nil, fields["events"].locate(err)
+		}
+		if named, err := protocol.ParseWebhookARN(r.ARN); r.ARN != "" && (err != nil || named != r.Webhook) {
+			return nil, fields["arn"].errorf("expected an ARN of this webhook, such as arn:minio:sqs::%s:webhook", r.Webhook)
 		}
 		rules = append(rules, r)
 	}
@@ -227,6 +245,9 @@ func NotificationText(r client.NotificationRule) string {
 		if field[1] != "" {
 			text += " " + field[0] + "=" + quoteIfNeeded(field[1])
 		}
+	}
+	if s3event.HasWildcards(r.ARN, r.Prefix, r.Suffix) {
+		text += " (with wildcards)"
 	}
 	return text
 }

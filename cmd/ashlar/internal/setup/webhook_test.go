@@ -27,13 +27,20 @@ func TestApplyWebhooks(t *testing.T) {
 	}
 	w.apply(webhook(", token-env: OTHER_SECRET")+bucket, "webhook hook: target: "+shown+" -> "+shown+" (another token)")
 	w.apply(webhook(", batch: 1"), "webhook hook: target: "+shown+" -> "+shown+" (no token)")
+	w.apply(webhook(", format: MinIO"), "webhook hook: target: "+shown+" -> "+shown+" format=minio")
 	w.apply("buckets: {docs: {notifications: []}}", "bucket docs: notifications: hook events=s3:ObjectCreated:* prefix=in/ -> none")
+	w.apply("buckets: {docs: {notifications: [{webhook: hook, events: 's3:ObjectCreated:Copy', suffix: 'a*b', arn: 'arn:minio:sqs::hook:webhook'}]}}",
+		"bucket docs: notifications: none -> hook events=s3:ObjectCreated:Copy suffix="+quoteIfNeeded("a*b")+" (with wildcards)")
+	w.apply("buckets: {docs: {notifications: []}}", "bucket docs: notifications: hook events=s3:ObjectCreated:Copy suffix="+quoteIfNeeded("a*b")+" (with wildcards) -> none")
 	w.apply("buckets: {docs: {feed: 2d}}", "bucket docs: feed: 7d -> 2d")
 	w.refused("buckets: {docs: {feed: off}}", "ashlar bucket set docs --feed off")
 	for text, want := range map[string]string{
 		"webhooks: {hook: {batch: 2}}": "needs a url",
-		webhook(", batch: 0"):          "from 1 to",
-		webhook(", buckets: []"):       "leave it out",
+		webhook(", format: xml"):       "s3 or minio",
+		"buckets: {docs: {notifications: [{webhook: hook, arn: 'arn:minio:sqs::other:webhook'}]}}": "an ARN of this webhook",
+		"buckets: {docs: {notifications: [{webhook: hook, events: 's3:ObjectAccessed:*'}]}}":       "reads are not reported",
+		webhook(", batch: 0"):    "from 1 to",
+		webhook(", buckets: []"): "leave it out",
 		"buckets: {docs: {notifications: [{webhook: hook, events: put}]}}": "events of S3",
 		"buckets: {docs: {feed: off, notifications: [{webhook: hook}]}}":   "need the feed",
 	} {
