@@ -346,7 +346,7 @@ func testImportNotifications(t *testing.T, w *importWorld) {
 		return r.URL.RawQuery == "notification=" && answerWith(out, "<NotificationConfiguration><QueueConfiguration><Id>rule</Id><Queue>arn:minio:sqs::_:webhook</Queue>"+
 			"<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectAccessed:*</Event></QueueConfiguration></NotificationConfiguration>")
 	})
-	w.run(s3.Import{}, s3.ImportProgress{Copied: 1}, "s3:ObjectAccessed:*", "ashlar webhook set _ URL")
+	w.run(s3.Import{}, s3.ImportProgress{Copied: 1}, "s3:ObjectAccessed:*", "ashlar webhook set _ URL --format minio")
 	await := registerWebhook(t, w.to, "_")
 	w.put("last", "content")
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 1, Present: 1}, "s3:ObjectAccessed:*")

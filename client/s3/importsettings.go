@@ -277,7 +277,11 @@ func (b *bucketImport) convertNotifications(text []byte) ([]byte, error) {
 		case b.webhooks[r.Webhook]:
 			kept = append(kept, r)
 		default:
-			b.fail(remote.Version{}, "its notification rule is not brought yet; run `ashlar webhook set %s URL` before the last import", r.Webhook)
+			format := ""
+			if strings.HasPrefix(r.ARN, "arn:minio:") {
+				format = " --format minio"
+			}
+			b.fail(remote.Version{}, "its notification rule is not brought yet; run `ashlar webhook set %s URL%s` before the last import", r.Webhook, format)
 		}
 	}
 	return client.NotificationSetting(kept).Value, nil
