@@ -58,6 +58,9 @@ func (q *request) caller() string {
 
 // authorize sets q.row, and refuses what is known not to be allowed. h is that of collectFacts.
 func (q *request) authorize(h http.Header) error {
+	if q.operation.effects == (effects{}) {
+		return protocol.Errorf(protocol.Internal, "the operation %s does not say what it reveals or changes", q.operation.name)
+	}
 	if err := q.checkScope(); err != nil {
 		return err
 	}

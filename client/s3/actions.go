@@ -22,7 +22,7 @@ var otherActions = map[string]access.Action{
 	"DeleteObjects": access.DeleteObject,
 
 	"ListBuckets": access.ListAllMyBuckets, "ListObjects": access.ListBucket, "ListObjectVersions": access.ListBucketVersions,
-	"ListMultipartUploads": access.ListBucketMultipartUploads,
+	"ListMultipartUploads": access.ListBucketMultipartUploads, "DataUsageInfo": access.ListAllMyBuckets,
 
 	"DeleteBucketTagging": access.PutBucketTagging, "DeleteBucketCors": access.PutBucketCORS,
 	"DeleteBucketOwnershipControls": access.PutBucketOwnershipControls,
@@ -50,6 +50,9 @@ func (op operation) withAction() operation {
 		op.action = access.FindAction(op.name)
 	}
 	op.isDecidedLater = decidedLater[op.name]
+	if err := op.describe().Check(); err != nil {
+		panic(err) // the table is a constant
+	}
 	return op
 }
 
@@ -127,7 +130,7 @@ func (q *request) collectFacts(h http.Header) access.Facts {
 		add(access.KeyCreatesObject, "false")
 	}
 	switch action := q.operation.action; {
-	case action.IsListing():
+	case action.IsListing() && action != access.ListenBucketNotification: // A stream ignores both.
 		add(access.KeyDelimiter, q.query.Get("delimiter"))
 		add(access.KeyMaxKeys, q.query.Get("max-keys"))
 	case action == access.PutObject && !q.operation.isDecidedLater:

@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/tagset"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -69,6 +70,11 @@ func (q *request) readNewBucket() (change client.BucketChange, err error) {
 	}
 	if len(acl) > 1 {
 		settings = append(settings, aclSetting(acl, q.caller()))
+	}
+	if len(settings) > 0 {
+		if err := q.checkScopeOfChange(access.Settings); err != nil {
+			return change, err
+		}
 	}
 	if change.Settings = &settings; q.key.Owner != "" {
 		change.Owner = &q.key.Owner

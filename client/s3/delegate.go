@@ -197,5 +197,17 @@ func (q *request) checkScope() error {
 	if verb := q.operation.verb; verb != 0 && !q.key.allows(verb, q.bucket, q.name) || isSpecial && q.key.Scope != nil {
 		return refuse("AccessDenied", "the key may not do this here")
 	}
+	return q.checkScopeOfChange(q.operation.effects.Changes)
+}
+
+// checkScopeOfChange fails if such a key would give others more than it has, as the metaservers do for their keys.
+func (q *request) checkScopeOfChange(changes access.Data) error {
+	has := func(verb Verb) bool { return q.key.allows(verb, q.bucket, q.name) }
+	switch {
+	case changes&access.ACLs != 0 && !has(Read):
+		return refuse("AccessDenied", "the key may not read this object, so it may not change its ACL")
+	case changes&access.Settings != 0 && (!has(Read) || !has(Write) || !has(Delete) || !has(List)):
+		return refuse("AccessDenied", "to change the settings of a bucket, a key must be allowed to read, write, delete and list all of it")
+	}
 	return nil
 }

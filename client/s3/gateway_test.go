@@ -163,6 +163,9 @@ func testScopes(t *testing.T, w *world) {
 		{only{s3.List, "scopes", "a/"}, "GET", "/scopes?prefix=a/", 200},
 		{only{s3.List, "scopes", "a/"}, "GET", "/scopes", 403},
 		{only{s3.Write, "scopes", "a/"}, "PUT", "/scopes/a/2", 200},
+		{only{s3.Write, "scopes", ""}, "PUT", "/scopes/a/1?acl", 403},
+		{only{s3.Write, "scopes", ""}, "PUT", "/scopes?acl", 403},
+		{only{s3.Write, "scopes", ""}, "DELETE", "/scopes?publicAccessBlock", 403},
 		{only{s3.List, "other", ""}, "GET", "/", 200},
 	} {
 		scoped := *w

@@ -86,7 +86,7 @@ func adviseOn(call string) string {
 }
 
 // usageCall is not in operations, because it is not a part of S3. If it fails, mc shows an empty bucket and no error.
-var usageCall = operation{name: "DataUsageInfo", action: access.ListAllMyBuckets}
+var usageCall = operation{name: "DataUsageInfo", effects: effects{MayReveal: access.Buckets | access.Settings}}.withAction()
 
 type bucketUsage struct {
 	Size          int64 `json:"size"`

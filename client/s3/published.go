@@ -7,14 +7,12 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/access"
 )
 
 // refuseChangeOfSnapshot fails if the request would change an object of a published snapshot. The metaservers refuse
 // that too, but only after the body has arrived, and they do not know the bucket of a multipart upload's parts.
 func (q *request) refuseChangeOfSnapshot() error {
-	action := q.operation.action
-	if q.row.Shows == (client.SnapshotRef{}) || !action.IsOnObject() || action.Verbs()&access.Read != 0 {
+	if q.row.Shows == (client.SnapshotRef{}) || !q.operation.action.IsOnObject() || q.operation.effects.IsRead() {
 		return nil
 	}
 	if err := q.freshRow(); err != nil || q.row.Shows == (client.SnapshotRef{}) {

@@ -27,19 +27,24 @@ This table lists every operation of Amazon S3, and what Ashlar's S3-compatible g
 | always off | The feature is missing. The response is that of S3 for a bucket in which it was never switched on. |
 | no | The response is 501 ` + "`NotImplemented`" + `. |
 
-The last columns have the verb that a [grant](../use/keys.md) needs, and the action by which a [policy](../use/policies.md) names the operation. With *any*, any grant in the bucket is enough. The forms in parentheses are for a request with a version id in a bucket with versioning. A copy also needs *read* or ` + "`s3:GetObject`" + ` on its source.
+The next columns have the verb that a [grant](../use/keys.md) needs, and the action by which a [policy](../use/policies.md) names the operation. With *any*, any grant in the bucket is enough. The forms in parentheses are for a request with a version id in a bucket with versioning. A copy also needs *read* or ` + "`s3:GetObject`" + ` on its source. Of what an operation reveals and changes, the parts in parentheses take a right of their own.
 
-| operation | support | verb | action |
-| --- | --- | --- | --- |
+| operation | support | verb | action | reveals | changes |
+| --- | --- | --- | --- | --- | --- |
 `
 
 // describeRights returns the last columns of an operation.
 func describeRights(op operation) string {
+	reveals, changes := op.effects.Describe()
+	return describeAction(op) + " | " + reveals + " | " + changes
+}
+
+func describeAction(op operation) string {
 	verbsOf := func(a access.Action) string {
 		if a.Verbs()&access.All == access.All {
 			return "any"
 		}
-		return cmp.Or(strings.ReplaceAll(a.Verbs().String(), ",", " or "), "none")
+		return cmp.Or(a.Needs(), "none")
 	}
 	action := op.withAction().action
 	verbs, name := verbsOf(action), "`"+action.String()+"`"
@@ -78,7 +83,7 @@ func TestOperationsReferenceIsFresh(t *testing.T) {
 	want := operationsIntroduction
 	for line := range strings.Lines(string(model)) {
 		if name, _, _ := strings.Cut(line, " "); name != "#" {
-			want += fmt.Sprintf("| %s | %s |\n", name, cmp.Or(rows[name], "no | | "))
+			want += fmt.Sprintf("| %s | %s |\n", name, cmp.Or(rows[name], "no | | | | "))
 		}
 	}
 	want += "| " + formUpload.name + " (a browser's form) | yes | " + describeRights(formUpload) + " |\n"

@@ -36,13 +36,6 @@ func checkOwnBucket(ctx context.Context, req any) error {
 	return nil
 }
 
-// removeOwnBucket removes the bucket of the backups from a list of buckets.
-func removeOwnBucket(q *pb.ListRequest, ans *pb.ListAnswer) {
-	if q.GetBucket() == "" {
-		ans.Prefixes = slices.DeleteFunc(ans.Prefixes, func(b string) bool { return b == protocol.BackupBucket })
-	}
-}
-
 // Backup describes a backup of the metadata that the cluster stores in
 // protocol.BackupBucket.
 type Backup struct {

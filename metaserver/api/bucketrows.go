@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -57,13 +56,19 @@ func (a *API) bucketList(ctx context.Context, q *pb.BucketListRequest) (*pb.Buck
 	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, func(r state.Reader, q *pb.BucketListRequest) (*pb.BucketListAnswer, error) {
 		d := deciderOf(ctx)
 		viewer := d.viewer()
-		ans, err := state.ListBuckets(r, q, viewer.VisibleRanges())
+		var ans *pb.BucketListAnswer
+		buckets, next, err := bucketPager[*pb.BucketInfo]{
+			read: func(after string, limit uint32) (_ []*pb.BucketInfo, _ string, err error) {
+				ans, err = state.ListBuckets(r, &pb.BucketListRequest{Prefix: q.GetPrefix(), After: after, Limit: limit}, viewer.VisibleRanges())
+				return ans.GetBuckets(), ans.GetNext(), err
+			},
+			name:  (*pb.BucketInfo).GetBucket,
+			shows: func(b *pb.BucketInfo) (bool, error) { return !isClusterBucket(b) && d.sees(viewer, b), nil },
+		}.page(ctx, q.GetAfter(), q.GetLimit())
 		if err != nil {
 			return nil, err
 		}
-		ans.Buckets = slices.DeleteFunc(ans.Buckets, func(b *pb.BucketInfo) bool {
-			return isClusterBucket(b) || !d.sees(viewer, b)
-		})
+		ans.Buckets, ans.Next = buckets, next
 		if q.GetAskHidden() {
 			ans.HasHidden = new(false)
 			*ans.HasHidden, err = d.hasHiddenBuckets(r, viewer)

@@ -20,6 +20,8 @@ type decider struct {
 	context.Context
 	api    *API
 	caller caller
+	// effects are those of the request's route.
+	effects effects
 	// pending is the decision that has not been made yet.
 	pending func() error
 
@@ -218,7 +220,7 @@ func (d *decider) require(requests ...access.Request) error {
 			}
 			if d.caller.serves.Action != 0 {
 				q = d.caller.serves
-			} else if err := d.guardUploads(q); err != nil {
+			} else if err := cmp.Or(d.guardOldRights(q), d.guardUploads(q)); err != nil {
 				return err
 			}
 		}

@@ -117,6 +117,18 @@ func (d *decider) seesOldBucket(bucket string) (bool, error) {
 	return true, nil
 }
 
+// guardOldRights asks of a key that changes a marker or a setting outside the log what it would need for one in the log.
+func (d *decider) guardOldRights(q access.Request) error {
+	changes := q.Action.IsOnObject() && q.Action.Verbs()&access.Read == 0
+	if !changes || !state.CoversOld(q.Bucket, q.Name) || d.caller.IsGateway() {
+		return nil
+	}
+	if d.caller.Grants.Allows(access.Request{Action: access.PutBucketPublicAccessBlock, Bucket: q.Bucket}, nil) {
+		return nil
+	}
+	return d.refuseByGrants("change the buckets and settings in " + q.Bucket + ", which takes all")
+}
+
 // guardOldSettings keeps the grant gateway from giving a bucket its first marker or setting outside the log, in a cluster
 // that has no use for them. With these and an adoption, a gateway could make any bucket of the SDK public.
 func (d *decider) guardOldSettings(q access.Request) error {

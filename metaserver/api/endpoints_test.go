@@ -47,6 +47,17 @@ func TestEveryRouteHasAnAction(t *testing.T) {
 	}
 }
 
+func TestALineMustSuitItsResponse(t *testing.T) {
+	for _, e := range endpoints {
+		if err := e.check(); err != nil {
+			t.Error(err)
+		}
+	}
+	if forClients("/v1/new", (*API).lookup, access.ListBucket, effects{Reveals: access.Names}, nil).check() == nil {
+		t.Error("a route may return metadata without saying so")
+	}
+}
+
 // TestEveryChangeOfABucketHasAnAction: a field or a setting without its own action could be changed with that of another.
 func TestEveryChangeOfABucketHasAnAction(t *testing.T) {
 	for number, name := range pb.SettingKind_name {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/ashlar/ashlar/metaserver/api/fleet"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/protocol"
@@ -25,7 +27,10 @@ type endpoint struct {
 	// action is what a client must be allowed to do: on the objects of the request if namesObjects, else on any.
 	action       access.Action
 	namesObjects bool
-	mount        func(*API, *rpc.Server)
+	effects      effects
+	// response is a nil message of the type that the handler returns.
+	response any
+	mount    func(*API, *rpc.Server)
 }
 
 // request is a pointer to the message Q.
@@ -36,30 +41,16 @@ type request[Q any] interface {
 
 // forClients returns an endpoint that every role may use. needs decides about a request before the handler runs, and
 // the command that this proposes names what the decision has read. If needs is nil, the client must be allowed the
-// action on some object. The checks run before the handler.
+// action on some object. The checks run before the handler. If the route changes nothing, needs decides on the view that the
+// handler answers from.
 func forClients[Q any, PQ request[Q], A rpc.Message](
 	path string, handler func(*API, context.Context, PQ) (A, error),
-	action access.Action, needs func(*decider, access.Action, PQ) error, checks ...func(context.Context, PQ) error,
-) endpoint {
-	return newEndpoint(path, handler, action, needs, false, checks)
-}
-
-// forReaders is forClients for a handler that only reads. needs decides on the view that the handler answers from.
-func forReaders[Q any, PQ request[Q], A rpc.Message](
-	path string, handler func(*API, context.Context, PQ) (A, error),
-	action access.Action, needs func(*decider, access.Action, PQ) error, checks ...func(context.Context, PQ) error,
-) endpoint {
-	return newEndpoint(path, handler, action, needs, true, checks)
-}
-
-func newEndpoint[Q any, PQ request[Q], A rpc.Message](
-	path string, handler func(*API, context.Context, PQ) (A, error),
-	action access.Action, needs func(*decider, access.Action, PQ) error, reads bool, checks []func(context.Context, PQ) error,
+	action access.Action, does effects, needs func(*decider, access.Action, PQ) error, checks ...func(context.Context, PQ) error,
 ) endpoint {
 	admit := func(d *decider, q PQ) (err error) {
 		if needs == nil {
 			err = d.requireSomewhere(action)
-		} else if d.pending = func() error { return needs(d, action, q) }; !reads {
+		} else if d.pending = func() error { return needs(d, action, q) }; !does.IsRead() {
 			err = d.decideNow()
 		}
 		if err != nil {
@@ -77,7 +68,7 @@ func newEndpoint[Q any, PQ request[Q], A rpc.Message](
 	}
 	answer := func(a *API, ctx context.Context, q PQ) (none A, err error) {
 		d, err := a.newDecider(ctx, needs != nil)
-		if err == nil {
+		if d.effects = does; err == nil {
 			err = admit(d, q)
 		}
 		if err != nil {
@@ -89,7 +80,8 @@ func newEndpoint[Q any, PQ request[Q], A rpc.Message](
 		}
 		return ans, err
 	}
-	return endpoint{path: path, roles: trust.Anybody, action: action, namesObjects: needs != nil, mount: func(a *API, s *rpc.Server) {
+	var response A
+	return endpoint{path: path, roles: trust.Anybody, action: action, namesObjects: needs != nil, effects: does, response: response, mount: func(a *API, s *rpc.Server) {
 		count := a.cfg.Metrics.answerCounter(strings.TrimPrefix(path, "/v1/"))
 		rpc.Handle(s, path, func(ctx context.Context, q PQ) (A, error) {
 			ans, err := answer(a, ctx, q)
@@ -103,22 +95,22 @@ func newEndpoint[Q any, PQ request[Q], A rpc.Message](
 }
 
 // forOperators returns an endpoint that takes an admin key, or an operator's certificate.
-func forOperators[Q any, PQ request[Q], A rpc.Message](path string, handler func(*API, context.Context, PQ) (A, error), checks ...func(context.Context, PQ) error) endpoint {
-	e := forClients(path, handler, access.Operate, nil, checks...)
+func forOperators[Q any, PQ request[Q], A rpc.Message](path string, handler func(*API, context.Context, PQ) (A, error), does effects, checks ...func(context.Context, PQ) error) endpoint {
+	e := forClients(path, handler, access.Operate, does, nil, checks...)
 	e.roles = operators
 	return e
 }
 
 // forBlockservers returns an endpoint that takes only a blockserver's certificate.
-func forBlockservers[Q any, PQ request[Q], A rpc.Message](path string, handler func(*API, context.Context, PQ) (A, error)) endpoint {
-	e := forOperators(path, handler)
+func forBlockservers[Q any, PQ request[Q], A rpc.Message](path string, handler func(*API, context.Context, PQ) (A, error), does effects) endpoint {
+	e := forOperators(path, handler, does)
 	e.roles = trust.Block
 	return e
 }
 
 // forMetaservers returns an endpoint that takes only a metaserver's certificate.
-func forMetaservers[Q any, PQ request[Q], A rpc.Message](path string, handler func(*API, context.Context, PQ) (A, error)) endpoint {
-	e := forOperators(path, handler)
+func forMetaservers[Q any, PQ request[Q], A rpc.Message](path string, handler func(*API, context.Context, PQ) (A, error), does effects) endpoint {
+	e := forOperators(path, handler, does)
 	e.roles = trust.Meta
 	return e
 }
@@ -133,9 +125,33 @@ func inKeys[Q, A any](handler func(*keys.Verbs, context.Context, Q) (A, error)) 
 	return func(a *API, ctx context.Context, q Q) (A, error) { return handler(a.keys, ctx, q) }
 }
 
+func (e endpoint) route() access.Route {
+	return access.Route{Name: e.path, Action: e.action, Effects: e.effects}
+}
+
+// check fails if the line does not suit its action, or if its response can have metadata that nothing would remove.
+func (e endpoint) check() error {
+	response, _ := e.response.(proto.Message)
+	if response != nil && hasMetadata(response.ProtoReflect().Descriptor()) && e.effects.Reveals&(access.Metadata|access.Cluster) == 0 && !isRedacted(response) {
+		return fmt.Errorf("the route %s does not say that it reveals metadata, and redact does not know its response", e.path)
+	}
+	return e.route().Check()
+}
+
+// Routes returns what each path of the client port reveals and changes.
+func Routes() (routes []access.Route) {
+	for _, e := range endpoints {
+		routes = append(routes, e.route())
+	}
+	return routes
+}
+
 // Mount registers the handlers of all requests at s.
 func (a *API) Mount(s *rpc.Server) {
 	for _, e := range endpoints {
+		if err := e.check(); err != nil {
+			panic(err) // the table is a constant
+		}
 		e.mount(a, s)
 	}
 	s.AllowWaiting(protocol.PathFeedRead)
@@ -176,6 +192,6 @@ func KeyNeeds(path string) string {
 	case path == protocol.PathBucketUpdate || path == protocol.PathAttributes:
 		return "the action of each change"
 	default:
-		return fmt.Sprintf("%s (`%s`)", strings.ReplaceAll(e.action.Verbs().String(), ",", " or "), e.action)
+		return fmt.Sprintf("%s (`%s`)", e.action.Needs(), e.action)
 	}
 }

@@ -46,10 +46,15 @@ func onPrefix[Q namesPrefix](d *decider, action access.Action, q Q) error {
 
 // onListing decides about a request that lists the names with its prefix.
 func onListing[Q namesPrefix](d *decider, action access.Action, q Q) error {
-	return d.require(requestOfListing(action, q))
+	return d.require(d.requestOfListing(action, q))
 }
 
-func requestOfListing(action access.Action, q namesPrefix) access.Request {
+// requestOfListing has the delimiter that the listing will use. One that a gateway has only seen in an S3 request hides no
+// name. But the gateway itself applies it to the records of uploads.
+func (d *decider) requestOfListing(action access.Action, q namesPrefix) access.Request {
+	if q.GetBucket() != protocol.GatewayBucket && d.caller.Facts.Values(access.KeyDelimiter) != nil {
+		d.caller.Facts = slices.DeleteFunc(slices.Clone(d.caller.Facts), func(f access.Fact) bool { return f.Key == access.KeyDelimiter })
+	}
 	r := access.Request{Action: action, Bucket: q.GetBucket(), Name: q.GetPrefix()}
 	if q, ok := q.(interface{ GetDelimiter() string }); ok && q.GetDelimiter() != "" {
 		r.Facts = append(r.Facts, access.Fact{Key: access.KeyDelimiter, Value: q.GetDelimiter()})
@@ -78,14 +83,28 @@ func needsOfLookup(d *decider, action access.Action, q *pb.LookupRequest) error 
 	return d.requireOrMissing(r)
 }
 
-func needsOfList(d *decider, action access.Action, q *pb.ListRequest) error {
+func needsOfList(d *decider, action access.Action, q *pb.ListRequest) (err error) {
 	if q.GetAt() != nil {
 		return d.requirePastListing(q)
 	}
 	if sees, err := d.seesOldBucket(q.GetBucket()); sees || err != nil {
 		return err
 	}
-	return onListing(d, action, q)
+	if err = onListing(d, action, q); err == nil {
+		q.After, err = d.roundStart(d.requestOfListing(action, q), q.GetDelimiter(), q.GetAfter())
+	}
+	return err
+}
+
+func needsOfVersionList(d *decider, action access.Action, q *pb.VersionListRequest) error {
+	if err := onListing(d, action, q); err != nil {
+		return err
+	}
+	after, err := d.roundStart(d.requestOfListing(action, q), q.GetDelimiter(), q.GetAfter())
+	if after != q.GetAfter() {
+		q.After, q.AfterId = after, ""
+	}
+	return err
 }
 
 // requireOrMissing is require for a request that goes on to look its object up.

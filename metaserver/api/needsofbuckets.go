@@ -211,7 +211,7 @@ func needsOfBucketAdopt(d *decider, action access.Action, q *pb.BucketAdoptReque
 	if sender := d.caller.sender(); sender.IsGateway() || d.mayNameOwners() && sender.Grants.Allows(access.Request{Action: action, Bucket: q.GetBucket()}, nil) {
 		return nil
 	}
-	return d.refuseByGrants("adopt buckets, which takes write on the bucket and on " + protocol.GatewayBucket)
+	return d.refuseByGrants("adopt buckets, which takes all on the bucket and write on " + protocol.GatewayBucket)
 }
 
 // viewer returns the caller with the rights that show the names of buckets. With a wildcard, only list has ever shown them.
@@ -231,16 +231,4 @@ func (d *decider) sees(viewer *access.Principal, b *pb.BucketInfo) bool {
 		owner = c.Owner
 	}
 	return viewer.Sees(b.GetBucket(), owner) && (c.limit == nil || c.limit.Allows(access.Request{Action: access.HeadBucket, Bucket: b.GetBucket()}, nil))
-}
-
-// removeForeignBuckets removes from the older form of that list the buckets of other owners in the state r.
-func (d *decider) removeForeignBuckets(r state.Reader, ans *pb.ListAnswer) error {
-	return d.run(r, func() (failed error) {
-		ans.Prefixes = slices.DeleteFunc(ans.GetPrefixes(), func(bucket string) bool {
-			rules, err := d.rulesOf(bucket)
-			failed = cmp.Or(failed, err)
-			return err != nil || !d.caller.Sees(bucket, rules.Owner)
-		})
-		return failed
-	})
 }

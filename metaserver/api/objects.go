@@ -71,17 +71,10 @@ func (a *API) list(ctx context.Context, q *pb.ListRequest) (*pb.ListAnswer, erro
 	if q.GetLimit() == 0 {
 		q.Limit = protocol.MaxListPage
 	}
-	ans, err := read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, func(r state.Reader, q *pb.ListRequest) (*pb.ListAnswer, error) {
-		ans, err := state.ListObjects(r, q)
-		if err == nil && q.GetBucket() == "" {
-			err = deciderOf(ctx).removeForeignBuckets(r, ans)
-		}
-		return ans, err
-	})
-	if err == nil {
-		removeOwnBucket(q, ans)
+	if q.GetBucket() == "" {
+		return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, deciderOf(ctx).listBucketNames)
 	}
-	return ans, err
+	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, deciderOf(ctx).listObjects)
 }
 
 // delete deletes objects by name. Each item of the answer has an error kind of its own.

@@ -102,11 +102,16 @@ func (d *decider) findPastAccess(bucket, name string, at protocol.Version) (id s
 
 // requirePastListing is requirePastObject for a listing.
 func (d *decider) requirePastListing(q *pb.ListRequest) error {
-	past := requestOfListing(access.ListPast, q)
+	past := d.requestOfListing(access.ListPast, q)
 	objects, versions := past, past
 	objects.Action, objects.UnlessDenied = access.ListBucket, true
 	versions.Action, versions.UnlessDenied = access.ListBucketVersions, true
-	return d.inPast(q.GetBucket(), q.GetAt(), func() error { return d.require(past, objects, versions) })
+	return d.inPast(q.GetBucket(), q.GetAt(), func() (err error) {
+		if err = d.require(past, objects, versions); err == nil {
+			q.After, err = d.roundStart(past, q.GetDelimiter(), q.GetAfter())
+		}
+		return err
+	})
 }
 
 // requireSource decides about a request that reads the blocks of an object, now or in the past.

@@ -28,6 +28,9 @@ func (a *API) propose(ctx context.Context, cmd *record.Command) (*record.Result,
 	}
 	nameSender(ctx, cmd)
 	if d := deciderOf(ctx); d != nil {
+		if d.effects.IsRead() {
+			return nil, protocol.Errorf(protocol.Internal, "the command %s comes from a route that says it changes nothing", state.CommandName(cmd))
+		}
 		if err := d.decideNow(); err != nil {
 			return nil, err
 		}
@@ -118,6 +121,9 @@ func readAnyway[Q, A any](ctx context.Context, a *API, level pb.Level, min *pb.V
 		return none, err
 	}
 	ans, err := fn(v, q)
+	if err == nil && isRedacted(ans) {
+		err = deciderOf(ctx).redact(v, any(q).(namesPrefix), ans)
+	}
 	if cerr := v.Close(); err == nil && cerr != nil {
 		err = cerr
 	}

@@ -30,6 +30,9 @@ func (a *API) trashList(ctx context.Context, q *pb.TrashListRequest) (*pb.TrashL
 	if err := checkTrashList(q); err != nil {
 		return nil, err
 	}
+	if q.GetBucket() == "" {
+		return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, deciderOf(ctx).listTrashedBuckets)
+	}
 	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, state.ListTrash)
 }
 

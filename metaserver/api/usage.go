@@ -1,9 +1,7 @@
 package api
 
 import (
-	"cmp"
 	"context"
-	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -24,25 +22,35 @@ func (a *API) usageList(ctx context.Context, q *pb.BucketListRequest) (*pb.Usage
 		return nil, err
 	}
 	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, func(r state.Reader, q *pb.BucketListRequest) (*pb.UsageAnswer, error) {
-		ans, err := state.ListUsage(r, q)
-		if err != nil {
-			return nil, err
-		}
 		d := deciderOf(ctx)
-		return ans, d.run(r, func() (failed error) {
-			ans.Buckets = slices.DeleteFunc(ans.Buckets, func(b *pb.BucketUsage) bool {
-				if b.GetBucket() == protocol.BackupBucket || b.GetBucket() == protocol.GatewayBucket {
-					return true
-				}
-				err := onBucket(d, access.ListBucket, b)
-				if !isRefusal(err) {
-					failed = cmp.Or(failed, err)
-				}
-				return err != nil
-			})
-			return failed
+		var ans *pb.UsageAnswer
+		pager := bucketPager[*pb.BucketUsage]{name: (*pb.BucketUsage).GetBucket, shows: d.seesUsage}
+		pager.read = func(after string, limit uint32) (_ []*pb.BucketUsage, _ string, err error) {
+			ans, err = state.ListUsage(r, &pb.BucketListRequest{Prefix: q.GetPrefix(), After: after, Limit: limit})
+			return ans.GetBuckets(), ans.GetNext(), err
+		}
+		err := d.run(r, func() error {
+			buckets, next, err := pager.page(ctx, q.GetAfter(), q.GetLimit())
+			if err == nil {
+				ans.Buckets, ans.Next = buckets, next
+			}
+			return err
 		})
+		return ans, err
 	})
+}
+
+func (d *decider) seesUsage(b *pb.BucketUsage) (bool, error) {
+	if b.GetBucket() == protocol.BackupBucket || b.GetBucket() == protocol.GatewayBucket {
+		return false, nil
+	}
+	switch err := onBucket(d, access.ListBucket, b); {
+	case isRefusal(err):
+		return false, nil
+	case err != nil:
+		return false, err
+	}
+	return d.seesName(b.GetBucket())
 }
 
 // quotaCheck reads the newest state, so that it never refuses what a delete has just made room for.

@@ -111,6 +111,8 @@ var actions = [actionEnd]struct {
 	on   target
 	// A grant needs one of verbs.
 	verbs Verbs
+	// Write is enough only for a key that has these verbs too. It must not give to others what it does not have.
+	with Verbs
 	// bucketACL and objectACL are the permissions that allow the action in such an ACL.
 	bucketACL, objectACL string
 	// versioned takes its place if the request names a version.
@@ -138,8 +140,8 @@ var actions = [actionEnd]struct {
 	PutObjectVersionTagging:    {name: "PutObjectVersionTagging", on: onObject, verbs: Write, objectACL: aclOwner},
 	DeleteObjectTagging:        {name: "DeleteObjectTagging", on: onObject, verbs: Write, objectACL: aclOwner, versioned: DeleteObjectVersionTagging},
 	DeleteObjectVersionTagging: {name: "DeleteObjectVersionTagging", on: onObject, verbs: Write, objectACL: aclOwner},
-	PutObjectACL:               {name: "PutObjectAcl", on: onObject, verbs: Write, objectACL: aclWriteACL, versioned: PutObjectVersionACL},
-	PutObjectVersionACL:        {name: "PutObjectVersionAcl", on: onObject, verbs: Write, objectACL: aclWriteACL},
+	PutObjectACL:               {name: "PutObjectAcl", on: onObject, verbs: Write, with: Read, objectACL: aclWriteACL, versioned: PutObjectVersionACL},
+	PutObjectVersionACL:        {name: "PutObjectVersionAcl", on: onObject, verbs: Write, with: Read, objectACL: aclWriteACL},
 	PutObjectRetention:         {name: "PutObjectRetention", on: onObject, verbs: Retain},
 	PutObjectLegalHold:         {name: "PutObjectLegalHold", on: onObject, verbs: Retain},
 	BypassGovernanceRetention:  {name: "BypassGovernanceRetention", on: onObject, verbs: Bypass},
@@ -159,15 +161,15 @@ var actions = [actionEnd]struct {
 	ListenBucketNotification:   {name: "ListenBucketNotification", on: onNames, verbs: List, also: ListBucket},
 
 	GetBucketACL:                     {name: "GetBucketAcl", on: onBucket, verbs: List | Configure, bucketACL: aclReadACL},
-	PutBucketACL:                     {name: "PutBucketAcl", on: onBucket, verbs: Write | Configure, bucketACL: aclWriteACL},
+	PutBucketACL:                     {name: "PutBucketAcl", on: onBucket, verbs: Write | Configure, with: All, bucketACL: aclWriteACL},
 	GetBucketTagging:                 {name: "GetBucketTagging", on: onBucket, verbs: List | Configure},
-	PutBucketTagging:                 {name: "PutBucketTagging", on: onBucket, verbs: Write | Configure},
+	PutBucketTagging:                 {name: "PutBucketTagging", on: onBucket, verbs: Write | Configure, with: All},
 	GetBucketCORS:                    {name: "GetBucketCORS", on: onBucket, verbs: List | Configure},
-	PutBucketCORS:                    {name: "PutBucketCORS", on: onBucket, verbs: Write | Configure},
+	PutBucketCORS:                    {name: "PutBucketCORS", on: onBucket, verbs: Write | Configure, with: All},
 	GetBucketPublicAccessBlock:       {name: "GetBucketPublicAccessBlock", on: onBucket, verbs: List | Configure},
-	PutBucketPublicAccessBlock:       {name: "PutBucketPublicAccessBlock", on: onBucket, verbs: Write | Configure},
+	PutBucketPublicAccessBlock:       {name: "PutBucketPublicAccessBlock", on: onBucket, verbs: Write | Configure, with: All},
 	GetBucketOwnershipControls:       {name: "GetBucketOwnershipControls", on: onBucket, verbs: List | Configure},
-	PutBucketOwnershipControls:       {name: "PutBucketOwnershipControls", on: onBucket, verbs: Write | Configure},
+	PutBucketOwnershipControls:       {name: "PutBucketOwnershipControls", on: onBucket, verbs: Write | Configure, with: All},
 	GetBucketPolicy:                  {name: "GetBucketPolicy", on: onBucket, verbs: List | Configure},
 	GetBucketPolicyStatus:            {name: "GetBucketPolicyStatus", on: onBucket, verbs: List | Configure},
 	PutBucketPolicy:                  {name: "PutBucketPolicy", on: onBucket, verbs: Configure},
@@ -247,6 +249,30 @@ func (a Action) String() string {
 
 // Verbs returns the verbs of which a grant needs one. It is 0 if the action needs no grant.
 func (a Action) Verbs() Verbs { return actions[a].verbs }
+
+// Ways returns the sets of verbs that allow the action. A key needs all verbs of one of them.
+func (a Action) Ways() (ways []Verbs) {
+	for rest := a.Verbs(); rest != 0; rest &= rest - 1 {
+		verb := rest & -rest
+		if verb == Write {
+			verb |= actions[a].with
+		}
+		ways = append(ways, verb)
+	}
+	if ways == nil {
+		return []Verbs{0}
+	}
+	return ways
+}
+
+// Needs returns Ways for people, such as "all or configure".
+func (a Action) Needs() string {
+	var ways []string
+	for _, verbs := range a.Ways() {
+		ways = append(ways, strings.ReplaceAll(verbs.String(), ",", " and "))
+	}
+	return strings.Join(ways, " or ")
+}
 
 // IsOnObject reports whether the action is done to an object, and not to a bucket or the cluster.
 func (a Action) IsOnObject() bool { return actions[a].on == onObject }

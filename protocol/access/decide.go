@@ -235,8 +235,8 @@ func (e *evaluation) decideByOwnRights() (d Decision, reaches bool) {
 		isOwn = isOwn && e.p.Policy == nil
 	}
 	for _, g := range e.p.Grants {
-		if g.allowsRequest(e.q) {
-			if reaches = true; isOwn || g.Bucket != "" || g.Verbs&OfCluster != 0 {
+		if e.p.Grants.allowBy(g, e.q, true) {
+			if reaches = true; isOwn || g.Verbs&OfCluster != 0 || g.Bucket != "" && e.p.Grants.allowBy(g, e.q, false) {
 				return Decision{Allowed: true, By: ByGrant, Grant: g}, true
 			}
 		}
@@ -252,6 +252,22 @@ func (e *evaluation) decideByOwnRights() (d Decision, reaches bool) {
 		d.By = ByOtherOwner
 	}
 	return d, reaches
+}
+
+// allowBy reports whether g, which is one of the grants, allows q. The verbs that Write needs beside it may come from
+// the others; from those for all buckets only if byWildcard is set.
+func (gs Grants) allowBy(g Grant, q Request, byWildcard bool) bool {
+	a := &actions[q.Action]
+	if allows := g.allowsRequest(q); !allows || a.with == 0 || g.Verbs&a.verbs != Write {
+		return allows
+	}
+	var has Verbs
+	for _, other := range gs {
+		if (other.Bucket == q.Bucket || byWildcard && other.Bucket == "") && (other.Prefix == "" || a.on == onObject && strings.HasPrefix(q.Name, other.Prefix)) {
+			has |= other.Verbs
+		}
+	}
+	return has&a.with == a.with
 }
 
 // allowsRequest reports whether the grant allows q, whoever owns the bucket.
@@ -277,7 +293,7 @@ func (g Grant) allowsRequest(q Request) bool {
 // Allows reports whether one of the grants allows q, whoever owns the bucket b.
 func (gs Grants) Allows(q Request, b *Bucket) bool {
 	q.Action = b.ActionOf(q)
-	return q.UnlessDenied || q.Action.Verbs() == 0 || slices.ContainsFunc(gs, func(g Grant) bool { return g.allowsRequest(q) })
+	return q.UnlessDenied || q.Action.Verbs() == 0 || slices.ContainsFunc(gs, func(g Grant) bool { return gs.allowBy(g, q, true) })
 }
 
 func (e *evaluation) decideByBucketPolicy(reaches bool) Decision {

@@ -27,6 +27,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
@@ -229,8 +230,8 @@ func TestRolesReferenceIsFresh(t *testing.T) {
 	b.WriteString("# Roles\n\nIn a cluster with [TLS](../operate/tls.md), the certificate of a client or server has a role. This table lists every path of every port, and the roles that may use it.\n" +
 		"A path that ends in `/` stands for all paths that begin with it. [HTTP API](http-api.md) says what each path does.\n\n" +
 		"`any role` is meta, block, admin or client. A request with another role, or without a certificate, gets an error of the kind `unauthorized`. Without TLS, everybody who reaches a port may use all its paths.\n\n" +
-		"The last column says what a [key](../use/keys.md) must allow. With `anywhere`, one object on which it allows this is enough.\n\n" +
-		"| port | path | roles | key |\n| --- | --- | --- | --- |\n")
+		"The fourth column says what a [key](../use/keys.md) must allow. With `anywhere`, one object on which it allows this is enough. Of what a path of the client port reveals and changes, the parts in parentheses take a right of their own.\n\n" +
+		"| port | path | roles | key | reveals | changes |\n| --- | --- | --- | --- | --- | --- |\n")
 	for _, port := range []struct {
 		name  string
 		roles trust.Table
@@ -245,16 +246,18 @@ func TestRolesReferenceIsFresh(t *testing.T) {
 			case trust.Open:
 				roles = "no certificate needed"
 			}
-			key := ""
+			var key, reveals, changes string
 			if port.name == "metaserver, client port" {
 				key = api.KeyNeeds(path)
+				routes := api.Routes()
+				reveals, changes = routes[slices.IndexFunc(routes, func(r access.Route) bool { return r.Name == path })].Describe()
 			} else if port.name == "metaserver, admin port" && port.roles[path]&(trust.Admin|trust.Client) == trust.Admin {
 				key = "admin"
 			}
-			fmt.Fprintf(&b, "| %s | `%s` | %s | %s |\n", port.name, path, roles, key)
+			fmt.Fprintf(&b, "| %s | `%s` | %s | %s | %s | %s |\n", port.name, path, roles, key, reveals, changes)
 		}
 	}
-	b.WriteString("| metaserver, Raft port | all connections | meta | |\n")
+	b.WriteString("| metaserver, Raft port | all connections | meta | | | |\n")
 	checkPage(t, "roles.md", b.String())
 }
 
