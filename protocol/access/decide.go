@@ -257,7 +257,7 @@ func (e *evaluation) decideByOwnRights() (d Decision, reaches bool) {
 // allowBy reports whether g, which is one of the grants, allows q. The verbs that Write needs beside it may come from
 // the others; from those for all buckets only if byWildcard is set.
 func (gs Grants) allowBy(g Grant, q Request, byWildcard bool) bool {
-	a := &actions[q.Action]
+	a := actions[q.Action]
 	if allows := g.allowsRequest(q); !allows || a.with == 0 || g.Verbs&a.verbs != Write {
 		return allows
 	}
