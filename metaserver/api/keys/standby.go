@@ -1,7 +1,6 @@
 package keys
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -67,7 +66,11 @@ func (v *Verbs) PutStandby(ctx context.Context, q *pb.KeyStandbyRequest) (*pb.Ke
 	}
 	if !q.GetRemove() && !q.GetStandby().GetRevoked() {
 		key, err := access.NewKey(put.Id, q.GetSecret())
-		if err = cmp.Or(err, checkPolicy(info.GetPolicy())); err != nil {
+		if err == nil && info.GetPolicy() != "" {
+			// The source has stored it, so it stays even if a new one like it would be refused.
+			_, err = access.ParseKeyPolicy([]byte(info.GetPolicy()))
+		}
+		if err != nil {
 			return nil, err
 		}
 		sealer, err := v.cfg.Sealer()
