@@ -182,7 +182,7 @@ func needsOfChange(d *decider, bucket string, rules *access.Bucket, c *pb.Bucket
 	}
 	admitOlderRules(&after, c)
 	storesPolicy := slices.ContainsFunc(c.GetSettings(), isStored(pb.SettingKind_SETTING_KIND_POLICY))
-	if err := after.Policy.Check(); storesPolicy && err != nil {
+	if err := after.Policy.Check(); storesPolicy && err != nil && !d.storesPolicyOfSource(bucket, c) {
 		return err
 	}
 	if storesPolicy && after.BlockPublicPolicy && after.Policy.IsPublic() {

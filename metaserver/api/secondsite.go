@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -50,4 +51,18 @@ func admitOlderRules(after *access.Bucket, c *pb.BucketChange) {
 	if slices.ContainsFunc(c.GetSettings(), isStored(pb.SettingKind_SETTING_KIND_OWNERSHIP)) {
 		after.Ownership = ""
 	}
+}
+
+// storesPolicyOfSource reports whether a change stores the policy that the source of a replicated bucket has. That one is not
+// new. To refuse it for one mistake would promote the bucket without any of its Denies.
+func (d *decider) storesPolicyOfSource(bucket string, c *pb.BucketChange) bool {
+	stored, err := state.BucketSetting(d.view, bucket, pb.SettingKind_SETTING_KIND_STANDBY)
+	var standby pb.Standby
+	if err != nil || standby.UnmarshalVT(stored.GetValue()) != nil {
+		return false
+	}
+	isPolicy := isStored(pb.SettingKind_SETTING_KIND_POLICY)
+	ours, theirs := c.GetSettings(), standby.GetSource().GetSettings()
+	i, j := slices.IndexFunc(ours, isPolicy), slices.IndexFunc(theirs, isPolicy)
+	return i >= 0 && j >= 0 && bytes.Equal(ours[i].GetValue(), theirs[j].GetValue())
 }
