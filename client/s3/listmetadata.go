@@ -63,6 +63,13 @@ func (q *request) lookUp(name, versionID string) (*client.Object, error) {
 	if err == nil {
 		o, err = q.withAttributes(o)
 	}
+	if err == nil && len(o.Tags) > 0 && q.delegate != nil && !isCreated(q.row) {
+		// These tags may be from outside the log, where the right to list has read them.
+		err = q.decideInstead(access.Request{Action: access.GetObjectTagging, Bucket: q.bucket, Name: name})
+		if errors.Is(err, client.ErrUnauthorized) {
+			o.Tags, err = nil, nil
+		}
+	}
 	switch {
 	case err == nil:
 		return &o, nil
