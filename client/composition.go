@@ -269,9 +269,11 @@ func (m *composition) inherit(s Source, object *pb.ObjectInfo, whole bool) {
 	}
 	if m.inherits {
 		m.inheritMetadata(object, whole)
-		if slices.ContainsFunc(q.UserMetadata, namesStoredTable) {
-			q.PartsFrom = &pb.ObjectVersion{Bucket: s.Bucket, Name: s.Name}
-		}
+	}
+	// With AsCopy, the caller passes the source's metadata on, but perhaps only at the commit.
+	if m.inherits && slices.ContainsFunc(q.UserMetadata, namesStoredTable) ||
+		!m.inherits && m.options.copied && whole && slices.ContainsFunc(object.GetUserMetadata(), namesStoredTable) {
+		q.PartsFrom = &pb.ObjectVersion{Bucket: s.Bucket, Name: s.Name}
 	}
 	switch {
 	case !m.inherits || m.options.noAttributes:
