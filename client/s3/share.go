@@ -77,7 +77,7 @@ func open(ctx context.Context, client *http.Client, link string) error {
 	case ans.StatusCode >= http.StatusInternalServerError:
 		kind = protocol.Unavailable
 	}
-	return protocol.Errorf(kind, "the gateway answers %s", protocol.Quote(refused.Code+": "+refused.Message))
+	return protocol.Errorf(kind, "the gateway answers %s", protocol.Quote(refused.Code+": "+cmp.Or(refused.Explanation, refused.Message)))
 }
 
 // hideLink removes the link from an error of net/http, because whoever reads a log could use it.

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,5 +37,17 @@ func TestShareDots(t *testing.T) {
 		if _, err := Share(t.Context(), nil, accepts.URL, OneKey{ID: "id", Secret: "secret"}, "docs", name, time.Minute); protocol.KindOf(err) != want {
 			t.Errorf("a link to %s: %v", name, err)
 		}
+	}
+}
+
+// TestShareReason: S3's message does not say what to do.
+func TestShareReason(t *testing.T) {
+	refuses := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "<Error><Code>NoSuchBucket</Code><Message>standard</Message><Explanation>the reason</Explanation></Error>", http.StatusNotFound)
+	}))
+	defer refuses.Close()
+	_, err := Share(t.Context(), nil, refuses.URL, OneKey{ID: "id", Secret: "secret"}, "docs", "a", time.Minute)
+	if err == nil || !strings.Contains(err.Error(), "NoSuchBucket: the reason") {
+		t.Errorf("the error is %v", err)
 	}
 }
