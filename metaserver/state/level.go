@@ -42,7 +42,6 @@ import (
 //	   redundancy and quorum can be changed, or follow the nodes and their zones (apply_setredundancy.go);
 //	   a drop leaves copies on nodes that are up (apply_drop.go)
 //	   buckets can have a code, and blocks stripes (codes.go, apply_addstripes.go)
-//	4  a second site keeps the settings and keys of its source, and an import can change an owner (standby.go)
 //	4  a member that does not support it is refused, as at every level
 //	   a second site keeps the settings and keys of its source, and an import can change an owner (standby.go)
 //	   events tell copies from puts and keep metadata for webhooks (feed.go); a webhook has a format, and its rules their ARN
