@@ -110,7 +110,7 @@ func prefixCopyFromWire(c *pb.PrefixCopy) *PrefixCopy {
 		ToBucket: c.GetToBucket(), ToPrefix: c.GetToPrefix(), Moves: c.GetMoves(), Skipped: c.GetSkipped(), Failed: c.GetFailed(),
 		Pending: int(c.GetPending()), Waits: c.GetWaits(), At: versionFromWire(c.GetAt()), Lapsed: c.GetLapsed(), Deleted: c.GetDeleted(),
 		BucketReturn: bucketReturnFromWire(c.GetBucketReturn()),
-		LeftOut: leftOutFromWire(c.GetLeftOut()),
+		LeftOut:      leftOutFromWire(c.GetLeftOut()),
 	}
 	if r := c.GetRestore(); r != nil {
 		out.Restore = &Restore{KeepNew: r.GetKeepsNew(), Undo: r.GetUndo()}
