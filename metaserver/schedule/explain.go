@@ -73,7 +73,9 @@ func (p *planner) explainLive(h protocol.Hash, b *record.Block) (string, error) 
 		if p.needsDroppedFile(&p.obs, h, b, d.Node) {
 			return fmt.Sprintf("the copy on node %d was dropped, but may be needed again; if its file is there, it is counted and not deleted", d.Node), nil
 		}
-		return p.explainDelete(h, d.Node, "a surplus copy was dropped")
+	}
+	if len(b.Drops) > 0 {
+		return p.explainDelete(h, b.Drops[0].Node, "a surplus copy was dropped")
 	}
 	if text, err := p.explainStripes(h, b); text != "" || err != nil {
 		return text, err
