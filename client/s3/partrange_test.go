@@ -55,7 +55,7 @@ func (u unevenParts) upload(w *world, path string, count int, header ...string) 
 func (u unevenParts) check(w *world, path string, count int, withSums bool) {
 	w.t.Helper()
 	kind := "COMPOSITE"
-	if path == "/parts/copy" {
+	if path == "/parts/copy" || path == "/parts/left" { // the copy, before and after its move
 		kind = "FULL_OBJECT"
 	}
 	offset, total := 0, w.must(200, "HEAD", path, "").header.Get("Content-Length")
