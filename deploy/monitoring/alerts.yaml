@@ -67,7 +67,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Some blocks have no good copy that answers.
-          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/disk.md#find-and-repair-bit-rot
+          runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/heal.md
       - alert: AshlarRedundancyLow
         expr: max by (job) (ashlar_meta_at_risk_blocks) > 0
         for: 1h

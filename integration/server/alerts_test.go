@@ -62,7 +62,7 @@ func listDays(a, b, c string) []day {
 		{"disk.md: a disk is not mounted", minutes, []change{{"missing_disks.*" + a, "1xN"}}, "DiskFailed"},
 		{"disk.md: a disk of ashlar server has failed", minutes, down(c + "7420"), "BlockserverDown"},
 		{"disk.md: bit rot", minutes, []change{{"scrub_bad.*" + a, "0 0 1xN"}}, "BitRot"},
-		{"disk.md: no good copy", minutes, []change{finding("blocks-lost")}, "ObjectsUnreadable"},
+		{"heal.md: no good copy", minutes, []change{finding("blocks-lost")}, "ObjectsUnreadable"},
 		{"disk.md: no scrub", hours, []change{finding("scrub-late")}, "ScrubLate"},
 		{"disk.md: a disk is full", minutes, []change{{"disk_full.*" + a, "1xN"}}, "DiskFull"},
 		{"disk.md: all disks are full", hours, []change{{"disk_full", "1xN"}, {"blockserver_disk_free", "5e10xN"}, finding("no-write-quorum")}, "CannotWrite DiskFull SpaceLow"},
