@@ -69,3 +69,14 @@ func TestPace(t *testing.T) {
 		}
 	}
 }
+
+// TestOverdueBackupComesSoon: a cluster that was stopped for hours does not report a late backup for minutes.
+func TestOverdueBackupComesSoon(t *testing.T) {
+	led := time.Unix(1000, 0)
+	for overdue, want := range map[bool]time.Duration{false: 6 * time.Minute, true: overduePause} {
+		p := pace{every: time.Hour, led: led, overdue: overdue}
+		if got := p.timeLeft(schedule.NoBackup, led); got != want {
+			t.Errorf("overdue: %v: waits %s, not %s", overdue, got, want)
+		}
+	}
+}

@@ -22,13 +22,15 @@ const (
 	// as the last backup took. A backup that is only needed soon waits soonFactor times as long.
 	leastPause = time.Second
 	soonFactor = 10
+	// overduePause lets the blockservers register before a new leader makes a backup that is overdue.
+	overduePause = 10 * time.Second
 	// longestTick bounds the time between two looks whether a backup is due.
 	longestTick = time.Minute
 )
 
 // Run backs up the metadata while s is the leader, until ctx ends. The time between two
 // backups is every, which must be the BackupEvery of s. The first one may begin a tenth of
-// that time after s has become the leader. A backup begins earlier if garbage or an operator
+// that time after s has become the leader, or within seconds if it is overdue. A backup begins earlier if garbage or an operator
 // waits for it. It is skipped if nothing has changed.
 func Run(ctx context.Context, s *metaserver.Server, every time.Duration, logger *slog.Logger) {
 	k := newKeeper(s, logger)
@@ -59,6 +61,7 @@ func (k *keeper) backUpIfDue(ctx context.Context) (wait time.Duration) {
 	if released := pin == nil || pin.After != nil && !pin.Complete; logged && released && !last.Version.IsZero() {
 		need = max(need, schedule.BackupSoon) // the last backup may have lost blocks
 	}
+	k.overdue = !last.Version.IsZero() && time.Since(last.Made) > k.every+k.every/10
 	if wait = k.timeLeft(need, time.Now()); wait > 0 && !asked {
 		return wait
 	}
@@ -96,6 +99,8 @@ type pace struct {
 	// failures counts the failed attempts in a row. full says that the last one lacked space.
 	failures int
 	full     bool
+	// overdue says that a backup has been missed, as while the cluster was stopped.
+	overdue bool
 }
 
 func (p *pace) noteEnd(started, ended time.Time, err error) {
@@ -109,6 +114,8 @@ func (p *pace) noteEnd(started, ended time.Time, err error) {
 func (p *pace) timeLeft(need schedule.BackupNeed, now time.Time) time.Duration {
 	usual := p.every / 10
 	switch {
+	case need == schedule.NoBackup && p.ended.IsZero() && p.overdue:
+		return min(usual, overduePause) - now.Sub(p.led)
 	case need == schedule.NoBackup && p.ended.IsZero():
 		return usual - now.Sub(p.led)
 	case need == schedule.NoBackup:
