@@ -43,8 +43,10 @@ func TestAllMetadataIsRebuilt(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(first.Dir, "recovery"), []byte(made.Key), 0o600))
 	first.Run("cluster", "backup", "--into-blocks")
 
-	for i, m := range hosts {
+	for _, m := range hosts {
 		m.Kill()
+	}
+	for i, m := range hosts {
 		folders, err := filepath.Glob(filepath.Join(m.Dir, "*", "meta"))
 		must(t, err)
 		for _, folder := range folders {
