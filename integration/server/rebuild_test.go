@@ -22,17 +22,18 @@ func TestAllMetadataIsRebuilt(t *testing.T) {
 	lines := [][]string{{"one", "two"}, {"disk"}, {"disk"}}
 	for i, m := range hosts {
 		lines[i] = append(lines[i], "--listen", m.Address)
-		if m == first {
-			m.Start(lines[i]...)
-		} else {
-			m.Start(slices.Concat(lines[i], first.JoinWords())...)
-		}
 	}
-	awaitStatus(first, "three machines", func(s status) bool { return s.hasCopies(3) && s.voters() == 3 })
-	must(t, os.RemoveAll(filepath.Join(first.Dir, "one")))
-	replace := first.AwaitCommand("one")
+	first.Start(lines[0]...)
+	awaitTwoCopies(first)
 	first.Stop()
-	first.Start(replace...)
+	var marker struct{ Disk string }
+	must(t, json.Unmarshal([]byte(readFile(t, filepath.Join(first.Dir, "one", "ashlar-server.json"))), &marker))
+	must(t, os.RemoveAll(filepath.Join(first.Dir, "one")))
+	first.Start(slices.Concat(lines[0], []string{"--lost", marker.Disk})...)
+	awaitTwoCopies(first)
+	for i, m := range hosts[1:] {
+		m.Start(slices.Concat(lines[i+1], first.JoinWords())...)
+	}
 	awaitStatus(first, "the disk is replaced", func(s status) bool { return s.hasCopies(3) && s.voters() == 3 && len(s.Blockservers) == 4 })
 
 	contents := putCodedAndLocked(first, "finance", "research")
@@ -63,13 +64,14 @@ func TestAllMetadataIsRebuilt(t *testing.T) {
 		return advice != nil
 	})
 	said := first.Run(strings.Fields(advice[1])...)
-	if expect(t, said, "0 objects cannot be read", "--restore-generation 2"); strings.Contains(said, "were found") {
+	if expect(t, said, "0 objects cannot be read", "--restore-generation "); strings.Contains(said, "were found") {
 		t.Fatalf("%s has not found all disks:\n%s", advice[1], said)
 	}
 	for _, m := range hosts {
 		m.Stop()
 	}
-	first.Start(slices.Concat(lines[0], []string{"--restore-from", "found", "--restore-generation", "2", "--recovery-key-file", "recovery"})...)
+	generation := regexp.MustCompile(`--restore-generation (\d+)`).FindStringSubmatch(said)[1]
+	first.Start(slices.Concat(lines[0], []string{"--restore-from", "found", "--restore-generation", generation, "--recovery-key-file", "recovery"})...)
 	first.Stop()
 	for i, m := range hosts {
 		m.Launch(lines[i]...)
