@@ -60,7 +60,7 @@ func Run(ctx context.Context, cfg app.Config, args []string) int {
 	root.SetArgs(args)
 	prepare := root.PersistentPreRunE
 	root.PersistentPreRunE = func(cmd *cobra.Command, words []string) error {
-		if err := settings.RefuseRepeats(cmd, args); err != nil && !isCompletion(cmd) {
+		if err := reportRepeats(a, cmd, args); err != nil {
 			return err
 		}
 		return prepare(cmd, words)
@@ -82,6 +82,21 @@ func Run(ctx context.Context, cfg app.Config, args []string) int {
 	a.DetectJSON(args)
 	a.PrintError(err)
 	return app.ExitCode(err)
+}
+
+// reportRepeats warns of values that later ones replace. Scripts override flags that way, so only a policy is refused:
+// the first may have a Deny.
+func reportRepeats(a *app.App, cmd *cobra.Command, args []string) error {
+	if isCompletion(cmd) {
+		return nil
+	}
+	for _, name := range settings.ListOverridden(cmd, args) {
+		if name == "policy" {
+			return protocol.Errorf(protocol.InvalidArgument, "--policy is given twice, and a bucket has one policy; put all statements into one file")
+		}
+		a.Screen.Notef("ashlar: warning: --%s is given twice with different values; only the last one counts", name)
+	}
+	return nil
 }
 
 // Root builds the whole tree of commands.
