@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// The metaservers decide who may do what (delegate.go). This file has what is left to the gateway: the access control
+// The metaservers decide who may do what (access_delegate.go). This file has what is left to the gateway: the access control
 // lists of buckets that are not adopted, which the metaservers cannot read, and those of all buckets if the gateway may
 // not act for its clients. There, the keys of a bucket's owner may do everything, and all others need a grant.
 

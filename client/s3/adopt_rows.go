@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// This file and objectattributes.go choose between a bucket's rows in the log and package legacy. The rest of the
+// This file and object_attributes.go choose between a bucket's rows in the log and package legacy. The rest of the
 // gateway sees the types of the SDK either way.
 
 // StateBucket is where gateways keep multipart uploads, and the settings of buckets that are not adopted. S3 clients

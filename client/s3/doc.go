@@ -3,26 +3,26 @@
 // runs one. Do not mount it in an http.ServeMux: that redirects names with "//" or "..".
 //
 // The gateway first checks the signature of a request. Then it finds the operation, by method, path
-// and query. From there on it acts as its client, so the metaservers decide what is allowed (delegate.go).
+// and query. From there on it acts as its client, so the metaservers decide what is allowed (access_delegate.go).
 // Bodies are streamed in both directions.
 //
 // Objects and buckets are those of the SDK. What only S3 has is kept in user metadata, under
 // keys that begin with "s3:", which no S3 client can write. Buckets, their settings, and the tags, access
 // control lists and owners of objects are in the log, and the gateway only translates them. A bucket of feature
-// level 2 keeps them as objects of [StateBucket] until [Adopt] has moved them (rows.go, internal/legacy).
+// level 2 keeps them as objects of [StateBucket] until [Adopt] has moved them (adopt_rows.go, internal/legacy).
 //
 // Invariants, by name:
 //
 //   - Whole or nothing. An upload is stored only if all of it has arrived, and if it agrees with
 //     everything that the client has said about it: length, hashes, checksums and signatures.
 //   - Never "done" for nothing. An operation that the gateway lacks answers NotImplemented, and so does a header
-//     that would be a broken promise if it were ignored (promises.go). What S3 ignores is ignored.
+//     that would be a broken promise if it were ignored (request_unsupported.go). What S3 ignores is ignored.
 //   - Private by default. Every bucket has an owner. Others, and requests without a signature, can do
 //     only what a policy or an access control list allows. A new object or bucket never inherits a list.
 //   - No remembered decision. Each request reaches a metaserver with its own client, action and facts.
 //   - Bounded. Requests have Config.MaxMemory as their limit, and no client alone can use all of it. Bodies
 //     are never collected, and XML requests have at most maxXML bytes, or more for a list of objects or parts.
-//     Their form is bounded too (xmlbody.go), so a request keeps about as much memory as it sends.
+//     Their form is bounded too (request_xml.go), so a request keeps about as much memory as it sends.
 //
 // # Copies and multipart uploads
 //
@@ -32,10 +32,34 @@
 // of its parts and deletes the upload (client.Compose). To abort one, the upload is deleted. So an upload
 // is either completed or aborted, whatever several clients ask for at the same time. Parts that are left
 // over are deleted by [Gateway.EndAbandonedUploads]. The object keeps the sizes and checksums of its parts
-// (partstore.go). While a completion or a copy takes long, the client gets white space (keepalive.go).
+// (multipart_tablestore.go). While a completion or a copy takes long, the client gets white space (response_keepalive.go).
 //
 // # Imports
 //
 // [Import] copies the buckets of another S3 store. It is in this package because it stores what a gateway would have
 // stored, and reads S3's documents with the gateway's code. internal/remote talks to the other store.
+//
+// # Files
+//
+// A file's name begins with its feature:
+//
+//	gateway    configuration, memory limits, health checks, proxies and the request log
+//	request    routing, the table of operations, bodies, and what is refused as unsupported
+//	response   status, headers, XML and keep-alive
+//	error      S3's error codes and messages
+//	auth       who sends a request: signatures, keys, tickets and presigned URLs
+//	access     what the sender may do: policies and access control lists
+//	bucket     buckets and their settings
+//	object     put, get, copy, delete, form uploads, metadata and tags
+//	checksum   checksum algorithms
+//	list       listings of objects
+//	multipart  multipart uploads and the part tables of finished objects
+//	version    versioning
+//	lock       object lock
+//	lifecycle  lifecycle rules
+//	event      notifications
+//	snapshot   published snapshots
+//	programs   what particular S3 clients need
+//	import     the importer
+//	adopt      migration of buckets of feature level 2 into the log
 package s3

@@ -22,7 +22,7 @@ type listedObject struct {
 	Size              int64
 	StorageClass      string
 	Owner             *owner `xml:",omitempty"`
-	// These are MinIO's (listmetadata.go).
+	// These are MinIO's (list_metadata.go).
 	UserMetadata *listedMetadata
 	UserTags     string `xml:",omitempty"`
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // MinIO has APIs of its own below /minio/, where S3 has the objects of a bucket minio. The gateway serves health checks
-// (health.go) and the usage for `mc stat`. It refuses the others, so that none is taken for an upload.
+// (gateway_health.go) and the usage for `mc stat`. It refuses the others, so that none is taken for an upload.
 
 var (
 	minioAPI     = regexp.MustCompile(`^/minio/(admin|kms)/v[0-9]/(?:idp/builtin/)?([^/]*)`)
