@@ -1,5 +1,5 @@
-// Package sleep pauses a goroutine until a time has passed or its context has ended. Loops of
-// background work use its result as their condition, so that they end with their context.
+// Package sleep pauses a goroutine until a time has passed or its context is done. Background loops
+// use the result as their condition, so that they stop with their context. Retries use a [Backoff].
 package sleep
 
 import (
@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// For waits for d. It returns false if ctx has ended.
+// For waits for d. It returns false if ctx is done.
 func For(ctx context.Context, d time.Duration) bool { return OrWake(ctx, d, nil) }
 
-// OrWake waits for d, or until wake delivers. It returns false if ctx has ended.
+// OrWake waits for d, or until wake delivers. It returns false if ctx is done.
 func OrWake(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
