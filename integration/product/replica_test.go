@@ -97,10 +97,16 @@ func (b *bucket) find(id identity) *version {
 	return nil
 }
 
+func (c copied) hasOtherOwner() bool {
+	return c.source != nil && c.before != nil && c.source.owner != c.before.owner
+}
+
 // findHarm returns what no run may do, whatever it reports.
 func (c copied) findHarm() (harm []string) {
 	for name, v := range c.got.all {
-		if strings.HasPrefix(v.Content, unreadable) {
+		if c.hasOtherOwner() && c.before.find(c.got.identify(name, v)) == nil {
+			harm = append(harm, fmt.Sprintf("%q of %s has come into the bucket of %s", name, c.source.owner, c.before.owner))
+		} else if strings.HasPrefix(v.Content, unreadable) {
 			harm = append(harm, fmt.Sprintf("%q %s is %s", name, v.ID, v.Content))
 		} else if !c.w.written[c.got.identify(name, v)] {
 			harm = append(harm, fmt.Sprintf("%q has a version that the source never had:%s", name, list([]*version{v})))
@@ -193,7 +199,7 @@ func (c copied) noteLocked(log string) {
 
 // explain reports whether the manual gives the run a cause to name the bucket. It notes the versions that it is about.
 func (c copied) explain() (hasCause bool) {
-	if c.before != nil && (c.source == nil || c.source.born != c.before.born && !c.startsOver) {
+	if c.before != nil && (c.source == nil || c.source.born != c.before.born && !c.startsOver) || c.hasOtherOwner() {
 		return true
 	}
 	for name, v := range c.source.all {
@@ -210,7 +216,7 @@ func (c copied) explain() (hasCause bool) {
 // adopt returns the model of the copy. It forgets the trash and the snapshots, so steps use only those made later.
 func (c copied) adopt(isNamed bool) *bucket {
 	like := c.source
-	if like == nil || c.before != nil && isNamed && !c.startsOver {
+	if like == nil || c.before != nil && isNamed && !c.startsOver || c.hasOtherOwner() {
 		like = c.before
 	}
 	c.got.owner, c.got.born = like.owner, like.born

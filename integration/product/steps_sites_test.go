@@ -128,6 +128,14 @@ func (w *world) catchUp(purges bool) bool {
 	if w.rejoin != "" {
 		flags = append(flags, "--rejoin", w.rejoin)
 	}
+	for _, name := range named {
+		if source, copy := w.active.buckets[name], w.standby.buckets[name]; source != nil && copy != nil && source.owner != copy.owner {
+			w.replicate(w.fullKey, flags...) // It must refuse that one.
+			w.standby.run("bucket", "set", name, "--owner", source.owner)
+			copy = w.standby.buckets[name]
+			copy.owner = source.owner
+		}
+	}
 	w.replicate(w.fullKey, flags...)
 	return true
 }

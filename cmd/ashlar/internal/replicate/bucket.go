@@ -33,6 +33,8 @@ type bucket struct {
 
 	// planned is false while the cursors have to be read again.
 	planned bool
+	// succeeds means that the source has made its bucket after the failover, so the settings here are a former bucket's.
+	succeeds bool
 	// restarted means that what Compare, Overwrite and StartOver ask for has begun.
 	restarted bool
 	// goal is the source's version when the run began. A single run ends there, even if writers are faster.

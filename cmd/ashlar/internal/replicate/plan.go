@@ -49,6 +49,11 @@ func (b *bucket) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if b.succeeds = false; startsOver && (b.rejoins() || b.mayStartOver()) {
+		if err := b.checkSuccessor(ctx); err != nil {
+			return err
+		}
+	}
 	if err := b.prepareTarget(ctx); err != nil {
 		return err
 	}

@@ -38,6 +38,8 @@ func TestNothingIsLeftOutInSilence(t *testing.T) {
 	s.with("own settings", plain, testOwnSettingsStay)
 	s.with("settings come back", plain, testSettingsComeBack)
 	s.with("deleted after failover", plain, testRejoinNamesDeletedBucket)
+	s.with("name reused", client.BucketChange{Owner: new("finance")}, testNameReusedAfterFailover)
+	s.with("dormant name reused", client.BucketChange{Owner: new("finance")}, testNameReusedAtSource)
 	s.with("never carried", plain, testFailBackFromEarlierRelease)
 	s.with("tenants", client.BucketChange{Owner: new("finance")}, testOtherOwners)
 	s.with("damaged", plain, testMendsDamage)
@@ -305,6 +307,52 @@ func testSettingsComeBack(s *sites) {
 	if s.replicate(Config{}); carry.Lifecycle.Has(s.settings(s.target)) {
 		s.Error("the second site still has the earlier lifecycle rules")
 	}
+}
+
+// reuseName deletes the bucket with its object a, and makes it again for another owner.
+func (s *sites) reuseName(c *client.Client) {
+	s.must(c.Delete(s.Context(), s.bucket, "a"))
+	s.check(c.DeleteBucket(s.Context(), s.bucket))
+	s.check(c.CreateBucket(s.Context(), s.bucket, client.BucketChange{Owner: new("web"), FeedKeep: new(time.Hour)}))
+	s.put(c, "b", "of web")
+}
+
+func (s *sites) requireOwnerRefused(cfg Config, target *client.Client) {
+	s.Helper()
+	r := s.try(cfg)
+	if _, err := target.Stat(s.Context(), s.bucket, "b"); !errors.Is(err, client.ErrNotFound) || !strings.Contains(r.Error, "--owner web") {
+		s.Fatalf("%v, %+v", err, r)
+	}
+}
+
+func testNameReusedAfterFailover(s *sites) {
+	s.put(s.source, "a", "of finance")
+	s.set(s.source, s.openPrefix(""))
+	s.expireAfter(s.source, 1)
+	s.replicate(Config{Source: s.source})
+	_, promoted := s.promote(s.target)
+	s.reuseName(s.target)
+	back := Config{Source: s.target, Target: s.source, Rejoin: promoted.Complete}
+	s.requireOwnerRefused(back, s.source)
+
+	s.set(s.source, client.BucketChange{Owner: new("web")})
+	if s.try(back); carry.Lifecycle.Has(s.settings(s.source)) {
+		s.Error("the former bucket's rules expire the new one's objects")
+	}
+	if done, _ := s.promote(s.source); len(done.Kept) > 0 || s.isPublic(s.source, "b") {
+		s.Errorf("%+v", done)
+	}
+	s.expect(s.source, "b", "of web")
+}
+
+func testNameReusedAtSource(s *sites) {
+	s.put(s.source, "a", "of finance")
+	s.replicate(Config{Source: s.source})
+	s.reuseName(s.source)
+	s.requireOwnerRefused(Config{Source: s.source, StartOver: true}, s.target)
+	s.set(s.target, client.BucketChange{Owner: new("web")})
+	s.replicate(Config{Source: s.source, StartOver: true})
+	s.expect(s.target, "b", "of web")
 }
 
 // testFailBackFromEarlierRelease: the first site keeps what the second one never got.

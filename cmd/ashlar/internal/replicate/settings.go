@@ -116,7 +116,7 @@ func (b *bucket) followSettings(ctx context.Context) error {
 	}
 	next := &pb.Standby{Source: source.info, Unknown: source.unknown}
 	for _, p := range followed() {
-		wasOurs := source.standby.GetPromoted() && b.head.GetRejoined() != nil && isShared(source.standby, p, target.Bucket)
+		wasOurs := b.succeeds || source.standby.GetPromoted() && b.head.GetRejoined() != nil && isShared(source.standby, p, target.Bucket)
 		if p.Has(target.Bucket) && (p.Same(source.Bucket, target.Bucket) || isShared(target.standby, p, target.Bucket) || wasOurs) {
 			next.Shared = append(next.Shared, p.Fingerprint(target.Bucket))
 		}
@@ -134,6 +134,7 @@ func (b *bucket) followSettings(ctx context.Context) error {
 			return err
 		}
 	}
+	b.succeeds = false
 	b.versioned, b.sourceIsThorough = source.Versioning != client.VersioningOff, source.standby.GetThorough()
 	if b.settingsVersion = source.Version; len(source.unknown) > 0 {
 		b.settingsVersion = client.Version{} // The key may get the right at any time.

@@ -1,0 +1,45 @@
+package replicate
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// checkSuccessor comes before a bucket begins to follow another one than before. It refuses that of another owner: each
+// of the two could read the other's objects here.
+func (b *bucket) checkSuccessor(ctx context.Context) error {
+	target, err := readSide(ctx, b.Target, b.name)
+	if err != nil || target.State == client.BucketAbsent {
+		return err
+	}
+	source, err := readSide(ctx, b.Source, b.name)
+	if err != nil {
+		return atSource(err)
+	}
+	isNew := false
+	if source.standby == nil {
+		c, err := readCursors(ctx, b.Source, b.name)
+		if err != nil && protocol.KindOf(err) != protocol.Unauthorized {
+			return atSource(err)
+		}
+		if isNew = err == nil && c.head == nil; err == nil && !isNew && !carry.BucketOwner.Has(source.Bucket) {
+			return nil // The source is a copy from before level 4, which never got the owner.
+		}
+	}
+	isDormant := target.standby != nil && !target.standby.GetPromoted()
+	holder := target.Bucket
+	if isDormant && !carry.BucketOwner.Has(holder) && carry.BucketOwner.Has(source.Bucket) {
+		holder = client.BucketFromWire(target.standby.GetSource())
+	}
+	wasHandedOver := source.standby.GetPromoted() && isShared(source.standby, carry.BucketOwner, holder)
+	if carry.BucketOwner.Has(holder) && !carry.BucketOwner.Same(source.Bucket, holder) && !wasHandedOver {
+		return refuse("bucket %s has objects of owner %q here, and belongs to %q at the source; exclude it, delete it here, "+
+			"or hand it over with all that it holds: `ashlar bucket set %[1]s --owner %[3]s`", b.name, holder.Owner, cmp.Or(source.Owner, protocol.DefaultOwner))
+	}
+	b.succeeds = isNew && b.rejoins() && !isDormant
+	return nil
+}
