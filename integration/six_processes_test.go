@@ -18,14 +18,14 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// TestRunSixProcesses runs the first commands of docs/internals/operations.md, on ports that are free. They are
+// TestRunSixProcesses runs the first commands of docs/reference/servers.md, on ports that are free. They are
 // about loopback without TLS. Package secure follows the pages for production.
 func TestRunSixProcesses(t *testing.T) {
 	tier.Need(t, tier.Full)
 	cluster.SkipRaced(t)
 	ctx, cancel := context.WithTimeout(t.Context(), cluster.StartTimeout)
 	defer cancel()
-	text, err := os.ReadFile("../docs/internals/operations.md")
+	text, err := os.ReadFile("../docs/reference/servers.md")
 	if err != nil {
 		t.Fatal(err)
 	}

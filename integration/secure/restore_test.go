@@ -32,7 +32,7 @@ func TestFollowTheRestorePage(t *testing.T) {
 	if out := page.follow("Choose a generation"); strings.Count(out, `"highest_seen":{"generation":1`) != 3 {
 		t.Errorf("the generations that the blockservers have seen: %s", out)
 	}
-	details := p.open("internals/operations")
+	details := p.open("reference/recovery")
 	details.follow("What a restore refuses")
 	page.follow("Restore from a file")
 	p.checkGeneration(2)

@@ -2,7 +2,7 @@
 //
 // A Property is one thing that can get lost, such as the tags of a version. A Path is a command that copies, with a
 // Verdict for each property. Commands use these to copy, to compare both sides and to report what they leave out. The
-// table in docs/use/copies.md is made from them.
+// table in docs/reference/copies.md is made from them.
 //
 // Tests keep the description complete. They fail for a stored field that no property describes, for a property without
 // a verdict, and for a verdict that is not what the command does.

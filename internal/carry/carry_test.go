@@ -43,7 +43,7 @@ func checkVerdicts[T any](t *testing.T, path *Path, verdicts Verdicts[T]) {
 
 // TestManual compares the end of the manual's page with the verdicts. UPDATE=1 writes it.
 func TestManual(t *testing.T) {
-	const page, mark = "../../docs/use/copies.md", "<!-- The rest is generated: UPDATE=1 go test ./internal/carry -->\n"
+	const page, mark = "../../docs/reference/copies.md", "<!-- The rest is generated: UPDATE=1 go test ./internal/carry -->\n"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

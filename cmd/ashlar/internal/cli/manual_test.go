@@ -69,7 +69,8 @@ func TestManualHasTheNginxFile(t *testing.T) {
 // TestManualCommands: the tree of commands accepts every command line of the manual. Nothing is run.
 func TestManualCommands(t *testing.T) {
 	pages := readManual(t)
-	for _, path := range []string{docs + "/../internals/gateway.md", docs + "/../internals/operations.md"} {
+	for _, name := range []string{"copies", "erasure-coding", "events", "files", "gateway", "logs", "older-releases", "policies", "recovery", "servers"} {
+		path := docs + "/" + name + ".md"
 		pages[path] = readPage(t, path)
 	}
 	count := 0
