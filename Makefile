@@ -191,8 +191,8 @@ vuln: ## known vulnerabilities in what we build
 
 generate: ## protobuf code from the .proto files (needs protoc)
 	$(GO) build -o $(BIN)/ google.golang.org/protobuf/cmd/protoc-gen-go github.com/planetscale/vtprotobuf/cmd/protoc-gen-go-vtproto
-	$(PROTOC) -I protocol/pb protocol/pb/wire.proto
-	$(PROTOC) -I protocol/pb -I metaserver/state/record metaserver/state/record/record.proto
+	$(PROTOC) -I protocol/pb protocol/pb/*.proto
+	$(PROTOC) -I protocol/pb -I metaserver/state/record metaserver/state/record/*.proto
 
 clean: ## remove what was built
 	rm -rf $(BIN) $(CURDIR)/dist

@@ -9,17 +9,17 @@ import (
 	"strings"
 )
 
-// Generated is one proto source and the folders that protoc looks into.
+// Generated is the proto sources of one package and the folders that protoc looks into.
 type Generated struct {
-	// Source and Include are slash-separated paths below the tree's root.
+	// Source and Include are slash-separated paths below the tree's root. Source is a pattern.
 	Source  string
 	Include []string
 }
 
 // Sources lists what `make generate` generates from.
 var Sources = []Generated{
-	{"protocol/pb/wire.proto", []string{"protocol/pb"}},
-	{"metaserver/state/record/record.proto", []string{"protocol/pb", "metaserver/state/record"}},
+	{"protocol/pb/*.proto", []string{"protocol/pb"}},
+	{"metaserver/state/record/*.proto", []string{"protocol/pb", "metaserver/state/record"}},
 }
 
 // plugins are built at the versions that go.mod pins.
@@ -44,7 +44,11 @@ func Generate(root, bin, out string) error {
 		for _, dir := range g.Include {
 			args = append(args, "-I", filepath.Join(root, filepath.FromSlash(dir)))
 		}
-		cmd := exec.Command("protoc", append(args, filepath.Join(root, filepath.FromSlash(g.Source)))...)
+		files, err := filepath.Glob(filepath.Join(root, filepath.FromSlash(g.Source)))
+		if err != nil {
+			return err
+		}
+		cmd := exec.Command("protoc", append(args, files...)...)
 		if text, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("protoc %s: %w\n%s", g.Source, err, text)
 		}

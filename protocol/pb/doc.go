@@ -1,4 +1,5 @@
-// Package pb holds the messages that servers and clients exchange. They are generated from
-// wire.proto, which describes every message and field. After a change to it, run
-// `make generate`; the rules test fails while the generated code is out of date.
+// Package pb holds the messages that servers and clients exchange. They are generated from the
+// .proto files, which describe every message and field: wire_FEATURE.proto for each feature, and
+// wire.proto for what the features share. After a change, run `make generate`; the rules test
+// fails while the generated code is out of date.
 package pb

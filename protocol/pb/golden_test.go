@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -28,9 +29,10 @@ type wireMessage interface {
 // because they are sent and stored. Lines may be added but never changed.
 func TestFieldsGolden(t *testing.T) {
 	var b strings.Builder
-	enums := File_wire_proto.Enums()
-	for i := range enums.Len() {
-		writeEnum(&b, enums.Get(i))
+	for _, file := range protoFiles() {
+		for i := range file.Enums().Len() {
+			writeEnum(&b, file.Enums().Get(i))
+		}
 	}
 	forEachMessage(t, func(m wireMessage) {
 		d := m.ProtoReflect().Descriptor()
@@ -84,15 +86,26 @@ func compareLines(t *testing.T, want, got []string) {
 	}
 }
 
+// protoFiles returns the .proto files of this package, sorted by name.
+func protoFiles() (files []protoreflect.FileDescriptor) {
+	protoregistry.GlobalFiles.RangeFilesByPackage(File_wire_proto.Package(), func(file protoreflect.FileDescriptor) bool {
+		files = append(files, file)
+		return true
+	})
+	slices.SortFunc(files, func(a, b protoreflect.FileDescriptor) int { return strings.Compare(a.Path(), b.Path()) })
+	return files
+}
+
 func forEachMessage(t *testing.T, fn func(wireMessage)) {
 	t.Helper()
-	all := File_wire_proto.Messages()
-	for i := range all.Len() {
-		typ, err := protoregistry.GlobalTypes.FindMessageByName(all.Get(i).FullName())
-		if err != nil {
-			t.Fatal(err)
+	for _, file := range protoFiles() {
+		for i := range file.Messages().Len() {
+			typ, err := protoregistry.GlobalTypes.FindMessageByName(file.Messages().Get(i).FullName())
+			if err != nil {
+				t.Fatal(err)
+			}
+			fn(typ.New().Interface().(wireMessage))
 		}
-		fn(typ.New().Interface().(wireMessage))
 	}
 }
 
@@ -171,27 +184,21 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte("\x12\x80\x80\x80\x80\x80\x80\x80\x80\x80\x01"))
 	f.Add([]byte("\x0b\x0b\x0b\x0c\x0c\x0c"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		all := File_wire_proto.Messages()
-		for i := range all.Len() {
-			typ, err := protoregistry.GlobalTypes.FindMessageByName(all.Get(i).FullName())
-			if err != nil {
-				t.Fatal(err)
-			}
-			m := typ.New().Interface().(wireMessage)
+		forEachMessage(t, func(m wireMessage) {
 			if m.UnmarshalVT(raw) != nil {
-				continue
+				return
 			}
 			out, err := m.MarshalVT()
 			if err != nil {
 				t.Fatalf("%T decodes %x but does not encode again: %v", m, raw, err)
 			}
-			again := typ.New().Interface().(wireMessage)
+			again := m.ProtoReflect().New().Interface().(wireMessage)
 			if err := again.UnmarshalVT(out); err != nil {
 				t.Fatalf("%T: %x decodes, its encoding %x does not: %v", m, raw, out, err)
 			}
 			if second, err := again.MarshalVT(); err != nil || !bytes.Equal(second, out) {
 				t.Fatalf("%T: encodings of one value differ: %x and %x, %v", m, out, second, err)
 			}
-		}
+		})
 	})
 }

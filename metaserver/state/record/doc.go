@@ -1,4 +1,5 @@
 // Package record has the generated types of log entries and of the rows of the metadata
-// state. They are described in record.proto. Run `make generate` after changing it.
+// state. record_FEATURE.proto describes those of one feature, and record.proto the entry and the
+// list of all commands. Run `make generate` after a change.
 // [Entry.UnmarshalAtLevel] decodes an entry with only the fields that a feature level has.
 package record
