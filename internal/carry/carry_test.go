@@ -19,7 +19,7 @@ func TestEveryPathHasEveryVerdict(t *testing.T) {
 		}
 		for _, p := range path.Version.With(Conditional, LeftOut) {
 			if Counter(&client.LeftOut{}, p) == nil && p != VersionID && p != Date {
-				t.Errorf("%s may leave out the %s, and cannot report that. Count it in pb.LeftOut (metaserver/state/leftout.go), and add it to Counter.", path.Name, p.Name)
+				t.Errorf("%s may leave out the %s, and cannot report that. Count it in pb.LeftOut (metaserver/state/prefix_leftout.go), and add it to Counter.", path.Name, p.Name)
 			}
 		}
 	}

@@ -29,7 +29,7 @@ type decider struct {
 	view    state.Reader
 	cluster *record.Cluster
 	last    bucketRules
-	// deleted has the rules that stand in for those of a deleted bucket during a part of a decision (deletedbucket.go).
+	// deleted has the rules that stand in for those of a deleted bucket during a part of a decision (authz_deletedbucket.go).
 	deleted deletedRules
 	// seesAttributes is set if a lookup shows tags and ACLs without a decision of their own.
 	seesAttributes bool

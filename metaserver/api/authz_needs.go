@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// The functions of this file say what a request about objects does, in the actions of S3. needsofbuckets.go has those about
+// The functions of this file say what a request about objects does, in the actions of S3. authz_needs_bucket.go has those about
 // buckets. Each gets the action of its line in endpoints.go.
 
 // namesObject is a message that names an object.

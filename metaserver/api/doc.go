@@ -2,9 +2,9 @@
 // command for the log or into a read of the state. The table in endpoints.go lists every
 // path with its handler, the roles and keys that may use it, and its checks.
 //
-// Each request is checked completely before anything is proposed: door.go checks that it
+// Each request is checked completely before anything is proposed: request_intent.go checks that it
 // can be meant, state.Validate checks commands (and apply checks them again),
-// and check.go checks reads. So whatever reaches the log is well formed and within every
+// and request_check.go checks reads. So whatever reaches the log is well formed and within every
 // limit. This package also does what the state machine must not do: it reads the wall
 // clock (for people, never for decisions), draws random ids of sessions and uploads, and
 // notes the request id for the audit. Then it proposes the command. If the result has an

@@ -18,8 +18,8 @@ var (
 )
 
 // endpoints lists every path of the client port, with its handler, its action, what it reveals and changes, and what it
-// needs (needs.go). A route that changes nothing can propose no command, and one that does not reveal metadata has none in
-// its responses (redact.go). A metaserver does not start if a line does not suit its action or its response (endpoint.check).
+// needs (authz_needs.go). A route that changes nothing can propose no command, and one that does not reveal metadata has none in
+// its responses (authz_redact.go). A metaserver does not start if a line does not suit its action or its response (endpoint.check).
 // To add an endpoint, add a line here, and generate docs/reference again.
 var endpoints = []endpoint{
 	// Objects.
@@ -146,7 +146,7 @@ var endpoints = []endpoint{
 	forOperators(protocol.PathKeyStandby, inKeys((*keys.Verbs).PutStandby), operates),
 	forOperators(protocol.PathKeyStandbyList, inKeys((*keys.Verbs).ListStandby), inspects),
 	forOperators(protocol.PathKeyPromote, inKeys((*keys.Verbs).Promote), operates),
-	// These two give something only to gateways (delegation.go).
+	// These two give something only to gateways (authz_delegation.go).
 	forClients(protocol.PathKeyTicket, (*API).keyTicket, access.Connect, effects{Reveals: access.Sessions, MayReveal: access.Cluster}, nil),
 	forClients(protocol.PathKeyOwners, (*API).keyOwners, access.Connect, effects{MayReveal: access.Cluster}, nil),
 

@@ -42,7 +42,7 @@ func TestEveryRouteHasAnAction(t *testing.T) {
 			t.Errorf("%s has no action", e.path)
 		case e.action == access.Operate || slices.Contains(unplaced, e.path):
 		case e.action == access.Connect || !e.namesObjects:
-			t.Errorf("%s is not decided for a bucket or an object; give it an action and a function of needs.go", e.path)
+			t.Errorf("%s is not decided for a bucket or an object; give it an action and a function of authz_needs.go", e.path)
 		}
 	}
 }

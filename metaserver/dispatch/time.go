@@ -65,7 +65,7 @@ func (l *leading) proposeTick(ctx context.Context) error {
 }
 
 // elapsed returns the time in milliseconds that the log would have counted if this leader
-// proposed a command now (state/elapsed.go).
+// proposed a command now (state/core_elapsed.go).
 func (l *leading) elapsed(c *record.Cluster) int64 {
 	led, term := l.cfg.Log.LeadershipAge()
 	return state.Elapsed(c, led, term)

@@ -8,7 +8,7 @@ import (
 )
 
 // stopwatch measures how long a leadership lasts, by the machine's monotonic clock
-// (state/elapsed.go).
+// (state/core_elapsed.go).
 type stopwatch struct {
 	mu   sync.Mutex
 	term uint64

@@ -37,7 +37,7 @@ func (a *applier) dropCopies(q *record.Drop) *record.Result {
 func reliesOnSealed(b *record.Block) bool { return IsCoded(b) || b.Refs == 0 && isSealedIn(b) }
 
 // isSurplus reports whether the block can do without a copy on this node. The block must be
-// live and have at least R trusted copies on other nodes where it belongs (placing.go). R
+// live and have at least R trusted copies on other nodes where it belongs (layout_placing.go). R
 // is the block's redundancy. Enough of these nodes must be up (CopiesUpAfterDrop).
 // A piece is never surplus, and a stripe counts only while it is whole (CopiesForDrop).
 func (a *applier) isSurplus(d *draft, node uint32) bool {

@@ -11,10 +11,10 @@ import (
 
 // Redundancy (R) is how many copies a block should have. Each reference to a block asks for
 // the redundancy that its bucket had when the reference was made, or 0 for the cluster's
-// present one. Only a conversion changes that (apply_convert.go). Buckets share blocks, so a block's R is the highest that any of its
+// present one. Only a conversion changes that (stripe_convert.go). Buckets share blocks, so a block's R is the highest that any of its
 // references asks for. It falls when the last such reference goes. A block's quorum (Q) is
 // the cluster's, or R if that is less, so 1 <= Q <= R holds for every block
-// (reclamation.md, Words). A reference may ask for a code instead (codes.go). R does not count the
+// (reclamation.md, Words). A reference may ask for a code instead (stripe_codes.go). R does not count the
 // pieces of stripes, so it is 0 for a block that needs nothing else.
 
 // thresholds are a redundancy (R) and a quorum (Q).

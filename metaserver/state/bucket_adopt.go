@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// An adoption moves the settings of a bucket from the objects of oldsettings.go into rows, while the bucket
+// An adoption moves the settings of a bucket from the objects of bucket_oldsettings.go into rows, while the bucket
 // is in use. Apply cannot read settings that lie in blocks, so a client reads them and sends what they mean.
 // Apply checks that the client leaves none out: a missing ACL could make a private object public again.
 

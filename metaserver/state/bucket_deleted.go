@@ -14,7 +14,7 @@ import (
 // bucket that had the name when it was deleted. A bucket's identity is its tenures, the times in which it had the name.
 //
 // From feature level 4 on, a bucket that is deleted with objects in its trash leaves a row. That row has its tenure,
-// and all that it takes to bring the bucket back (returnbucket.go). It goes with
+// and all that it takes to bring the bucket back (bucket_restore.go). It goes with
 // the last of those objects. The versions after the newest row belong to the present bucket. So does everything
 // under a name without rows, and that includes what lower levels have left.
 //

@@ -16,7 +16,7 @@ import (
 //	setting/BUCKET/object/SHA-256 OF THE NAME/KIND  tags or an ACL, which override the object's labels
 //
 // This file has all that the state knows about that form. The feature level does not cover gateways, so
-// such a gateway may run beside an adoption (apply_adopt.go), and long after it.
+// such a gateway may run beside an adoption (bucket_adopt.go), and long after it.
 const (
 	markerPrefix     = "bucket/"
 	oldSettingPrefix = "setting/"

@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// A deleted bucket (deletedbucket.go) comes back when a restore or an undelete asks for its objects, and no other
+// A deleted bucket (bucket_deleted.go) comes back when a restore or an undelete asks for its objects, and no other
 // bucket has its name. Settings have no history, so it has those of its deletion.
 
 // maxTenures bounds how many of its deletions a bucket remembers. What it has left before them counts as a former bucket's.

@@ -19,7 +19,7 @@ func validateSetRedundancy(q *record.SetRedundancy) error {
 }
 
 // setRedundancy changes the cluster's redundancy (R) or quorum (Q), or makes them automatic
-// (autoredundancy.go). Commits need the new Q from this entry on. A sweep adds or drops the
+// (cluster_autoredundancy.go). Commits need the new Q from this entry on. A sweep adds or drops the
 // copies of existing blocks.
 func (a *applier) setRedundancy(q *record.SetRedundancy) *record.Result {
 	if present := VersionFromPB(a.cluster.SettingsVersion); VersionFromPB(q.IfVersion) != present {

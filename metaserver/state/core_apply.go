@@ -14,7 +14,7 @@ type applier struct {
 	tx
 	m       *Machine
 	cluster *record.Cluster
-	// promisedRows stay free for a later part of the running command (parttable.go).
+	// promisedRows stay free for a later part of the running command (object_parttable.go).
 	promisedRows int
 	// dirty lists the nodes whose rows the entry must write, as indexes of m.nodes.
 	dirty []int
@@ -27,7 +27,7 @@ type applier struct {
 	audited audited
 	// removed has the object versions that the running command has deleted, for the audit.
 	removed []*pb.AuditRow
-	// needsDate is set if the running command has changed a bucket with a trash (dates.go).
+	// needsDate is set if the running command has changed a bucket with a trash (snapshot_dates.go).
 	needsDate bool
 	// usageChanges has each bucket whose usage the entry has changed.
 	usageChanges []usageChange

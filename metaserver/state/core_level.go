@@ -15,39 +15,39 @@ import (
 //
 //	1  the first release
 //	2  members that do not support the present level are refused; the trash and the grace of
-//	   blocks use the time that the log has counted (elapsed.go); a sequence number of a
-//	   session belongs to one request (fingerprint.go); join tokens (apply_jointoken.go);
-//	   clients have keys (apply_key.go); inline content of up to protocol.MaxInlineSizeLevel2
-//	   (apply_commit.go); emptying the trash can belong to a session (apply_emptytrash.go);
-//	   uploads copy blocks from objects (apply_copypage.go); a commit can delete another object
-//	   (apply_commit.go); revoked certificates (apply_revokecertificate.go);
-//	   a new authority (apply_replaceauthority.go); protocol.MaxOwnMetadata, and labels
-//	   of objects (apply_commit.go); jobs that copy or move a prefix (apply_copyprefix.go)
-//	3  names of objects can have control characters (controlnames.go)
-//	   a longer list of revoked certificates, which a new authority frees (apply_revokecertificate.go)
-//	   reads and puts hold blocks (apply_hold.go)
-//	   the row of a node names its certificate (apply_register.go)
-//	   the blocks that the newest backup names are kept (apply_backup.go)
-//	   the row of a metaserver names its machine (apply_metamember.go)
-//	   a node can refute that a recovery was lossless (apply_startgeneration.go)
-//	   lifecycle rules expire objects, and can be paused (apply_expire.go)
-//	   keys can be imported, and a revoked key leaves a tombstone (apply_importkey.go)
-//	   buckets and keys have policies, keys have owners and more verbs, and commands name what has allowed them (accesscheck.go)
-//	   buckets are created, adopted and deleted (apply_bucket.go); objects have attributes (attributes.go)
-//	   buckets have versioning, and objects the counted time of their put (versioning.go)
-//	   buckets have their usage counted (usage.go), and can have a quota (quota.go)
-//	   snapshots (apply_snapshot.go), and the past of buckets with a trash (span.go, horizon.go, dates.go)
-//	   object lock (lock.go), and the last resort (lockguards.go)
-//	   versions of other stores can be imported, with a cursor (import.go)
-//	   redundancy and quorum can be changed, or follow the nodes and their zones (apply_setredundancy.go);
-//	   a drop leaves copies on nodes that are up (apply_drop.go)
-//	   buckets can have a code, and blocks stripes (codes.go, apply_addstripes.go)
+//	   blocks use the time that the log has counted (core_elapsed.go); a sequence number of a
+//	   session belongs to one request (session_fingerprint.go); join tokens (cert_jointoken.go);
+//	   clients have keys (key_apply.go); inline content of up to protocol.MaxInlineSizeLevel2
+//	   (object_commit.go); emptying the trash can belong to a session (trash_empty.go);
+//	   uploads copy blocks from objects (upload_copypage.go); a commit can delete another object
+//	   (object_commit.go); revoked certificates (cert_revoke.go);
+//	   a new authority (cert_authority.go); protocol.MaxOwnMetadata, and labels
+//	   of objects (object_commit.go); jobs that copy or move a prefix (prefix_copy.go)
+//	3  names of objects can have control characters (object_names.go)
+//	   a longer list of revoked certificates, which a new authority frees (cert_revoke.go)
+//	   reads and puts hold blocks (object_hold.go)
+//	   the row of a node names its certificate (node_register.go)
+//	   the blocks that the newest backup names are kept (backup_apply.go)
+//	   the row of a metaserver names its machine (cluster_members.go)
+//	   a node can refute that a recovery was lossless (backup_generation.go)
+//	   lifecycle rules expire objects, and can be paused (lifecycle_apply.go)
+//	   keys can be imported, and a revoked key leaves a tombstone (key_import.go)
+//	   buckets and keys have policies, keys have owners and more verbs, and commands name what has allowed them (access_guard.go)
+//	   buckets are created, adopted and deleted (bucket_apply.go); objects have attributes (object_attributes.go)
+//	   buckets have versioning, and objects the counted time of their put (version_apply.go)
+//	   buckets have their usage counted (quota_usage.go), and can have a quota (quota_enforce.go)
+//	   snapshots (snapshot_apply.go), and the past of buckets with a trash (snapshot_span.go, snapshot_horizon.go, snapshot_dates.go)
+//	   object lock (lock_rules.go), and the last resort (lock_guard.go)
+//	   versions of other stores can be imported, with a cursor (import_commit.go)
+//	   redundancy and quorum can be changed, or follow the nodes and their zones (cluster_setredundancy.go);
+//	   a drop leaves copies on nodes that are up (block_drop.go)
+//	   buckets can have a code, and blocks stripes (stripe_codes.go, stripe_add.go)
 //	4  a member that does not support it is refused, as at every level
-//	   a second site keeps the settings and keys of its source, and an import can change an owner (standby.go)
-//	   events tell copies from puts and keep metadata for webhooks (feed.go); a webhook has a format, and its rules their ARN
-//	   a deleted bucket keeps its trash to itself (deletedbucket.go), and comes back whole (returnbucket.go, returnversions.go)
-//	   a change of zones that ends zone survival has to be accepted (zoneloss.go)
-//	   copies keep long tables of parts (parttable.go), keep to BlockPublicAcls, and count what they leave out (leftout.go)
+//	   a second site keeps the settings and keys of its source, and an import can change an owner (replication_standby.go)
+//	   events tell copies from puts and keep metadata for webhooks (feed_write.go); a webhook has a format, and its rules their ARN
+//	   a deleted bucket keeps its trash to itself (bucket_deleted.go), and comes back whole (bucket_restore.go, version_restore.go)
+//	   a change of zones that ends zone survival has to be accepted (layout_zoneloss.go)
+//	   copies keep long tables of parts (object_parttable.go), keep to BlockPublicAcls, and count what they leave out (prefix_leftout.go)
 const FeatureLevel = 4
 
 // Level returns the present feature level; 0 before Bootstrap.

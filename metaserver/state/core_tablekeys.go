@@ -13,10 +13,10 @@ import (
 //	'A'                              record.Authorities
 //	'B' bucket 0x00 ^version(12)     record.DeletedBucket, by the version at which it began
 //	'C' id                           empty: a revoked certificate
-//	'D' resolution byte number uint64  record.Moment: the version at a date (dates.go)
+//	'D' resolution byte number uint64  record.Moment: the version at a date (snapshot_dates.go)
 //	'E' bucket 0x00 webhook          record.Delivery
 //	'F' bucket                       record.Feed
-//	'G' bucket 0x00 tag(16) name     empty: the current objects by the hashes of their tags (tagindex.go)
+//	'G' bucket 0x00 tag(16) name     empty: the current objects by the hashes of their tags (object_tagindex.go)
 //	'H' content(16) hold(16)         empty: the holds on objects, by their content
 //	'I' bucket 0x00 name 0x00 id     first version(12): finds a row of 'V' whose id is not that version
 //	'J' id                           record.JoinToken
@@ -25,7 +25,7 @@ import (
 //	'M' bucket 0x00 name             pb.ImportCursor, without its bucket and name
 //	'N' name                         record.Webhook
 //	'O' bucket                       record.Conversion
-//	'P' id bucket                    uint64: the index of multipart uploads (multipart.go)
+//	'P' id bucket                    uint64: the index of multipart uploads (upload_multipart.go)
 //	'Q' id                           record.StandbyKey
 //	'R'                              record.RecoveryKey
 //	'S' number uint64                record.Sweep
@@ -60,10 +60,10 @@ import (
 //	'v' session(16) upload(16)       empty: the open uploads of a session
 //	'w' hash class byte lane uint32  due uint64, for rows of 'q' whose due is not 0
 //	'x' id uint64                    record.Stripe
-//	'y' kind byte ...                empty: the spans by what they wait for (span.go)
+//	'y' kind byte ...                empty: the spans by what they wait for (snapshot_span.go)
 //	'z' bucket 0x00 name             pb.Snapshot
 //
-// The schedule index is derived from blocks and stripes (workindex.go). It has at most one
+// The schedule index is derived from blocks and stripes (work_index.go). It has at most one
 // row for each hash, class and lane. One seek finds the page that holds a given offset of
 // an object: it is the first page whose key is above the offset.
 const (

@@ -8,10 +8,10 @@
 // Each file name begins with what the file does:
 //
 //   - apply_*.go change the state. There is one file for each command of the log, or for a
-//     few related commands. commands.go lists all commands.
+//     few related commands. core_commands.go lists all commands.
 //   - read_*.go answer questions. They work on any [Reader]: the live table or a view.
 //   - check_*.go hold the invariants, which [Check] runs over a whole table.
-//   - The other files hold code that these share, such as reference.go, which counts claims
+//   - The other files hold code that these share, such as block_reference.go, which counts claims
 //     and references for the commands Commit, AppendUpload and Copied.
 //
 // docs/internals/reclamation.md gives the rules for references, copies and deletes. It defines
@@ -31,35 +31,35 @@
 //
 // # Block records and the schedule
 //
-// Only draft.go changes block records. It also updates everything that is derived from
+// Only block_draft.go changes block records. It also updates everything that is derived from
 // them: the counters, each node's count of critical blocks, and the schedule index
-// (workindex.go). The index has one row for each piece of work that a record implies. A
+// (work_index.go). The index has one row for each piece of work that a record implies. A
 // live block with all its copies has no row there. When work fails, its row gets a later
 // due time. Nothing else is stored about work, so a new leader starts from the same index.
 //
 // Two things decide where blocks belong ([WantedNodes]): the layout, whose table package
 // placement computes, and the list of nodes that are away. When either changes, a sweep
-// (sweep.go) looks at every record in hash order and marks the blocks whose copies are in
+// (layout_sweep.go) looks at every record in hash order and marks the blocks whose copies are in
 // the wrong place. A mark is work of class [ClassMove]. Each step of a sweep uses the
 // placement of that moment, so a newer sweep replaces an older one. A sweep is done when it
 // has looked at every record and no record is marked any more. Each redundancy has its own
-// table, so a change of a block's redundancy marks its misplaced copies at once (draft.go).
+// table, so a change of a block's redundancy marks its misplaced copies at once (block_draft.go).
 //
 // The cluster's redundancy and quorum can change at any time, by a command or because they
-// follow the nodes (autoredundancy.go). Such a cluster also keeps copies in different zones
-// when spares are used (zones.go).
+// follow the nodes (cluster_autoredundancy.go). Such a cluster also keeps copies in different zones
+// when spares are used (layout_zones.go).
 //
 // # Stripes
 //
-// A bucket may ask for a code (codes.go). Its blocks then join stripes, which
+// A bucket may ask for a code (stripe_codes.go). Its blocks then join stripes, which
 // docs/internals/stripes.md describes. A block's record repeats its part of each stripe
-// (stripelinks.go), so marks and sweeps move pieces as they move copies. Only stripedraft.go
-// changes the rows of stripes. strength.go says how many copies a stripe is worth. When a bucket's
-// code changes, a conversion changes what the references of its objects ask for (apply_convert.go).
+// (stripe_links.go), so marks and sweeps move pieces as they move copies. Only stripe_draft.go
+// changes the rows of stripes. stripe_strength.go says how many copies a stripe is worth. When a bucket's
+// code changes, a conversion changes what the references of its objects ask for (stripe_convert.go).
 //
 // # Audit
 //
-// The audit (audit.go) lists what commands removed: an object, the last reference to a
+// The audit (audit_write.go) lists what commands removed: an object, the last reference to a
 // block, a block, a copy, a node. The log entry that removes something also writes its
 // audit row. The audit has a maximum size: new rows push out the oldest.
 //

@@ -36,7 +36,7 @@ func (f *request) addImportStep(q *pb.ImportRequest) {
 	}
 }
 
-// importStep runs an import that has no content (import.go), and moves its cursor.
+// importStep runs an import that has no content (import_commit.go), and moves its cursor.
 func (a *applier) importStep(q *pb.ImportRequest) *record.Result {
 	before := a.version()
 	var overruled *Stored

@@ -17,7 +17,7 @@ type Placing struct {
 	Away []uint32
 	// Redundancy is the cluster's redundancy.
 	Redundancy uint32
-	// ByZones says that zones count (zones.go).
+	// ByZones says that zones count (layout_zones.go).
 	ByZones bool
 }
 

@@ -11,7 +11,7 @@ func validateSweepStep(q *record.SweepStep) error { return validateStep(q.Cursor
 // sweepStep looks at the next records of the running sweep in hash order. It marks the
 // blocks whose copies are not where the placement wants them, and each mark is work for the
 // schedule. Each step names its sweep and the cursor where it begins. If either has
-// changed, the step was done before and is ignored. In the early partitions (sweepearly.go)
+// changed, the step was done before and is ignored. In the early partitions (layout_sweepearly.go)
 // the cursor stays empty, so a repeated step goes on.
 func (a *applier) sweepStep(q *record.SweepStep) *record.Result {
 	s := a.m.sweep

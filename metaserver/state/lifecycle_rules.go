@@ -9,8 +9,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// A bucket's lifecycle rules are one of its settings. The leader walks the bucket (read_expiry.go) and names what
-// it takes for expired. Apply judges each item again (apply_expire.go). Both use expiry.go.
+// A bucket's lifecycle rules are one of its settings. The leader walks the bucket (lifecycle_read.go) and names what
+// it takes for expired. Apply judges each item again (lifecycle_apply.go). Both use lifecycle_judge.go.
 
 const kindLifecycle = pb.SettingKind_SETTING_KIND_LIFECYCLE
 

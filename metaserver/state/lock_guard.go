@@ -10,7 +10,7 @@ import (
 
 // An operator cannot delete a locked version, but could destroy its blocks: by lowering the redundancy, by
 // removing nodes, or by resuming garbage collection on restored metadata that lacks the version. While a cluster
-// has object lock, these need the last resort (apply_lock.go), which only the folder of a metaserver gives.
+// has object lock, these need the last resort (lock_apply.go), which only the folder of a metaserver gives.
 
 // lastResortAdvice ends the refusals of this file.
 const lastResortAdvice = "`ashlar cluster last-resort` on the machine of a metaserver allows it for an hour"

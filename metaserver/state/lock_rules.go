@@ -10,11 +10,11 @@ import (
 )
 
 // Object lock keeps an object version in its bucket. A retention's date becomes a duration once, when it is
-// set. The version can leave only when the log has counted that duration (elapsed.go), and the proposer's clock
+// set. The version can leave only when the log has counted that duration (core_elapsed.go), and the proposer's clock
 // has passed the date too. So a wrong clock can only keep data longer.
 //
 // A bucket with object lock has versioning enabled for good. So overwrites and deletes by name only move a version
-// to the history, and releaseVersion is the one place that has to ask. lockguards.go protects the blocks.
+// to the history, and releaseVersion is the one place that has to ask. lock_guard.go protects the blocks.
 
 // lockField is the entry of bucketFields for object lock. It follows that of versioning.
 var lockField = bucketField{

@@ -152,7 +152,7 @@ func (a *applier) beginIncarnation(id uint32, n *record.Node, q *pb.RegisterRequ
 
 // updatePlacement updates the placement after a node has started. If the cluster has no
 // blocks, a new node or a new zone is used at once. Otherwise it waits for a change of
-// layout; only where zones count (zones.go), a new zone never waits. A node that was down
+// layout; only where zones count (layout_zones.go), a new zone never waits. A node that was down
 // becomes up. If it was away, too, a sweep removes the copies that were made elsewhere in the meantime.
 func (a *applier) updatePlacement(id uint32, n *record.Node, moved bool) {
 	joins := n.State == pb.NodeState_NODE_STATE_JOINING

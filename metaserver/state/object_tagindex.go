@@ -11,7 +11,7 @@ import (
 )
 
 // From feature level 3 on, the tag index has a row for each tag of each current object. The entry that changes
-// an object also changes its rows. The count of apply_countusage.go adds those of older objects.
+// an object also changes its rows. The count of quota_countusage.go adds those of older objects.
 //
 // The rows depend only on the object's own row. So they include tags in labels even while these do not count, and
 // an adoption need not walk the objects.

@@ -11,7 +11,7 @@ import (
 // A job that copies or moves a prefix (reclamation.md, CopyPrefix) finishes most objects in
 // the step that finds them. The others become pending copies, with a row of their own: long
 // objects, and those whose blocks need more copies first. The cursor goes on meanwhile, so
-// the blockservers work on the blocks of many objects at once. copyobject.go has what a step
+// the blockservers work on the blocks of many objects at once. prefix_copyobject.go has what a step
 // does with one object.
 
 // rowsOfCopy is the most rows that a step touches for one object, apart from its blocks: the
@@ -47,7 +47,7 @@ func rowsOfCopyPrefixStep(q *record.CopyPrefixStep) int {
 	return fewRows + rowsOfCopy + rowsOfBlock*(int(min(q.Count, protocol.MaxPrefixStep))+protocol.MaxBlocksPerPage)
 }
 
-// copyPrefix begins a job (apply_prefixjob.go) that copies or moves the objects of a prefix.
+// copyPrefix begins a job (prefix_job.go) that copies or moves the objects of a prefix.
 // It is refused if a new name would be below the source: that object could replace one that
 // has not had its turn.
 func (a *applier) copyPrefix(q *pb.CopyPrefixRequest) *record.Result {

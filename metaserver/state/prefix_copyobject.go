@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// This is what a step of a prefix job (apply_copyprefix.go) does with one object. Functions
+// This is what a step of a prefix job (prefix_copy.go) does with one object. Functions
 // that return finished report whether the job is done with the object, in whatever way. If
 // it is not, they have changed the pending copy only if they have also used some budget.
 

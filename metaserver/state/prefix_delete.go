@@ -14,7 +14,7 @@ func validateDeletePrefix(q *pb.DeletePrefixRequest) error {
 
 func validateDeletePrefixStep(q *record.DeletePrefixStep) error { return validateStepCount(q.Count) }
 
-// deletePrefix begins a job (apply_prefixjob.go) that deletes the objects of a prefix.
+// deletePrefix begins a job (prefix_job.go) that deletes the objects of a prefix.
 func (a *applier) deletePrefix(q *pb.DeletePrefixRequest) *record.Result {
 	return a.beginPrefixJob(&record.PrefixJob{Bucket: q.Bucket, Prefix: q.Prefix}, pb.AuditKind_AUDIT_KIND_PREFIX_BEGIN)
 }

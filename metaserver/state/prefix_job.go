@@ -6,7 +6,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// A prefix job deletes (apply_deleteprefix.go), copies or moves (apply_copyprefix.go) the
+// A prefix job deletes (prefix_delete.go), copies or moves (prefix_copy.go) the
 // objects of a prefix, in name order and in steps of limited size. Its row is named by the
 // version at which it began. It never deletes or replaces an object that was written after
 // that, so it does not race with a client that goes on writing. A finished job stays in the

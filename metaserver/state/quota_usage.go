@@ -10,7 +10,7 @@ import (
 
 // From feature level 3 on, each bucket that holds anything has a row with its usage. The entry that changes
 // an object or an upload also changes that row. Rows from before that level count once the cursor of
-// apply_countusage.go has passed them.
+// quota_countusage.go has passed them.
 
 // usageKind is what a part of a bucket's usage consists of. The numbers are stored.
 type usageKind uint8
@@ -20,11 +20,11 @@ const (
 	usageNoncurrent
 	usageMarkers
 	usageTrash
-	// usageUploads are multipart uploads of S3 (multipart.go).
+	// usageUploads are multipart uploads of S3 (upload_multipart.go).
 	usageUploads
-	// usagePuts are open uploads of sessions (apply_upload.go).
+	// usagePuts are open uploads of sessions (upload_apply.go).
 	usagePuts
-	// usageSnapshots are objects that only snapshots keep (span.go).
+	// usageSnapshots are objects that only snapshots keep (snapshot_span.go).
 	usageSnapshots
 	usageKinds
 )

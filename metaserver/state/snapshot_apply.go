@@ -10,7 +10,7 @@ import (
 )
 
 // A snapshot is a name for a version at which its bucket stays readable. Creating one writes a few rows, whatever
-// the bucket holds. The objects that it needs are found when they end (span.go).
+// the bucket holds. The objects that it needs are found when they end (snapshot_span.go).
 
 // rowsOfSnapshot is the most rows that takeSnapshot or dropSnapshot touches: the snapshot by name and by version, the
 // timeline, a released pin and an audit row.

@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// A copy of the past is a copy of a prefix (apply_copyprefix.go) whose sources are the objects of an earlier
+// A copy of the past is a copy of a prefix (prefix_copy.go) whose sources are the objects of an earlier
 // version. They cannot change, so the target may overlap the source. A restore is such a copy onto the same names,
 // which also deletes the objects that the past lacks.
 

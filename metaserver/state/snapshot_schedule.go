@@ -10,7 +10,7 @@ import (
 )
 
 // A bucket's schedule takes snapshots, and deletes those of its own that no keep rule needs. Intervals, hours, days
-// and weeks are counted time (elapsed.go) since the schedule was turned on. The proposer's clock only gives a
+// and weeks are counted time (core_elapsed.go) since the schedule was turned on. The proposer's clock only gives a
 // snapshot its name, so no jump of a clock deletes one. Keep rules count snapshots, not ages: after a month without
 // power, all are still there.
 

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// SchedulePlan is what the snapshot schedule of a bucket has to do (apply_runschedule.go).
+// SchedulePlan is what the snapshot schedule of a bucket has to do (snapshot_schedule.go).
 type SchedulePlan struct {
 	// DueMs is the counted time at which the next snapshot is due, and EveryMs the interval. Both are 0 without a schedule.
 	DueMs, EveryMs int64

@@ -10,7 +10,7 @@ import (
 )
 
 // A span is the range of log versions in which an object was the current one of its name. The spans of a
-// name do not overlap. A bucket is read at a version by finding each name's span (read_past.go).
+// name do not overlap. A bucket is read at a version by finding each name's span (snapshot_readpast.go).
 //
 // Current objects and rows of the trash know their spans. A span gets a row of its own in two cases:
 //
@@ -20,7 +20,7 @@ import (
 //     and the end of its last span. The owner has the references, also for the shadows of that content.
 //
 // From feature level 4 on, a bucket with a trash also keeps its deleted markers here, until their time has passed.
-// They are no spans: no read finds them, and only the restore of a deleted bucket uses them (returnversions.go).
+// They are no spans: no read finds them, and only the restore of a deleted bucket uses them (version_restore.go).
 //
 // Each such row waits for one thing, and is in the index 'y' under it. A shadow in a bucket with a trash waits
 // for its time. All others wait for the end of their pin: the newest snapshot that needs them. So deleting a

@@ -13,7 +13,7 @@ import (
 const datedPage = 1000
 
 // DueTrash returns up to limit trashed objects that are due, for the command EmptyTrash.
-// elapsed is the time that the log has counted so far (elapsed.go). Objects from feature
+// elapsed is the time that the log has counted so far (core_elapsed.go). Objects from feature
 // level 1 have dates as due times, so they come after all others in the index. Each call
 // also looks at up to datedPage of these. It begins at the key from, and returns in next
 // the key where the following call continues. nil means the first of them.

@@ -10,7 +10,7 @@ import (
 // The trash keeps deleted objects and their references until the command Undelete or
 // EmptyTrash takes them out. The rules for deleting blocks treat them like any other
 // object. An object is due when its bucket's time in the trash has passed. The log counts
-// that time itself (elapsed.go). The dates in its row are only for people.
+// that time itself (core_elapsed.go). The dates in its row are only for people.
 
 // keyTrash returns the key of a trashed object. v is the version that the object had while
 // it was live.

@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// The restore of a deleted bucket (returnbucket.go) first moves the versions and markers that a name had at its moment
+// The restore of a deleted bucket (bucket_restore.go) first moves the versions and markers that a name had at its moment
 // back into the bucket, with their ids and dates. It goes on as any restore only if that does not give the name the
 // object of that moment.
 

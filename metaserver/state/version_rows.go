@@ -23,7 +23,7 @@ const (
 	AreaCurrent Area = iota
 	AreaHistory
 	AreaTrash
-	// AreaSnapshot has the objects that only snapshots keep (span.go).
+	// AreaSnapshot has the objects that only snapshots keep (snapshot_span.go).
 	AreaSnapshot
 )
 

@@ -11,7 +11,7 @@ import (
 )
 
 // A bucket's notification rules are one of its settings. For each webhook that they name, the bucket has a delivery: a
-// cursor in its feed. The leader sends the events and advances the cursor (apply_delivery.go).
+// cursor in its feed. The leader sends the events and advances the cursor (webhook_delivery.go).
 
 const (
 	kindNotifications = pb.SettingKind_SETTING_KIND_NOTIFICATIONS

@@ -9,7 +9,7 @@ import (
 )
 
 // The schedule index lists the background work that block records and stripes imply.
-// draft.go and stripedraft.go update it whenever one changes. A row also stores how often its work has
+// block_draft.go and stripe_draft.go update it whenever one changes. A row also stores how often its work has
 // failed and when to try again. All other parts of it are derived.
 
 // workKeySize is the length of a key of the schedule index.
@@ -21,7 +21,7 @@ type work struct{ class, lane uint32 }
 func (w work) less(o work) bool { return w.class < o.class || w.class == o.class && w.lane < o.lane }
 
 // thresholdsFor returns the redundancy and quorum of the settings. While a change of
-// settings is being carried through (apply_reindex.go), it returns the earlier ones for
+// settings is being carried through (work_reindex.go), it returns the earlier ones for
 // records that the change has not reached yet.
 func thresholdsFor(c *record.Cluster, hash []byte) thresholds {
 	if c.Indexed != nil && bytes.Compare(hash, c.ReindexCursor) > 0 {

@@ -76,7 +76,7 @@ type DueWork struct {
 	Detail          string
 	// DueUnixMs is when to try, by the clock of the proposer that set it; 0 means at once.
 	// From feature level 2 on, ClassCondemn uses the time that the log has counted instead
-	// (elapsed.go).
+	// (core_elapsed.go).
 	DueUnixMs int64
 }
 

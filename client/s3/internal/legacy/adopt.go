@@ -17,7 +17,7 @@ import (
 )
 
 // An adoption keeps nothing but what the bucket's row says, so anybody can go on with it, also at the same time. The
-// metaservers check that no setting is left out (metaserver/state/apply_adopt.go).
+// metaservers check that no setting is left out (metaserver/state/bucket_adopt.go).
 
 const (
 	// maxCopy bounds the items of one step, in bytes. The rest of the log entry is for its frame.
