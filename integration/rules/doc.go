@@ -14,6 +14,8 @@
 //     somebody tried out.
 //   - Names: every file has a name that a module zip accepts; otherwise nobody could
 //     install the module.
+//   - Prefixes: every file of metaserver/state begins with a prefix that its package comment
+//     lists.
 //   - Purity: the packages of PureRooms do no I/O, read no
 //     clock, start no goroutine, hold no lock, use no random number, change no global and
 //     never walk over a map.

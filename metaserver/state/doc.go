@@ -5,14 +5,39 @@
 // order on an overlay of the table. Then it writes all changed rows as one sorted, atomic
 // batch, together with the entry's index and term, the counters and the running digest.
 //
-// Each file name begins with what the file does:
+// # Files
 //
-//   - apply_*.go change the state. There is one file for each command of the log, or for a
-//     few related commands. core_commands.go lists all commands.
-//   - read_*.go answer questions. They work on any [Reader]: the live table or a view.
-//   - check_*.go hold the invariants, which [Check] runs over a whole table.
-//   - The other files hold code that these share, such as block_reference.go, which counts claims
-//     and references for the commands Commit, AppendUpload and Copied.
+// Files are named FEATURE_VERB.go, and so are their tests. Within a feature, a file applies
+// commands, reads, or checks invariants. Reads work on any [Reader]: the live table or a view.
+// [Check] runs the FEATURE_check.go files over a whole table. The prefixes:
+//
+//   - core: the machine, the list of commands, feature levels, table keys and the counted time.
+//   - cluster: bootstrap, metaservers, the replication factor, digests and status.
+//   - session: sessions, which make a retried request take effect once.
+//   - object: commit, delete, lookup, listing, tags, ACLs and holds.
+//   - upload: long block lists, and multipart uploads.
+//   - version: bucket versioning and delete markers.
+//   - trash: deleted objects, undelete, and emptying the trash.
+//   - snapshot: snapshots, their schedules, reads of the past and restores.
+//   - bucket: creating, changing, deleting and adopting buckets.
+//   - quota: usage and quotas.
+//   - lock: object lock.
+//   - lifecycle: lifecycle rules and expiry.
+//   - feed: change feeds and their readers.
+//   - webhook: webhooks, notification rules and deliveries.
+//   - import: versions from other stores, and the cursors of imports.
+//   - replication: what a second site keeps of its source.
+//   - prefix: jobs that delete, copy or move a prefix.
+//   - block: references, copies, garbage collection and damage.
+//   - stripe: erasure coding.
+//   - work: the queue of background work, and its settings.
+//   - node: registering, draining and removing blockservers.
+//   - layout: where blocks belong, zones, and the sweeps that move blocks there.
+//   - key: access keys.
+//   - access: bucket policies and ACLs, as authorization reads them and apply checks them again.
+//   - cert: certificates, the certificate authority (CA) and join tokens.
+//   - backup: metadata backups, and recovery from them.
+//   - audit: the audit log.
 //
 // docs/internals/reclamation.md gives the rules for references, copies and deletes. It defines
 // terms such as claim, floor and condemn, and says why each rule is needed.
@@ -109,11 +134,10 @@
 //     registered and allow the bucket, and its feed runs.
 //   - attributes: tags and ACLs are valid, and only objects of such buckets have an ACL.
 //   - tags: the index has exactly the tags of the current objects, as far as the count of older rows has come.
-//
-// - usage: the usage of each bucket equals a recount, as far as the count of older rows has come.
-// - locks: only versions in buckets with object lock have locks. These buckets have versioning
-// enabled, and the cluster's row counts them.
-// - lifecycle: a bucket's row says when its rules were stored exactly if it has some.
+//   - usage: the usage of each bucket equals a recount, as far as the count of older rows has come.
+//   - locks: only versions in buckets with object lock have locks. These buckets have versioning
+//     enabled, and the cluster's row counts them.
+//   - lifecycle: a bucket's row says when its rules were stored exactly if it has some.
 //   - objects, jobs: their content is whole, and a job has something left to do.
 //   - imports: an imported version has a valid id of its own, and cursors belong to created buckets.
 //   - prefixes: where a delete or move of a prefix has already been, no object is left that
