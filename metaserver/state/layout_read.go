@@ -1,6 +1,9 @@
 package state
 
 import (
+	"encoding/binary"
+	"fmt"
+
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -51,4 +54,76 @@ func blockNode(id uint32, n *record.Node) *pb.BlockNode {
 		node.UsedBytes += d.UsedBytes
 	}
 	return node
+}
+
+// LayoutHistory lists the known layouts, newest first. The present one is "current". Blocks
+// may still be placed by a layout that is "moving", but not by one that is "retired".
+func LayoutHistory(r Reader) (*pb.LayoutHistoryAnswer, error) {
+	present, err := LayoutRow(r)
+	if err != nil {
+		return nil, err
+	}
+	out := &pb.LayoutHistoryAnswer{Layouts: []*pb.LayoutEvent{layoutEvent(present, "current")}}
+	filed, err := keptLayouts(r)
+	for i := len(filed) - 1; i >= 0 && err == nil; i-- {
+		row := &record.Layout{}
+		if _, err = load(r, keyKeptLayout(filed[i]), row); err != nil {
+			break
+		}
+		state := "moving"
+		if row.Retired != nil {
+			state = "retired"
+		}
+		out.Layouts = append(out.Layouts, layoutEvent(row, state))
+	}
+	return out, err
+}
+
+func layoutEvent(l *record.Layout, state string) *pb.LayoutEvent {
+	reason := l.Reason
+	switch l.Cause {
+	case LayoutJoined:
+		reason = "the cluster was made"
+		if l.Node > 0 {
+			reason = fmt.Sprintf("node %d came to a cluster without blocks", l.Node)
+		}
+	case LayoutRemoved:
+		reason = fmt.Sprintf("node %d was removed", l.Node)
+	case LayoutRedundancy:
+		reason = "the redundancy changed"
+	case LayoutZone:
+		reason = fmt.Sprintf("node %d came to another zone", l.Node)
+	}
+	return &pb.LayoutEvent{
+		LayoutVersion: l.LayoutVersion, AppliedUnixMs: l.AppliedUnixMs, Reason: reason, Changes: l.Changes, State: state,
+		Applied: l.Applied, Retired: l.Retired,
+	}
+}
+
+// RunningSweep returns the running sweep and its number, or nil if none runs.
+func RunningSweep(r Reader) (number uint64, s *record.Sweep, err error) {
+	cluster, err := ClusterRow(r)
+	if err != nil || cluster.LastSweep == 0 {
+		return 0, nil, err
+	}
+	s, err = readSweep(r, cluster.LastSweep)
+	if err != nil || s.GetState() != record.Sweep_RUNNING {
+		return 0, nil, err
+	}
+	return cluster.LastSweep, s, nil
+}
+
+// NumberedSweep is a sweep with its number.
+type NumberedSweep struct {
+	Number uint64
+	*record.Sweep
+}
+
+// Sweeps lists the known sweeps, newest first. At most one of them runs.
+func Sweeps(r Reader) (out []NumberedSweep, err error) {
+	err = scanRows(r, []byte{tableSweeps}, func(key []byte, s *record.Sweep) bool {
+		out = append([]NumberedSweep{{binary.BigEndian.Uint64(key[1:]), s}}, out...)
+		return true
+	})
+	return out, err
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 func validateSweepStep(q *record.SweepStep) error { return validateStep(q.Cursor, q.Count) }
@@ -50,4 +51,32 @@ func (a *applier) sweepStep(q *record.SweepStep) *record.Result {
 	}
 	a.storeSweep()
 	return a.finishBatch(e, true)
+}
+
+// cancelSweep stops the running sweep. Blocks that the sweep has marked are still moved.
+// All other blocks stay where they are until another sweep runs.
+func (a *applier) cancelSweep(q *record.CancelSweep) *record.Result {
+	if q.Sweep == 0 || q.Sweep > a.cluster.LastSweep {
+		return a.refuse(protocol.NotFound, "there is no sweep %d", q.Sweep)
+	}
+	if a.m.sweep == nil || q.Sweep < a.cluster.LastSweep {
+		return a.refuse(protocol.PreconditionFailed, "sweep %d has ended already", q.Sweep)
+	}
+	a.takeVersion()
+	a.endSweep(record.Sweep_CANCELED)
+	return a.success()
+}
+
+func validateMoveSettled(q *record.MoveSettled) error { return validateHashes(q.Hashes, 1) }
+
+// recheckMarks compares marked records with the placement again. A mark says that copies
+// are in the wrong place. But the placement may have changed back, so that the copies are
+// in the right place again, and then nothing else would remove the mark.
+func (a *applier) recheckMarks(q *record.MoveSettled) *record.Result {
+	var e effect
+	for i := range len(q.Hashes) / protocol.HashSize {
+		d := a.openDraft(hashAt(q.Hashes, i))
+		e.countItem(d.row.Moving != 0 && a.wantedMark(&d, false) != d.row.Moving && a.tryStoreDraft(&d))
+	}
+	return a.finishBatch(e, e.applied > 0)
 }

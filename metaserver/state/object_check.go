@@ -157,3 +157,71 @@ func checkSessions(w *world) error {
 	}
 	return nil
 }
+
+// addHold decodes a hold. If it has references, the invariants take it for a job that has not begun.
+func (w *world) addHold(key, value []byte) error {
+	if err := addRow(&w.holds, key, value, 16); err != nil {
+		return err
+	}
+	hold := w.holds[len(w.holds)-1].row
+	if hold.Content == nil {
+		return brokenInvariant("holds", "hold %x has no content", key[1:])
+	}
+	if hasReferences(hold) {
+		w.jobs = append(w.jobs, keyed[*record.Job]{VersionFromPB(hold.Ended).AppendBinary(nil), hold.Content})
+	}
+	return nil
+}
+
+// checkHolds checks that the index lists exactly the holds on objects, and that an object or a
+// hold has the references of their content. A job would take them back.
+func checkHolds(w *world) error {
+	if len(w.holds)+len(w.heldContents) == 0 {
+		return nil
+	}
+	kept := map[string]bool{}
+	eachObject(w, func(o *record.Object) { kept[string(keyHeldContent(jobOf(o), nil))] = true })
+	for _, h := range w.holds {
+		if hasReferences(h.row) {
+			kept[string(keyHeldContent(h.row.Content, nil))] = true
+		}
+	}
+	onObjects := 0
+	for _, h := range w.holds {
+		if h.row.Own {
+			continue
+		}
+		onObjects++
+		if _, listed := findRow(w.heldContents, keyHeldContent(h.row.Content, h.key)[1:]); !listed {
+			return brokenInvariant("holds", "hold %x is not listed under its content", h.key)
+		}
+		if !kept[string(keyHeldContent(h.row.Content, nil))] {
+			return brokenInvariant("holds", "nothing keeps the blocks of hold %x on %s/%s", h.key, h.row.Bucket, h.row.Name)
+		}
+	}
+	if onObjects != len(w.heldContents) {
+		return brokenInvariant("holds", "%d holds on objects, and %d are listed", onObjects, len(w.heldContents))
+	}
+	return nil
+}
+
+// checkTagIndex checks that the index has the tags of all current objects, as far as the count of older rows has
+// come, and nothing else.
+func checkTagIndex(w *world) error {
+	found := 0
+	for _, o := range w.objects {
+		key := keyInTable(tableObjects, o.key)
+		bucket, name := splitObjectKey(key)
+		for _, tagKey := range tagKeys(&Stored{Bucket: bucket, Name: name, Object: o.row}) {
+			if _, ok := findRow(w.tags, tagKey[1:]); ok {
+				found++
+			} else if isInUsage(w.cluster, key) {
+				return brokenInvariant("tags", "a tag of %q in bucket %s is not in the index", name, bucket)
+			}
+		}
+	}
+	if level := w.cluster.Settings.GetFeatureLevel(); found != len(w.tags) || found > 0 && level < 3 {
+		return brokenInvariant("tags", "the index has %d rows at feature level %d, and %d belong to current objects", len(w.tags), level, found)
+	}
+	return nil
+}

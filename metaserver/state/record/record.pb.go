@@ -81,7 +81,7 @@ type Command struct {
 	// Who asked, for the audit: a request id.
 	Request string `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
 	// How long the leadership of this term has lasted, by its leader's monotonic clock
-	// (state/elapsed.go). It says nothing in an entry of another term.
+	// (state/core_elapsed.go). It says nothing in an entry of another term.
 	LedMs   uint64 `protobuf:"varint,3,opt,name=led_ms,json=ledMs,proto3" json:"led_ms,omitempty"`
 	LedTerm uint64 `protobuf:"varint,4,opt,name=led_term,json=ledTerm,proto3" json:"led_term,omitempty"`
 	// The id of the key that the request came with, and the version of the state in which

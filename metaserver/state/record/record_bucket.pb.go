@@ -155,7 +155,7 @@ type Bucket struct {
 	AccessChanged    *pb.Version          `protobuf:"bytes,40,opt,name=access_changed,json=accessChanged,proto3" json:"access_changed,omitempty"`
 	ObjectLock       bool                 `protobuf:"varint,50,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
 	DefaultRetention *pb.DefaultRetention `protobuf:"bytes,51,opt,name=default_retention,json=defaultRetention,proto3" json:"default_retention,omitempty"`
-	// Set if it is a published snapshot (state/published.go).
+	// Set if it is a published snapshot (state/snapshot_publish.go).
 	Shows *pb.SnapshotRef `protobuf:"bytes,85,opt,name=shows,proto3" json:"shows,omitempty"`
 	// Set while it has a schedule, with the cluster's count of time when that was turned on.
 	SnapshotSchedule *pb.SnapshotSchedule `protobuf:"bytes,86,opt,name=snapshot_schedule,json=snapshotSchedule,proto3" json:"snapshot_schedule,omitempty"`
@@ -500,7 +500,7 @@ func (x *Tenure) GetEnded() *pb.Version {
 	return nil
 }
 
-// DeletedBucket is what stays of a bucket while its trash has objects (state/deletedbucket.go).
+// DeletedBucket is what stays of a bucket while its trash has objects (state/bucket_deleted.go).
 type DeletedBucket struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A bucket that came back and was deleted again may have several rows.

@@ -393,7 +393,7 @@ func (x *NoteKeyExport) GetId() string {
 	return ""
 }
 
-// AccessCheck says on what the proposer has allowed a command (state/accesscheck.go).
+// AccessCheck says on what the proposer has allowed a command (state/access_guard.go).
 type AccessCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version of the state, and the buckets and objects whose rules were read in it.

@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Locks is what object lock means for the whole cluster (state/lockguards.go).
+// Locks is what object lock means for the whole cluster (state/lock_guard.go).
 type Locks struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in LockStatus.
@@ -112,7 +112,7 @@ func (x *Locks) GetLastResortDueElapsedMs() int64 {
 	return 0
 }
 
-// Lock keeps an object version in its bucket (state/lock.go).
+// Lock keeps an object version in its bucket (state/lock_rules.go).
 type Lock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Mode  pb.LockMode            `protobuf:"varint,1,opt,name=mode,proto3,enum=ashlar.v1.LockMode" json:"mode,omitempty"`

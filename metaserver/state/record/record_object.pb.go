@@ -215,7 +215,7 @@ type Object struct {
 	DeleteMarker bool        `protobuf:"varint,31,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"`
 	// Not set while it is the newest version of its name.
 	Replaced *Replacement `protobuf:"bytes,32,opt,name=replaced,proto3" json:"replaced,omitempty"`
-	// The version of the put, if the object has come back from the trash as a new version (state/span.go).
+	// The version of the put, if the object has come back from the trash as a new version (state/snapshot_span.go).
 	Born *pb.Version `protobuf:"bytes,80,opt,name=born,proto3" json:"born,omitempty"`
 	// From feature level 3 on. A row of the trash has none.
 	Lock *Lock `protobuf:"bytes,50,opt,name=lock,proto3" json:"lock,omitempty"`

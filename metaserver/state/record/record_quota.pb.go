@@ -72,7 +72,7 @@ func (x *CountUsage) GetCount() uint32 {
 // Usage is what a bucket holds.
 type Usage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The objects and the bytes of each kind (state/usage.go), without zeros at the end.
+	// The objects and the bytes of each kind (state/quota_usage.go), without zeros at the end.
 	Numbers       []uint64 `protobuf:"varint,1,rep,packed,name=numbers,proto3" json:"numbers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

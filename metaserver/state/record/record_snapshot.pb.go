@@ -288,7 +288,7 @@ func (x *ReleasedPin) GetAt() *pb.Version {
 	return nil
 }
 
-// Span is an object that was current from its version until ended (state/span.go).
+// Span is an object that was current from its version until ended (state/snapshot_span.go).
 type Span struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Object *Object                `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`
@@ -376,7 +376,7 @@ func (x *Span) GetPin() *pb.Version {
 	return nil
 }
 
-// Timeline says how far back a bucket can be read (state/horizon.go).
+// Timeline says how far back a bucket can be read (state/snapshot_horizon.go).
 type Timeline struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set only while the bucket has a trash.
@@ -500,7 +500,7 @@ type Past struct {
 	// The last version before the present generation. Later ones of its generation may have been lost.
 	PreviousEnd *pb.Version `protobuf:"bytes,2,opt,name=previous_end,json=previousEnd,proto3" json:"previous_end,omitempty"`
 	Snapshots   uint32      `protobuf:"varint,3,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
-	// Once a bucket has had a trash: how many dates each resolution has noted, and the last of them (state/dates.go).
+	// Once a bucket has had a trash: how many dates each resolution has noted, and the last of them (state/snapshot_dates.go).
 	Dates       []uint64 `protobuf:"varint,4,rep,packed,name=dates,proto3" json:"dates,omitempty"`
 	DatedUnixMs int64    `protobuf:"varint,5,opt,name=dated_unix_ms,json=datedUnixMs,proto3" json:"dated_unix_ms,omitempty"`
 	// From feature level 4 on: no versions_horizon is earlier.
