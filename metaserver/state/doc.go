@@ -7,9 +7,9 @@
 //
 // # Files
 //
-// Files are named FEATURE_VERB.go, and so are their tests. Within a feature, a file applies
+// Files are named FEATURE_VERB, and so are their tests. Within a feature, a file applies
 // commands, reads, or checks invariants. Reads work on any [Reader]: the live table or a view.
-// [Check] runs the FEATURE_check.go files over a whole table. The prefixes:
+// [Check] runs the *_check.go files over a whole table. The prefixes:
 //
 //   - core: the machine, the list of commands, feature levels, table keys and the counted time.
 //   - cluster: bootstrap, metaservers, the replication factor, digests and status.
