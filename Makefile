@@ -139,7 +139,7 @@ scale: ## full sizes, with their times: cp and mv of 10 GiB and of 100,000 objec
 	$(RELEASE) -timeout 30m -run TestKillLeaderWithin ./integration
 	$(RELEASE) -timeout 30m -run 'TestManyParts|TestReadParts|TestPrograms/^rclone$$' ./client/s3
 	$(RELEASE) -timeout 3h ./integration/sites ./cmd/ashlar/internal/replicate
-	$(RELEASE) -timeout 30m -run TestSlowViewers ./cmd/ashlar/internal/gateway
+	$(RELEASE) -timeout 30m -run TestSlowViewers ./cmd/ashlar/internal/server/gateway
 	$(RELEASE) -timeout 3h -v -run TestGrowth ./cmd/backup
 
 codes: ## erasure coding at full size: every loss of three nodes, space and traffic, the same files in MinIO, 20 power cuts

@@ -18,7 +18,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 )
 
 // writeRandom is the script command `random FILE BYTES SEED`, which writes random bytes.
@@ -107,7 +107,7 @@ func sameTree(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: sametree A B")
 	}
 	const limit = 20
-	differences, err := tree.Compare(context.Background(), ts.MkAbs(args[0]), ts.MkAbs(args[1]), limit)
+	differences, err := localfs.Compare(context.Background(), ts.MkAbs(args[0]), ts.MkAbs(args[1]), limit)
 	ts.Check(err)
 	if neg == (len(differences) == 0) {
 		ts.Fatalf("differences: %s", strings.Join(differences, "\n"))

@@ -23,7 +23,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -115,7 +115,7 @@ func (a *App) ApplySettings(cmd *cobra.Command) error {
 	var warnings []string
 	places := a.Places()
 	places.Warn = func(text string) { warnings = append(warnings, text) }
-	if err := settings.Apply(cmd, places); err != nil {
+	if err := config.Apply(cmd, places); err != nil {
 		return err
 	}
 	if err := a.CheckOutput(); err != nil {
@@ -124,7 +124,7 @@ func (a *App) ApplySettings(cmd *cobra.Command) error {
 	a.Screen.JSON = a.output == "json"
 	a.useLogin(cmd)
 	if a.Environ != nil {
-		settings.WarnOfMistyped(cmd.Root(), a.Environ(), places.Warn)
+		config.WarnOfMistyped(cmd.Root(), a.Environ(), places.Warn)
 	}
 	for _, text := range warnings {
 		a.Screen.Notef("ashlar: warning: %s", text)
@@ -158,17 +158,17 @@ func (a *App) DetectJSON(args []string) {
 			a.output = "json"
 		}
 	}
-	if from, _ := a.Env(settings.EnvPrefix + "OUTPUT"); from == "json" && a.output == "table" {
+	if from, _ := a.Env(config.EnvPrefix + "OUTPUT"); from == "json" && a.output == "table" {
 		a.output = "json"
 	}
 }
 
 // Places returns the places that settings come from. A configuration file that --config or
 // ASHLAR_CONFIG names must exist; the default file need not.
-func (a *App) Places() settings.Places {
-	p := settings.Places{Env: a.Env, File: a.config}
+func (a *App) Places() config.Places {
+	p := config.Places{Env: a.Env, File: a.config}
 	if p.File == "" {
-		p.File, _ = a.Env(settings.EnvPrefix + "CONFIG")
+		p.File, _ = a.Env(config.EnvPrefix + "CONFIG")
 	}
 	if p.File == "" && isReadable(a.ConfigFile) {
 		p.File = a.ConfigFile

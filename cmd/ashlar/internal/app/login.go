@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -70,7 +70,7 @@ func (a *App) useLogin(cmd *cobra.Command) {
 			// Another login may be for another cluster than the user expects.
 			a.Screen.Notef("ashlar: warning: %s; `ashlar login` makes a new one", protocol.AsError(err).Detail)
 			return
-		case !settings.IsGiven(cmd, "endpoints"):
+		case !config.IsGiven(cmd, "endpoints"):
 			a.Endpoints = saved.Servers.Client
 		case slices.ContainsFunc(a.Endpoints, isOther):
 			continue

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -37,11 +37,11 @@ func applyCommand(a *app.App) *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			a.Screen.JSON = a.Screen.JSON || asJSON
-			var wanted *setup.Setup
+			var wanted *apply.Setup
 			if args[0] == "-" {
-				wanted, err = setup.Parse("standard input", a.In, setup.Surroundings{Env: a.Env})
+				wanted, err = apply.Parse("standard input", a.In, apply.Surroundings{Env: a.Env})
 			} else {
-				wanted, err = setup.ReadFile(args[0], a.Env)
+				wanted, err = apply.ReadFile(args[0], a.Env)
 			}
 			if err != nil {
 				return err
@@ -58,13 +58,13 @@ func applyCommand(a *app.App) *cobra.Command {
 type applied struct {
 	// Applied is false if Changes are only a plan.
 	Applied  bool           `json:"applied"`
-	Changes  []setup.Change `json:"changes"`
+	Changes  []apply.Change `json:"changes"`
 	Warnings []string       `json:"warnings,omitempty"`
 	// Secrets are those of the keys that were just made.
-	Secrets []setup.Secret `json:"secrets,omitempty"`
+	Secrets []apply.Secret `json:"secrets,omitempty"`
 }
 
-func applySetup(ctx context.Context, a *app.App, c *client.Client, wanted *setup.Setup, dryRun bool) error {
+func applySetup(ctx context.Context, a *app.App, c *client.Client, wanted *apply.Setup, dryRun bool) error {
 	plan, err := wanted.Plan(ctx, c)
 	if err != nil {
 		return err
@@ -74,7 +74,7 @@ func applySetup(ctx context.Context, a *app.App, c *client.Client, wanted *setup
 	case plan.Check() != nil:
 		err = protocol.Errorf(protocol.PreconditionFailed, "nothing was changed; the plan says why a change is refused, and what to do")
 	case !dryRun:
-		var done setup.Result
+		var done apply.Result
 		done, err = wanted.Apply(ctx, c)
 		out = applied{true, done.Changes, done.Warnings, done.Secrets}
 		if len(done.Changes) > 0 {
@@ -90,7 +90,7 @@ func applySetup(ctx context.Context, a *app.App, c *client.Client, wanted *setup
 
 func printApplied(a *app.App, out applied, succeeded bool) error {
 	if a.Screen.JSON {
-		out.Changes = append([]setup.Change{}, out.Changes...)
+		out.Changes = append([]apply.Change{}, out.Changes...)
 		return a.Screen.PrintJSON(out)
 	}
 	for _, change := range out.Changes {
@@ -108,7 +108,7 @@ func printApplied(a *app.App, out applied, succeeded bool) error {
 }
 
 // printNewSecrets prints the keys that a setup file has made.
-func printNewSecrets(a *app.App, secrets []setup.Secret) error {
+func printNewSecrets(a *app.App, secrets []apply.Secret) error {
 	if len(secrets) == 0 {
 		return nil
 	}

@@ -9,9 +9,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -80,7 +80,7 @@ func (f *auditFlags) filter(ctx context.Context, a *app.App) (out client.AuditFi
 		}
 	}
 	if f.object != "" {
-		o, err := place.ParsePrefix(f.object)
+		o, err := location.ParsePrefix(f.object)
 		if err != nil {
 			return out, err
 		}

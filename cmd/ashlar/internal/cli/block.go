@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -94,7 +94,7 @@ func getBlock(ctx context.Context, a *app.App, digits, to string) error {
 		_, err = a.Out.Write(plain)
 		return err
 	}
-	return tree.SaveFile(to, tree.Item{}, false, func(w io.Writer) error {
+	return localfs.SaveFile(to, localfs.Item{}, false, func(w io.Writer) error {
 		_, err := w.Write(plain)
 		return err
 	})

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -60,7 +60,7 @@ func blockserverCommand(a *app.App) *cobra.Command {
 					return err
 				}
 			}
-			if len(cfg.Join) > 0 && !settings.IsGiven(cmd, "metaservers") {
+			if len(cfg.Join) > 0 && !config.IsGiven(cmd, "metaservers") {
 				cfg.Metaservers = nil
 			}
 			logger, service, err := startService(cmd.Context(), a)

@@ -12,8 +12,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -219,11 +219,11 @@ func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Buc
 	if !b.CreatedAt.IsZero() {
 		rows = append(rows, []string{"created", createdText(b)})
 	}
-	rows = append(rows, []string{"trash", setup.TrashText(b.TrashKeep)})
+	rows = append(rows, []string{"trash", apply.TrashText(b.TrashKeep)})
 	if b.Code != 0 {
 		rows = append(rows, []string{"code", report.CodeText(b.Code, report.FitCode(ctx, c, b.Code))})
 	} else {
-		rows = append(rows, []string{"copies", setup.CopiesText(b.Redundancy)})
+		rows = append(rows, []string{"copies", apply.CopiesText(b.Redundancy)})
 	}
 	if b.State > client.BucketAbsent {
 		rows = append(rows, []string{"versioning", b.Versioning.String()})
@@ -238,16 +238,16 @@ func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Buc
 		rows = append(rows, []string{"lifecycle", "set; see `ashlar lifecycle show " + b.Name + "`"})
 	}
 	if b.BlockSize > 0 {
-		rows = append(rows, []string{"block size", setup.BlockSizeText(b.BlockSize)})
+		rows = append(rows, []string{"block size", apply.BlockSizeText(b.BlockSize)})
 	}
 	if b.FeedKeep > 0 {
-		rows = append(rows, []string{"feed", setup.TrashText(b.FeedKeep)})
+		rows = append(rows, []string{"feed", apply.TrashText(b.FeedKeep)})
 	}
 	for _, r := range rules {
-		rows = append(rows, []string{"webhook", terminal.SafeName(setup.NotificationText(r))})
+		rows = append(rows, []string{"webhook", terminal.SafeName(apply.NotificationText(r))})
 	}
 	if b.SnapshotSchedule.Every > 0 {
-		rows = append(rows, []string{"snapshots", setup.ScheduleText(b.SnapshotSchedule)})
+		rows = append(rows, []string{"snapshots", apply.ScheduleText(b.SnapshotSchedule)})
 	}
 	if s := b.Shows; s.Snapshot != "" {
 		rows = append(rows, []string{"read-only", "shows snapshot " + s.Snapshot + " of " + s.Bucket})

@@ -7,13 +7,13 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // parsePolicyFlag reads --policy. The metaservers check the policy.
 func parsePolicyFlag(value string, change *client.BucketChange) error {
-	text, err := setup.ReadPolicy(value)
+	text, err := apply.ReadPolicy(value)
 	if change.Settings == nil {
 		change.Settings = &client.Settings{}
 	}
@@ -25,7 +25,7 @@ func parsePolicyFlag(value string, change *client.BucketChange) error {
 func warnOfBucketPolicy(a *app.App, bucket string, change client.BucketChange) {
 	if change.Settings != nil {
 		for _, s := range *change.Settings {
-			printWarnings(a, setup.WarnOfBucketPolicy(string(s.Value), bucket))
+			printWarnings(a, apply.WarnOfBucketPolicy(string(s.Value), bucket))
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 )
 
 func bucketRenewCommand(a *app.App) *cobra.Command {
@@ -28,7 +28,7 @@ func bucketRenewCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar bucket set ledger --copies 5\n  ashlar bucket renew ledger/",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := place.ParsePrefix(args[0])
+			o, err := location.ParsePrefix(args[0])
 			if err != nil {
 				return err
 			}
@@ -37,7 +37,7 @@ func bucketRenewCommand(a *app.App) *cobra.Command {
 	}
 }
 
-func renewObjects(ctx context.Context, a *app.App, c *client.Client, o place.Object) error {
+func renewObjects(ctx context.Context, a *app.App, c *client.Client, o location.Object) error {
 	if err := app.CheckBucketExists(ctx, c, o.Bucket); err != nil {
 		return err
 	}

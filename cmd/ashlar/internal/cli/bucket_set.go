@@ -11,8 +11,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -39,7 +39,7 @@ func parseBucketFlag(name, text string, change *client.BucketChange) error {
 	if name == "policy" {
 		return parsePolicyFlag(text, change)
 	}
-	return setup.ParseBucketSetting(name, text, change)
+	return apply.ParseBucketSetting(name, text, change)
 }
 
 func bindBucketFlags(cmd *cobra.Command) {
@@ -58,7 +58,7 @@ func bindBucketFlags(cmd *cobra.Command) {
 func parseBucketFlags(a *app.App, cmd *cobra.Command, bucket string) (change client.BucketChange, err error) {
 	for _, f := range bucketFlags {
 		flag := cmd.Flags().Lookup(f.name)
-		if text := flag.Value.String(); text != flag.DefValue || settings.IsGiven(cmd, f.name) {
+		if text := flag.Value.String(); text != flag.DefValue || config.IsGiven(cmd, f.name) {
 			if err := parseBucketFlag(f.name, text, &change); err != nil {
 				return change, protocol.Errorf(protocol.InvalidArgument, "--%s is %w", f.name, err)
 			}

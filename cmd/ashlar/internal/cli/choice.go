@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/filter"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/filter"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -41,7 +41,7 @@ func (f *choiceFlags) check(cmd *cobra.Command, recursive bool) error {
 	case !recursive && (cmd.Flags().Changed("include") || cmd.Flags().Changed("exclude")):
 		return protocol.Errorf(protocol.InvalidArgument, "--include and --exclude work only with -r and a folder")
 	case f.isUsed():
-		return settings.RefuseSwitch(cmd, "no-wait", "does not work with --include, --exclude or --dry-run, because they start no job")
+		return config.RefuseSwitch(cmd, "no-wait", "does not work with --include, --exclude or --dry-run, because they start no job")
 	}
 	return nil
 }

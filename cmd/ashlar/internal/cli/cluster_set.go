@@ -8,8 +8,8 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -54,10 +54,10 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 
 // parseNumberOrAuto reads the text of a flag. It returns zeros if the flag is not given.
 func parseNumberOrAuto(cmd *cobra.Command, flag, text string) (number uint32, auto bool, err error) {
-	if !settings.IsGiven(cmd, flag) {
+	if !config.IsGiven(cmd, flag) {
 		return 0, false, nil
 	}
-	if number, err = setup.ParseNumberOrAuto(text); err != nil {
+	if number, err = apply.ParseNumberOrAuto(text); err != nil {
 		return 0, false, protocol.Errorf(protocol.InvalidArgument, "--%s is %w", flag, err)
 	}
 	return number, number == 0, nil

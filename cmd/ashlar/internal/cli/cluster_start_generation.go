@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -47,7 +47,7 @@ func clusterStartGenerationCommand(a *app.App) *cobra.Command {
 			if !yes {
 				return protocol.Errorf(protocol.InvalidArgument, "nothing was done; it needs --yes.\n\n%s", generationMeaning)
 			}
-			if settings.IsGiven(cmd, "if-met") {
+			if config.IsGiven(cmd, "if-met") {
 				q.IfMet = &met
 			}
 			return startGeneration(cmd.Context(), a, named, q)

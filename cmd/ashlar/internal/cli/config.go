@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -54,7 +54,7 @@ func viewFile(a *app.App) error {
 }
 
 func viewResolved(a *app.App, cmd *cobra.Command) error {
-	all, err := settings.ResolveAll(cmd, a.Places())
+	all, err := config.ResolveAll(cmd, a.Places())
 	if err != nil {
 		return err
 	}

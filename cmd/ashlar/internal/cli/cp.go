@@ -11,11 +11,11 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -67,28 +67,28 @@ func cpCommand(a *app.App) *cobra.Command {
 			if err := f.choice.check(cmd, f.recursive); err != nil {
 				return err
 			}
-			way, err := place.FindWay(args[0], args[1], f.recursive, func(o place.Object) (bool, error) {
+			way, err := location.FindWay(args[0], args[1], f.recursive, func(o location.Object) (bool, error) {
 				return existsInCluster(cmd.Context(), a, o)
 			})
 			if err != nil {
 				return err
 			}
-			if way != place.Within || !f.recursive {
-				if err := settings.RefuseSwitch(cmd, "no-wait", "needs -r and a copy within the cluster"); err != nil {
+			if way != location.Within || !f.recursive {
+				if err := config.RefuseSwitch(cmd, "no-wait", "needs -r and a copy within the cluster"); err != nil {
 					return err
 				}
 			}
-			if f.versionID != "" && (f.recursive || way == place.Up) {
+			if f.versionID != "" && (f.recursive || way == location.Up) {
 				return protocol.Errorf(protocol.InvalidArgument, "--version-id needs one object in the cluster as FROM")
 			}
-			if f.at.isPast() && way == place.Up {
-				return protocol.Errorf(protocol.InvalidArgument, "--at needs a place in the cluster as FROM; write it with %s", place.Scheme)
+			if f.at.isPast() && way == location.Up {
+				return protocol.Errorf(protocol.InvalidArgument, "--at needs a place in the cluster as FROM; write it with %s", location.Scheme)
 			}
 			switch way {
-			case place.Up:
+			case location.Up:
 				return f.copyIn(cmd, a, args[0], args[1])
-			case place.Within:
-				if err := settings.RefuseSwitch(cmd, "checksum", "is for copies from or to this machine"); err != nil {
+			case location.Within:
+				if err := config.RefuseSwitch(cmd, "checksum", "is for copies from or to this machine"); err != nil {
 					return err
 				}
 				if f.recursive && f.choice.isUsed() {
@@ -111,7 +111,7 @@ func cpCommand(a *app.App) *cobra.Command {
 
 // existsInCluster reports whether the cluster has an object with the name o, or objects
 // below it.
-func existsInCluster(ctx context.Context, a *app.App, o place.Object) (bool, error) {
+func existsInCluster(ctx context.Context, a *app.App, o location.Object) (bool, error) {
 	c, err := a.OpenClient(ctx)
 	if err != nil {
 		return false, err
@@ -151,7 +151,7 @@ func (f *cpFlags) copyIn(cmd *cobra.Command, a *app.App, from, to string) error 
 
 func (f *cpFlags) copyOut(ctx context.Context, a *app.App, from, to string) error {
 	if !f.recursive {
-		o, err := place.ParseObject(from)
+		o, err := location.ParseObject(from)
 		if err != nil {
 			return err
 		}
@@ -162,15 +162,15 @@ func (f *cpFlags) copyOut(ctx context.Context, a *app.App, from, to string) erro
 
 // copyWithin copies a prefix object by object, without a job.
 func (f *treeFlags) copyWithin(ctx context.Context, a *app.App, from, to string) error {
-	source, err := place.ParsePrefix(from)
+	source, err := location.ParsePrefix(from)
 	if err != nil {
 		return err
 	}
-	target, err := place.ParsePrefix(to)
+	target, err := location.ParsePrefix(to)
 	if err != nil {
 		return err
 	}
-	return f.copyTree(ctx, a, "copy "+source.String(), "to "+place.Scheme+target.String(), func(cfg transfer.Config) (_ transfer.Summary, err error) {
+	return f.copyTree(ctx, a, "copy "+source.String(), "to "+location.Scheme+target.String(), func(cfg transfer.Config) (_ transfer.Summary, err error) {
 		if cfg.At, err = f.at.resolve(ctx, a, cfg.Client, source.Bucket); err != nil {
 			return transfer.Summary{}, err
 		}
@@ -179,7 +179,7 @@ func (f *treeFlags) copyWithin(ctx context.Context, a *app.App, from, to string)
 }
 
 func (f *treeFlags) download(ctx context.Context, a *app.App, from, to string) error {
-	o, err := place.ParsePrefix(from)
+	o, err := location.ParsePrefix(from)
 	if err != nil {
 		return err
 	}
@@ -194,13 +194,13 @@ func (f *treeFlags) download(ctx context.Context, a *app.App, from, to string) e
 // upload copies a folder into the cluster. The metadata and options apply to each of its
 // files.
 func (f *treeFlags) upload(ctx context.Context, a *app.App, from, to, contentType string, metadata map[string]string, opts ...client.Option) error {
-	o, err := place.ParsePrefix(to)
+	o, err := location.ParsePrefix(to)
 	if err != nil {
 		return err
 	}
-	return f.copyTree(ctx, a, "put "+o.String(), "to "+place.Scheme+o.String(), func(cfg transfer.Config) (transfer.Summary, error) {
+	return f.copyTree(ctx, a, "put "+o.String(), "to "+location.Scheme+o.String(), func(cfg transfer.Config) (transfer.Summary, error) {
 		cfg.ContentType, cfg.Metadata, cfg.Options = contentType, metadata, opts
-		return transfer.Upload(ctx, cfg, from, place.Object{Bucket: o.Bucket, Key: strings.TrimSuffix(o.Key, "/")})
+		return transfer.Upload(ctx, cfg, from, location.Object{Bucket: o.Bucket, Key: strings.TrimSuffix(o.Key, "/")})
 	})
 }
 

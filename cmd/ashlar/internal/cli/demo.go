@@ -15,11 +15,11 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/machine"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -100,21 +100,21 @@ type demoTour struct {
 	c          *client.Client
 	from, back string
 	// before is what from had at the start. An editor or git may change it meanwhile.
-	before map[string]tree.Item
+	before map[string]localfs.Item
 }
 
 func (t *demoTour) run(ctx context.Context) (err error) {
-	if t.before, err = tree.ReadItems(ctx, t.from); err != nil {
+	if t.before, err = localfs.ReadItems(ctx, t.from); err != nil {
 		return err
 	}
 	in, err := t.copyTree("put", func(cfg transfer.Config) (transfer.Summary, error) {
-		return transfer.Upload(ctx, cfg, t.from, place.Object{Bucket: "demo", Key: "first"})
+		return transfer.Upload(ctx, cfg, t.from, location.Object{Bucket: "demo", Key: "first"})
 	})
 	if err != nil {
 		return err
 	}
 	if _, err := t.copyTree("again", func(cfg transfer.Config) (transfer.Summary, error) {
-		return transfer.Upload(ctx, cfg, t.from, place.Object{Bucket: "demo", Key: "second"})
+		return transfer.Upload(ctx, cfg, t.from, location.Object{Bucket: "demo", Key: "second"})
 	}); err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (t *demoTour) run(ctx context.Context) (err error) {
 		return err
 	}
 	if _, err := t.copyTree("get", func(cfg transfer.Config) (transfer.Summary, error) {
-		return transfer.Download(ctx, cfg, place.Object{Bucket: "demo", Key: "first"}, t.back)
+		return transfer.Download(ctx, cfg, location.Object{Bucket: "demo", Key: "first"}, t.back)
 	}); err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (t *demoTour) printSizes(ctx context.Context, in transfer.Summary) error {
 	n := status.GetCounters()
 	t.a.Screen.Printf("kept     %s of objects as %s of blocks (compressed, one copy of %d) and %s inline\n",
 		terminal.FormatBytes(n.GetLogicalBytes()), terminal.FormatBytes(n.GetLiveStoredBytes()), status.GetRedundancy(), terminal.FormatBytes(n.GetInlineBytes()))
-	changed, err := tree.FindChanged(ctx, t.from, t.before)
+	changed, err := localfs.FindChanged(ctx, t.from, t.before)
 	if err == nil && len(changed) == 0 && n.GetLivePlainBytes() > uint64(in.Bytes) {
 		return protocol.Errorf(protocol.Internal, "the second copy added blocks: %d plain bytes kept for %d", n.GetLivePlainBytes(), in.Bytes)
 	}
@@ -155,12 +155,12 @@ func (t *demoTour) printSizes(ctx context.Context, in transfer.Summary) error {
 }
 
 func (t *demoTour) compare(ctx context.Context) error {
-	differences, err := tree.Compare(ctx, t.from, t.back, maxDifferences)
+	differences, err := localfs.Compare(ctx, t.from, t.back, maxDifferences)
 	var changed []string
 	// A file may also change while it is compared.
 	for try := 0; try < maxComparisons && (err != nil || len(differences) > 0); try++ {
-		if changed, err = tree.FindChanged(ctx, t.from, t.before); err == nil {
-			differences, err = tree.Compare(ctx, t.from, t.back, maxDifferences, changed...)
+		if changed, err = localfs.FindChanged(ctx, t.from, t.before); err == nil {
+			differences, err = localfs.Compare(ctx, t.from, t.back, maxDifferences, changed...)
 		}
 	}
 	if err != nil {

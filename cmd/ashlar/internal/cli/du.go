@@ -10,10 +10,10 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 )
 
 // duCommand makes `ashlar du`.
@@ -32,7 +32,7 @@ func duCommand(a *app.App) *cobra.Command {
 			if len(args) == 0 {
 				return withClient(cmd, a, func(c *client.Client) error { return listUsage(ctx, a, c) })
 			}
-			o, err := place.ParsePrefix(args[0])
+			o, err := location.ParsePrefix(args[0])
 			if err != nil {
 				return err
 			}
@@ -90,7 +90,7 @@ func showUsage(ctx context.Context, a *app.App, c *client.Client, bucket string)
 	add("multipart uploads", u.Uploads)
 	add("total", u.Total)
 	if u.Quota != (client.Amount{}) {
-		rows = append(rows, []string{"quota", setup.ObjectQuotaText(u.Quota.Objects), setup.QuotaText(u.Quota.Bytes)})
+		rows = append(rows, []string{"quota", apply.ObjectQuotaText(u.Quota.Objects), apply.QuotaText(u.Quota.Bytes)})
 	}
 	if u.DeleteMarkers > 0 {
 		add("delete markers (not in the total)", client.Amount{Objects: u.DeleteMarkers})
@@ -108,7 +108,7 @@ func printUsageTable(a *app.App, rows [][]string, counting bool) error {
 	return a.Screen.PrintTable(rows)
 }
 
-func sumPrefix(ctx context.Context, a *app.App, c *client.Client, o place.Object) error {
+func sumPrefix(ctx context.Context, a *app.App, c *client.Client, o location.Object) error {
 	var sum client.Amount
 	for e, err := range c.List(ctx, o.Bucket, client.WithPrefix(o.Key)) {
 		if err != nil {
@@ -148,7 +148,7 @@ func usageText(u client.Usage) string {
 func quotaText(quota client.Amount) string {
 	var limits []string
 	if quota.Bytes > 0 {
-		limits = append(limits, setup.QuotaText(quota.Bytes))
+		limits = append(limits, apply.QuotaText(quota.Bytes))
 	}
 	if quota.Objects > 0 {
 		limits = append(limits, report.CountText(uint64(quota.Objects), "object"))

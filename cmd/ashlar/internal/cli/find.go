@@ -7,9 +7,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/search"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -34,7 +34,7 @@ func searchCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar find docs --tag project=apollo\n  ashlar find docs/2024/ --name '*.pdf' --larger 10MiB -l\n  ashlar find logs --older-than 30d -o json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := place.ParsePrefix(args[0])
+			o, err := location.ParsePrefix(args[0])
 			if err != nil {
 				return err
 			}
@@ -60,8 +60,8 @@ func searchCommand(a *app.App) *cobra.Command {
 
 // query refuses a flag with an empty value. A script whose variable is not set would otherwise get all objects.
 func (f *findFlags) query(cmd *cobra.Command, now time.Time) (q client.Query, err error) {
-	for _, name := range search.Conditions {
-		if !settings.IsGiven(cmd, name) {
+	for _, name := range query.Conditions {
+		if !config.IsGiven(cmd, name) {
 			continue
 		}
 		values := []string{cmd.Flags().Lookup(name).Value.String()}
@@ -69,7 +69,7 @@ func (f *findFlags) query(cmd *cobra.Command, now time.Time) (q client.Query, er
 			values = f.tags
 		}
 		for _, text := range values {
-			if err := search.Add(&q, name, text, now); err != nil {
+			if err := query.AddCondition(&q, name, text, now); err != nil {
 				return q, protocol.Errorf(protocol.InvalidArgument, "--%s: %s", name, protocol.AsError(err).Detail)
 			}
 		}

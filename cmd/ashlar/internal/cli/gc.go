@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -94,10 +94,10 @@ func workSettingsRows(s report.WorkSettings) [][]string {
 
 // parseCodeWait returns the milliseconds of a flag, or nil if it is not given.
 func parseCodeWait(cmd *cobra.Command, name string) (*uint64, error) {
-	if !settings.IsGiven(cmd, name) {
+	if !config.IsGiven(cmd, name) {
 		return nil, nil
 	}
-	d, err := setup.ParseCodeWait(cmd.Flags().Lookup(name).Value.String())
+	d, err := apply.ParseCodeWait(cmd.Flags().Lookup(name).Value.String())
 	if err != nil {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "--%s is %w", name, err)
 	}
@@ -118,20 +118,20 @@ func gcSetCommand(a *app.App) *cobra.Command {
 			if q.RecodeWithinMs, err = parseCodeWait(cmd, "recode-within"); err != nil {
 				return err
 			}
-			if settings.IsGiven(cmd, "grace") {
+			if config.IsGiven(cmd, "grace") {
 				if grace < 0 {
 					return protocol.Errorf(protocol.InvalidArgument, "--grace is not negative")
 				}
 				ms := uint64(grace.Milliseconds())
 				q.GraceMs = &ms
 			}
-			if settings.IsGiven(cmd, "tranquility") {
+			if config.IsGiven(cmd, "tranquility") {
 				q.TranquilityPercent = &tranquility
 			}
-			if settings.IsGiven(cmd, "orders-per-node") {
+			if config.IsGiven(cmd, "orders-per-node") {
 				q.OrdersPerNode = &orders
 			}
-			if settings.IsGiven(cmd, "audit-rows") {
+			if config.IsGiven(cmd, "audit-rows") {
 				q.AuditKeepRows = &audit
 			}
 			return changeWorkSettings(cmd.Context(), a, q)

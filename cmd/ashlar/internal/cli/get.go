@@ -13,9 +13,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -43,7 +43,7 @@ func getCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar get docs/notes.txt\n  ashlar get big/disk.img - --offset 1GiB --length 1MiB | sha256sum",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := place.ParseObject(args[0])
+			o, err := location.ParseObject(args[0])
 			if err != nil {
 				return err
 			}
@@ -74,7 +74,7 @@ type getAnswer struct {
 	Stats client.Stats `json:"stats"`
 }
 
-func (f *getFlags) get(ctx context.Context, a *app.App, o place.Object, to string) error {
+func (f *getFlags) get(ctx context.Context, a *app.App, o location.Object, to string) error {
 	opts, err := f.options()
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (f *getFlags) get(ctx context.Context, a *app.App, o place.Object, to strin
 }
 
 // fileFor returns the file that o is written to, or "-" for standard output. A folder gets a file with o's own name.
-func fileFor(o place.Object, to string) (string, error) {
+func fileFor(o location.Object, to string) (string, error) {
 	if to == "-" {
 		return to, nil
 	}
@@ -127,7 +127,7 @@ func fileFor(o place.Object, to string) (string, error) {
 
 // ownFileName returns the last part of o's name, if this system takes it for the name of a
 // file. Windows takes `..\x` for a path, and NUL for a device.
-func ownFileName(o place.Object) (string, error) {
+func ownFileName(o location.Object) (string, error) {
 	name := path.Base(o.Key)
 	if _, err := filepath.Localize(name); err != nil || name == "." {
 		return "", protocol.Errorf(protocol.InvalidArgument, "no file can have the name %s; say which file to write, as in `ashlar get %s FILE`", protocol.Quote(name), terminal.SafeName(o.String()))
@@ -147,7 +147,7 @@ func (f *getFlags) save(a *app.App, r *client.Reader, to string) (int64, error) 
 	p := a.Screen.ShowProgress(it.Path, f.expectedBytes(r.Object().Size))
 	defer p.Done()
 	var n int64
-	err := tree.SaveFile(to, it, f.keep, func(w io.Writer) (err error) {
+	err := localfs.SaveFile(to, it, f.keep, func(w io.Writer) (err error) {
 		n, err = io.Copy(p.CountWrites(w), content)
 		return err
 	})
@@ -167,10 +167,10 @@ func (f *getFlags) writeToOutput(a *app.App, r *client.Reader, content io.Reader
 
 // item describes the file to write. It takes mode and time from the object's metadata if
 // they are valid. A part of an object gets neither.
-func (f *getFlags) item(o client.Object, base string) tree.Item {
-	it, err := tree.ItemFromObject(base, o.Size, o.UserMetadata)
+func (f *getFlags) item(o client.Object, base string) localfs.Item {
+	it, err := localfs.ItemFromObject(base, o.Size, o.UserMetadata)
 	if err != nil || it.Type != 0 || f.offset != "" || f.length != "" {
-		return tree.Item{Path: base, Size: o.Size}
+		return localfs.Item{Path: base, Size: o.Size}
 	}
 	return it
 }

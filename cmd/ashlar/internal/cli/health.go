@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/machine"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -59,7 +59,7 @@ func healthCommand(a *app.App) *cobra.Command {
 
 // findLocalGateway returns the address of the S3 port by the settings of server, or else of s3.
 func findLocalGateway(cmd *cobra.Command, a *app.App) (string, error) {
-	all, err := settings.ResolveAll(cmd, a.Places())
+	all, err := config.ResolveAll(cmd, a.Places())
 	if err != nil {
 		return "", err
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/spell"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -156,14 +156,14 @@ func explainFlagError(c *cobra.Command, err error) error {
 			}
 		})
 		name, _, _ := strings.Cut(unknown.GetSpecifiedName(), "=")
-		near := spell.Nearest(name, names, func(name string) bool { return settings.IsConfirmation(c.Flags().Lookup(name)) })
+		near := spell.Nearest(name, names, func(name string) bool { return config.IsConfirmation(c.Flags().Lookup(name)) })
 		if near != "" {
 			meant = "--" + near
 		}
 	case errors.As(err, &unknown) && strings.Trim(unknown.GetSpecifiedShortnames(), "0123456789.") == "":
 		text = fmt.Sprintf("-%s is read as a flag; write -- before an argument that begins with \"-\"", unknown.GetSpecifiedShortnames())
 	case errors.As(err, &invalid):
-		text = "--" + invalid.GetFlag().Name + ": " + settings.ExplainBadValue(invalid.GetFlag(), invalid.GetValue(), invalid.Unwrap()).Error()
+		text = "--" + invalid.GetFlag().Name + ": " + config.ExplainBadValue(invalid.GetFlag(), invalid.GetValue(), invalid.Unwrap()).Error()
 	}
 	return protocol.Errorf(protocol.InvalidArgument, "%s; %ssee `%s --help`", text, suggestionText(meant), c.CommandPath())
 }

@@ -12,10 +12,10 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -93,7 +93,7 @@ func (r *keyRights) bindChangeable(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&r.allow, "allow", nil, "what the key may do, as `VERBS:PLACE`")
 	cmd.Flags().StringVar(&r.owner, "owner", "", "`name` of the owner of the key, and of the buckets that it creates")
 	cmd.Flags().Var(&r.policies, "policy", "`file` with a policy of the key, or none; may be repeated")
-	settings.AllowRepeats(cmd, "policy")
+	config.AllowRepeats(cmd, "policy")
 }
 
 // parseNew is parse for a new key, which needs some rights.
@@ -110,19 +110,19 @@ func (r *keyRights) parseNew(a *app.App, cmd *cobra.Command) (*pb.KeyImportReque
 func (r *keyRights) parse(a *app.App, cmd *cobra.Command) (q *pb.KeyImportRequest, err error) {
 	q = &pb.KeyImportRequest{Name: r.name}
 	for _, text := range r.allow {
-		g, err := setup.ParseGrant(text)
+		g, err := apply.ParseGrant(text)
 		if err != nil {
 			return nil, protocol.Errorf(protocol.InvalidArgument, "--allow: %s", protocol.AsError(err).Detail)
 		}
 		q.Grants = append(q.Grants, g)
 	}
-	if r.owner != "" || settings.IsGiven(cmd, "owner") {
+	if r.owner != "" || config.IsGiven(cmd, "owner") {
 		q.Owner = new(string)
-		if *q.Owner, err = setup.ParseOwner(r.owner); err != nil {
+		if *q.Owner, err = apply.ParseOwner(r.owner); err != nil {
 			return nil, protocol.Errorf(protocol.InvalidArgument, "--owner is %w", err)
 		}
 	}
-	if r.policies.String() != "" || settings.IsGiven(cmd, "policy") {
+	if r.policies.String() != "" || config.IsGiven(cmd, "policy") {
 		q.Policy = new(string)
 		if *q.Policy, err = readKeyPolicy(a, r.policies); err != nil {
 			return nil, err
@@ -137,7 +137,7 @@ func parseKeyTime(flag, text string) (ms uint64, err error) {
 	if text == "" {
 		return 0, nil
 	}
-	if ms, err = setup.ParseKeyTime(text); err != nil {
+	if ms, err = apply.ParseKeyTime(text); err != nil {
 		return 0, protocol.Errorf(protocol.InvalidArgument, "%s is %w", flag, err)
 	}
 	return ms, nil
@@ -287,7 +287,7 @@ func printKey(a *app.App, k report.Key) error {
 // keyMay names the grants and the policy of a key.
 func keyMay(k report.Key) string {
 	if k.Policy != "" {
-		k.Allow = append(slices.Clip(k.Allow), "("+setup.PolicyText(k.Policy)+")")
+		k.Allow = append(slices.Clip(k.Allow), "("+apply.PolicyText(k.Policy)+")")
 	}
 	return textOrDash(strings.Join(k.Allow, " "))
 }

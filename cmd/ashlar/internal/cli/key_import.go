@@ -9,9 +9,9 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -87,7 +87,7 @@ func importKey(ctx context.Context, a *app.App, c *admin.Client, q *pb.KeyImport
 	case !ans.GetChanged():
 		a.Screen.Notef("the key is imported already; nothing was changed")
 	default:
-		if warning := setup.WarnOfSecret(q.GetId(), q.GetSecret()); warning != "" {
+		if warning := apply.WarnOfSecret(q.GetId(), q.GetSecret()); warning != "" {
 			a.Screen.Notef("ashlar: warning: %s", warning)
 		}
 	}

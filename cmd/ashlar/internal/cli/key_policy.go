@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )
@@ -35,14 +35,14 @@ func readKeyPolicy(a *app.App, files policyFiles) (string, error) {
 		err = policy.Check()
 	}
 	if err == nil {
-		printWarnings(a, setup.WarnOfKeyPolicy(policy))
+		printWarnings(a, apply.WarnOfKeyPolicy(policy))
 	}
 	return string(text), err
 }
 
 func readPolicies(files []string) (texts [][]byte, err error) {
 	for _, file := range files {
-		switch text, err := setup.ReadPolicy(file); {
+		switch text, err := apply.ReadPolicy(file); {
 		case err != nil:
 			return nil, protocol.Errorf(protocol.InvalidArgument, "--policy is %w", err)
 		case text != "":

@@ -7,8 +7,8 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -25,7 +25,7 @@ func keySetCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			q.Update, q.KeepName, q.KeepGrants = true, q.Name == "" && !settings.IsGiven(cmd, "name"), q.Grants == nil
+			q.Update, q.KeepName, q.KeepGrants = true, q.Name == "" && !config.IsGiven(cmd, "name"), q.Grants == nil
 			if q.KeepName && q.KeepGrants && q.Owner == nil && q.Policy == nil {
 				return protocol.Errorf(protocol.InvalidArgument, "nothing to change; give one of --allow, --name, --owner, --policy")
 			}

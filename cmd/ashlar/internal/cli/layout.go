@@ -8,8 +8,8 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -148,7 +148,7 @@ func layoutApplyCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if !settings.IsGiven(cmd, "if-version") {
+			if !config.IsGiven(cmd, "if-version") {
 				return protocol.Errorf(protocol.InvalidArgument, "--if-version is required: the version that `ashlar layout plan` printed")
 			}
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
@@ -91,14 +91,14 @@ func lifecycleSetCommand(a *app.App) *cobra.Command {
 
 func readRulesFile(a *app.App, path string) (lifecycle.Config, error) {
 	if path == "-" {
-		return setup.ReadLifecycle("standard input", a.In)
+		return apply.ReadLifecycle("standard input", a.In)
 	}
 	f, err := os.Open(path)
 	if err != nil {
 		return lifecycle.Config{}, protocol.Errorf(protocol.InvalidArgument, "%w", err)
 	}
 	defer f.Close()
-	return setup.ReadLifecycle(path, f)
+	return apply.ReadLifecycle(path, f)
 }
 
 func noteMissingTrash(ctx context.Context, a *app.App, c *client.Client, bucket string) {
@@ -121,7 +121,7 @@ func printRules(a *app.App, rules lifecycle.Config) error {
 	}
 	rows := [][]string{{"RULE", "STATE", "SELECTS", "DOES"}}
 	for _, r := range rules.Rules {
-		filter, actions := setup.DescribeRule(r)
+		filter, actions := apply.DescribeRule(r)
 		state := "enabled"
 		if r.Disabled {
 			state = "disabled"

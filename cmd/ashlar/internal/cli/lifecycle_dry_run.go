@@ -8,8 +8,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
@@ -27,7 +27,7 @@ func lifecycleDryRunCommand(a *app.App) *cobra.Command {
 			"because something else expires. With -o json, each line is an item, and the last one has the totals.",
 		Example: "  ashlar lifecycle dry-run docs rules.yaml\n  ashlar lifecycle dry-run docs --in 30d --totals",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			days, err := setup.ParseDays(ahead)
+			days, err := apply.ParseDays(ahead)
 			if err != nil {
 				return protocol.Errorf(protocol.InvalidArgument, "--in is %w", err)
 			}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -28,7 +28,7 @@ func listenAt(cmd *cobra.Command, host string, ports []serverPort) error {
 		return err
 	}
 	for _, p := range ports {
-		if settings.IsGiven(cmd, p.name+"-listen") {
+		if config.IsGiven(cmd, p.name+"-listen") {
 			continue
 		}
 		*p.listen = net.JoinHostPort(host, strconv.Itoa(p.number))

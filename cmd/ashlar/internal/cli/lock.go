@@ -8,9 +8,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -32,7 +32,7 @@ func lockCommand(a *app.App) *cobra.Command {
 			"  ashlar lock ledger/2025.db --retention none --bypass-governance\n  ashlar lock ledger/2025.db --legal-hold on",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := place.ParseObject(args[0])
+			o, err := location.ParseObject(args[0])
 			if err != nil {
 				return err
 			}
@@ -85,7 +85,7 @@ func parseLockChange(retention, hold string, now time.Time) (change client.LockC
 func parseRetention(text string, now time.Time) (*client.Retention, error) {
 	mode, end, _ := strings.Cut(text, ":")
 	r := &client.Retention{Asked: now}
-	if period, err := setup.ParseRetention(text); err == nil && period.Years > 0 {
+	if period, err := apply.ParseRetention(text); err == nil && period.Years > 0 {
 		r.Until = now.AddDate(period.Years, 0, 0)
 	} else if d, err := terminal.ParseDuration(end); err == nil {
 		r.Until = now.Add(d)

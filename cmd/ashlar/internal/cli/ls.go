@@ -12,9 +12,9 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -47,9 +47,9 @@ func lsCommand(a *app.App) *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return f.list(cmd.Context(), a, place.Object{})
+				return f.list(cmd.Context(), a, location.Object{})
 			}
-			o, err := place.ParsePrefix(args[0])
+			o, err := location.ParsePrefix(args[0])
 			if err != nil {
 				return err
 			}
@@ -66,7 +66,7 @@ func lsCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func (f *lsFlags) list(ctx context.Context, a *app.App, o place.Object) error {
+func (f *lsFlags) list(ctx context.Context, a *app.App, o location.Object) error {
 	if o.Bucket == "" && f.at.isPast() {
 		return protocol.Errorf(protocol.InvalidArgument, "--at needs a bucket; the list of buckets has no past")
 	}

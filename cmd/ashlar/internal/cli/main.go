@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -73,7 +73,7 @@ func Run(ctx context.Context, cfg app.Config, args []string) int {
 		return app.ExitOK
 	}
 	err = markUsageError(cmd, err)
-	if from := settings.DescribeSources(cmd, err.Error()); from != "" {
+	if from := config.DescribeSources(cmd, err.Error()); from != "" {
 		err = fmt.Errorf("%w (%s)", err, from)
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
@@ -90,7 +90,7 @@ func reportRepeats(a *app.App, cmd *cobra.Command, args []string) error {
 	if isCompletion(cmd) {
 		return nil
 	}
-	for _, name := range settings.ListOverridden(cmd, args) {
+	for _, name := range config.ListOverridden(cmd, args) {
 		if name == "policy" {
 			return protocol.Errorf(protocol.InvalidArgument, "--policy is given twice, and a bucket has one policy; put all statements into one file")
 		}
@@ -135,7 +135,7 @@ func Root(a *app.App) *cobra.Command {
 	addGroup(root, "background", "Background work:", explainCommand(a), gcCommand(a), resyncCommand(a), scrubCommand(a))
 	addGroup(root, "look", "Looking around:", statusCommand(a), doctorCommand(a), healthCommand(a), verifyCommand(a), auditCommand(a), benchCommand(a), configCommand(a), versionCommand(a))
 	refuseUnknownWords(root)
-	settings.ParseAsWritten(root, a.Env)
+	config.ParseAsWritten(root, a.Env)
 	return root
 }
 

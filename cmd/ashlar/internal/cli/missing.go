@@ -7,13 +7,13 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // explainMissing adds a hint to the error of a command that did not find the object o. Other errors
 // stay as they are.
-func explainMissing(ctx context.Context, c *client.Client, o place.Object, err error) error {
+func explainMissing(ctx context.Context, c *client.Client, o location.Object, err error) error {
 	if protocol.KindOf(err) != protocol.NotFound {
 		return err
 	}

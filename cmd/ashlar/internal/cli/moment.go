@@ -8,8 +8,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/past"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -19,14 +19,14 @@ const momentHelp = "A moment is the name of a snapshot, a time such as \"2026-01
 
 // moment is the value of --at. The zero value is the present.
 type moment struct {
-	past.Moment
+	query.Moment
 	text string
 }
 
 // Set, String and Type implement pflag.Value.
 func (m *moment) Set(text string) (err error) {
 	m.text = text
-	m.Moment, err = past.ParseMoment(text, time.Now())
+	m.Moment, err = query.ParseMoment(text, time.Now())
 	return err
 }
 
@@ -54,7 +54,7 @@ func (m *moment) resolve(ctx context.Context, a *app.App, c *client.Client, buck
 }
 
 // explainMissing is the function of that name for a read at the moment.
-func (m *moment) explainMissing(ctx context.Context, c *client.Client, o place.Object, err error) error {
+func (m *moment) explainMissing(ctx context.Context, c *client.Client, o location.Object, err error) error {
 	if !m.isPast() || protocol.KindOf(err) != protocol.NotFound {
 		return explainMissing(ctx, c, o, err)
 	}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -38,12 +38,12 @@ func mvCommand(a *app.App) *cobra.Command {
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, arg := range args {
-				if place.IsLocal(arg) {
+				if location.IsLocal(arg) {
 					return protocol.Errorf(protocol.InvalidArgument, "%s is a file on this machine; mv renames objects in the cluster, and `ashlar cp` copies files", protocol.Quote(arg))
 				}
 			}
 			if !f.recursive {
-				if err := settings.RefuseSwitch(cmd, "no-wait", "needs -r: only the work on a prefix is a job"); err != nil {
+				if err := config.RefuseSwitch(cmd, "no-wait", "needs -r: only the work on a prefix is a job"); err != nil {
 					return err
 				}
 			}
@@ -60,11 +60,11 @@ func (f *withinFlags) run(ctx context.Context, a *app.App, from, to string) erro
 	if f.recursive {
 		return f.runJob(ctx, a, from, to)
 	}
-	source, err := place.ParseObject(from)
+	source, err := location.ParseObject(from)
 	if err != nil {
 		return err
 	}
-	target, err := place.ParsePrefix(to)
+	target, err := location.ParsePrefix(to)
 	if err != nil {
 		return err
 	}

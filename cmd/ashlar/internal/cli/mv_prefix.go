@@ -7,10 +7,10 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -38,11 +38,11 @@ type copyVerb struct{ doing, does, did string }
 // runJob starts a job that copies or moves all objects below a prefix, and waits for its end
 // unless --no-wait is set. Ctrl-C cancels the job. After other signals it goes on.
 func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) error {
-	source, err := place.ParsePrefix(from)
+	source, err := location.ParsePrefix(from)
 	if err != nil {
 		return err
 	}
-	target, err := place.ParsePrefix(to)
+	target, err := location.ParsePrefix(to)
 	if err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) e
 }
 
 // run starts the job and returns it when it has ended. It returns nil with an error, and with noWait.
-func (j *copyJob) run(ctx context.Context, kind string, source place.Object, noWait bool, start func(context.Context) (client.Version, error)) (_ *client.PrefixJob, err error) {
+func (j *copyJob) run(ctx context.Context, kind string, source location.Object, noWait bool, start func(context.Context) (client.Version, error)) (_ *client.PrefixJob, err error) {
 	// After a signal, the command still needs the id of the job, to cancel it or to name it.
 	lasting, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
@@ -163,9 +163,9 @@ func amountText(s transfer.Summary) string {
 
 // printCopies prints the summary. If objects failed or were left, the error is app.Partial, so
 // that no script goes on to delete them.
-func printCopies(a *app.App, s transfer.Summary, target place.Object) error {
+func printCopies(a *app.App, s transfer.Summary, target location.Object) error {
 	if !a.Screen.JSON {
-		a.Screen.Printf("%s in %.1f s to %s%s\n", amountText(s), s.Seconds, terminal.SafeName(place.Scheme+target.String()), skippedText(s))
+		a.Screen.Printf("%s in %.1f s to %s%s\n", amountText(s), s.Seconds, terminal.SafeName(location.Scheme+target.String()), skippedText(s))
 	} else if err := a.Screen.PrintJSONLine(s); err != nil {
 		return err
 	}

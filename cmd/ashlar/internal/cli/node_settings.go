@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -32,7 +32,7 @@ func nodeSettingsCommand(a *app.App) *cobra.Command {
 				value time.Duration
 				field **uint64
 			}{"down-after": {down, &q.DownAfterMs}, "away-after": {away, &q.AwayAfterMs}} {
-				if settings.IsGiven(cmd, name) {
+				if config.IsGiven(cmd, name) {
 					if to.value < 0 {
 						return protocol.Errorf(protocol.InvalidArgument, "--%s is not negative", name)
 					}
@@ -40,10 +40,10 @@ func nodeSettingsCommand(a *app.App) *cobra.Command {
 					*to.field = &ms
 				}
 			}
-			if settings.IsGiven(cmd, "auto-layout") {
+			if config.IsGiven(cmd, "auto-layout") {
 				q.AutoLayout = &auto
 			}
-			return changeNodeSettings(cmd.Context(), a, q, settings.IsGiven(cmd, "down-after") || settings.IsGiven(cmd, "away-after") || q.AutoLayout != nil)
+			return changeNodeSettings(cmd.Context(), a, q, config.IsGiven(cmd, "down-after") || config.IsGiven(cmd, "away-after") || q.AutoLayout != nil)
 		},
 	}
 	cmd.Flags().DurationVar(&down, "down-after", 0, "a node is down after this `time` without an answer; 0 means the default, 30s")

@@ -17,11 +17,11 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -85,7 +85,7 @@ func (f *putFlags) putFolder(ctx context.Context, a *app.App, from, to string) e
 }
 
 func (f *putFlags) put(ctx context.Context, a *app.App, from, to string) error {
-	if from == "-" && (!strings.Contains(strings.TrimPrefix(to, place.Scheme), "/") || strings.HasSuffix(to, "/")) {
+	if from == "-" && (!strings.Contains(strings.TrimPrefix(to, location.Scheme), "/") || strings.HasSuffix(to, "/")) {
 		return protocol.Errorf(protocol.InvalidArgument, "standard input has no name of its own; write BUCKET/KEY")
 	}
 	o, err := destinationOf(from, to)
@@ -100,7 +100,7 @@ func (f *putFlags) put(ctx context.Context, a *app.App, from, to string) error {
 	if err != nil {
 		return err
 	}
-	if err := place.CheckPath(o.Key); err != nil {
+	if err := location.CheckPath(o.Key); err != nil {
 		a.Screen.Notef("ashlar: warning: `cp -r` cannot copy %s back, because the name is not a path below a folder: %s", protocol.Quote(o.Key), protocol.AsError(err).Detail)
 	}
 	if from != "-" {
@@ -115,7 +115,7 @@ func (f *putFlags) put(ctx context.Context, a *app.App, from, to string) error {
 	return f.putStream(ctx, a, from, o, append(opts, client.WithUserMetadata(metadata)))
 }
 
-func (f *putFlags) putFile(ctx context.Context, a *app.App, from string, o place.Object, size int64, metadata map[string]string, opts []client.Option) error {
+func (f *putFlags) putFile(ctx context.Context, a *app.App, from string, o location.Object, size int64, metadata map[string]string, opts []client.Option) error {
 	c, err := a.OpenClient(ctx)
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func (f *putFlags) putFile(ctx context.Context, a *app.App, from string, o place
 	p := a.Screen.ShowProgress(filepath.Base(from), size)
 	object, err := transfer.PutFile(ctx, c, p, transfer.File{
 		Path: from, Bucket: o.Bucket, Name: o.Key, Once: f.ifAbsent || f.ifVersion != "",
-		Options: func(it tree.Item) []client.Option {
+		Options: func(it localfs.Item) []client.Option {
 			all := it.Metadata()
 			maps.Copy(all, metadata)
 			return append(slices.Clip(opts), client.WithUserMetadata(all))
@@ -145,7 +145,7 @@ func (f *putFlags) putFile(ctx context.Context, a *app.App, from string, o place
 	return err
 }
 
-func (f *putFlags) putStream(ctx context.Context, a *app.App, from string, o place.Object, opts []client.Option) error {
+func (f *putFlags) putStream(ctx context.Context, a *app.App, from string, o location.Object, opts []client.Option) error {
 	r := interruptible(ctx, a.In)
 	if from != "-" {
 		file, err := os.Open(from)
@@ -196,7 +196,7 @@ func parsePairs(what string, pairs []string) (map[string]string, error) {
 	return m, nil
 }
 
-func (f *putFlags) options(o place.Object) ([]client.Option, error) {
+func (f *putFlags) options(o location.Object) ([]client.Option, error) {
 	var opts []client.Option
 	if f.ifAbsent {
 		opts = append(opts, client.IfAbsent())
@@ -245,8 +245,8 @@ func (f *putFlags) sharedOptions() ([]client.Option, error) {
 
 // destinationOf returns the object that from is stored as. If to ends in "/" or is only a
 // bucket, the object gets from's own name below it.
-func destinationOf(from, to string) (place.Object, error) {
-	o, err := place.ParsePrefix(to)
+func destinationOf(from, to string) (location.Object, error) {
+	o, err := location.ParsePrefix(to)
 	if err != nil {
 		return o, err
 	}

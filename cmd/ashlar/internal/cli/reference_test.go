@@ -23,7 +23,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
@@ -95,7 +95,7 @@ func describeCommand(b *strings.Builder, c *cobra.Command) {
 }
 
 func TestSettingsReferenceIsFresh(t *testing.T) {
-	all, err := settings.ResolveAll(testRoot(), settings.Places{Env: func(string) (string, bool) { return "", false }})
+	all, err := config.ResolveAll(testRoot(), config.Places{Env: func(string) (string, bool) { return "", false }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 )
 
 // samples are valid values for each type of flag.
@@ -101,7 +101,7 @@ func checkFlag(t *testing.T, c *cobra.Command, name, short, kind string) {
 
 func listVariables(t *testing.T) map[string]bool {
 	t.Helper()
-	all, err := settings.ResolveAll(testRoot(), settings.Places{Env: func(string) (string, bool) { return "", false }})
+	all, err := config.ResolveAll(testRoot(), config.Places{Env: func(string) (string, bool) { return "", false }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +118,7 @@ func TestRecordRelease(t *testing.T) {
 	if dir == "" {
 		t.Skip("integration/testdata/released/record runs it")
 	}
-	all, err := settings.ResolveAll(testRoot(), settings.Places{Env: func(string) (string, bool) { return "", false }})
+	all, err := config.ResolveAll(testRoot(), config.Places{Env: func(string) (string, bool) { return "", false }})
 	if err != nil {
 		t.Fatal(err)
 	}

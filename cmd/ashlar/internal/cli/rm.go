@@ -10,11 +10,11 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/past"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -53,7 +53,7 @@ func rmCommand(a *app.App) *cobra.Command {
 				return protocol.Errorf(protocol.InvalidArgument, "--version-id works with one name only")
 			}
 			if !f.recursive {
-				if err := settings.RefuseSwitch(cmd, "no-wait", "works only with -r"); err != nil {
+				if err := config.RefuseSwitch(cmd, "no-wait", "works only with -r"); err != nil {
 					return err
 				}
 			}
@@ -159,7 +159,7 @@ func (f *rmFlags) remove(ctx context.Context, a *app.App, c *client.Client, args
 
 func (f *rmFlags) removeOne(ctx context.Context, a *app.App, c *client.Client, arg string, done *removal) error {
 	if f.recursive {
-		o, err := place.ParsePrefix(arg)
+		o, err := location.ParsePrefix(arg)
 		if err != nil {
 			return err
 		}
@@ -171,12 +171,12 @@ func (f *rmFlags) removeOne(ctx context.Context, a *app.App, c *client.Client, a
 		}
 		return f.removeBelow(ctx, a, c, o, done)
 	}
-	o, err := place.ParseObject(arg)
+	o, err := location.ParseObject(arg)
 	if err != nil {
 		return err
 	}
 	if f.allVersions {
-		return removeVersions(ctx, c, o, past.Versions(ctx, c, o.Bucket, o.Key), done, bypassOptions(f.bypass)...)
+		return removeVersions(ctx, c, o, query.Versions(ctx, c, o.Bucket, o.Key), done, bypassOptions(f.bypass)...)
 	}
 	var due time.Time
 	opts := append(bypassOptions(f.bypass), client.WithTrashDue(&due), client.WithVersionID(f.versionID))
@@ -196,7 +196,7 @@ func (f *rmFlags) removeOne(ctx context.Context, a *app.App, c *client.Client, a
 
 // removeBelow starts a job that deletes all objects below a prefix, and waits for its end
 // unless --no-wait is set. If the command is stopped meanwhile, the job continues.
-func (f *rmFlags) removeBelow(ctx context.Context, a *app.App, c *client.Client, o place.Object, done *removal) error {
+func (f *rmFlags) removeBelow(ctx context.Context, a *app.App, c *client.Client, o location.Object, done *removal) error {
 	prefix := o.Below()
 	id, err := c.DeletePrefix(ctx, o.Bucket, prefix)
 	switch {

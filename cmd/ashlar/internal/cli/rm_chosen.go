@@ -7,15 +7,15 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // removeChosen deletes the objects below o that the filters include, or prints them in a dry run.
-func (f *rmFlags) removeChosen(ctx context.Context, a *app.App, c *client.Client, o place.Object, done *removal) error {
+func (f *rmFlags) removeChosen(ctx context.Context, a *app.App, c *client.Client, o location.Object, done *removal) error {
 	cfg := f.choice.configure(a, "rm "+o.String())
 	defer cfg.Progress.Done()
 	cfg.Client = c
@@ -29,7 +29,7 @@ func (f *rmFlags) removeChosen(ctx context.Context, a *app.App, c *client.Client
 }
 
 // removeChosenVersions is removeChosen for all versions and delete markers.
-func (f *rmFlags) removeChosenVersions(ctx context.Context, a *app.App, c *client.Client, o place.Object, done *removal) error {
+func (f *rmFlags) removeChosenVersions(ctx context.Context, a *app.App, c *client.Client, o location.Object, done *removal) error {
 	listed, chosen := false, false
 	versions := func(yield func(client.VersionEntry, error) bool) {
 		for e, err := range c.ListVersions(ctx, o.Bucket, client.WithPrefix(o.Below())) {

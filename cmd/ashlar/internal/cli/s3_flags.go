@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/gateway"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -105,7 +105,7 @@ func (f *gatewayFlags) fitLimits(cmd *cobra.Command, process gateway.Resources) 
 	if l.Cache, err = f.cacheSize(); err != nil {
 		return l, err
 	}
-	if !settings.IsGiven(cmd, "cache") {
+	if !config.IsGiven(cmd, "cache") {
 		l.Cache = process.FitCache(l.Cache)
 	}
 	if f.maxMemory != "" {

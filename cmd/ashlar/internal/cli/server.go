@@ -21,12 +21,12 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/gateway"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/machine"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/settings"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/systemd"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/systemd"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/protocol"
@@ -66,7 +66,7 @@ type serverFlags struct {
 	cfg           machine.Config
 	gateway       gatewayFlags
 	console       serverConsoleFlags
-	setup         setup.Sources
+	setup         apply.Sources
 	s3Listen      string
 	metadataCache string
 
@@ -89,7 +89,7 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.recoveryKeyFile, "recovery-key-file", "", "`file` with the recovery key, for --restore-from; - asks for it, or reads standard input")
 	flags.IntVar(&f.cfg.BasePort, "base-port", machine.DefaultBasePort, "lowest `port`; the others are up to 163 above it, S3 is 80 above it and the console 90")
 	flags.StringVar(&f.s3Listen, "s3-listen", "", "`address` for S3 clients (default: port 7480 at the host of --listen)")
-	flags.StringVar(&f.setup.KeyFile, "key-file", "", "`file` with the first key, which is then not printed; or set "+setup.AccessKeyVariable+" and "+setup.SecretKeyVariable)
+	flags.StringVar(&f.setup.KeyFile, "key-file", "", "`file` with the first key, which is then not printed; or set "+apply.AccessKeyVariable+" and "+apply.SecretKeyVariable)
 	flags.StringSliceVar(&f.setup.Buckets, "buckets", nil, "`names` of buckets to make, unless they exist")
 	flags.StringVar(&f.setup.File, "setup", "", "`file` with buckets, settings and keys, as for ashlar apply; it is applied at every start")
 	flags.DurationVar(&f.cfg.BackupEvery, "backup-every", backup.DefaultEvery, "back the metadata up into the cluster's own blocks this often; 0: never")
@@ -123,9 +123,9 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	// The log may drop lines. Secrets that are shown once must not take that way.
 	s := &runningServer{flags: f, a: a, out: a.Out}
 	f.setup.Env = a.Env
-	f.setup.AccessKey, _ = a.Env(setup.AccessKeyVariable)
-	f.setup.SecretKey, _ = a.Env(setup.SecretKeyVariable)
-	if s.setup, err = setup.Load(f.setup); err != nil {
+	f.setup.AccessKey, _ = a.Env(apply.AccessKeyVariable)
+	f.setup.SecretKey, _ = a.Env(apply.SecretKeyVariable)
+	if s.setup, err = apply.Load(f.setup); err != nil {
 		return err
 	}
 	if s.logger, s.service, err = startService(cmd.Context(), a); err != nil {
@@ -153,9 +153,9 @@ type runningServer struct {
 	service *systemd.Service
 	machine *machine.Machine
 	gateway *openGateway
-	setup   *setup.Setup
+	setup   *apply.Setup
 	// madeKeys are the keys whose secrets the set-up has drawn.
-	madeKeys []setup.Secret
+	madeKeys []apply.Secret
 	// console and traffic are nil if no console is served. consoleLink is "" unless it may be printed.
 	console     *consolePort
 	traffic     *overview.Traffic
@@ -275,7 +275,7 @@ func (s *runningServer) withdrawLogin() {
 func repeatCommand(cmd *cobra.Command, args []string) string {
 	words := slices.Concat([]string{"ashlar", cmd.Name()}, args)
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if !settings.IsGiven(cmd, f.Name) || settings.IsConfirmation(f) || slices.Contains([]string{"token", "lost", "restore-from", "restore-generation", "recovery-key-file"}, f.Name) {
+		if !config.IsGiven(cmd, f.Name) || config.IsConfirmation(f) || slices.Contains([]string{"token", "lost", "restore-from", "restore-generation", "recovery-key-file"}, f.Name) {
 			return
 		}
 		switch list, isList := f.Value.(pflag.SliceValue); {

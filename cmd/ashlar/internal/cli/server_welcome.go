@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/machine"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -22,7 +22,7 @@ type serverStarted struct {
 	AccessKey   string         `json:"access_key,omitempty"`
 	SecretKey   string         `json:"secret_key,omitempty"`
 	RecoveryKey string         `json:"recovery_key,omitempty"`
-	Keys        []setup.Secret `json:"keys,omitempty"`
+	Keys        []apply.Secret `json:"keys,omitempty"`
 	Join        string         `json:"join,omitempty"`
 	Token       string         `json:"token,omitempty"`
 }

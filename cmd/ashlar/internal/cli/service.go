@@ -5,7 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/systemd"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/systemd"
 )
 
 // startService prepares the process to run a server: it opens the log, and begins to report

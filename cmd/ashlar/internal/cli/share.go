@@ -12,7 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -35,7 +35,7 @@ func shareCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar share docs/report.pdf\n  ashlar share docs/report.pdf --for 7d --gateway https://s3.example.com --use-key app.key",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := place.ParseObject(args[0])
+			o, err := location.ParseObject(args[0])
 			if err != nil {
 				return err
 			}

@@ -10,10 +10,10 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/past"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -39,7 +39,7 @@ func snapshotRestoreCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar snapshot restore docs monday --dry-run\n  ashlar snapshot restore docs monday\n  ashlar snapshot restore docs/reports 2h --keep-new",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := place.ParsePrefix(args[0])
+			o, err := location.ParsePrefix(args[0])
 			if err != nil {
 				return err
 			}
@@ -57,7 +57,7 @@ func snapshotRestoreCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client, o place.Object, m moment) error {
+func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client, o location.Object, m moment) error {
 	at, err := m.resolve(ctx, a, c, o.Bucket)
 	if err != nil {
 		return err
@@ -67,14 +67,14 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	}
 	out := report.Restored{Bucket: o.Bucket, Prefix: o.Below(), Version: at.String(), Snapshot: m.Snapshot}
 	if !f.noUndo {
-		if out.Undo, err = past.NameUndo(ctx, c, o.Bucket); err != nil {
+		if out.Undo, err = query.NameUndo(ctx, c, o.Bucket); err != nil {
 			return err
 		}
 	}
 	kept, isSpare := "", false // the snapshot that keeps the moment, and whether it can go
 	if m.Snapshot == "" {
 		err := adopting(ctx, a, c, o.Bucket, func() (err error) {
-			kept, isSpare, err = past.Keep(ctx, c, o.Bucket, at)
+			kept, isSpare, err = query.KeepVersion(ctx, c, o.Bucket, at)
 			return err
 		})
 		if err != nil {
@@ -86,7 +86,7 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	job, err := j.run(ctx, protocol.JobRestore, o, f.noWait, func(ctx context.Context) (client.Version, error) {
 		id, err := c.RestorePrefix(ctx, o.Bucket, o.Below(), at, client.Restore{KeepNew: f.keepNew, Undo: out.Undo})
 		if err == nil && m.Snapshot == "" && kept == "" { // Only now is there a bucket. If this fails, the job notices the end of its moment.
-			kept, _, _ = past.Keep(ctx, c, o.Bucket, at)
+			kept, _, _ = query.KeepVersion(ctx, c, o.Bucket, at)
 		}
 		isSpare = isSpare && err != nil && !errors.Is(err, client.ErrUnknownOutcome)
 		if err == nil && out.Undo != "" && !a.Screen.JSON {
@@ -154,14 +154,14 @@ func releaseMoment(ctx context.Context, a *app.App, c *client.Client, bucket, na
 }
 
 // preview lists what a restore would do now.
-func (f *restoreFlags) preview(ctx context.Context, a *app.App, c *client.Client, o place.Object, at client.Version) error {
+func (f *restoreFlags) preview(ctx context.Context, a *app.App, c *client.Client, o location.Object, at client.Version) error {
 	var sum report.Restored
-	err := past.PlanRestore(ctx, c, o.Bucket, o.Below(), at, func(action past.Action, object *client.Object) error {
+	err := query.PlanRestore(ctx, c, o.Bucket, o.Below(), at, func(action query.Action, object *client.Object) error {
 		switch {
-		case action == past.Unchanged:
+		case action == query.Unchanged:
 			sum.Unchanged++
 			return nil
-		case action == past.Restore:
+		case action == query.Restore:
 			sum.Restored, sum.Bytes = sum.Restored+1, sum.Bytes+uint64(object.Size)
 		case f.keepNew:
 			return nil

@@ -10,9 +10,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 )
 
 func statCommand(a *app.App) *cobra.Command {
@@ -24,7 +24,7 @@ func statCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar stat docs/notes.txt",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := place.ParseObject(args[0])
+			o, err := location.ParseObject(args[0])
 			if err != nil {
 				return err
 			}

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -48,17 +48,19 @@ func syncCommand(a *app.App) *cobra.Command {
 
 func (f *treeFlags) runSync(ctx context.Context, a *app.App, from, to string) error {
 	// cp looks at what exists. Here a folder that is missing would then turn the direction around.
-	isExplicit := func(s string) bool { return place.IsLocal(s) || place.IsRemote(s) || strings.HasPrefix(s, "s3://") }
-	if !isExplicit(from) && !isExplicit(to) {
-		return protocol.Errorf(protocol.InvalidArgument, "sync does not guess which of %s and %s is in the cluster: begin that one with %s", protocol.Quote(from), protocol.Quote(to), place.Scheme)
+	isExplicit := func(s string) bool {
+		return location.IsLocal(s) || location.IsRemote(s) || strings.HasPrefix(s, "s3://")
 	}
-	way, err := place.FindWay(from, to, true, func(place.Object) (bool, error) { return true, nil })
+	if !isExplicit(from) && !isExplicit(to) {
+		return protocol.Errorf(protocol.InvalidArgument, "sync does not guess which of %s and %s is in the cluster: begin that one with %s", protocol.Quote(from), protocol.Quote(to), location.Scheme)
+	}
+	way, err := location.FindWay(from, to, true, func(location.Object) (bool, error) { return true, nil })
 	switch {
 	case err != nil:
 		return err
-	case way == place.Up:
+	case way == location.Up:
 		return f.upload(ctx, a, from, to, "", nil)
-	case way == place.Down:
+	case way == location.Down:
 		return f.download(ctx, a, from, to)
 	}
 	return f.copyWithin(ctx, a, from, to)

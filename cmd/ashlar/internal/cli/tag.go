@@ -8,8 +8,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -36,7 +36,7 @@ func tagGetCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "get BUCKET/KEY", Short: "Print the tags of an object", Example: "  ashlar tag get docs/notes.txt", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := place.ParseObject(args[0])
+			o, err := location.ParseObject(args[0])
 			if err != nil {
 				return err
 			}
@@ -101,7 +101,7 @@ func tagRemoveCommand(a *app.App) *cobra.Command {
 }
 
 func changeTags(cmd *cobra.Command, a *app.App, target string, change client.AttributeChange) error {
-	o, err := place.ParseObject(target)
+	o, err := location.ParseObject(target)
 	if err != nil {
 		return err
 	}

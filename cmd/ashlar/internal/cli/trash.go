@@ -7,9 +7,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 )
 
 // trashCommand makes `ashlar trash`.
@@ -30,7 +30,7 @@ func trashCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar trash empty docs\n  ashlar trash empty docs/2024/",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := place.ParsePrefix(args[0])
+			o, err := location.ParsePrefix(args[0])
 			if err != nil {
 				return err
 			}
@@ -42,7 +42,7 @@ func trashCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func emptyTrash(ctx context.Context, a *app.App, c *client.Client, o place.Object, former bool) error {
+func emptyTrash(ctx context.Context, a *app.App, c *client.Client, o location.Object, former bool) error {
 	if err := app.CheckBucketExists(ctx, c, o.Bucket); err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func withFormer(former bool, opts ...client.Option) []client.Option {
 }
 
 // noteFormerTrash tells an operator that deleted buckets have left objects with a prefix. Others get a refusal, and no note.
-func noteFormerTrash(ctx context.Context, a *app.App, c *client.Client, o place.Object) {
+func noteFormerTrash(ctx context.Context, a *app.App, c *client.Client, o location.Object) {
 	if o.Bucket == "" {
 		return
 	}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -38,7 +38,7 @@ func undeleteCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar undelete docs/notes.txt\n  ashlar undelete docs/notes.txt --version 1.204 --replace",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := place.ParseObject(args[0])
+			o, err := location.ParseObject(args[0])
 			if err != nil {
 				return err
 			}
@@ -69,7 +69,7 @@ func undeleteCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func (f *undeleteFlags) undelete(ctx context.Context, c *client.Client, o place.Object, opts []client.Option) (client.Undeleted, error) {
+func (f *undeleteFlags) undelete(ctx context.Context, c *client.Client, o location.Object, opts []client.Option) (client.Undeleted, error) {
 	if f.former {
 		return c.Undelete(ctx, o.Bucket, o.Key, append(opts, client.Former())...)
 	}
@@ -100,7 +100,7 @@ func undeleteOptions(version, ifVersion string, replace bool) (opts []client.Opt
 	return opts, nil
 }
 
-func printUndeleted(a *app.App, o place.Object, u client.Undeleted) error {
+func printUndeleted(a *app.App, o location.Object, u client.Undeleted) error {
 	noteLeftOut(a, carry.Undelete, u.LeftOut)
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(report.UndeletedOf(o.Bucket, o.Key, u))

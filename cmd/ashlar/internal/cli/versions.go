@@ -11,11 +11,11 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/past"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -65,7 +65,7 @@ func versionRow(e client.VersionEntry) []string {
 
 // removeVersions deletes versions and markers by their ids. The newest of each name goes last, so that readers
 // never see an older one in its place.
-func removeVersions(ctx context.Context, c *client.Client, o place.Object, versions iter.Seq2[client.VersionEntry, error], done *removal, opts ...client.Option) error {
+func removeVersions(ctx context.Context, c *client.Client, o location.Object, versions iter.Seq2[client.VersionEntry, error], done *removal, opts ...client.Option) error {
 	var batch, newest []client.Deletion
 	var refused error
 	found, locked := false, uint64(0)
@@ -113,8 +113,8 @@ func removeVersions(ctx context.Context, c *client.Client, o place.Object, versi
 
 // findRestorable returns the version that undelete brings back: the one with this id, or else the newest that is
 // not current. It is zero if there is none.
-func findRestorable(ctx context.Context, c *client.Client, o place.Object, id string) (found client.Object, inTrash bool, err error) {
-	for e, err := range past.Versions(ctx, c, o.Bucket, o.Key) {
+func findRestorable(ctx context.Context, c *client.Client, o location.Object, id string) (found client.Object, inTrash bool, err error) {
+	for e, err := range query.Versions(ctx, c, o.Bucket, o.Key) {
 		if errors.Is(err, client.ErrNoSuchBucket) { // Its trash may be there.
 			break
 		}
@@ -143,7 +143,7 @@ func findRestorable(ctx context.Context, c *client.Client, o place.Object, id st
 }
 
 // restoreVersion is undelete in a bucket with versioning. A noncurrent version is copied, so no version is lost.
-func (f *undeleteFlags) restoreVersion(ctx context.Context, c *client.Client, o place.Object, opts []client.Option) (client.Undeleted, error) {
+func (f *undeleteFlags) restoreVersion(ctx context.Context, c *client.Client, o location.Object, opts []client.Option) (client.Undeleted, error) {
 	found, inTrash, err := findRestorable(ctx, c, o, f.versionID)
 	switch {
 	case err != nil:

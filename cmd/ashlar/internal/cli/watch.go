@@ -9,9 +9,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -29,7 +29,7 @@ func watchCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar watch docs\n  ashlar watch docs/reports/ --after 1.4711 -o json\n  ashlar watch docs --after oldest --once",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := place.ParsePrefix(args[0])
+			o, err := location.ParsePrefix(args[0])
 			if err != nil {
 				return err
 			}
@@ -61,7 +61,7 @@ func watchCommand(a *app.App) *cobra.Command {
 }
 
 // findCursor reads the flag --after.
-func findCursor(ctx context.Context, c *client.Client, o place.Object, text string) (client.Version, error) {
+func findCursor(ctx context.Context, c *client.Client, o location.Object, text string) (client.Version, error) {
 	switch strings.ToLower(text) {
 	case "":
 		page, err := c.ReadFeed(ctx, o.Bucket, client.FeedQuery{Prefix: o.Key})

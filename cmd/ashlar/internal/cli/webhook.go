@@ -11,9 +11,9 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/protocol"
@@ -46,10 +46,10 @@ func webhookSetCommand(a *app.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			w := &pb.Webhook{Name: args[0], Url: args[1], Buckets: buckets}
 			q, given := &pb.WebhookSetRequest{Webhook: w}, cmd.Flags().Changed
-			if w.Batch, err = setup.ParseBatch(batch); err != nil {
+			if w.Batch, err = apply.ParseBatch(batch); err != nil {
 				return protocol.Errorf(protocol.InvalidArgument, "--batch is %w", err)
 			}
-			if w.MinioFormat, err = setup.ParseFormat(format); err != nil {
+			if w.MinioFormat, err = apply.ParseFormat(format); err != nil {
 				return protocol.Errorf(protocol.InvalidArgument, "--format is %w", err)
 			}
 			if given("buckets") && len(buckets) == 0 {
@@ -59,7 +59,7 @@ func webhookSetCommand(a *app.App) *cobra.Command {
 				q.Token, err = keyfile.ReadSecret(tokenFile)
 			}
 			if given("ca-file") && err == nil {
-				w.Ca, err = setup.ReadCA(caFile)
+				w.Ca, err = apply.ReadCA(caFile)
 			}
 			if err != nil {
 				return err

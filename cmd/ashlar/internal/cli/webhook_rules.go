@@ -10,9 +10,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -27,7 +27,7 @@ func webhookSubscribeCommand(a *app.App) *cobra.Command {
 		Example: "  ashlar webhook subscribe thumbs photos\n  ashlar webhook subscribe thumbs photos/new/ --suffix .jpg --events 's3:ObjectCreated:*'",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := place.ParsePrefix(args[1])
+			o, err := location.ParsePrefix(args[1])
 			if err != nil {
 				return err
 			}
@@ -44,7 +44,7 @@ func webhookSubscribeCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringSliceVar(&rule.Events, "events", setup.DefaultEvents(), "the `events`, by their names in S3")
+	cmd.Flags().StringSliceVar(&rule.Events, "events", apply.DefaultEvents(), "the `events`, by their names in S3")
 	cmd.Flags().StringVar(&rule.Suffix, "suffix", "", "only objects whose names end with this `text`")
 	return cmd
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -25,7 +25,7 @@ type pair struct {
 // Copy copies the objects below from to the folder to, without moving their bytes. Objects that are the same
 // already are skipped. It returns InvalidArgument if one folder contains the other, unless it reads the past, which
 // no copy can change.
-func Copy(ctx context.Context, cfg Config, from, to place.Object) (Summary, error) {
+func Copy(ctx context.Context, cfg Config, from, to location.Object) (Summary, error) {
 	m, err := newMover(cfg, "copy")
 	if err != nil {
 		return Summary{}, err
@@ -66,7 +66,7 @@ func Copy(ctx context.Context, cfg Config, from, to place.Object) (Summary, erro
 }
 
 // pairObjects calls fn for each object of the source, and extra for those that only the target has.
-func (m *mover) pairObjects(ctx context.Context, from, to place.Object, extra func(client.Object) error, fn func(pair) error) error {
+func (m *mover) pairObjects(ctx context.Context, from, to location.Object, extra func(client.Object) error, fn func(pair) error) error {
 	there := m.listTarget(ctx, to, extra)
 	defer there.stop()
 	err := m.visitSource(ctx, from, func(name string, o client.Object) error {
@@ -109,7 +109,7 @@ func withoutContentKeys(metadata map[string]string) map[string]string {
 	return out
 }
 
-func (m *mover) copyObject(ctx context.Context, p pair, to place.Object) error {
+func (m *mover) copyObject(ctx context.Context, p pair, to location.Object) error {
 	name := to.Below() + p.name
 	if m.DryRun {
 		return m.planCopy(name, Step{Name: p.name, Size: p.source.Size}, 0)

@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // Remove deletes the objects below from that the filter includes. It returns NotFound if there is no
 // object at all.
-func Remove(ctx context.Context, cfg Config, from place.Object) (Summary, error) {
+func Remove(ctx context.Context, cfg Config, from location.Object) (Summary, error) {
 	m, err := newMover(cfg, "delete")
 	if err != nil {
 		return Summary{}, err
@@ -44,7 +44,7 @@ func (m *mover) mayDelete(target string) bool {
 }
 
 // deleteExtraObjects deletes the objects below to that m.root has no item for. It stops where it cannot read the folder.
-func (m *mover) deleteExtraObjects(ctx context.Context, to place.Object) error {
+func (m *mover) deleteExtraObjects(ctx context.Context, to location.Object) error {
 	if err := m.refuseEmptying(ctx, to); err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (m *mover) deleteExtraObjects(ctx context.Context, to place.Object) error {
 
 // deleteObjects deletes the objects below a folder that produce emits, in batches. An object that was
 // written after it was listed stays. If produce fails, the batch that it has begun is dropped.
-func (m *mover) deleteObjects(ctx context.Context, below place.Object, produce func(emit func(client.Object) error) error) error {
+func (m *mover) deleteObjects(ctx context.Context, below location.Object, produce func(emit func(client.Object) error) error) error {
 	var batch []client.Deletion
 	err := produce(func(o client.Object) (err error) {
 		if m.DryRun {

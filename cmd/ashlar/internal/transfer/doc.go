@@ -2,7 +2,7 @@
 //
 // During an upload, one goroutine walks the folder, and workers put the files that it
 // finds. During a download, one goroutine lists the objects, and workers get them.
-// Package tree decides how a file is stored as an object. Source and target are compared in
+// Package localfs decides how a file is stored as an object. Source and target are compared in
 // the order of their names, so no list of all files is in memory.
 //
 // Invariants. An error that concerns only one item is reported, the other items are still

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 )
 
 // maxTarget is the maximum size of an object that stores a symbolic link, in bytes.
@@ -20,17 +20,17 @@ const maxTarget = 4096
 // download is a transfer from the cluster into a folder.
 type download struct {
 	*mover
-	from place.Object
+	from location.Object
 	dir  string
 	// target is nil in a dry run into a folder that does not exist.
-	target *tree.Target
+	target *localfs.Target
 	// cleared is the path of the last item that has nothing in its way.
 	cleared string
 }
 
 // Download copies every object below the folder from into the folder dir. Files that dir
 // already has are skipped.
-func Download(ctx context.Context, cfg Config, from place.Object, dir string) (Summary, error) {
+func Download(ctx context.Context, cfg Config, from location.Object, dir string) (Summary, error) {
 	m, err := newMover(cfg, "download")
 	if err != nil {
 		return Summary{}, err
@@ -42,7 +42,7 @@ func Download(ctx context.Context, cfg Config, from place.Object, dir string) (S
 	if _, err := os.Stat(dir); m.DryRun && errors.Is(err, fs.ErrNotExist) {
 		return m.summarize(d.copyAll(ctx))
 	}
-	if d.target, err = tree.OpenTarget(dir); err != nil {
+	if d.target, err = localfs.OpenTarget(dir); err != nil {
 		return Summary{}, err
 	}
 	d.target.Note = func(path, what string) { m.noteLoss(filepath.Join(dir, path), what) }
@@ -112,8 +112,8 @@ func (d *download) copyAll(ctx context.Context) error {
 }
 
 // itemOf describes the file for an object. If the object has no time of a file, it gets the time of its put.
-func (d *download) itemOf(o client.Object) (tree.Item, error) {
-	it, err := tree.ItemFromObject(strings.TrimPrefix(o.Name, d.from.Below()), o.Size, o.UserMetadata)
+func (d *download) itemOf(o client.Object) (localfs.Item, error) {
+	it, err := localfs.ItemFromObject(strings.TrimPrefix(o.Name, d.from.Below()), o.Size, o.UserMetadata)
 	if d.Sync && it.Modified.IsZero() {
 		it.Modified = o.Modified
 	}

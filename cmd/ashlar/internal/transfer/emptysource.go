@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -24,7 +24,7 @@ func errEmptySource(source, target string) error {
 }
 
 // checkFilled returns an error if the source from does not allow Delete to delete anything.
-func (m *mover) checkFilled(ctx context.Context, from place.Object, target string) error {
+func (m *mover) checkFilled(ctx context.Context, from location.Object, target string) error {
 	if !m.Delete || m.Force {
 		return nil
 	}
@@ -43,12 +43,12 @@ func (m *mover) checkFilled(ctx context.Context, from place.Object, target strin
 }
 
 // refuseEmptying returns an error if the target has objects to delete, and the folder m.root does not allow that.
-func (m *mover) refuseEmptying(ctx context.Context, to place.Object) error {
+func (m *mover) refuseEmptying(ctx context.Context, to location.Object) error {
 	if !m.Delete || m.Force {
 		return nil
 	}
 	ignore := func(string, error) {} // The copy reports what cannot be read.
-	switch err := tree.WalkChosen(ctx, m.root.path, m.Filter, func(it tree.Item) error {
+	switch err := localfs.WalkChosen(ctx, m.root.path, m.Filter, func(it localfs.Item) error {
 		if it.Type == fs.ModeDir {
 			return nil
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -26,13 +26,13 @@ func syncSourceWithoutFiles(t *testing.T, cfg Config) {
 		} else {
 			writeFiles(t, dir, left)
 		}
-		source := place.Object{Bucket: "fileless", Key: fmt.Sprint(i)}
-		up, within := place.Object{Bucket: "uploaded", Key: source.Key}, place.Object{Bucket: "copied", Key: source.Key}
-		for to, from := range map[place.Object]string{source: dir, up: local, within: local} {
+		source := location.Object{Bucket: "fileless", Key: fmt.Sprint(i)}
+		up, within := location.Object{Bucket: "uploaded", Key: source.Key}, location.Object{Bucket: "copied", Key: source.Key}
+		for to, from := range map[location.Object]string{source: dir, up: local, within: local} {
 			_, err := Upload(ctx, plain, from, to)
 			must(t, err)
 		}
-		hasObject := func(to place.Object) func(string) bool {
+		hasObject := func(to location.Object) func(string) bool {
 			return func(name string) bool {
 				_, err := cfg.Client.Stat(ctx, to.Bucket, to.Below()+name)
 				return err == nil

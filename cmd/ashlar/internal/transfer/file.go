@@ -11,7 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -44,7 +44,7 @@ type File struct {
 	Once bool
 	// Options returns the options for the file that is read. It may have changed since it
 	// was listed.
-	Options func(tree.Item) []client.Option
+	Options func(localfs.Item) []client.Option
 
 	limit *Limiter
 }
@@ -77,7 +77,7 @@ func (f File) putOnce(ctx context.Context, c *client.Client, done func(int64), m
 		return client.Object{}, err
 	}
 	defer file.Close()
-	opts := append(f.Options(tree.ItemOf(f.Path, file.before)), client.WithProgress(done))
+	opts := append(f.Options(localfs.ItemOf(f.Path, file.before)), client.WithProgress(done))
 	var object client.Object
 	try := func() error {
 		if err := file.rewind(); err != nil {
@@ -198,7 +198,7 @@ func (s *steadyFile) endGrowing() error {
 	if now.Size() <= s.before.Size() {
 		return ErrChanging
 	}
-	again, err := tree.HashReader(io.NewSectionReader(s.File, 0, s.before.Size()))
+	again, err := localfs.HashReader(io.NewSectionReader(s.File, 0, s.before.Size()))
 	if err != nil {
 		return err
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 )
 
 // TestFileThatChanges: the stored object is the file as it was at one moment, or there is
@@ -68,7 +68,7 @@ func TestFileThatChanges(t *testing.T) {
 			t.Fatal(err)
 		}
 		opened := 0
-		_, err := PutFile(t.Context(), c, &terminal.Progress{}, File{Path: path, Bucket: "bucket", Name: "name", Options: func(tree.Item) []client.Option {
+		_, err := PutFile(t.Context(), c, &terminal.Progress{}, File{Path: path, Bucket: "bucket", Name: "name", Options: func(localfs.Item) []client.Option {
 			if opened++; opened <= tc.times {
 				tc.change()
 			}
@@ -112,7 +112,7 @@ func TestDeletedFilesAreNoFailures(t *testing.T) {
 			Options: []client.Option{client.WithFinalMetadata(func() (map[string]string, error) { return nil, removeRest() })},
 			Failed:  func(name string, _ error) { failed[filepath.Base(name)] = true },
 			Note:    func(name, _ string) { noted[filepath.Base(name)] = true },
-		}, dir, place.Object{Bucket: "bucket", Key: fmt.Sprint(all)})
+		}, dir, location.Object{Bucket: "bucket", Key: fmt.Sprint(all)})
 		missed := noted
 		if all {
 			missed = failed
@@ -158,10 +158,10 @@ func TestCopyAgainInATerminal(t *testing.T) {
 		}
 		for _, transfer := range []func(Config) (Summary, error){
 			func(cfg Config) (Summary, error) {
-				return Upload(t.Context(), cfg, from, place.Object{Bucket: "bucket", Key: "tree"})
+				return Upload(t.Context(), cfg, from, location.Object{Bucket: "bucket", Key: "tree"})
 			},
 			func(cfg Config) (Summary, error) {
-				return Download(t.Context(), cfg, place.Object{Bucket: "bucket", Key: "tree"}, to)
+				return Download(t.Context(), cfg, location.Object{Bucket: "bucket", Key: "tree"}, to)
 			},
 		} {
 			p := (&terminal.Screen{Err: io.Discard, Live: true}).ShowProgress("tree", 0)
@@ -192,7 +192,7 @@ func TestUploadTellsOfLosses(t *testing.T) {
 		Client: c, Parallel: 2,
 		Failed: func(name string, err error) { told[filepath.Base(name)] = err.Error() },
 		Note:   func(name, what string) { told[filepath.Base(name)] = what },
-	}, dir, place.Object{Bucket: "losses"})
+	}, dir, location.Object{Bucket: "losses"})
 	if app.ExitCode(err) != app.ExitPartial || s.Files != 2 || s.Failed != 2 || len(told) != 3 || told["plain"] != "" {
 		t.Fatalf("%+v, %v, told %q", s, err, told)
 	}
@@ -210,7 +210,7 @@ func TestControlCharactersInFileNames(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	cfg, folder := Config{Client: c, Parallel: 2}, place.Object{Bucket: "control"}
+	cfg, folder := Config{Client: c, Parallel: 2}, location.Object{Bucket: "control"}
 	if s, err := Upload(t.Context(), cfg, from, folder); err != nil || int(s.Files) != len(names) {
 		t.Fatalf("%+v, %v", s, err)
 	}

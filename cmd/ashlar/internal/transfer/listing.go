@@ -6,13 +6,13 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // listSource lists the objects below from. If there is none, it yields NotFound: a source that is
 // missing must never look like one that is empty.
-func (m *mover) listSource(ctx context.Context, from place.Object, opts ...client.Option) iter.Seq2[client.Entry, error] {
+func (m *mover) listSource(ctx context.Context, from location.Object, opts ...client.Option) iter.Seq2[client.Entry, error] {
 	return func(yield func(client.Entry, error) bool) {
 		found := false
 		for e, err := range m.Client.List(ctx, from.Bucket, append(opts, client.WithPrefix(from.Below()), client.At(m.At))...) {
@@ -27,7 +27,7 @@ func (m *mover) listSource(ctx context.Context, from place.Object, opts ...clien
 }
 
 // checkAny returns NotFound if there is no object below from.
-func (m *mover) checkAny(ctx context.Context, from place.Object) (err error) {
+func (m *mover) checkAny(ctx context.Context, from location.Object) (err error) {
 	for _, err = range m.listSource(ctx, from, client.WithPageSize(1)) {
 		break
 	}
@@ -35,7 +35,7 @@ func (m *mover) checkAny(ctx context.Context, from place.Object) (err error) {
 }
 
 // visitSource calls fn for each object below from that the filter includes. name is without the prefix.
-func (m *mover) visitSource(ctx context.Context, from place.Object, fn func(name string, o client.Object) error) error {
+func (m *mover) visitSource(ctx context.Context, from location.Object, fn func(name string, o client.Object) error) error {
 	prefix := from.Below()
 	for e, err := range m.listSource(ctx, from) {
 		if name := strings.TrimPrefix(e.Name, prefix); err == nil && m.Filter.Includes(name) {
@@ -50,7 +50,7 @@ func (m *mover) visitSource(ctx context.Context, from place.Object, fn func(name
 
 // listTarget lists the objects below to, whose bucket need not exist yet. extra, which may be nil, is called
 // for those that the filter includes and that nobody asks for. The mark of the folder itself is not extra.
-func (m *mover) listTarget(ctx context.Context, to place.Object, extra func(client.Object) error) *listing {
+func (m *mover) listTarget(ctx context.Context, to location.Object, extra func(client.Object) error) *listing {
 	prefix := to.Below()
 	l := newListing(func(yield func(client.Entry, error) bool) {
 		for e, err := range m.Client.List(ctx, to.Bucket, client.WithPrefix(prefix)) {

@@ -10,9 +10,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/filter"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/filter"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -265,7 +265,7 @@ func isSharedFailure(err error) bool {
 		protocol.Removed, protocol.Canceled, protocol.Full:
 		return true
 	}
-	return errors.Is(err, context.Canceled) || errors.Is(err, tree.ErrTargetRefuses)
+	return errors.Is(err, context.Canceled) || errors.Is(err, localfs.ErrTargetRefuses)
 }
 
 func asCanceled(err error) error {

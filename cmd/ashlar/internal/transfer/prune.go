@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 )
 
 // deleteExtra deletes what the folder has and the source lacks.
@@ -29,8 +29,8 @@ func (d *download) deleteExtra(ctx context.Context) error {
 	}))
 }
 
-func (d *download) pruning(isWanted func(name string) (bool, error)) tree.Pruning {
-	return tree.Pruning{Filter: d.Filter, IsWanted: isWanted, DryRun: d.DryRun, Done: func(name string, err error) {
+func (d *download) pruning(isWanted func(name string) (bool, error)) localfs.Pruning {
+	return localfs.Pruning{Filter: d.Filter, IsWanted: isWanted, DryRun: d.DryRun, Done: func(name string, err error) {
 		switch {
 		case err != nil:
 			d.noteFailure(filepath.Join(d.dir, name), err)
@@ -79,7 +79,7 @@ func (d *download) clearWay(ctx context.Context, o client.Object) error {
 
 // sourceLacks reports whether it is certain that the source has no file, or no folder, with this name.
 func (d *download) sourceLacks(ctx context.Context, name string) bool {
-	there := place.Object{Bucket: d.from.Bucket, Key: d.from.Below() + name}
+	there := location.Object{Bucket: d.from.Bucket, Key: d.from.Below() + name}
 	if strings.HasSuffix(name, "/") {
 		return errors.Is(d.checkAny(ctx, there), client.ErrNotFound)
 	}

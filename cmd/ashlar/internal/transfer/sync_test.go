@@ -17,8 +17,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -62,7 +62,7 @@ func TestSync(t *testing.T) {
 	t.Run("WrittenMeanwhile", func(t *testing.T) {
 		m, err := newMover(cfg, "delete")
 		must(t, err)
-		must(t, m.deleteObjects(t.Context(), place.Object{Bucket: "busy"}, func(emit func(client.Object) error) error {
+		must(t, m.deleteObjects(t.Context(), location.Object{Bucket: "busy"}, func(emit func(client.Object) error) error {
 			listed, err := cfg.Client.Put(t.Context(), "busy", "a", strings.NewReader("old"))
 			must(t, err)
 			_, err = cfg.Client.Put(t.Context(), "busy", "a", strings.NewReader("new"))
@@ -92,7 +92,7 @@ func syncRandomTrees(t *testing.T, cfg Config) {
 			}
 		}
 	}
-	first, second, back := place.Object{Bucket: "first", Key: "p"}, place.Object{Bucket: "second"}, filepath.Join(t.TempDir(), "back")
+	first, second, back := location.Object{Bucket: "first", Key: "p"}, location.Object{Bucket: "second"}, filepath.Join(t.TempDir(), "back")
 	for round := range 8 {
 		dir := writeFiles(t, t.TempDir(), "top")
 		fill(dir, 0)
@@ -114,18 +114,18 @@ func syncRandomTrees(t *testing.T, cfg Config) {
 				t.Errorf("round %d, way %d: copies and deletions of a dry run and two runs are %v", round, i, steps)
 			}
 		}
-		if differences, err := tree.Compare(t.Context(), dir, back, 10); err != nil || len(differences) > 0 {
+		if differences, err := localfs.Compare(t.Context(), dir, back, 10); err != nil || len(differences) > 0 {
 			t.Fatalf("round %d: %v, %q", round, err, differences)
 		}
 	}
 }
 
 func syncSourceInTrouble(t *testing.T, cfg Config) {
-	ctx, to := t.Context(), place.Object{Bucket: "trouble"}
+	ctx, to := t.Context(), location.Object{Bucket: "trouble"}
 	dir := writeFiles(t, t.TempDir(), "a", "d/b", "z")
 	_, err := Upload(ctx, cfg, dir, to)
 	must(t, err)
-	marked := place.Object{Bucket: "marked", Key: "p"}
+	marked := location.Object{Bucket: "marked", Key: "p"}
 	_, err = Upload(ctx, cfg, t.TempDir(), marked)
 	must(t, err)
 	for _, source := range []string{filepath.Join(dir, "missing"), filepath.Join(dir, "a"), t.TempDir()} {
@@ -133,13 +133,13 @@ func syncSourceInTrouble(t *testing.T, cfg Config) {
 			t.Errorf("%s is accepted", source)
 		}
 	}
-	for _, source := range []place.Object{{Bucket: "missing"}, {Bucket: "marked", Key: "missing"}, marked} {
+	for _, source := range []location.Object{{Bucket: "missing"}, {Bucket: "marked", Key: "missing"}, marked} {
 		_, down := Download(ctx, cfg, source, dir)
 		if _, err := Copy(ctx, cfg, source, to); err == nil || down == nil {
 			t.Errorf("%s: %v, %v", source, down, err)
 		}
 	}
-	if items, err := tree.ReadItems(ctx, dir); len(items) < 3 {
+	if items, err := localfs.ReadItems(ctx, dir); len(items) < 3 {
 		t.Errorf("the folder has %v, %v", items, err)
 	}
 	wantObjects(t, cfg.Client, to.Bucket, "a", "d/b", "z")
@@ -182,7 +182,7 @@ func syncOddObjects(t *testing.T, cfg Config) {
 	must(t, errors.Join(os.Symlink(outside, filepath.Join(dir, "link")), os.Symlink(outside, filepath.Join(dir, "other"))))
 	cfg.Parallel = 1
 	for range 2 {
-		s, err := Download(t.Context(), cfg, place.Object{Bucket: "odd"}, dir)
+		s, err := Download(t.Context(), cfg, location.Object{Bucket: "odd"}, dir)
 		if _, gone := os.Stat(filepath.Join(dir, "extra")); app.ExitCode(err) != app.ExitPartial || s.Failed != 3 || gone != nil {
 			t.Errorf("%+v, %v, %v", s, err, gone)
 		}
@@ -190,7 +190,7 @@ func syncOddObjects(t *testing.T, cfg Config) {
 	for _, pattern := range []string{"../", "//abs", "both/"} {
 		must(t, cfg.Filter.Add(pattern, false))
 	}
-	if s, err := Download(t.Context(), cfg, place.Object{Bucket: "odd"}, dir); err != nil || s.Deleted != 2 || s.Skipped != 2 {
+	if s, err := Download(t.Context(), cfg, location.Object{Bucket: "odd"}, dir); err != nil || s.Deleted != 2 || s.Skipped != 2 {
 		t.Errorf("%+v, %v", s, err)
 	}
 	if entries, err := os.ReadDir(outside); err != nil || len(entries) != 1 || entries[0].Name() != "kept" {
@@ -201,7 +201,7 @@ func syncOddObjects(t *testing.T, cfg Config) {
 // syncWithOtherPrograms: objects as rclone, the AWS CLI and a console store them are copied once in each direction.
 func syncWithOtherPrograms(t *testing.T, cfg Config) {
 	ctx, c, dir := t.Context(), cfg.Client, t.TempDir()
-	from, to := place.Object{Bucket: "foreign"}, place.Object{Bucket: "foreign2"}
+	from, to := location.Object{Bucket: "foreign"}, location.Object{Bucket: "foreign2"}
 	rclone := client.WithUserMetadata(map[string]string{"mtime": "1700000000.25"})
 	_, err1 := c.Put(ctx, from.Bucket, "rclone", strings.NewReader(strings.Repeat("x", 100_000)), rclone)
 	_, err2 := c.Put(ctx, from.Bucket, "aws", strings.NewReader("y"))
@@ -216,7 +216,7 @@ func syncWithOtherPrograms(t *testing.T, cfg Config) {
 			t.Errorf("%v: %+v, %+v, %+v", err, down, within, up)
 		}
 	}
-	_, err := Upload(ctx, cfg, dir, place.Object{Bucket: "own"})
+	_, err := Upload(ctx, cfg, dir, location.Object{Bucket: "own"})
 	must(t, err)
 	if o, err := c.Stat(ctx, "own", "rclone"); err != nil || o.UserMetadata["mtime"] != "1700000000.25" {
 		t.Errorf("%v, %v", o.UserMetadata, err)
@@ -224,12 +224,12 @@ func syncWithOtherPrograms(t *testing.T, cfg Config) {
 
 	// 300,001 bytes need at least 0.2 s at this rate.
 	cfg.BytesPerSecond = 1_500_000
-	up, err1 := Upload(ctx, cfg, dir, place.Object{Bucket: "slow"})
+	up, err1 := Upload(ctx, cfg, dir, location.Object{Bucket: "slow"})
 	down, err2 := Download(ctx, cfg, from, t.TempDir())
 	if err := errors.Join(err1, err2); err != nil || min(up.Seconds, down.Seconds) < 0.19 {
 		t.Errorf("%v: %+v, %+v", err, up, down)
 	}
-	if _, err := Copy(ctx, cfg, from, place.Object{Bucket: from.Bucket, Key: "below"}); protocol.KindOf(err) != protocol.InvalidArgument {
+	if _, err := Copy(ctx, cfg, from, location.Object{Bucket: from.Bucket, Key: "below"}); protocol.KindOf(err) != protocol.InvalidArgument {
 		t.Errorf("a target below the source: %v", err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/ashlartest"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -124,7 +124,7 @@ func TestDownloadOfOddObjects(t *testing.T) {
 		}
 	}
 	failed := map[string]bool{}
-	s, err := Download(t.Context(), Config{Client: c, Parallel: 1, Failed: func(name string, _ error) { failed[name] = true }}, place.Object{Bucket: "odd", Key: "p"}, t.TempDir())
+	s, err := Download(t.Context(), Config{Client: c, Parallel: 1, Failed: func(name string, _ error) { failed[name] = true }}, location.Object{Bucket: "odd", Key: "p"}, t.TempDir())
 	if app.ExitCode(err) != app.ExitPartial || s.Files != 1 || len(failed) != 4 || failed["odd/p/plain"] {
 		t.Fatalf("%+v, %v, failed %v", s, err, failed)
 	}

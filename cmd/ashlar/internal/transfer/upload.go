@@ -14,21 +14,21 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/place"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/tree"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // upload is an item of a folder, and the object that already has its name, if there is
 // one.
 type upload struct {
-	item tree.Item
+	item localfs.Item
 	have *client.Object
 }
 
 // Upload stores everything below the folder dir in the folder to. Objects that are the same
 // already are skipped. If dir is empty, it is stored as an object that marks an empty folder.
-func Upload(ctx context.Context, cfg Config, dir string, to place.Object) (Summary, error) {
+func Upload(ctx context.Context, cfg Config, dir string, to location.Object) (Summary, error) {
 	m, err := newMover(cfg, "upload")
 	if err != nil {
 		return Summary{}, err
@@ -51,7 +51,7 @@ func Upload(ctx context.Context, cfg Config, dir string, to place.Object) (Summa
 	return m.summarize(err)
 }
 
-func (m *mover) putAll(ctx context.Context, to place.Object) error {
+func (m *mover) putAll(ctx context.Context, to location.Object) error {
 	dir := m.root.path
 	// If there is a progress bar, the folder is compared twice: the first time only to add up
 	// the total. If everything is the same already, that is enough.
@@ -89,11 +89,11 @@ func (m *mover) putAll(ctx context.Context, to place.Object) error {
 func isSpecial(err error) bool { return protocol.KindOf(err) == protocol.Unsupported }
 
 // pairItems calls fn for each item below m.root, and extra for the objects that have no item. skip is that of tree.Walk.
-func (m *mover) pairItems(ctx context.Context, to place.Object, extra func(client.Object) error, fn func(upload) error, skip func(string, error)) error {
+func (m *mover) pairItems(ctx context.Context, to location.Object, extra func(client.Object) error, fn func(upload) error, skip func(string, error)) error {
 	there := m.listTarget(ctx, to, extra)
 	defer there.stop()
 	prefix := to.Below()
-	err := tree.WalkChosen(ctx, m.root.path, m.Filter, func(it tree.Item) error {
+	err := localfs.WalkChosen(ctx, m.root.path, m.Filter, func(it localfs.Item) error {
 		have, err := there.find(prefix + it.ObjectName())
 		if err != nil {
 			return err
@@ -130,7 +130,7 @@ func (m *mover) putEmptyFolder(ctx context.Context, dir, bucket, name string) er
 	if err != nil {
 		return err
 	}
-	it := tree.ItemOf(path.Base(name), info)
+	it := localfs.ItemOf(path.Base(name), info)
 	have, err := m.Client.Stat(ctx, bucket, name)
 	if err == nil && m.compare(upload{it, &have}) == same {
 		m.skipped.Add(1)
@@ -158,7 +158,7 @@ func (m *mover) compare(u upload) sameness {
 	if u.have == nil {
 		return other
 	}
-	have, err := tree.ItemFromObject(u.item.ObjectName(), u.have.Size, u.have.UserMetadata)
+	have, err := localfs.ItemFromObject(u.item.ObjectName(), u.have.Size, u.have.UserMetadata)
 	if m.Sync && !have.HasMode {
 		have.Mode, have.HasMode = u.item.Mode, true
 	}
@@ -173,11 +173,11 @@ func (m *mover) compare(u upload) sameness {
 		return other
 	case have.Type == 0 && (m.Checksum || m.Sync && have.Modified.IsZero()):
 		have.Modified = u.item.Modified
-		if tree.IsSame(have, u.item) {
+		if localfs.IsSame(have, u.item) {
 			return maybe
 		}
 		return other
-	case !tree.IsSame(have, u.item):
+	case !localfs.IsSame(have, u.item):
 		return other
 	case have.Type == 0 && !have.HasSubsecondTime() && !u.have.Digest.IsZero():
 		return maybe
@@ -202,7 +202,7 @@ func hasBytes(local string, o *client.Object) bool {
 		return false
 	}
 	defer f.Close()
-	digest, err := tree.HashReader(f)
+	digest, err := localfs.HashReader(f)
 	return err == nil && digest == o.Digest
 }
 
@@ -222,11 +222,11 @@ func (m *mover) putItem(ctx context.Context, dir, bucket, name string, u upload)
 	case fs.ModeSymlink:
 		return countDone(&m.links, m.putText(ctx, bucket, name, it.Target, it))
 	}
-	o, err := PutFile(ctx, m.Client, m.Progress, File{Path: local, Bucket: bucket, Name: name, limit: m.limit, Options: func(now tree.Item) []client.Option {
+	o, err := PutFile(ctx, m.Client, m.Progress, File{Path: local, Bucket: bucket, Name: name, limit: m.limit, Options: func(now localfs.Item) []client.Option {
 		it = now
 		metadata := now.Metadata()
-		if text, ok := tree.FormatRcloneTime(now.Modified); ok && m.Sync {
-			metadata[tree.KeyRcloneTime] = text
+		if text, ok := localfs.FormatRcloneTime(now.Modified); ok && m.Sync {
+			metadata[localfs.KeyRcloneTime] = text
 		}
 		maps.Copy(metadata, m.Metadata)
 		return append([]client.Option{client.WithUserMetadata(metadata), client.WithContentType(cmp.Or(m.ContentType, ContentType(name)))}, m.Options...)
@@ -268,7 +268,7 @@ func (m *mover) isRootThere() bool {
 }
 
 // ListLosses lists the properties of a file that cannot be stored.
-func ListLosses(it tree.Item) []string {
+func ListLosses(it localfs.Item) []string {
 	var out []string
 	if it.Special {
 		out = append(out, "its set-user-id, set-group-id and sticky bits are not kept")
@@ -279,7 +279,7 @@ func ListLosses(it tree.Item) []string {
 	return out
 }
 
-func (m *mover) putText(ctx context.Context, bucket, name, text string, it tree.Item) error {
+func (m *mover) putText(ctx context.Context, bucket, name, text string, it localfs.Item) error {
 	return retry(ctx, func() error {
 		_, err := m.Client.Put(ctx, bucket, name, strings.NewReader(text), client.WithUserMetadata(it.Metadata()))
 		return err

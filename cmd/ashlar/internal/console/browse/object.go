@@ -6,7 +6,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/past"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -117,7 +117,7 @@ func readObject(r *web.Request) (v objectView, err error) {
 // readHistory reads the versions of the name, and what the trash has of it.
 func (v *objectView) readHistory(r *web.Request) error {
 	size := client.WithPageSize(web.PageRows + 1)
-	versions, more, err := web.TakePage(past.Versions(r.Context(), r.Client, v.Bucket, v.Name, size, client.StartAfterVersion(param(r, "after"), param(r, "after-version"))))
+	versions, more, err := web.TakePage(query.Versions(r.Context(), r.Client, v.Bucket, v.Name, size, client.StartAfterVersion(param(r, "after"), param(r, "after-version"))))
 	if err != nil && !isOutOfReach(err) {
 		return err
 	}
@@ -174,7 +174,7 @@ func deleteVersion(r *web.Request) error {
 		return err
 	}
 	next := web.BucketURL(bucket, "", "prefix", folderOf(name))
-	for _, err := range past.Versions(r.Context(), r.Client, bucket, name, client.WithPageSize(1)) {
+	for _, err := range query.Versions(r.Context(), r.Client, bucket, name, client.WithPageSize(1)) {
 		if err == nil {
 			next = web.BucketURL(bucket, "/object", "name", name)
 		}

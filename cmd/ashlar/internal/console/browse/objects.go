@@ -9,7 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/search"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -70,7 +70,7 @@ func listObjects(r *web.Request) error {
 		return err
 	}
 	v := objectsView{place: p, Prefix: param(r, "prefix"), Query: param(r, "q"), Conditions: map[string]string{}}
-	for _, name := range search.Conditions {
+	for _, name := range query.Conditions {
 		if text := param(r, name); text != "" && !p.IsFrozen() {
 			v.Conditions[name] = text
 		}
@@ -152,7 +152,7 @@ func (v *objectsView) readEntries(r *web.Request) (entries []client.VersionEntry
 // parseConditions reads the form of a search. A name without a wildcard is a part of the name.
 func parseConditions(form url.Values) (q client.Query, err error) {
 	now := time.Now()
-	for _, condition := range search.Conditions {
+	for _, condition := range query.Conditions {
 		for _, text := range form[condition] {
 			if text == "" {
 				continue
@@ -160,7 +160,7 @@ func parseConditions(form url.Values) (q client.Query, err error) {
 			if condition == "name" && !strings.ContainsAny(text, "*?") {
 				text = containing(text)
 			}
-			if err := search.Add(&q, condition, text, now); err != nil {
+			if err := query.AddCondition(&q, condition, text, now); err != nil {
 				return q, protocol.Errorf(protocol.InvalidArgument, "%s: %s", strings.ReplaceAll(condition, "-", " "), protocol.AsError(err).Detail)
 			}
 		}

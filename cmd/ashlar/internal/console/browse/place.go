@@ -8,7 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/past"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -71,7 +71,7 @@ func openPlace(r *web.Request) (p place, err error) {
 	if p.At = param(r, "at"); p.At == "" {
 		return p, nil
 	}
-	m, err := past.ParseMoment(p.At, time.Now())
+	m, err := query.ParseMoment(p.At, time.Now())
 	if err != nil {
 		return p, err
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/past"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -43,22 +43,22 @@ func reviewRestore(r *web.Request) error {
 	}
 	v := restoreView{place: p, Prefix: param(r, "prefix")}
 	var reached string
-	err = past.PlanRestore(r.Context(), r.Client, p.Bucket, v.Prefix, p.Moment.Version, func(action past.Action, o *client.Object) error {
+	err = query.PlanRestore(r.Context(), r.Client, p.Bucket, v.Prefix, p.Moment.Version, func(action query.Action, o *client.Object) error {
 		// When one listing has ended early, the rest of the other would look like changes.
 		if reached != "" {
 			return errOutOfTime
 		}
 		switch action {
-		case past.Unchanged:
+		case query.Unchanged:
 			v.Unchanged++
 			return nil
-		case past.Delete:
+		case query.Delete:
 			v.Deleted++
-		case past.Restore:
+		case query.Restore:
 			v.Restored++
 		}
 		if len(v.Steps) < web.PageRows {
-			v.Steps = append(v.Steps, restoreStep{action == past.Delete, *o})
+			v.Steps = append(v.Steps, restoreStep{action == query.Delete, *o})
 		}
 		return nil
 	}, limitScan(&reached))
@@ -80,7 +80,7 @@ func restorePrefix(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	undo, err := past.NameUndo(ctx, r.Client, p.Bucket)
+	undo, err := query.NameUndo(ctx, r.Client, p.Bucket)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func restorePrefix(r *web.Request) error {
 	var isSpare bool
 	if p.Snapshot == "" {
 		err := s3.Adoption{Client: r.Direct}.ForChange(r.DirectContext(), p.Bucket, func() (err error) {
-			kept, isSpare, err = past.Keep(ctx, r.Client, p.Bucket, p.Moment.Version)
+			kept, isSpare, err = query.KeepVersion(ctx, r.Client, p.Bucket, p.Moment.Version)
 			return err
 		})
 		if err != nil {

@@ -14,8 +14,8 @@ import (
 	"embed"
 	"html/template"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 )
 
 //go:embed templates assets
@@ -41,8 +41,8 @@ func Section() web.Section {
 		routes = append(routes, web.Route{Pattern: "POST /buckets/{bucket}/settings/" + s.name, Handle: s.save})
 	}
 	return web.Section{Files: files, Routes: routes, Funcs: template.FuncMap{
-		"keepText": setup.TrashText, "quotaText": setup.QuotaText, "objectQuotaText": setup.ObjectQuotaText,
-		"scheduleText": setup.ScheduleText, "sizeText": sizeText, "actionText": actionText,
-		"codeText": setup.CodeText, "blockSizeText": setup.BlockSizeText,
+		"keepText": apply.TrashText, "quotaText": apply.QuotaText, "objectQuotaText": apply.ObjectQuotaText,
+		"scheduleText": apply.ScheduleText, "sizeText": sizeText, "actionText": actionText,
+		"codeText": apply.CodeText, "blockSizeText": apply.BlockSizeText,
 	}}
 }

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -30,7 +30,7 @@ var plainSettings = []plainSetting{
 
 func (s plainSetting) save(r *web.Request) error {
 	var change client.BucketChange
-	if err := setup.ParseBucketSetting(s.name, s.readValue(r), &change); err != nil {
+	if err := apply.ParseBucketSetting(s.name, s.readValue(r), &change); err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "%s is %s", s.subject, err.Error())
 	}
 	change.AcceptZoneLoss = s.name == "code" && r.PostFormValue("accept-zone-loss") != ""

@@ -8,8 +8,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -111,7 +111,7 @@ func submitRulesText(r *web.Request) error {
 		return err
 	}
 	v := rulesTextView{Text: readText(r)}
-	read, err := setup.ReadLifecycle("the rules", strings.NewReader(v.Text))
+	read, err := apply.ReadLifecycle("the rules", strings.NewReader(v.Text))
 	if err != nil {
 		return err
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -65,7 +65,7 @@ func savePolicy(r *web.Request) error {
 		return err
 	}
 	toast := "Saved the policy"
-	if warnings := setup.WarnOfBucketPolicy(text, r.PathValue("bucket")); len(warnings) > 0 {
+	if warnings := apply.WarnOfBucketPolicy(text, r.PathValue("bucket")); len(warnings) > 0 {
 		toast += ". " + web.Sentence(warnings[0])
 	}
 	return finish(r, "#policy", toast)

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
@@ -188,5 +188,5 @@ func sizeText(size *int64) string {
 	case *size == 0:
 		return "0 B"
 	}
-	return setup.QuotaText(*size)
+	return apply.QuotaText(*size)
 }

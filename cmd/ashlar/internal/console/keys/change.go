@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -51,11 +51,11 @@ func editKey(r *web.Request) error {
 	if q.Grants, err = parseGrants(r.PostFormValue("allow")); err != nil {
 		return err
 	}
-	if *q.Owner, err = setup.ParseOwner(readTrimmed(r, "owner")); err != nil {
+	if *q.Owner, err = apply.ParseOwner(readTrimmed(r, "owner")); err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "the owner is %w", err)
 	}
 	// Another text would cancel the key's jobs, even if only its white space differs.
-	if policy := readPolicy(r); setup.PolicyText(policy) != setup.PolicyText(k.Policy) {
+	if policy := readPolicy(r); apply.PolicyText(policy) != apply.PolicyText(k.Policy) {
 		q.Policy = &policy
 	}
 	ans, err := r.Admin.ImportKey(r.Context(), q)
@@ -103,7 +103,7 @@ func readPolicy(r *web.Request) string {
 // readTime returns milliseconds; 0 for an empty field.
 func readTime(r *web.Request, field string) (ms uint64, err error) {
 	if text := r.PostFormValue(field); text != "" {
-		if ms, err = setup.ParseKeyTime(text); err != nil {
+		if ms, err = apply.ParseKeyTime(text); err != nil {
 			return 0, protocol.Errorf(protocol.InvalidArgument, "%s is %w", field, err)
 		}
 	}
@@ -129,7 +129,7 @@ func parseGrants(text string) (grants []*pb.Grant, err error) {
 		if line = strings.TrimLeft(strings.TrimRight(line, "\r\n"), " \t"); line == "" {
 			continue
 		}
-		g, err := setup.ParseGrant(line)
+		g, err := apply.ParseGrant(line)
 		if err != nil {
 			return nil, err
 		}

@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/setup"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -29,7 +29,7 @@ func showSecret(r *web.Request, info *pb.KeyInfo, secret string) error {
 	endpoint := cmp.Or(strings.TrimSuffix(r.S3.Endpoint, "/"), unknownEndpoint)
 	v := secretView{Key: describeKey(r, info), Secret: secret, KnowsGateway: r.S3.Endpoint != "", UsesHTTPS: strings.HasPrefix(endpoint, "https:")}
 	if policy, err := access.ParseKeyPolicy([]byte(info.GetPolicy())); err == nil {
-		v.Notes = setup.WarnOfKeyPolicy(policy)
+		v.Notes = apply.WarnOfKeyPolicy(policy)
 	}
 	id, region, place := quoteForShell(info.GetId()), quoteForShell(r.S3.Region), choosePlace(info.GetGrants())
 	exports := fmt.Sprintf("export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s", id, quoteForShell(secret))

@@ -1,0 +1,63 @@
+package apply
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+)
+
+// needsRows reports whether a change needs a bucket that is in the log, because feature level 2 lacks its setting.
+func needsRows(c Change) bool {
+	return !isRefused(c) && !slices.Contains([]string{"trash", "copies", "tags", "cors", "block-public-access", "ownership", "acl"}, c.Setting)
+}
+
+// planBuckets plans all buckets. An adoption cannot be undone, so the plan shows it. The buckets that need one get it
+// together, and wait only once for old gateways.
+func planBuckets(ctx context.Context, p *Plan, c *client.Client, buckets []wantedBucket) error {
+	var later []step
+	var adoptions []Change
+	var names []string
+	for _, b := range buckets {
+		creation, settings, err := b.plan(ctx, c)
+		if err != nil {
+			return err
+		}
+		p.Warnings = append(p.Warnings, settings.Warnings...)
+		state := client.BucketCreated
+		if slices.ContainsFunc(settings.Changes(), needsRows) {
+			if state, err = stateAfterCreation(ctx, c, b.name); err != nil {
+				return err
+			}
+		}
+		switch state {
+		case client.BucketUnknown:
+			settings.refuse(needsRows, "it needs feature level 3; upgrade all metaservers")
+		case client.BucketMarked, client.BucketAdopting:
+			p.steps, creation.steps = append(p.steps, creation.steps...), nil
+			adoptions = append(adoptions, Change{Kind: "bucket", Name: b.name, Setting: "state", Old: state.String(), New: client.BucketCreated.String()})
+			names = append(names, b.name)
+		}
+		later = append(append(later, creation.steps...), settings.steps...)
+	}
+	if len(names) > 0 {
+		p.add(func(ctx context.Context, _ *Result) error { return s3.Adoption{Client: c}.Run(ctx, names...) }, adoptions...)
+		p.Warnings = append(p.Warnings, "gateways of earlier releases cannot serve the buckets that this file adopts: "+strings.Join(names, ", "))
+	}
+	p.steps = append(p.steps, later...)
+	return nil
+}
+
+// stateAfterCreation returns the state of a bucket after s3.Bucket.Create. It is unknown below feature level 3.
+func stateAfterCreation(ctx context.Context, c *client.Client, name string) (client.BucketState, error) {
+	b, err := c.Bucket(ctx, name)
+	if err != nil || b.State != client.BucketAbsent && b.State != client.BucketImplicit {
+		return b.State, err
+	}
+	if rows, err := c.CreatesRows(ctx, name); err != nil || rows {
+		return client.BucketCreated, err
+	}
+	return client.BucketMarked, nil
+}

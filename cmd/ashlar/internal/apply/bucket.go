@@ -1,0 +1,316 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/lifecycle"
+)
+
+// bucket is a bucket of the cluster, with its S3 settings.
+type bucket struct {
+	*s3.Bucket
+	client *client.Client
+	name   string
+}
+
+// bucketSettings lists what a file can say about a bucket.
+func bucketSettings() []row[bucket] {
+	return []row[bucket]{
+		setting[bucket, time.Duration]{"trash", expect(ParseTrash), TrashText, bucket.trash, bucket.setTrash, bucket.refuseShorterTrash},
+		setting[bucket, int]{"copies", expect(ParseCopies), CopiesText, bucket.copies, bucket.setCopies, nil},
+		setting[bucket, client.Code]{"code", expect(parseCodeInFile), CodeText, bucket.code, bucket.setCode, bucket.refuseUnfitCode},
+		setting[bucket, client.Versioning]{"versioning", expect(ParseVersioning), client.Versioning.String, bucket.versioning, bucket.setVersioning, bucket.refuseLessVersioning},
+		setting[bucket, int64]{"quota", expect(ParseQuota), QuotaText, bucket.quota, bucket.setQuota, nil},
+		setting[bucket, int64]{"quota-objects", expect(ParseObjectQuota), ObjectQuotaText, bucket.objectQuota, bucket.setObjectQuota, nil},
+		setting[bucket, int]{"block-size", expect(ParseBlockSize), BlockSizeText, bucket.blockSize, bucket.setBlockSize, nil},
+		setting[bucket, string]{"owner", expect(ParseOwner), quoteIfNeeded, bucket.owner, bucket.setOwner, nil},
+		setting[bucket, bool]{"lock", parseWith(parseSwitch), strconv.FormatBool, bucket.objectLock, bucket.setObjectLock, bucket.refuseUnlocking},
+		setting[bucket, client.DefaultRetention]{"retention", expect(ParseRetention), client.DefaultRetention.String, bucket.retention, bucket.setRetention, nil},
+		setting[bucket, []client.NotificationRule]{"notifications", parseNotifications, showNotifications, bucket.notifications, bucket.setNotifications, nil},
+		setting[bucket, time.Duration]{"feed", expect(ParseFeed), TrashText, bucket.feed, bucket.setFeed, bucket.refuseFeedEnd},
+		setting[bucket, lifecycle.Config]{"lifecycle", parseLifecycle, showLifecycle, bucket.lifecycle, bucket.setLifecycle, bucket.refuseExpiry},
+		setting[bucket, client.SnapshotSchedule]{"snapshots", expect(ParseSchedule), ScheduleText, bucket.schedule, bucket.setSchedule, bucket.refuseFewerSnapshots},
+		setting[bucket, s3.Tags]{"tags", parseTags, showTags, bucket.Tags, bucket.SetTags, nil},
+		setting[bucket, s3.CORS]{"cors", parseCORS, showCORS, bucket.CORS, bucket.SetCORS, nil},
+		setting[bucket, s3.PublicAccessBlock]{"block-public-access", parseBlock, showBlock, bucket.PublicAccessBlock, bucket.SetPublicAccessBlock, nil},
+		setting[bucket, s3.Ownership]{"ownership", oneOf(s3.ObjectWriter, s3.BucketOwnerEnforced), showWord[s3.Ownership], bucket.Ownership, bucket.SetOwnership, nil},
+		setting[bucket, s3.ACL]{"acl", oneOf(s3.BucketACLs()...), showWord[s3.ACL], bucket.ACL, bucket.SetACL, nil},
+	}
+}
+
+type wantedBucket struct {
+	name     string
+	settings []wanted[bucket]
+}
+
+// parseBuckets reads a mapping from names to settings, or a list of names.
+func parseBuckets(n node, around Surroundings) (buckets []wantedBucket, err error) {
+	if n.Kind == yaml.SequenceNode {
+		if n, err = listAsMapping(n); err != nil {
+			return nil, err
+		}
+	}
+	entries, err := n.limitedEntries()
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		b := wantedBucket{name: e.key.Value}
+		if err := s3.CheckBucketName(b.name); err != nil {
+			return nil, e.key.locate(err)
+		}
+		// Such a bucket nearly always is a setting that has lost its indentation.
+		if slices.ContainsFunc(bucketSettings(), func(r row[bucket]) bool { return r.title() == b.name }) && e.value.Kind == yaml.ScalarNode && !e.value.isEmpty() {
+			return nil, e.key.errorf("%s is a setting; indent it below the name of its bucket", b.name)
+		}
+		if b.settings, err = parseSettings(e.value, append(bucketSettings(), policySettings(b.name, around)...)); err != nil {
+			return nil, err
+		}
+		if err := cmp.Or(b.checkACL(), b.checkPolicy(), b.checkLock(), b.checkFeed(), b.checkCode()); err != nil {
+			return nil, err
+		}
+		buckets = append(buckets, b)
+	}
+	return buckets, nil
+}
+
+func listAsMapping(list node) (node, error) {
+	mapping := &yaml.Node{Kind: yaml.MappingNode, Line: list.Line}
+	for _, item := range list.items() {
+		if item.Kind != yaml.ScalarNode {
+			return list, item.errorf("a list has only names; for a bucket with settings, write all buckets as NAME: without a dash, with the settings indented below")
+		}
+		mapping.Content = append(mapping.Content, item.Node, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null"})
+	}
+	return node{mapping, list.name}, nil
+}
+
+// checkACL refuses an access control list that another setting of the bucket makes useless.
+func (b wantedBucket) checkACL() error {
+	acl := findWanted(b.settings, "acl")
+	if acl.text == "" || acl.text == string(s3.PrivateACL) {
+		return nil
+	}
+	if findWanted(b.settings, "block-public-access").text == "true" || findWanted(b.settings, "ownership").text == string(s3.BucketOwnerEnforced) {
+		return acl.at.errorf("%s has no effect with block-public-access: true or ownership: %s; remove one of them", acl.text, s3.BucketOwnerEnforced)
+	}
+	return nil
+}
+
+// plan returns the step that creates the bucket, if it needs one, and the steps for its settings.
+func (w wantedBucket) plan(ctx context.Context, c *client.Client) (creation, settings Plan, err error) {
+	opened, err := s3.OpenBucket(c, w.name)
+	if err != nil {
+		return creation, settings, err
+	}
+	created, err := opened.IsCreated(ctx)
+	if err != nil {
+		return creation, settings, err
+	}
+	subject := Change{Kind: "bucket", Name: w.name}
+	if !created {
+		creation.add(func(ctx context.Context, _ *Result) error { return opened.Create(ctx) }, subject)
+	}
+	err = planSettings(ctx, &settings, subject, bucket{opened, c, w.name}, w.settings)
+	return creation, settings, err
+}
+
+func (b bucket) trash(ctx context.Context) (time.Duration, error) {
+	present, err := b.client.Bucket(ctx, b.name)
+	return present.TrashKeep, err
+}
+
+func (b bucket) setTrash(ctx context.Context, keep time.Duration) error {
+	_, err := b.client.SetBucket(ctx, b.name, client.BucketChange{TrashKeep: &keep})
+	return err
+}
+
+// refuseShorterTrash protects a trash that is in use. The objects in it would keep their date, but what is deleted
+// from now on would be gone earlier.
+func (b bucket) refuseShorterTrash(ctx context.Context, old, next time.Duration) (string, error) {
+	if next > old {
+		return "", nil
+	}
+	for _, err := range b.client.ListDeleted(ctx, b.name, client.WithPageSize(1)) {
+		return fmt.Sprintf("the trash is in use, and would discard deleted objects earlier; to do that on purpose, run `ashlar bucket set %s --trash %s`", b.name, TrashText(next)), err
+	}
+	return "", nil
+}
+
+func (b bucket) copies(ctx context.Context) (int, error) {
+	present, err := b.client.Bucket(ctx, b.name)
+	return present.Redundancy, err
+}
+
+func (b bucket) setCopies(ctx context.Context, copies int) error {
+	_, err := b.client.SetBucket(ctx, b.name, client.BucketChange{Redundancy: &copies})
+	return err
+}
+
+// ParseOwner reads the name of an owner. Its error says what such a name is.
+func ParseOwner(text string) (string, error) {
+	if text == "" || protocol.CheckOwner(text) != nil {
+		return "", fmt.Errorf("a name of 1 to %d bytes, such as %s, not %s", protocol.MaxOwnerLength, protocol.DefaultOwner, protocol.Quote(text))
+	}
+	return text, nil
+}
+
+func (b bucket) owner(ctx context.Context) (string, error) {
+	present, err := b.client.Bucket(ctx, b.name)
+	return cmp.Or(present.Owner, protocol.DefaultOwner), err
+}
+
+func (b bucket) setOwner(ctx context.Context, owner string) error {
+	return b.Change(ctx, client.BucketChange{Owner: &owner})
+}
+
+func showWord[T ~string](word T) string { return string(word) }
+
+// none is the text of an empty list.
+const none = "none"
+
+func parseTags(n node) (s3.Tags, error) {
+	if n.isEmpty() {
+		return nil, n.errorf("the value is missing; write {} to remove all tags")
+	}
+	entries, err := n.entries()
+	if err != nil {
+		return nil, err
+	}
+	tags := s3.Tags{}
+	for _, e := range entries {
+		if tags[e.key.Value], err = e.value.text(); err != nil {
+			return nil, err
+		}
+	}
+	return tags, n.locate(tags.Check())
+}
+
+func showTags(tags s3.Tags) string {
+	if len(tags) == 0 {
+		return none
+	}
+	var pairs []string
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		pairs = append(pairs, quoteIfNeeded(key)+"="+quoteIfNeeded(tags[key]))
+	}
+	return strings.Join(pairs, " ")
+}
+
+// quoteIfNeeded keeps the texts of different values apart, and control characters off the terminal.
+func quoteIfNeeded(text string) string {
+	if text == "" || strings.ContainsAny(text, ` ,;="`) || strings.ContainsFunc(text, func(c rune) bool { return !unicode.IsPrint(c) }) {
+		return strconv.Quote(text)
+	}
+	return text
+}
+
+// corsList is a field of a CORS rule that has a list.
+type corsList struct {
+	name  string
+	words *[]string
+}
+
+func corsLists(r *s3.CORSRule) []corsList {
+	return []corsList{{"origins", &r.AllowedOrigin}, {"methods", &r.AllowedMethod}, {"headers", &r.AllowedHeader}, {"expose-headers", &r.ExposeHeader}}
+}
+
+func parseCORS(n node) (rules s3.CORS, err error) {
+	if n.isEmpty() {
+		return nil, n.errorf("the value is missing; write [] to remove all rules")
+	}
+	for _, item := range n.items() {
+		rule, err := parseCORSRule(item)
+		if err != nil {
+			return nil, err
+		}
+		rules = append(rules, rule)
+	}
+	return rules, n.locate(rules.Check())
+}
+
+func parseCORSRule(n node) (r s3.CORSRule, err error) {
+	fields, err := n.fields("origins", "methods", "headers", "expose-headers", "max-age")
+	if err != nil {
+		return r, err
+	}
+	for _, list := range corsLists(&r) {
+		value, named := fields[list.name]
+		if !named {
+			continue
+		}
+		if *list.words, err = value.words(); err != nil {
+			return r, err
+		}
+		for _, word := range *list.words {
+			if strings.ContainsFunc(word, func(c rune) bool { return c <= ' ' || c > '~' || c == ',' }) {
+				return r, value.errorf("%s has a space, a comma or a character that is not ASCII; write several values as [a, b]", protocol.Quote(word))
+			}
+		}
+	}
+	if value, named := fields["max-age"]; named {
+		age, err := parseTime(time.Second, math.MaxInt32*time.Second)(value)
+		if err != nil {
+			return r, err
+		}
+		r.MaxAgeSeconds = new(int(age / time.Second))
+	}
+	if len(r.AllowedOrigin) == 0 || len(r.AllowedMethod) == 0 {
+		return r, n.errorf("a rule needs origins and methods")
+	}
+	return r, n.locate(s3.CORS{r}.Check())
+}
+
+func showCORS(rules s3.CORS) string {
+	if len(rules) == 0 {
+		return none
+	}
+	texts := make([]string, len(rules))
+	for i, r := range rules {
+		var parts []string
+		for _, list := range corsLists(&r) {
+			var words []string
+			for _, word := range *list.words {
+				words = append(words, quoteIfNeeded(word))
+			}
+			if len(words) > 0 {
+				parts = append(parts, list.name+"="+strings.Join(words, ","))
+			}
+		}
+		if r.MaxAgeSeconds != nil {
+			parts = append(parts, fmt.Sprintf("max-age=%ds", *r.MaxAgeSeconds))
+		}
+		texts[i] = strings.Join(parts, " ")
+	}
+	return strings.Join(texts, "; ")
+}
+
+func blockOf(on bool) s3.PublicAccessBlock {
+	return s3.PublicAccessBlock{BlockPublicAcls: on, IgnorePublicAcls: on, BlockPublicPolicy: on, RestrictPublicBuckets: on}
+}
+
+func parseBlock(n node) (s3.PublicAccessBlock, error) {
+	on, err := parseWith(parseSwitch)(n)
+	return blockOf(on), err
+}
+
+func showBlock(block s3.PublicAccessBlock) string {
+	if block != blockOf(block.BlockPublicAcls) {
+		return "partly"
+	}
+	return strconv.FormatBool(block.BlockPublicAcls)
+}

@@ -1,0 +1,18 @@
+// Package apply makes the buckets, the settings and the keys of a cluster what a YAML file, or the flags of a
+// server, say.
+//
+// It works in three steps. [Parse] checks the whole file and reads the secrets that it names, without a cluster.
+// [Setup.Plan] compares it with the cluster and changes nothing. [Plan.Run] makes the changes.
+//
+// Each setting is one row of bucketSettings or clusterSettings. The row says how to parse, show, read and write the
+// value. To add a setting, add a row.
+//
+// Invariants:
+//
+//   - What the file does not name stays as it is. No bucket, object or key is ever deleted.
+//   - A change that makes the cluster keep less of existing data is refused, with the command that makes it.
+//   - A key that was revoked or rotated stays so.
+//   - Every step is idempotent. Several machines may run the same file at once, and a run that failed half way can
+//     be repeated.
+//   - No error and no change shows a secret.
+package apply

@@ -1,0 +1,301 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// wantedKey is a key that the cluster should have.
+type wantedKey struct {
+	name string
+	// id is empty if it follows from the name. secret is empty if one is to be made.
+	id     string
+	secret access.ImportedSecret
+	// If grants, owner or policy is nil, a key that exists keeps its own.
+	grants        []*pb.Grant
+	owner, policy *string
+	keepMs        uint64
+	// onlyNew: a key that exists keeps its name and its grants.
+	onlyNew bool
+}
+
+func parseKeys(n node, around Surroundings) (keys []wantedKey, err error) {
+	entries, err := n.limitedEntries()
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		k, err := parseKey(e, around)
+		if err != nil {
+			return nil, err
+		}
+		if at := slices.IndexFunc(keys, func(other wantedKey) bool { return other.id == k.id }); at >= 0 && k.id != "" {
+			return nil, e.key.errorf("%s has the same id as %s", protocol.Quote(k.name), protocol.Quote(keys[at].name))
+		}
+		keys = append(keys, k)
+	}
+	return keys, nil
+}
+
+func parseKey(e entry, around Surroundings) (k wantedKey, err error) {
+	k.name = e.key.Value
+	if len(k.name) > protocol.MaxKeyNameLength {
+		return k, e.key.errorf("the name of a key has at most %d bytes", protocol.MaxKeyNameLength)
+	}
+	if err := protocol.CheckPlainText("the name of a key", k.name); err != nil {
+		return k, e.key.locate(err)
+	}
+	entries, err := e.value.entries()
+	if err != nil {
+		return k, err
+	}
+	if at := slices.IndexFunc(entries, func(e entry) bool { return e.key.Value == "secret" }); at >= 0 {
+		return k, entries[at].key.errorf("a secret does not belong in this file; name its place with secret-file or secret-env")
+	}
+	fields, err := selectFields(entries, []string{"allow", "expires", "id", "id-env", "secret-env", "secret-file", "key-file", "owner", "policy", "policy-file"})
+	if err != nil {
+		return k, err
+	}
+	whole := node{e.key.Node, e.value.name}
+	if err := k.parseOwnerAndPolicy(fields, around); err != nil {
+		return k, err
+	}
+	if _, named := fields["allow"]; named || k.policy == nil || *k.policy == "" {
+		if k.grants, err = parseGrants(whole, fields); err != nil {
+			return k, err
+		}
+	}
+	if n, named := fields["expires"]; named {
+		if k.keepMs, err = expect(ParseKeyTime)(n); err != nil {
+			return k, err
+		}
+	}
+	found, err := around.readKey(fields)
+	switch k.id, k.secret = found.ID, access.ImportedSecret(found.Secret); {
+	case err != nil:
+	case k.secret != "" && k.id == "":
+		err = whole.errorf("a key with a secret needs id or id-env")
+	case k.secret != "":
+		_, err = access.NewKey(found.ID, found.Secret)
+		err = whole.locate(err)
+	case k.id != "":
+		err = whole.locate(access.CheckAnyID(k.id))
+	}
+	return k, err
+}
+
+func parseGrants(key node, fields map[string]node) (grants []*pb.Grant, err error) {
+	n, named := fields["allow"]
+	if !named || len(n.items()) == 0 || len(n.items()) > protocol.MaxGrants {
+		return nil, key.errorf("a key needs allow with 1 to %d grants, as in allow: [\"read,list:docs\"]", protocol.MaxGrants)
+	}
+	for _, item := range n.items() {
+		g, err := parseWith(ParseGrant)(item)
+		if err != nil && len(n.Content) > 1 && item.Value != "" && !strings.Contains(item.Value, ":") {
+			err = fmt.Errorf("%w. Between brackets, put a grant with a comma in quotes", err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		grants = append(grants, g)
+	}
+	return grants, nil
+}
+
+// readKey returns the id and the secret that the fields of a key name; either may be empty.
+func (s Surroundings) readKey(fields map[string]node) (key keyfile.Key, err error) {
+	for _, source := range []struct {
+		field string
+		read  func(word string) (keyfile.Key, error)
+	}{
+		{"key-file", func(path string) (keyfile.Key, error) { return keyfile.Read(s.locate(path)) }},
+		{"id", readID},
+		{"id-env", func(name string) (k keyfile.Key, err error) { k.ID, err = s.readVariable(name); return k, err }},
+		{"secret-env", func(name string) (k keyfile.Key, err error) { k.Secret, err = s.readVariable(name); return k, err }},
+		{"secret-file", func(path string) (k keyfile.Key, err error) {
+			k.Secret, err = keyfile.ReadSecret(s.locate(path))
+			return k, err
+		}},
+	} {
+		n, named := fields[source.field]
+		if !named {
+			continue
+		}
+		part, err := parseWith(source.read)(n)
+		if err != nil {
+			return key, err
+		}
+		if part.ID != "" && key.ID != "" || part.Secret != "" && key.Secret != "" {
+			return key, n.errorf("another field gives this already; a key has key-file, or one of id and id-env and one of secret-env and secret-file")
+		}
+		key = keyfile.Key{ID: cmp.Or(key.ID, part.ID), Secret: cmp.Or(key.Secret, part.Secret)}
+	}
+	return key, nil
+}
+
+func readID(id string) (keyfile.Key, error) {
+	if strings.HasPrefix(id, "$") {
+		return keyfile.Key{}, protocol.Errorf(protocol.InvalidArgument, "variables are not expanded; write id-env: NAME")
+	}
+	return keyfile.Key{ID: id}, nil
+}
+
+func (s Surroundings) locate(path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(s.Dir, path)
+}
+
+// usualVariable is the form of names that an error may show. Anything else may be the secret itself.
+var usualVariable = regexp.MustCompile(`^[A-Z][A-Z0-9]*(_[A-Z0-9]+)+$|^[A-Z]{1,12}$`)
+
+func (s Surroundings) readVariable(name string) (string, error) {
+	if value, _ := s.Env(name); value != "" {
+		return value, nil
+	}
+	if usualVariable.MatchString(name) {
+		return "", protocol.Errorf(protocol.InvalidArgument, "the environment variable %s is not set, or empty", name)
+	}
+	return "", protocol.Errorf(protocol.InvalidArgument, "no environment variable has this name and a value; write the name alone, without $, as in APP_SECRET")
+}
+
+// deriveID returns the id of a key that has only a name. All machines find the same id, so only one of them
+// makes the key, and its tombstone keeps it revoked.
+func deriveID(cluster protocol.ID, name string) string {
+	sum := sha256.Sum256([]byte("ashlar setup key 1\x00" + cluster.String() + name))
+	return access.MakeID([10]byte(sum[:]))
+}
+
+func (k wantedKey) plan(ctx context.Context, p *Plan, c *client.Client) error {
+	operator := admin.New(c)
+	q := &pb.KeyImportRequest{Id: cmp.Or(k.id, deriveID(c.Cluster(), k.name)), Secret: string(k.secret), Name: k.name, Grants: k.grants, KeepMs: k.keepMs, Update: true}
+	present, err := operator.Key(ctx, q.Id)
+	if err != nil && protocol.KindOf(err) != protocol.NotFound {
+		return err
+	}
+	q.KeepGrants, q.Owner = k.grants == nil, k.owner
+	if k.policy != nil && PolicyText(*k.policy) != PolicyText(present.GetPolicy()) {
+		q.Policy = k.policy
+	}
+	made := present == nil && k.secret == ""
+	if made {
+		q.Secret = access.Secret(draw.Bytes(access.SecretSize)).Text()
+	}
+	if present != nil && k.onlyNew {
+		q.Name, q.Grants = present.GetName(), present.GetGrants()
+	}
+	if present.GetEnded() {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("the key %s has expired; `ashlar key import --replace` gives it more time", q.Id))
+	}
+	trial := proto.CloneOf(q)
+	trial.DryRun = true
+	ans, err := operator.ImportKey(ctx, trial)
+	subject := Change{Kind: "key", Name: k.name, ID: q.Id}
+	switch {
+	case protocol.KindOf(err) == protocol.PreconditionFailed:
+		return k.planConflict(ctx, p, operator, subject, present, err)
+	case err != nil || !ans.GetChanged():
+		return err
+	}
+	if policy, err := access.ParseKeyPolicy([]byte(q.GetPolicy())); err == nil {
+		for _, warning := range WarnOfKeyPolicy(policy) {
+			p.Warnings = append(p.Warnings, "the policy of key "+k.name+": "+warning)
+		}
+	}
+	if warning := WarnOfSecret(q.Id, q.Secret); warning != "" && present == nil {
+		p.Warnings = append(p.Warnings, warning)
+	}
+	p.add(func(ctx context.Context, r *Result) error {
+		_, err := operator.ImportKey(ctx, q)
+		switch {
+		case protocol.KindOf(err) == protocol.PreconditionFailed:
+			return protocol.Errorf(protocol.Changed, "%w", err) // The next plan sees what has happened.
+		case made && err == nil:
+			r.Secrets = append(r.Secrets, Secret{k.name, q.Id, q.Secret})
+		case made:
+			r.Warnings = append(r.Warnings, fmt.Sprintf("the key %s may have been made; if no later run prints its secret, run `ashlar key rotate %[1]s`", q.Id))
+		}
+		return err
+	}, describeChanges(subject, ans.GetBefore(), q)...)
+	return nil
+}
+
+// planConflict handles a key that was revoked or has another secret. present is the key as it was a moment earlier.
+func (k wantedKey) planConflict(ctx context.Context, p *Plan, operator *admin.Client, subject Change, present *pb.KeyInfo, conflict error) error {
+	advice := "to accept this secret, run `ashlar key import --replace`"
+	if k.secret == "" {
+		if _, err := operator.Key(ctx, subject.ID); err == nil && present == nil {
+			return protocol.Errorf(protocol.Changed, "another machine has just made the key %s", subject.ID)
+		}
+		advice = "remove it from the file, or give it another name and no id to get a new key"
+	}
+	if present != nil {
+		subject.Setting, subject.Old, subject.New = "secret", "(secret)", "(another secret)"
+	}
+	subject.Refused = protocol.AsError(conflict).Detail + "; " + advice
+	p.add(nil, subject)
+	return nil
+}
+
+// describeChanges returns what q changes of a key; before is nil for a new one.
+func describeChanges(subject Change, before *pb.KeyInfo, q *pb.KeyImportRequest) (changes []Change) {
+	allow := func(grants []*pb.Grant) string {
+		return strings.Join(report.KeyOf(&pb.KeyInfo{Grants: grants}, "").Allow, " ")
+	}
+	add := func(setting, old, next string) {
+		if old != next {
+			change := subject
+			change.Setting, change.Old, change.New = setting, old, next
+			changes = append(changes, change)
+		}
+	}
+	if before == nil {
+		changes = append(changes, subject)
+	} else {
+		add("name", before.GetName(), q.GetName())
+	}
+	if !q.GetKeepGrants() {
+		add("allow", cmp.Or(allow(before.GetGrants()), none), cmp.Or(allow(q.GetGrants()), none))
+	}
+	if q.Owner != nil {
+		add("owner", cmp.Or(before.GetOwner(), protocol.DefaultOwner), q.GetOwner())
+	}
+	if q.Policy != nil {
+		add("policy", PolicyText(before.GetPolicy()), PolicyText(q.GetPolicy()))
+	}
+	if q.GetKeepMs() > 0 && before.GetEndsUnixMs() == 0 {
+		add("expires", "never", terminal.FormatDuration(time.Duration(q.GetKeepMs())*time.Millisecond))
+	}
+	return changes
+}
+
+// strongSecret is the length from which a secret gets no warning.
+const strongSecret = 16
+
+// WarnOfSecret returns a warning if a secret is easy to guess, or "".
+func WarnOfSecret(id, secret string) string {
+	if secret == "" || len(secret) >= strongSecret {
+		return ""
+	}
+	return fmt.Sprintf("the secret of the key %s is short enough to be guessed; `ashlar key rotate` gives it a strong one", id)
+}

@@ -1,0 +1,188 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+const (
+	// maxTries bounds how often a run plans again because somebody else has changed the same thing.
+	maxTries   = 20
+	retryPause = 50 * time.Millisecond
+)
+
+// Change is one difference between the cluster and the file.
+type Change struct {
+	// Kind is cluster, webhook, bucket or key. Name is empty for the cluster, and ID is that of a key.
+	Kind string `json:"kind"`
+	Name string `json:"name,omitempty"`
+	ID   string `json:"id,omitempty"`
+	// Setting is empty if the bucket or the key is made.
+	Setting string `json:"setting,omitempty"`
+	Old     string `json:"old,omitempty"`
+	New     string `json:"new,omitempty"`
+	// Refused says why the change is not made, and how to make it on purpose.
+	Refused string `json:"refused,omitempty"`
+}
+
+// String describes the change in one line.
+func (c Change) String() string {
+	text := strings.TrimSpace(c.Kind + " " + terminal.SafeName(c.Name))
+	switch {
+	case c.Setting != "":
+		text += fmt.Sprintf(": %s: %s -> %s", c.Setting, terminal.SafeName(c.Old), terminal.SafeName(c.New))
+	case c.ID != "":
+		text += ": create with the id " + c.ID
+	default:
+		text += ": create"
+	}
+	if c.Refused != "" {
+		text += ": refused: " + c.Refused
+	}
+	return text
+}
+
+// Secret is a key whose secret was just made. Nobody can read it again.
+type Secret struct {
+	Name   string `json:"name"`
+	ID     string `json:"id"`
+	Secret string `json:"secret"`
+}
+
+// Result is what a run has done, also if it ended with an error.
+type Result struct {
+	Changes  []Change
+	Warnings []string
+	Secrets  []Secret
+}
+
+// Plan is what must change so that the cluster is as a Setup says.
+type Plan struct {
+	Warnings []string
+	steps    []step
+}
+
+// step makes changes that belong together.
+type step struct {
+	run     func(context.Context, *Result) error
+	changes []Change
+}
+
+func (p *Plan) add(run func(context.Context, *Result) error, changes ...Change) {
+	p.steps = append(p.steps, step{run, changes})
+}
+
+// refuse gives a reason to the changes that match.
+func (p *Plan) refuse(matches func(Change) bool, reason string) {
+	for _, s := range p.steps {
+		for i, c := range s.changes {
+			if matches(c) {
+				s.changes[i].Refused = reason
+			}
+		}
+	}
+}
+
+func isRefused(c Change) bool { return c.Refused != "" }
+
+// Changes returns all changes in their order, also the refused ones.
+func (p *Plan) Changes() (changes []Change) {
+	for _, s := range p.steps {
+		changes = append(changes, s.changes...)
+	}
+	return changes
+}
+
+// Check returns PreconditionFailed if a change is refused.
+func (p *Plan) Check() error {
+	changes := p.Changes()
+	if at := slices.IndexFunc(changes, isRefused); at >= 0 {
+		return protocol.Errorf(protocol.PreconditionFailed, "%s", changes[at])
+	}
+	return nil
+}
+
+// Plan compares the cluster with s, and changes nothing. c needs the role admin.
+func (s *Setup) Plan(ctx context.Context, c *client.Client) (*Plan, error) {
+	p := &Plan{}
+	if err := planCluster(ctx, p, c, s.cluster); err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(s.checkWebhooksExist(ctx, c), planWebhooks(ctx, p, c, s.webhooks)); err != nil {
+		return nil, err
+	}
+	if err := planBuckets(ctx, p, c, s.buckets); err != nil {
+		return nil, err
+	}
+	for _, k := range s.keys {
+		if err := k.plan(ctx, p, c); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+// Run makes the changes that are not refused, and adds them to r. It returns Changed if the plan is out of date.
+func (p *Plan) Run(ctx context.Context, r *Result) error {
+	for _, s := range p.steps {
+		if slices.ContainsFunc(s.changes, isRefused) {
+			continue
+		}
+		if err := s.run(ctx, r); err != nil {
+			return fmt.Errorf("%s: %w", s.changes[0], err)
+		}
+		r.Changes = append(r.Changes, s.changes...)
+	}
+	return nil
+}
+
+// Apply makes the cluster what s says. If a change is refused, it makes none, and returns the error of Plan.Check.
+func (s *Setup) Apply(ctx context.Context, c *client.Client) (Result, error) {
+	return s.converge(ctx, c, (*Plan).Check)
+}
+
+// Ensure is Apply for a server that starts. It must start also after an operator has revoked a key or changed a
+// setting, so a refused change is only a warning.
+func (s *Setup) Ensure(ctx context.Context, c *client.Client) (Result, error) {
+	return s.converge(ctx, c, func(p *Plan) error {
+		for _, change := range p.Changes() {
+			if isRefused(change) {
+				p.Warnings = append(p.Warnings, change.String())
+			}
+		}
+		return nil
+	})
+}
+
+// converge plans and runs until nobody else interferes. admit sees each plan before it runs.
+func (s *Setup) converge(ctx context.Context, c *client.Client, admit func(*Plan) error) (r Result, err error) {
+	for try := 1; ; try++ {
+		var p *Plan
+		if p, err = s.Plan(ctx, c); err == nil {
+			err = admit(p)
+		}
+		if err == nil {
+			for _, warning := range p.Warnings {
+				if !slices.Contains(r.Warnings, warning) {
+					r.Warnings = append(r.Warnings, warning)
+				}
+			}
+			err = p.Run(ctx, &r)
+		}
+		if protocol.KindOf(err) != protocol.Changed || try == maxTries {
+			return r, err
+		}
+		if !sleep.For(ctx, time.Duration(try)*retryPause) {
+			return r, ctx.Err()
+		}
+	}
+}

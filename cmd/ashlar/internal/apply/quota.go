@@ -1,0 +1,80 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// ParseQuota reads a size, or off, which is 0. It refuses 0 itself, which some read as no limit and others as no space.
+func ParseQuota(text string) (int64, error) {
+	if strings.EqualFold(text, "off") {
+		return 0, nil
+	}
+	n, err := terminal.ParseBytes(text)
+	if err != nil || n == 0 || n > math.MaxInt64 {
+		return 0, fmt.Errorf("a size above 0, as in 500GiB or 2TB, or off; not %s", protocol.Quote(text))
+	}
+	return int64(n), nil
+}
+
+// QuotaText returns a text that ParseQuota reads as exactly n, with the unit that needs the fewest digits.
+func QuotaText(n int64) string {
+	if n == 0 {
+		return "off"
+	}
+	number, unit := n, "B"
+	for i, binary, decimal := 0, int64(1), int64(1); i < len("KMGTPE"); i++ {
+		if decimal *= 1000; n%decimal == 0 && n/decimal < number {
+			number, unit = n/decimal, "kMGTPE"[i:i+1]+"B"
+		}
+		if binary <<= 10; n%binary == 0 && n/binary < number {
+			number, unit = n/binary, "KMGTPE"[i:i+1]+"iB"
+		}
+	}
+	return fmt.Sprintf("%d %s", number, unit)
+}
+
+// ParseObjectQuota reads a number of objects, or off, which is 0.
+func ParseObjectQuota(text string) (int64, error) {
+	if strings.EqualFold(text, "off") {
+		return 0, nil
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < 1 {
+		return 0, fmt.Errorf("a number above 0, or off; not %s", protocol.Quote(text))
+	}
+	return n, nil
+}
+
+// ObjectQuotaText returns the text that ParseObjectQuota reads as n.
+func ObjectQuotaText(n int64) string {
+	if n == 0 {
+		return "off"
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+func (b bucket) quota(ctx context.Context) (int64, error) {
+	present, err := b.client.Bucket(ctx, b.name)
+	return present.Quota.Bytes, err
+}
+
+func (b bucket) setQuota(ctx context.Context, bytes int64) error {
+	return b.Change(ctx, client.BucketChange{QuotaBytes: &bytes})
+}
+
+func (b bucket) objectQuota(ctx context.Context) (int64, error) {
+	present, err := b.client.Bucket(ctx, b.name)
+	return present.Quota.Objects, err
+}
+
+func (b bucket) setObjectQuota(ctx context.Context, objects int64) error {
+	return b.Change(ctx, client.BucketChange{QuotaObjects: &objects})
+}

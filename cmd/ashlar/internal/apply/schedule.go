@@ -1,0 +1,100 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// keepRule is a keep rule of a snapshot schedule. period is 0 for the rule last.
+type keepRule struct {
+	name   string
+	count  *int
+	period time.Duration
+}
+
+func keepRulesOf(s *client.SnapshotSchedule) []keepRule {
+	return []keepRule{{"last", &s.Last, 0}, {"hourly", &s.Hourly, time.Hour}, {"daily", &s.Daily, 24 * time.Hour}, {"weekly", &s.Weekly, 7 * 24 * time.Hour}}
+}
+
+// ParseSchedule reads off, or rules such as every=15m,last=4,hourly=24. Without every, the interval is the shortest
+// period that has a rule.
+func ParseSchedule(text string) (s client.SnapshotSchedule, err error) {
+	if strings.EqualFold(text, "off") {
+		return s, nil
+	}
+	wrong := func(why string) (client.SnapshotSchedule, error) {
+		return client.SnapshotSchedule{}, fmt.Errorf("rules as in hourly=24,daily=7,weekly=4 or every=15m,last=8, or off; %s", why)
+	}
+	rules := keepRulesOf(&s)
+	var seen []string
+	for part := range strings.SplitSeq(text, ",") {
+		name, value, _ := strings.Cut(strings.ToLower(strings.TrimSpace(part)), "=")
+		switch i := slices.IndexFunc(rules, func(r keepRule) bool { return r.name == name }); {
+		case slices.Contains(seen, name):
+			return wrong(name + " is there twice")
+		case name == "every":
+			if s.Every, err = terminal.ParseDuration(value); err != nil || s.Every <= 0 || s.Every%time.Second != 0 {
+				return wrong("every needs a time such as 15m or 1d, not " + protocol.Quote(value))
+			}
+		case i < 0:
+			return wrong("there is no rule " + protocol.Quote(name))
+		default:
+			if *rules[i].count, err = strconv.Atoi(value); err != nil || *rules[i].count < 0 {
+				return wrong(name + " needs a number, not " + protocol.Quote(value))
+			}
+		}
+		seen = append(seen, name)
+	}
+	for _, r := range rules {
+		if *r.count > 0 {
+			s.Every = cmp.Or(s.Every, r.period)
+		}
+	}
+	if s.Every == 0 {
+		return wrong("say with every how often a snapshot is taken")
+	}
+	if err := s.Check(); err != nil {
+		return wrong(protocol.AsError(err).Detail)
+	}
+	return s, nil
+}
+
+// ScheduleText returns a text that ParseSchedule reads as s.
+func ScheduleText(s client.SnapshotSchedule) string {
+	if s.Every == 0 {
+		return "off"
+	}
+	text := "every=" + strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(terminal.FormatDuration(s.Every))
+	for _, r := range keepRulesOf(&s) {
+		if *r.count > 0 {
+			text += fmt.Sprintf(",%s=%d", r.name, *r.count)
+		}
+	}
+	return text
+}
+
+func (b bucket) schedule(ctx context.Context) (client.SnapshotSchedule, error) {
+	present, err := b.client.Bucket(ctx, b.name)
+	return present.SnapshotSchedule, err
+}
+
+func (b bucket) setSchedule(ctx context.Context, s client.SnapshotSchedule) error {
+	return b.Change(ctx, client.BucketChange{SnapshotSchedule: &s})
+}
+
+// refuseFewerSnapshots keeps a file from deleting snapshots, or from ending the protection of a bucket.
+func (b bucket) refuseFewerSnapshots(_ context.Context, old, next client.SnapshotSchedule) (string, error) {
+	if next.Last >= old.Last && next.Hourly >= old.Hourly && next.Daily >= old.Daily && next.Weekly >= old.Weekly {
+		return "", nil
+	}
+	return fmt.Sprintf("the bucket would keep fewer snapshots; to do that on purpose, run `ashlar bucket set %s --snapshots %s`", b.name, ScheduleText(next)), nil
+}

@@ -1,0 +1,102 @@
+package apply
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// The variables with the first key of a server. They have no flags, because all users of a machine see a command line.
+const (
+	AccessKeyVariable = "ASHLAR_SERVER_ACCESS_KEY"
+	SecretKeyVariable = "ASHLAR_SERVER_SECRET_KEY"
+)
+
+// firstKeyName is the name of the key that a server is started with.
+const firstKeyName = "first key"
+
+// FirstKeyGrants returns the grants of a server's first key. As the root key of other stores does, it lets an S3 client use
+// and configure all buckets.
+func FirstKeyGrants() []*pb.Grant { return []*pb.Grant{{Verbs: uint32(access.All | access.Special)}} }
+
+// Sources are the flags and variables with which a server is set up. Zero fields ask for nothing.
+type Sources struct {
+	// KeyFile, or AccessKey and SecretKey, give a key that may do everything with all buckets and objects.
+	KeyFile              string
+	AccessKey, SecretKey string
+	Buckets              []string
+	// File is the path of a file as for Parse.
+	File string
+	// Env looks a variable up, as os.LookupEnv does.
+	Env func(name string) (string, bool)
+}
+
+// Load reads and checks all sources. It needs no cluster, so a server calls it before it touches a disk. What the
+// file says about the same bucket or key wins.
+func Load(from Sources) (s *Setup, err error) {
+	s = &Setup{}
+	if from.File != "" {
+		if s, err = ReadFile(from.File, from.Env); err != nil {
+			return nil, invalid("--setup", err)
+		}
+	}
+	for _, name := range from.Buckets {
+		if name = strings.TrimSpace(name); name == "" || slices.ContainsFunc(s.buckets, func(b wantedBucket) bool { return b.name == name }) {
+			continue
+		}
+		if err := s3.CheckBucketName(name); err != nil {
+			return nil, invalid("--buckets", err)
+		}
+		s.buckets = append(s.buckets, wantedBucket{name: name})
+	}
+	key, err := from.readKey()
+	if err != nil || key.ID == "" {
+		return s, err
+	}
+	first := wantedKey{name: firstKeyName, id: key.ID, secret: access.ImportedSecret(key.SecretText()), grants: FirstKeyGrants(), onlyNew: true}
+	if at := slices.IndexFunc(s.keys, func(k wantedKey) bool { return k.id == first.id }); at < 0 {
+		s.keys = append(s.keys, first)
+	} else if k := &s.keys[at]; k.secret == "" {
+		k.secret = first.secret
+	} else if k.secret != first.secret {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--setup: the key %s has another secret there than in --key-file or %s; give it only once", key.ID, SecretKeyVariable)
+	}
+	return s, nil
+}
+
+// readKey returns the first key; the zero Key if there is none.
+func (from Sources) readKey() (access.Key, error) {
+	found, source := keyfile.Key{ID: from.AccessKey, Secret: from.SecretKey}, AccessKeyVariable+" and "+SecretKeyVariable
+	var err error
+	switch {
+	case from.KeyFile != "" && found != keyfile.Key{}:
+		return access.Key{}, protocol.Errorf(protocol.InvalidArgument, "give the first key either with --key-file or with %s, not both", source)
+	case from.KeyFile != "":
+		source = "--key-file"
+		found, err = keyfile.Read(from.KeyFile)
+	case found == keyfile.Key{}:
+		return access.Key{}, nil
+	case found.ID == "" || found.Secret == "":
+		return access.Key{}, protocol.Errorf(protocol.InvalidArgument, "set both %s, or neither", source)
+	}
+	if err != nil {
+		return access.Key{}, invalid(source, err)
+	}
+	key, err := access.NewKey(found.ID, found.Secret)
+	if err != nil {
+		return access.Key{}, invalid(source, err)
+	}
+	return key, nil
+}
+
+func invalid(source string, err error) error {
+	return protocol.Errorf(protocol.InvalidArgument, "%s: %s", source, protocol.AsError(err).Detail)
+}
+
+// HasKey reports whether s names a key.
+func (s *Setup) HasKey() bool { return len(s.keys) > 0 }

@@ -1,0 +1,273 @@
+package apply
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
+	"github.com/ashlar/ashlar/internal/s3event"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// DefaultEvents returns the events of a rule that names none: all that make or remove an object.
+func DefaultEvents() []string {
+	return []string{"s3:ObjectCreated:*", "s3:ObjectRemoved:*", "s3:LifecycleExpiration:*"}
+}
+
+// ReadCA reads the certificates that are trusted for a webhook. The metaservers check them.
+func ReadCA(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "%w", err)
+	}
+	defer f.Close()
+	content, err := io.ReadAll(io.LimitReader(f, protocol.MaxWebhookCA+1))
+	if err == nil && (len(content) == 0 || len(content) > protocol.MaxWebhookCA || bytes.Contains(content, []byte("PRIVATE KEY"))) {
+		err = protocol.Errorf(protocol.InvalidArgument, "%s must have certificates in PEM, in at most %d bytes, and no private key", path, protocol.MaxWebhookCA)
+	}
+	return content, err
+}
+
+func parseWebhooks(n node, around Surroundings) (webhooks []*pb.WebhookSetRequest, err error) {
+	entries, err := n.limitedEntries()
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		q, err := parseWebhook(e, around)
+		if err != nil {
+			return nil, err
+		}
+		webhooks = append(webhooks, q)
+	}
+	return webhooks, nil
+}
+
+func parseWebhook(e entry, around Surroundings) (*pb.WebhookSetRequest, error) {
+	w := &pb.Webhook{Name: e.key.Value}
+	if err := protocol.CheckWebhookName(w.Name); err != nil {
+		return nil, e.key.locate(err)
+	}
+	fields, err := e.value.fields("url", "token-file", "token-env", "ca-file", "buckets", "batch", "format")
+	if err != nil {
+		return nil, err
+	}
+	if _, named := fields["url"]; !named {
+		return nil, e.key.errorf("a webhook needs a url")
+	}
+	q := &pb.WebhookSetRequest{Webhook: w}
+	var fromFile string
+	err = cmp.Or(
+		parseField(fields, "url", &w.Url, node.word),
+		parseField(fields, "buckets", &w.Buckets, parseAllowedBuckets),
+		parseField(fields, "batch", &w.Batch, expect(ParseBatch)),
+		parseField(fields, "format", &w.MinioFormat, expect(ParseFormat)),
+		parseField(fields, "ca-file", &w.Ca, parseWith(func(path string) ([]byte, error) { return ReadCA(around.locate(path)) })),
+		parseField(fields, "token-env", &q.Token, parseWith(around.readVariable)),
+		parseField(fields, "token-file", &fromFile, parseWith(func(path string) (string, error) { return keyfile.ReadSecret(around.locate(path)) })),
+	)
+	if err == nil && fromFile != "" && q.Token != "" {
+		err = e.key.errorf("a webhook has either token-file or token-env")
+	}
+	q.Token = cmp.Or(q.Token, fromFile)
+	return q, err
+}
+
+// parseField leaves *to as it is if the mapping lacks the field.
+func parseField[T any](fields map[string]node, name string, to *T, parse func(node) (T, error)) (err error) {
+	if n, named := fields[name]; named {
+		*to, err = parse(n)
+	}
+	return err
+}
+
+func parseAllowedBuckets(n node) ([]string, error) {
+	if len(n.items()) == 0 {
+		return nil, n.errorf("the list is empty; leave it out to allow all buckets")
+	}
+	return n.words()
+}
+
+// ParseBatch reads how many events one request to a webhook may have, and returns pb.Webhook.Batch.
+func ParseBatch(text string) (uint32, error) {
+	switch n, err := strconv.ParseUint(text, 10, 32); {
+	case err != nil || n == 0 || n > protocol.MaxWebhookBatch:
+		return 0, fmt.Errorf("a number from 1 to %d, not %s", protocol.MaxWebhookBatch, protocol.Quote(text))
+	case n > 1:
+		return uint32(n), nil
+	}
+	return 0, nil
+}
+
+// ParseFormat reads the format of a webhook's records, and returns pb.Webhook.MinioFormat.
+func ParseFormat(text string) (minio bool, err error) {
+	if minio = strings.EqualFold(text, "minio"); !minio && !strings.EqualFold(text, "s3") {
+		return false, fmt.Errorf("s3 or minio, not %s", protocol.Quote(text))
+	}
+	return minio, nil
+}
+
+func planWebhooks(ctx context.Context, p *Plan, c *client.Client, webhooks []*pb.WebhookSetRequest) error {
+	operator := admin.New(c)
+	for _, q := range webhooks {
+		trial := proto.CloneOf(q)
+		trial.DryRun = true
+		ans, err := operator.SetWebhook(ctx, trial)
+		if err != nil {
+			return fmt.Errorf("webhook %s: %w", q.GetWebhook().GetName(), err)
+		}
+		if !ans.GetChanged() {
+			continue
+		}
+		change := Change{Kind: "webhook", Name: q.GetWebhook().GetName()}
+		if ans.GetBefore() != nil {
+			change.Setting, change.Old, change.New = "target", showWebhook(ans.GetBefore()), showWebhook(q.GetWebhook())
+			if ans.GetTokenChanged() && q.GetToken() == "" {
+				change.New += " (no token)"
+			} else if ans.GetTokenChanged() {
+				change.New += " (another token)"
+			}
+		}
+		p.add(func(ctx context.Context, _ *Result) error { _, err := operator.SetWebhook(ctx, q); return err }, change)
+	}
+	return nil
+}
+
+// showWebhook hides the path of the URL, which may be a secret, because a server logs what its setup changes.
+func showWebhook(w *pb.Webhook) string {
+	sum := sha256.Sum256([]byte(w.GetUrl()))
+	text := fmt.Sprintf("(path %x)", sum[:3])
+	if u, err := url.Parse(w.GetUrl()); err == nil {
+		text = u.Scheme + "://" + u.Host + " " + text
+	}
+	if len(w.GetBuckets()) > 0 {
+		text += " buckets=" + strings.Join(w.GetBuckets(), ",")
+	}
+	if w.GetBatch() > 0 {
+		text += fmt.Sprint(" batch=", w.GetBatch())
+	}
+	if w.GetMinioFormat() {
+		text += " format=minio"
+	}
+	if len(w.GetCa()) > 0 {
+		sum = sha256.Sum256(w.GetCa())
+		text += fmt.Sprintf(" ca=%x", sum[:3])
+	}
+	return text
+}
+
+// checkWebhooksExist finds a misspelled webhook before anything is changed.
+func (s *Setup) checkWebhooksExist(ctx context.Context, c *client.Client) error {
+	var registered *pb.WebhookListAnswer
+	for _, b := range s.buckets {
+		rules := findWanted(b.settings, "notifications")
+		if rules.name == "" {
+			continue
+		}
+		parsed, err := parseNotifications(rules.at)
+		for _, r := range parsed {
+			if slices.ContainsFunc(s.webhooks, func(q *pb.WebhookSetRequest) bool { return q.GetWebhook().GetName() == r.Webhook }) {
+				continue
+			}
+			if registered == nil {
+				if registered, err = admin.New(c).Webhooks(ctx); err != nil {
+					return err
+				}
+			}
+			if !slices.ContainsFunc(registered.GetWebhooks(), func(w *pb.WebhookInfo) bool { return w.GetWebhook().GetName() == r.Webhook }) {
+				return protocol.Errorf(protocol.InvalidArgument, "bucket %s names the webhook %s, which is not registered; add it to the section webhooks", b.name, r.Webhook)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkFeed refuses to switch off the feed that the bucket's rules need.
+func (b wantedBucket) checkFeed() error {
+	if feed, rules := findWanted(b.settings, "feed"), findWanted(b.settings, "notifications"); feed.text == TrashText(0) && rules.text != "" && rules.text != none {
+		return feed.at.errorf("notifications need the feed; give it a time, or leave it out")
+	}
+	return nil
+}
+
+func parseNotifications(n node) (rules []client.NotificationRule, err error) {
+	if n.isEmpty() {
+		return nil, n.errorf("the value is missing; write [] to remove all rules")
+	}
+	for _, item := range n.items() {
+		fields, err := item.fields("webhook", "events", "prefix", "suffix", "id", "arn")
+		if err != nil {
+			return nil, err
+		}
+		r := client.NotificationRule{Events: DefaultEvents()}
+		err = cmp.Or(
+			parseField(fields, "webhook", &r.Webhook, node.word), parseField(fields, "events", &r.Events, node.words), parseField(fields, "id", &r.ID, node.text),
+			parseField(fields, "prefix", &r.Prefix, node.text), parseField(fields, "suffix", &r.Suffix, node.text), parseField(fields, "arn", &r.ARN, node.word),
+		)
+		if err = cmp.Or(err, item.locate(protocol.CheckWebhookName(r.Webhook))); err != nil {
+			return nil, err
+		}
+		if len(r.Events) == 0 || slices.ContainsFunc(r.Events, func(pattern string) bool { return !s3event.IsKnown(pattern) && !s3event.IsRead(pattern) }) {
+			return nil, fields["events"].errorf("expected events of S3, such as %s", strings.Join(DefaultEvents(), ", "))
+		}
+		if err := s3event.CheckPatterns(r.Events); err != nil {
+			return nil, fields["events"].locate(err)
+		}
+		if named, err := protocol.ParseWebhookARN(r.ARN); r.ARN != "" && (err != nil || named != r.Webhook) {
+			return nil, fields["arn"].errorf("expected an ARN of this webhook, such as arn:minio:sqs::%s:webhook", r.Webhook)
+		}
+		rules = append(rules, r)
+	}
+	return rules, nil
+}
+
+// NotificationText writes a rule in one line.
+func NotificationText(r client.NotificationRule) string {
+	text := r.Webhook + " events=" + strings.Join(r.Events, ",")
+	for _, field := range [][2]string{{"prefix", r.Prefix}, {"suffix", r.Suffix}, {"id", r.ID}} {
+		if field[1] != "" {
+			text += " " + field[0] + "=" + quoteIfNeeded(field[1])
+		}
+	}
+	if s3event.HasWildcards(r.ARN, r.Prefix, r.Suffix) {
+		text += " (with wildcards)"
+	}
+	return text
+}
+
+func showNotifications(rules []client.NotificationRule) string {
+	var texts []string
+	for _, r := range rules {
+		texts = append(texts, NotificationText(r))
+	}
+	return cmp.Or(strings.Join(texts, "; "), none)
+}
+
+func (b bucket) notifications(ctx context.Context) ([]client.NotificationRule, error) {
+	rules, _, err := b.client.Notifications(ctx, b.name)
+	if protocol.KindOf(err) == protocol.NoSuchBucket {
+		err = nil
+	}
+	return rules, err
+}
+
+func (b bucket) setNotifications(ctx context.Context, rules []client.NotificationRule) error {
+	return b.Change(ctx, client.BucketChange{Settings: &client.Settings{client.NotificationSetting(rules)}})
+}

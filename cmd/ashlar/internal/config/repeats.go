@@ -1,0 +1,34 @@
+package config
+
+import (
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// addsUp is the annotation of a flag that keeps all its values, although it is no list.
+const addsUp = "adds-up"
+
+// AllowRepeats tells ListOverridden that the flag keeps all its values.
+func AllowRepeats(cmd *cobra.Command, name string) {
+	_ = cmd.Flags().SetAnnotation(name, addsUp, []string{"true"}) // the caller has just made the flag
+}
+
+// ListOverridden returns the flags that keep only their last value, and get different ones on the command line, which cmd
+// has read. A switch that is turned off again has lost no value.
+func ListOverridden(cmd *cobra.Command, args []string) (names []string) {
+	again := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
+	again.AddFlagSet(cmd.Flags())
+	seen := map[*pflag.Flag]string{}
+	_ = again.ParseAll(args, func(f *pflag.Flag, value string) error { // cmd has reported all other errors
+		_, isList := f.Value.(pflag.SliceValue)
+		keepsOne := !isList && f.Annotations[addsUp] == nil && f.Value.Type() != "bool"
+		if before, ok := seen[f]; ok && before != value && keepsOne && !slices.Contains(names, f.Name) {
+			names = append(names, f.Name)
+		}
+		seen[f] = value
+		return nil
+	})
+	return names
+}

@@ -1,0 +1,213 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// ParseAsWritten lets all flags below root accept values as people write them: times in
+// days and weeks (1d, 2w), decimal numbers with leading zeros, words in any letter case,
+// and "~/" for the home folder. env looks up environment variables.
+func ParseAsWritten(root *cobra.Command, env func(string) (string, bool)) {
+	adapt := func(f *pflag.Flag) {
+		switch kind, _ := pflag.UnquoteUsage(f); {
+		case f.Value.Type() == "duration":
+			f.Value = &timeValue{f.Value, f.Hidden}
+			if f.DefValue == "0s" {
+				f.DefValue = ""
+			}
+		case strings.HasPrefix(f.Value.Type(), "int") || strings.HasPrefix(f.Value.Type(), "uint"):
+			if _, many := f.Value.(pflag.SliceValue); !many {
+				f.Value = &numberValue{f.Value}
+			}
+		case checks[kind] != nil && f.Value.Type() == "string":
+			f.Value = &checkedValue{f.Value, checks[kind]}
+		case slices.Contains(wordKinds, kind) && f.Value.Type() == "string":
+			f.Value = &wordValue{f.Value}
+		case kind == "file" || kind == "folder":
+			if many, ok := f.Value.(manyValue); ok {
+				f.Value = &pathsValue{many, env}
+				if f.DefValue == "[]" {
+					f.DefValue = ""
+				}
+				return
+			}
+			f.Value = &pathValue{f.Value, env}
+		}
+	}
+	var visit func(c *cobra.Command)
+	visit = func(c *cobra.Command) {
+		c.PersistentFlags().VisitAll(adapt)
+		c.LocalNonPersistentFlags().VisitAll(adapt)
+		for _, sub := range c.Commands() {
+			visit(sub)
+		}
+	}
+	visit(root)
+}
+
+// ExplainBadValue explains why f refused a value; err is the error of its parser.
+func ExplainBadValue(f *pflag.Flag, value string, err error) error {
+	kind := f.Value.Type()
+	switch {
+	case !errors.Is(err, strconv.ErrSyntax) && !errors.Is(err, strconv.ErrRange):
+		return err
+	case kind == "bool":
+		return fmt.Errorf("want true or false, not %s", protocol.Quote(value))
+	case kind == "uint32":
+		return fmt.Errorf("want a whole number from 0 to %d, not %s", uint32(math.MaxUint32), protocol.Quote(value))
+	}
+	return fmt.Errorf("want a whole number from 0 on, not %s", protocol.Quote(value))
+}
+
+type timeValue struct {
+	pflag.Value
+	// negative: the flag accepts negative times. Only tests need them.
+	negative bool
+}
+
+func (v *timeValue) Set(text string) error {
+	d, err := terminal.ParseDuration(text)
+	switch {
+	case err != nil:
+		return err
+	case d < 0 && !v.negative:
+		return errors.New("a time is not negative")
+	}
+	return v.Value.Set(d.String())
+}
+
+// dropKind removes the kind from the text of an error; the error about the flag has a
+// kind of its own.
+func dropKind(err error) error {
+	var e *protocol.Error
+	if errors.As(err, &e) {
+		return errors.New(e.Detail)
+	}
+	return err
+}
+
+func (v *timeValue) String() string {
+	if d, err := time.ParseDuration(v.Value.String()); err == nil {
+		return terminal.FormatDuration(d)
+	}
+	return v.Value.String()
+}
+
+// wordKinds are the kinds of value, in the usage texts, that are one of a few words.
+var wordKinds = []string{"format", "role", "kind", "class"}
+
+type wordValue struct{ pflag.Value }
+
+func (v *wordValue) Set(text string) error { return v.Value.Set(strings.ToLower(text)) }
+
+type numberValue struct{ pflag.Value }
+
+// Set reads 07400 as 7400, because neither YAML nor people mean an octal number. Flags
+// have no negative numbers.
+func (v *numberValue) Set(text string) error {
+	sign := text[:len(text)-len(strings.TrimLeft(text, "+-"))]
+	if digits := text[len(sign):]; digits != "" && strings.Trim(digits, "0123456789") == "" {
+		text = sign + strings.TrimLeft(digits[:len(digits)-1], "0") + digits[len(digits)-1:]
+	}
+	if _, err := strconv.ParseInt(text, 0, 64); err == nil && strings.HasPrefix(text, "-") && strings.Trim(text, "-0") != "" {
+		return strconv.ErrRange
+	}
+	return v.Value.Set(text)
+}
+
+// checks parse values that a command would only parse later. So the error names the flag.
+// The keys are the kinds of value in the usage texts.
+var checks = map[string]func(text string) error{
+	"size":    func(text string) error { _, err := terminal.ParseBytes(text); return err },
+	"version": func(text string) error { _, err := protocol.ParseVersion(text); return err },
+}
+
+type checkedValue struct {
+	pflag.Value
+	check func(text string) error
+}
+
+func (v *checkedValue) Set(text string) error {
+	if text != "" {
+		if err := v.check(text); err != nil {
+			return dropKind(err)
+		}
+	}
+	return v.Value.Set(text)
+}
+
+type pathValue struct {
+	pflag.Value
+	env func(string) (string, bool)
+}
+
+func (v *pathValue) Set(text string) error {
+	path, err := expandHome(text, v.env)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(path)
+}
+
+// manyValue is a flag that may be repeated.
+type manyValue interface {
+	pflag.Value
+	pflag.SliceValue
+}
+
+type pathsValue struct {
+	manyValue
+	env func(string) (string, bool)
+}
+
+func (v *pathsValue) Set(text string) error {
+	path, err := expandHome(text, v.env)
+	if err != nil {
+		return err
+	}
+	return v.manyValue.Set(path)
+}
+
+func (v *pathsValue) Replace(values []string) error {
+	paths := make([]string, 0, len(values))
+	for _, text := range values {
+		path, err := expandHome(text, v.env)
+		if err != nil {
+			return err
+		}
+		paths = append(paths, path)
+	}
+	return v.manyValue.Replace(paths)
+}
+
+// expandHome replaces a leading "~" by the home folder, as a shell would.
+func expandHome(path string, env func(string) (string, bool)) (string, error) {
+	rest, ok := strings.CutPrefix(path, "~")
+	if !ok || rest != "" && !os.IsPathSeparator(rest[0]) {
+		return path, nil
+	}
+	variable := "HOME"
+	if runtime.GOOS == "windows" {
+		variable = "USERPROFILE"
+	}
+	dir, _ := env(variable)
+	if dir == "" {
+		return "", fmt.Errorf("%s: %s is not set; write the whole path", path, variable)
+	}
+	return filepath.Join(dir, rest), nil
+}

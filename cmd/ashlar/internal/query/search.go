@@ -1,0 +1,70 @@
+package query
+
+import (
+	"math"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// Conditions are the names of the conditions. Only "tag" can be given several times.
+var Conditions = []string{"tag", "name", "larger", "smaller", "older-than", "newer-than"}
+
+// AddCondition adds one of Conditions to q. Ages count back from now. An empty text is InvalidArgument, like other wrong ones.
+func AddCondition(q *client.Query, condition, text string, now time.Time) error {
+	switch condition {
+	case "tag":
+		return addTag(q, text)
+	case "name":
+		if q.Name = text; text == "" {
+			return protocol.Errorf(protocol.InvalidArgument, "the pattern is empty; '*' matches every name")
+		}
+		return protocol.CheckPattern(text)
+	case "larger":
+		size, err := terminal.ParseBytes(text)
+		q.MinSize = int64(min(size, math.MaxInt64-1)) + 1
+		return err
+	case "smaller":
+		size, err := terminal.ParseBytes(text)
+		if q.SizeBelow = int64(min(size, math.MaxInt64)); err == nil && size == 0 {
+			return protocol.Errorf(protocol.InvalidArgument, "no object has fewer than 0 bytes; 1 finds the empty ones")
+		}
+		return err
+	case "older-than":
+		return parseAge(text, now, &q.ModifiedBefore)
+	case "newer-than":
+		return parseAge(text, now, &q.ModifiedSince)
+	}
+	return protocol.Errorf(protocol.InvalidArgument, "a search has no condition %s", protocol.Quote(condition))
+}
+
+func addTag(q *client.Query, text string) error {
+	key, value, found := strings.Cut(text, "=")
+	if !found {
+		return protocol.Errorf(protocol.InvalidArgument, "a tag is KEY=VALUE, not %s", protocol.Quote(text))
+	}
+	if _, twice := q.Tags[key]; twice {
+		return protocol.Errorf(protocol.InvalidArgument, "an object has one value for each key; search for each value by itself")
+	}
+	if q.Tags == nil {
+		q.Tags = client.Tags{}
+	}
+	q.Tags[key] = value
+	return nil
+}
+
+// parseAge sets date to the date of what has this age now.
+func parseAge(text string, now time.Time, date *time.Time) error {
+	age, err := terminal.ParseDuration(text)
+	switch {
+	case err != nil:
+		return protocol.Errorf(protocol.InvalidArgument, "%w", err)
+	case age < 0:
+		return protocol.Errorf(protocol.InvalidArgument, "an age cannot be negative; write it as in 30d")
+	}
+	*date = now.Add(-age)
+	return nil
+}

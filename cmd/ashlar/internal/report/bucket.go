@@ -1,0 +1,81 @@
+package report
+
+import (
+	"cmp"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Bucket is what `ashlar bucket show -o json` prints.
+type Bucket struct {
+	Bucket string `json:"bucket"`
+	// TrashKeepMs is how long the trash keeps deleted and overwritten objects, in
+	// milliseconds; 0 means there is no trash.
+	TrashKeepMs int64 `json:"trash_keep_ms"`
+	// Redundancy is the number of copies for objects that are put from now on; 0 means
+	// the cluster's default.
+	Redundancy int `json:"redundancy"`
+	// Code is the erasure code that they get instead, such as 6+3.
+	Code client.Code `json:"code,omitempty"`
+	// Version is the version at which the settings were made; 0.0 for the default
+	// settings.
+	Version string `json:"version"`
+	// State is absent, implicit, marked, adopting or created. It is missing if the metaservers do not tell.
+	State         string `json:"state,omitempty"`
+	Owner         string `json:"owner,omitempty"`
+	Versioning    string `json:"versioning,omitempty"`
+	CreatedUnixMs int64  `json:"created_unix_ms,omitempty"`
+	FeedKeepMs    int64  `json:"feed_keep_ms,omitempty"`
+	BlockSize     int    `json:"block_size,omitempty"`
+	QuotaBytes    int64  `json:"quota_bytes,omitempty"`
+	QuotaObjects  int64  `json:"quota_objects,omitempty"`
+	// Snapshots is the schedule, and Shows the snapshot that a read-only bucket shows.
+	Snapshots Schedule           `json:"snapshots,omitzero"`
+	Shows     client.SnapshotRef `json:"shows,omitzero"`
+	// Usage is printed only by `ashlar bucket show`.
+	Usage *Usage `json:"usage,omitempty"`
+	// Retention is the default of a bucket with object lock, such as compliance:30d, or none.
+	ObjectLock bool   `json:"object_lock,omitempty"`
+	Retention  string `json:"retention,omitempty"`
+	// HasPolicy is printed only by `ashlar bucket show`.
+	HasPolicy    bool `json:"has_policy,omitempty"`
+	HasLifecycle bool `json:"has_lifecycle,omitempty"`
+	// Notifications are printed only by `ashlar bucket show`.
+	Notifications []client.NotificationRule `json:"notifications,omitempty"`
+}
+
+// BucketOf converts the SDK's type.
+func BucketOf(b client.Bucket) Bucket {
+	out := Bucket{Bucket: b.Name, TrashKeepMs: b.TrashKeep.Milliseconds(), Redundancy: b.Redundancy, Version: b.Version.String()}
+	out.QuotaBytes, out.QuotaObjects = b.Quota.Bytes, b.Quota.Objects
+	_, out.HasPolicy = b.Setting(pb.SettingKind_SETTING_KIND_POLICY)
+	out.BlockSize, out.Code = b.BlockSize, b.Code
+	out.FeedKeepMs = b.FeedKeep.Milliseconds()
+	out.HasLifecycle = !b.Lifecycle.IsZero()
+	out.Snapshots, out.Shows = scheduleOf(b.SnapshotSchedule), b.Shows
+	if b.State != client.BucketUnknown {
+		out.State = b.State.String()
+	}
+	if b.State > client.BucketAbsent {
+		out.Owner = cmp.Or(b.Owner, protocol.DefaultOwner)
+		out.Versioning = b.Versioning.String()
+	}
+	if b.ObjectLock {
+		out.ObjectLock, out.Retention = true, b.DefaultRetention.String()
+	}
+	if !b.CreatedAt.IsZero() {
+		out.CreatedUnixMs = b.CreatedAt.UnixMilli()
+	}
+	return out
+}
+
+// Renewed is what `ashlar bucket renew -o json` prints.
+type Renewed struct {
+	// Seen counts all objects, Renewed those that asked for another number of copies or code.
+	Seen    int64 `json:"seen"`
+	Renewed int64 `json:"renewed"`
+	// Bytes is the sum of the sizes of the renewed objects.
+	Bytes int64 `json:"bytes"`
+}

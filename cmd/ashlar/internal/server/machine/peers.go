@@ -1,0 +1,68 @@
+package machine
+
+import (
+	"context"
+	"net"
+	"slices"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/peers"
+	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust"
+)
+
+// peerConfig returns the settings of the peer port. Advertise must be set.
+func (c *Config) peerConfig() (cfg peers.Config, err error) {
+	cfg = peers.Config{Secret: c.ClusterSecret, Logger: c.Logger}
+	all := make([]string, 1+len(c.Peers))
+	for i, named := range slices.Concat([]string{c.Advertise}, c.Peers) {
+		if all[i], err = peers.Address(named, c.BasePort+peerPort); err != nil {
+			return cfg, refuse("--peers: %s", protocol.AsError(err).Detail)
+		}
+	}
+	cfg.Self, cfg.Peers = all[0], all[1:]
+	if hostport.IsLoopback(c.Advertise) && slices.ContainsFunc(cfg.Peers, func(peer string) bool { return !hostport.IsLoopback(peer) }) {
+		return cfg, refuse("--peers needs --listen, the name of this machine as the list has it")
+	}
+	return cfg, cfg.Check()
+}
+
+// meetPeers opens the peer port. On a new machine it waits until the peers have decided, and sets Config.Join and
+// Config.Token unless this machine is to found the cluster. The caller closes the port if there is no error.
+func (m *Machine) meetPeers(ctx context.Context) (*peers.Port, error) {
+	cfg, err := m.cfg.peerConfig()
+	if err != nil {
+		return nil, err
+	}
+	listener, err := net.Listen("tcp", m.cfg.listenAddress(peerPort))
+	if err != nil {
+		return nil, err
+	}
+	port, err := peers.Start(listener, cfg)
+	if err != nil {
+		_ = listener.Close()
+		return nil, err
+	}
+	if !m.IsNew() || len(m.cfg.Join) > 0 {
+		return port, nil
+	}
+	if !slices.Contains(cfg.Peers, cfg.Self) {
+		m.log.Info("this machine is not in --peers, so it can only join their cluster", "machine", cfg.Self)
+	}
+	invitation, err := port.Find(ctx)
+	if err != nil {
+		port.Close()
+		return nil, err
+	}
+	if invitation != nil {
+		m.cfg.Join, m.cfg.Token = invitation.Admin, invitation.Token
+	}
+	return port, nil
+}
+
+// invitePeer is for a machine that has proved that it knows the cluster secret.
+func (m *Machine) invitePeer(ctx context.Context) (peers.Invitation, error) {
+	login, _ := m.findLogin()
+	token, leader, err := m.createToken(ctx, login, trust.Admin, 1, ownTokenTime)
+	return peers.Invitation{Admin: union([]string{leader}, m.addresses().Admin), Token: token}, err
+}

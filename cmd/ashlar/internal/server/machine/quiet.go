@@ -1,0 +1,61 @@
+package machine
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/lostlines"
+)
+
+// quietHandler is the log of the roles. While they start and stop together, they report every
+// step, and Raft reports each sibling that is not there as an error. That would hide what the
+// machine prints, so these lines get the level Debug.
+type quietHandler struct {
+	slog.Handler
+	steady *atomic.Bool
+	isRaft bool
+	// said has the time at which each warning of Raft was logged last. Raft repeats them twice a
+	// second while a member is down.
+	said *sync.Map
+}
+
+// Handle implements slog.Handler.
+func (h quietHandler) Handle(ctx context.Context, r slog.Record) error {
+	if !h.steady.Load() && (h.isRaft || r.Level <= slog.LevelInfo) || h.isRaft && r.Level > slog.LevelInfo && h.isRepeated(r) {
+		if r.Level = slog.LevelDebug; !h.Enabled(ctx, r.Level) {
+			return nil
+		}
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+func (h quietHandler) isRepeated(r slog.Record) bool {
+	if last, seen := h.said.Load(r.Message); seen && r.Time.Sub(last.(time.Time)) < repeatEvery {
+		return true
+	}
+	h.said.Store(r.Message, r.Time)
+	return false
+}
+
+// Lost passes on the count for the metrics of the roles.
+func (h quietHandler) Lost() uint64 { return lostlines.Count(h.Handler) }
+
+// WithAttrs implements slog.Handler.
+func (h quietHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	h.Handler, h.isRaft = h.Handler.WithAttrs(attrs), h.isRaft || slices.ContainsFunc(attrs, slog.String("part", "raft").Equal)
+	return h
+}
+
+// WithGroup implements slog.Handler.
+func (h quietHandler) WithGroup(name string) slog.Handler {
+	h.Handler = h.Handler.WithGroup(name)
+	return h
+}
+
+func (m *Machine) roleLogger(d *disk) *slog.Logger {
+	return slog.New(quietHandler{Handler: m.log.Handler(), steady: &m.steady, said: &sync.Map{}}).With("disk", d.id)
+}

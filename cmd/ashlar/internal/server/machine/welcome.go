@@ -1,0 +1,101 @@
+package machine
+
+import (
+	"context"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/metaserver"
+	metaadmin "github.com/ashlar/ashlar/metaserver/api/admin"
+	"github.com/ashlar/ashlar/metaserver/replica/sealed"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/trust"
+)
+
+// InvitedMachines is how many machines can join with the token of a Welcome: enough for three in all.
+const InvitedMachines = 2
+
+// Wishes says which secrets a Welcome may have.
+type Wishes struct{ Key, RecoveryKey, Invitation bool }
+
+// Welcome has what an operator is shown once. Its secrets are stored nowhere.
+type Welcome struct {
+	Cluster protocol.ID
+	// Disks are the folders in use, and Endpoints the client addresses of the metaservers.
+	Disks, Endpoints []string
+	// First is set at the first start of a cluster.
+	First                             bool
+	AccessKey, SecretKey, RecoveryKey string
+	// Join and Token add a machine. They are set when this one has first become reachable.
+	Join, Token string
+}
+
+// Welcome makes the secrets that the operator has not been shown yet, and calls show. If the
+// process ends before show has succeeded, the next start makes new ones. Call it after AwaitClient.
+func (m *Machine) Welcome(ctx context.Context, wishes Wishes, show func(Welcome) error) error {
+	defer m.steady.Store(true)
+	r := m.snapshot()
+	w := Welcome{Cluster: r.Cluster, Endpoints: m.addresses().Client, First: r.OwesKey}
+	for _, d := range m.disks {
+		w.Disks = append(w.Disks, d.path)
+	}
+	err := m.retry(ctx, "the first keys", func(ctx context.Context) (err error) {
+		if w.First && wishes.Key && w.AccessKey == "" {
+			w.AccessKey, w.SecretKey, err = m.createKey(ctx)
+		}
+		if err == nil && w.First && wishes.RecoveryKey && w.RecoveryKey == "" {
+			w.RecoveryKey, err = m.createRecoveryKey(ctx)
+		}
+		if err == nil && r.OwesInvitation && wishes.Invitation {
+			w.Join, w.Token, err = m.Invite(ctx, access.Key{}, InvitedMachines, metaserver.InvitationTime)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := show(w); err != nil {
+		m.log.Warn("the addresses and keys could not be printed; the next start prints them", "error", err)
+		return nil
+	}
+	return m.update(func(r *record) { r.OwesKey, r.OwesInvitation = false, false })
+}
+
+func (m *Machine) createKey(ctx context.Context) (id, secret string, err error) {
+	made, err := admin.New(m.client).CreateKey(ctx, &pb.KeyCreateRequest{Name: "first key", Grants: apply.FirstKeyGrants()})
+	return made.GetKey().GetId(), made.GetSecret(), err
+}
+
+func (m *Machine) createRecoveryKey(ctx context.Context) (string, error) {
+	key, err := sealed.NewKey()
+	if err != nil {
+		return "", err
+	}
+	login, _ := m.findLogin()
+	if err := m.askLeader(ctx, login, func(c *metaadmin.Client, address string) error { return c.PutRecoveryKey(ctx, address, key.Public()) }); err != nil {
+		return "", err
+	}
+	return key.Text(), nil
+}
+
+// Invite returns the values of Config.Join and Config.Token for so many other machines. The token ends with key,
+// unless that is zero. Call it after AwaitClient.
+func (m *Machine) Invite(ctx context.Context, key access.Key, machines uint32, valid time.Duration) (address, token string, err error) {
+	login, _ := m.findLogin()
+	token, address, err = m.createTokenFor(ctx, login, key, trust.Admin, machines, valid)
+	return ShortAddress(address), token, err
+}
+
+// ShortAddress returns an admin address without its port, if that is one that a machine tries anyway.
+func ShortAddress(address string) string {
+	host, port, _ := net.SplitHostPort(address)
+	if n, _ := strconv.Atoi(port); n >= DefaultBasePort+adminPorts && n < DefaultBasePort+adminPorts+maxMetaservers {
+		return host
+	}
+	return address
+}
