@@ -8,7 +8,7 @@ import (
 )
 
 // PureRooms are the folders of the Purity rule, without the folders below them.
-var PureRooms = []string{"protocol", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/state/placement", "metaserver/schedule", "metaserver/dispatch/nodememory", "metaserver/internal/suffrage"}
+var PureRooms = []string{"internal/text", "protocol", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/state/placement", "metaserver/schedule", "metaserver/dispatch/nodememory", "metaserver/internal/suffrage"}
 
 // pureStd are the packages of the standard library that pure code may use, because they
 // only compute. All others are refused.
@@ -26,7 +26,7 @@ var pureStd = map[string]bool{
 }
 
 // pureForeign are the foreign libraries that a pure room may use.
-var pureForeign = []string{"google.golang.org/protobuf/proto", "google.golang.org/protobuf/encoding", "github.com/zeebo/blake3"}
+var pureForeign = []string{"google.golang.org/protobuf/proto", "google.golang.org/protobuf/encoding", "github.com/zeebo/blake3", "github.com/dustin/go-humanize"}
 
 // pureCalls are functions that read the outside world or depend on the order of a map.
 var pureCalls = map[string]string{
@@ -56,7 +56,7 @@ func CheckPurity(t *Tree, p *Package, info *types.Info) []Finding {
 
 func isPureImport(imported string) bool {
 	if ours, ok := strings.CutPrefix(imported, Module+"/"); ok {
-		return isInAny(ours, []string{"protocol/pb", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/schedule"}) || ours == "protocol"
+		return isInAny(ours, []string{"protocol/pb", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/schedule", "internal/text"}) || ours == "protocol"
 	}
 	return pureStd[imported] || isInAny(imported, pureForeign)
 }

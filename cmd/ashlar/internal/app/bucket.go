@@ -5,7 +5,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -32,5 +32,5 @@ func CheckBucketExists(ctx context.Context, c *client.Client, bucket string) err
 	for _, err := range c.Audit(ctx, client.AuditFilter{Bucket: bucket}) {
 		return err
 	}
-	return protocol.Errorf(protocol.NotFound, "there is no bucket %s; `ashlar ls` lists all buckets", terminal.SafeName(bucket))
+	return protocol.Errorf(protocol.NotFound, "there is no bucket %s; `ashlar ls` lists all buckets", text.SafeName(bucket))
 }

@@ -6,18 +6,18 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // ParseBlockSize reads the size of a bucket's blocks, or default, which is 0.
-func ParseBlockSize(text string) (int, error) {
-	if strings.EqualFold(text, "default") {
+func ParseBlockSize(input string) (int, error) {
+	if strings.EqualFold(input, "default") {
 		return 0, nil
 	}
-	n, err := terminal.ParseBytes(text)
+	n, err := text.ParseSize(input)
 	if err != nil || n < protocol.MinBucketBlockSize || n > protocol.MaxBucketBlockSize {
-		return 0, fmt.Errorf("a size from %s to %s, or default; not %s", BlockSizeText(protocol.MinBucketBlockSize), BlockSizeText(protocol.MaxBucketBlockSize), protocol.Quote(text))
+		return 0, fmt.Errorf("a size from %s to %s, or default; not %s", BlockSizeText(protocol.MinBucketBlockSize), BlockSizeText(protocol.MaxBucketBlockSize), protocol.Quote(input))
 	}
 	return int(n), nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -30,10 +30,10 @@ func clusterSettings() []row[*cluster] {
 	count := expect(ParseNumberOrAuto)
 	return []row[*cluster]{
 		setting[*cluster, time.Duration]{
-			"gc-grace", parseTime(time.Millisecond, math.MaxInt64), terminal.FormatDuration, (*cluster).grace, (*cluster).setGrace, (*cluster).refuseShorterGrace,
+			"gc-grace", parseTime(time.Millisecond, math.MaxInt64), text.Duration, (*cluster).grace, (*cluster).setGrace, (*cluster).refuseShorterGrace,
 		},
-		setting[*cluster, time.Duration]{"code-after", expect(ParseCodeWait), terminal.FormatDuration, (*cluster).codeAfter, (*cluster).setCodeAfter, nil},
-		setting[*cluster, time.Duration]{"recode-within", expect(ParseCodeWait), terminal.FormatDuration, (*cluster).recodeWithin, (*cluster).setRecodeWithin, nil},
+		setting[*cluster, time.Duration]{"code-after", expect(ParseCodeWait), text.Duration, (*cluster).codeAfter, (*cluster).setCodeAfter, nil},
+		setting[*cluster, time.Duration]{"recode-within", expect(ParseCodeWait), text.Duration, (*cluster).recodeWithin, (*cluster).setRecodeWithin, nil},
 		setting[*cluster, uint32]{"copies", count, numberOrAutoText, (*cluster).copies, (*cluster).askForCopies, (*cluster).refuseFewerCopies},
 		setting[*cluster, uint32]{"quorum", count, numberOrAutoText, (*cluster).quorum, (*cluster).askForQuorum, nil},
 	}
@@ -108,7 +108,7 @@ func (c *cluster) refuseShorterGrace(_ context.Context, old, next time.Duration)
 	if next > old || c.status.GetCounters().GetUnreferencedBlocks() == 0 {
 		return "", nil
 	}
-	return fmt.Sprintf("garbage collection would delete waiting blocks earlier; to do that on purpose, run `ashlar gc set --grace %s`", terminal.FormatDuration(next)), nil
+	return fmt.Sprintf("garbage collection would delete waiting blocks earlier; to do that on purpose, run `ashlar gc set --grace %s`", text.Duration(next)), nil
 }
 
 // automatic stands for a replication factor or a quorum that follows the nodes.

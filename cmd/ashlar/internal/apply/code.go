@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -54,10 +54,10 @@ func parseCodeInFile(text string) (client.Code, error) {
 }
 
 // ParseCodeWait reads how long blocks or stripes wait. The cluster takes 0 for its default, so no wait is a millisecond.
-func ParseCodeWait(text string) (time.Duration, error) {
-	d, err := terminal.ParseDuration(text)
+func ParseCodeWait(input string) (time.Duration, error) {
+	d, err := text.ParseDuration(input)
 	if err != nil || d < 0 {
-		return 0, fmt.Errorf("a time, as in 0, 12h or 7d, not %s", protocol.Quote(text))
+		return 0, fmt.Errorf("a time, as in 0, 12h or 7d, not %s", protocol.Quote(input))
 	}
 	return max(d.Truncate(time.Millisecond), time.Millisecond), nil
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -26,5 +26,5 @@ func (b bucket) refuseFeedEnd(_ context.Context, old, next time.Duration) (strin
 	if next > 0 {
 		return "", nil
 	}
-	return fmt.Sprintf("its readers would lose up to %s of events; to do that on purpose, run `ashlar bucket set %s --feed off`", terminal.FormatDuration(old), b.name), nil
+	return fmt.Sprintf("its readers would lose up to %s of events; to do that on purpose, run `ashlar bucket set %s --feed off`", text.Duration(old), b.name), nil
 }

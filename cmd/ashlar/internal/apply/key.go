@@ -17,8 +17,8 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -284,7 +284,7 @@ func describeChanges(subject Change, before *pb.KeyInfo, q *pb.KeyImportRequest)
 		add("policy", PolicyText(before.GetPolicy()), PolicyText(q.GetPolicy()))
 	}
 	if q.GetKeepMs() > 0 && before.GetEndsUnixMs() == 0 {
-		add("expires", "never", terminal.FormatDuration(time.Duration(q.GetKeepMs())*time.Millisecond))
+		add("expires", "never", text.Duration(time.Duration(q.GetKeepMs())*time.Millisecond))
 	}
 	return changes
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
@@ -101,7 +101,7 @@ func daysField(name, checked string, of func(*lifecycle.Rule) *int64) ruleField 
 
 func sizeField(name, checked string, of func(*lifecycle.Rule) **int64) ruleField {
 	return ruleField{name, checked, func(n node, r *lifecycle.Rule) error {
-		size, err := parseWith(terminal.ParseBytes)(n)
+		size, err := parseWith(text.ParseSize)(n)
 		*of(r) = new(int64(min(size, math.MaxInt64)))
 		return err
 	}, func(r lifecycle.Rule) string {

@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/spell"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -139,7 +139,7 @@ func (n node) entries() ([]entry, error) {
 		}
 		lines[name] = key.Line
 		if key.Tag != "!!merge" {
-			own = append(own, entry{key, newNode(pair[1], terminal.SafeName(name))})
+			own = append(own, entry{key, newNode(pair[1], text.SafeName(name))})
 			continue
 		}
 		for _, from := range newNode(pair[1], n.name).items() {
@@ -257,9 +257,9 @@ func parseSwitch(word string) (bool, error) {
 // parseTime returns a parser for a time from 0 to most that is a multiple of unit.
 func parseTime(unit, most time.Duration) func(node) (time.Duration, error) {
 	return parseWith(func(word string) (time.Duration, error) {
-		d, err := terminal.ParseDuration(word)
+		d, err := text.ParseDuration(word)
 		if err == nil && (d < 0 || d > most || d%unit != 0) {
-			err = fmt.Errorf("expected a time from 0s to %s in steps of %s, not %s", terminal.FormatDuration(most), unit, protocol.Quote(word))
+			err = fmt.Errorf("expected a time from 0s to %s in steps of %s, not %s", text.Duration(most), unit, protocol.Quote(word))
 		}
 		return d, err
 	})

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -36,19 +36,19 @@ type Change struct {
 
 // String describes the change in one line.
 func (c Change) String() string {
-	text := strings.TrimSpace(c.Kind + " " + terminal.SafeName(c.Name))
+	line := strings.TrimSpace(c.Kind + " " + text.SafeName(c.Name))
 	switch {
 	case c.Setting != "":
-		text += fmt.Sprintf(": %s: %s -> %s", c.Setting, terminal.SafeName(c.Old), terminal.SafeName(c.New))
+		line += fmt.Sprintf(": %s: %s -> %s", c.Setting, text.SafeName(c.Old), text.SafeName(c.New))
 	case c.ID != "":
-		text += ": create with the id " + c.ID
+		line += ": create with the id " + c.ID
 	default:
-		text += ": create"
+		line += ": create"
 	}
 	if c.Refused != "" {
-		text += ": refused: " + c.Refused
+		line += ": refused: " + c.Refused
 	}
-	return text
+	return line
 }
 
 // Secret is a key whose secret was just made. Nobody can read it again.

@@ -8,18 +8,18 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // ParseQuota reads a size, or off, which is 0. It refuses 0 itself, which some read as no limit and others as no space.
-func ParseQuota(text string) (int64, error) {
-	if strings.EqualFold(text, "off") {
+func ParseQuota(input string) (int64, error) {
+	if strings.EqualFold(input, "off") {
 		return 0, nil
 	}
-	n, err := terminal.ParseBytes(text)
+	n, err := text.ParseSize(input)
 	if err != nil || n == 0 || n > math.MaxInt64 {
-		return 0, fmt.Errorf("a size above 0, as in 500GiB or 2TB, or off; not %s", protocol.Quote(text))
+		return 0, fmt.Errorf("a size above 0, as in 500GiB or 2TB, or off; not %s", protocol.Quote(input))
 	}
 	return int64(n), nil
 }

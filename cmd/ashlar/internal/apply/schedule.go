@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -27,8 +27,8 @@ func keepRulesOf(s *client.SnapshotSchedule) []keepRule {
 
 // ParseSchedule reads off, or rules such as every=15m,last=4,hourly=24. Without every, the interval is the shortest
 // period that has a rule.
-func ParseSchedule(text string) (s client.SnapshotSchedule, err error) {
-	if strings.EqualFold(text, "off") {
+func ParseSchedule(input string) (s client.SnapshotSchedule, err error) {
+	if strings.EqualFold(input, "off") {
 		return s, nil
 	}
 	wrong := func(why string) (client.SnapshotSchedule, error) {
@@ -36,13 +36,13 @@ func ParseSchedule(text string) (s client.SnapshotSchedule, err error) {
 	}
 	rules := keepRulesOf(&s)
 	var seen []string
-	for part := range strings.SplitSeq(text, ",") {
+	for part := range strings.SplitSeq(input, ",") {
 		name, value, _ := strings.Cut(strings.ToLower(strings.TrimSpace(part)), "=")
 		switch i := slices.IndexFunc(rules, func(r keepRule) bool { return r.name == name }); {
 		case slices.Contains(seen, name):
 			return wrong(name + " is there twice")
 		case name == "every":
-			if s.Every, err = terminal.ParseDuration(value); err != nil || s.Every <= 0 || s.Every%time.Second != 0 {
+			if s.Every, err = text.ParseDuration(value); err != nil || s.Every <= 0 || s.Every%time.Second != 0 {
 				return wrong("every needs a time such as 15m or 1d, not " + protocol.Quote(value))
 			}
 		case i < 0:
@@ -73,13 +73,13 @@ func ScheduleText(s client.SnapshotSchedule) string {
 	if s.Every == 0 {
 		return "off"
 	}
-	text := "every=" + strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(terminal.FormatDuration(s.Every))
+	line := "every=" + strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(text.Duration(s.Every))
 	for _, r := range keepRulesOf(&s) {
 		if *r.count > 0 {
-			text += fmt.Sprintf(",%s=%d", r.name, *r.count)
+			line += fmt.Sprintf(",%s=%d", r.name, *r.count)
 		}
 	}
-	return text
+	return line
 }
 
 func (b bucket) schedule(ctx context.Context) (client.SnapshotSchedule, error) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -49,17 +49,17 @@ func ParseNumberOrAuto(text string) (uint32, error) {
 // ParseTrash reads off or a duration, which it rounds up to milliseconds as the cluster does.
 func ParseTrash(text string) (time.Duration, error) { return parseKeep(text, protocol.MaxTrashKeepMs) }
 
-func parseKeep(text string, mostMs int64) (time.Duration, error) {
-	if strings.EqualFold(text, "off") {
+func parseKeep(input string, mostMs int64) (time.Duration, error) {
+	if strings.EqualFold(input, "off") {
 		return 0, nil
 	}
-	d, err := terminal.ParseDuration(text)
+	d, err := text.ParseDuration(input)
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("a time or off: %w", err)
 	case d <= 0 || d.Milliseconds() > mostMs:
 		return 0, fmt.Errorf("more than 0 and at most %s, not %s; write off to keep nothing",
-			terminal.FormatDuration(time.Duration(mostMs)*time.Millisecond), protocol.Quote(text))
+			text.Duration(time.Duration(mostMs)*time.Millisecond), protocol.Quote(input))
 	}
 	return (d + time.Millisecond - 1).Truncate(time.Millisecond), nil
 }
@@ -69,14 +69,14 @@ func TrashText(d time.Duration) string {
 	if d == 0 {
 		return "off"
 	}
-	return terminal.FormatDuration(d)
+	return text.Duration(d)
 }
 
 // ParseKeyTime reads for how long a key or a secret is valid, in milliseconds.
-func ParseKeyTime(text string) (uint64, error) {
-	d, err := terminal.ParseDuration(text)
+func ParseKeyTime(input string) (uint64, error) {
+	d, err := text.ParseDuration(input)
 	if err != nil || d < time.Millisecond || d.Milliseconds() > protocol.MaxKeyKeepMs {
-		return 0, fmt.Errorf("a time of at most %s, as in 30d or 12h, not %s", terminal.FormatDuration(protocol.MaxKeyKeepMs*time.Millisecond), protocol.Quote(text))
+		return 0, fmt.Errorf("a time of at most %s, as in 30d or 12h, not %s", text.Duration(protocol.MaxKeyKeepMs*time.Millisecond), protocol.Quote(input))
 	}
 	return uint64(d.Milliseconds()), nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -115,7 +115,7 @@ func printNewSecrets(a *app.App, secrets []apply.Secret) error {
 	a.Screen.Printf("\nStore these secrets now. They are not shown again.\n\n")
 	rows := [][]string{{"KEY", "ID", "SECRET"}}
 	for _, s := range secrets {
-		rows = append(rows, []string{terminal.SafeName(s.Name), s.ID, s.Secret})
+		rows = append(rows, []string{text.SafeName(s.Name), s.ID, s.Secret})
 	}
 	return a.Screen.PrintTable(rows)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -115,7 +116,7 @@ func printAudit(cmd *cobra.Command, a *app.App, c *client.Client, filter client.
 			rows = newAuditTable(a.Screen)
 		}
 		at := time.UnixMilli(r.AtUnixMs).UTC().Format(time.DateTime)
-		rows.Print(r.Version, at, r.Kind, terminal.SafeName(r.Request), r.Subject())
+		rows.Print(r.Version, at, r.Kind, text.SafeName(r.Request), r.Subject())
 	}
 	if rows == nil && !a.Screen.JSON {
 		a.Screen.Notef("the audit has no such rows")

@@ -17,6 +17,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bench"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -131,14 +132,14 @@ func checkBench(o *bench.Options, sizes benchSizes) error {
 			return protocol.Errorf(protocol.InvalidArgument, "concurrency is 1 to %d, not %d", bench.MaxConcurrency, n)
 		}
 	}
-	for _, text := range sizes.objects {
-		n, err := parseObjectSize("--size", text)
+	for _, input := range sizes.objects {
+		n, err := parseObjectSize("--size", input)
 		if err != nil {
 			return err
 		}
 		o.Sizes = append(o.Sizes, n)
 	}
-	set, err := terminal.ParseBytes(cmp.Or(sizes.set, "0"))
+	set, err := text.ParseSize(cmp.Or(sizes.set, "0"))
 	if err != nil {
 		return err
 	}
@@ -147,10 +148,10 @@ func checkBench(o *bench.Options, sizes benchSizes) error {
 	return err
 }
 
-func parseObjectSize(flag, text string) (int, error) {
-	n, err := terminal.ParseBytes(text)
+func parseObjectSize(flag, input string) (int, error) {
+	n, err := text.ParseSize(input)
 	if err == nil && (n < 1 || n > bench.MaxSize) {
-		err = protocol.Errorf(protocol.InvalidArgument, "%s is 1 byte to 1 GiB, not %s", flag, text)
+		err = protocol.Errorf(protocol.InvalidArgument, "%s is 1 byte to 1 GiB, not %s", flag, input)
 	}
 	return int(n), err
 }
@@ -181,7 +182,7 @@ func printBench(screen *terminal.Screen, r bench.Report) error {
 	rows := [][]string{{"OPERATION", "AT ONCE", "SIZE", "OPS/S", "MB/S", "P50 MS", "P95 MS", "P99 MS", "CLIENT CPU S/GB", "SERVER CPU S/GB", "CLIENT US/OP", "SERVER US/OP"}}
 	for _, x := range r.Results {
 		rows = append(rows, []string{
-			x.Name, fmt.Sprint(x.Concurrency), terminal.FormatBytes(uint64(x.Size)), threeDigits(x.PerSecond), threeDigits(x.MBps),
+			x.Name, fmt.Sprint(x.Concurrency), text.Size(uint64(x.Size)), threeDigits(x.PerSecond), threeDigits(x.MBps),
 			threeDigits(x.P50), threeDigits(x.P95), threeDigits(x.P99), threeDigits(x.ClientCPUPerGB), threeDigits(x.ServerCPUPerGB),
 			threeDigits(x.ClientCPUPerOp), threeDigits(x.ServerCPUPerOp),
 		})
@@ -195,7 +196,7 @@ func printBench(screen *terminal.Screen, r bench.Report) error {
 		rows = append(rows, []string{x.Name, fmt.Sprintf("%d at once", x.Concurrency), fmt.Sprintf("%.0f %%", 100*x.Share)})
 	}
 	if r.ServerPeak > 0 {
-		rows = append(rows, []string{"servers' peak memory", terminal.FormatBytes(r.ServerPeak), ""})
+		rows = append(rows, []string{"servers' peak memory", text.Size(r.ServerPeak), ""})
 	}
 	if r.KeptIn != "" {
 		rows = append(rows, []string{"kept in", r.KeptIn, ""})

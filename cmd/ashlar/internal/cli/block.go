@@ -11,8 +11,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -58,7 +58,7 @@ func putBlock(ctx context.Context, a *app.App, from string) error {
 		return err
 	}
 	if len(plain) > protocol.MaxBlockSize {
-		return protocol.Errorf(protocol.TooLarge, "a block has at most %s; `ashlar put` stores more", terminal.FormatBytes(protocol.MaxBlockSize))
+		return protocol.Errorf(protocol.TooLarge, "a block has at most %s; `ashlar put` stores more", text.Size(protocol.MaxBlockSize))
 	}
 	c, err := a.OpenClient(ctx)
 	if err != nil {
@@ -119,8 +119,8 @@ func statBlock(ctx context.Context, a *app.App, digits string) error {
 	}
 	rows := [][]string{
 		{"hash", s.Hash.String()},
-		{"phase", s.Phase + ", " + report.CountText(uint64(s.References), "reference")},
-		{"size", terminal.FormatBytes(uint64(s.PlainSize)) + ", stored as " + terminal.FormatBytes(uint64(s.StoredSize))},
+		{"phase", s.Phase + ", " + text.Count(uint64(s.References), "reference")},
+		{"size", text.Size(uint64(s.PlainSize)) + ", stored as " + text.Size(uint64(s.StoredSize))},
 		{"copies", report.CopiesText(uint32(s.Redundancy), s.ReferencesByRedundancy)},
 		{"floor", s.Floor.String()},
 		{"wanted on", fmt.Sprint(s.Wanted)},

@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -49,7 +49,7 @@ func blockserverCommand(a *app.App) *cobra.Command {
 			}
 			cfg.RefuseEmpty = !cfg.Format
 			if maxMemory != "" {
-				n, err := terminal.ParseBytes(maxMemory)
+				n, err := text.ParseSize(maxMemory)
 				if err != nil {
 					return err
 				}
@@ -98,20 +98,20 @@ func parseDataDirs(data []string) ([]store.Dir, error) {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "--data is required: a folder on each disk")
 	}
 	var out []store.Dir
-	for _, text := range data {
-		folder, capacity, limited := text, "", false
-		if at := strings.LastIndex(text, "="); at >= 0 {
-			folder, capacity, limited = text[:at], text[at+1:], true
+	for _, input := range data {
+		folder, capacity, limited := input, "", false
+		if at := strings.LastIndex(input, "="); at >= 0 {
+			folder, capacity, limited = input[:at], input[at+1:], true
 		}
 		d := store.Dir{Path: folder}
 		if limited {
 			var err error
-			if d.Capacity, err = terminal.ParseBytes(capacity); err != nil {
+			if d.Capacity, err = text.ParseSize(capacity); err != nil {
 				return nil, err
 			}
 		}
 		if folder == "" {
-			return nil, protocol.Errorf(protocol.InvalidArgument, "--data %s names no folder", protocol.Quote(text))
+			return nil, protocol.Errorf(protocol.InvalidArgument, "--data %s names no folder", protocol.Quote(input))
 		}
 		out = append(out, d)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -244,7 +244,7 @@ func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Buc
 		rows = append(rows, []string{"feed", apply.TrashText(b.FeedKeep)})
 	}
 	for _, r := range rules {
-		rows = append(rows, []string{"webhook", terminal.SafeName(apply.NotificationText(r))})
+		rows = append(rows, []string{"webhook", text.SafeName(apply.NotificationText(r))})
 	}
 	if b.SnapshotSchedule.Every > 0 {
 		rows = append(rows, []string{"snapshots", apply.ScheduleText(b.SnapshotSchedule)})
@@ -264,7 +264,7 @@ func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Buc
 	return a.Screen.PrintTable(rows)
 }
 
-func ownerText(owner string) string { return terminal.SafeName(cmp.Or(owner, protocol.DefaultOwner)) }
+func ownerText(owner string) string { return text.SafeName(cmp.Or(owner, protocol.DefaultOwner)) }
 
 func createdText(b client.Bucket) string {
 	if b.CreatedAt.IsZero() {

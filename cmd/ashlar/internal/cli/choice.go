@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/filter"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -54,8 +55,8 @@ func (f *choiceFlags) configure(a *app.App, label string) transfer.Config {
 	}
 	return transfer.Config{
 		Parallel: transfer.DefaultParallel, Progress: p, Filter: f.filter, DryRun: f.dryRun,
-		Failed:  func(name string, err error) { p.Notef(a.Screen, "ashlar: %s: %s", terminal.SafeName(name), err) },
-		Note:    func(name, what string) { p.Notef(a.Screen, "ashlar: %s: %s", terminal.SafeName(name), what) },
+		Failed:  func(name string, err error) { p.Notef(a.Screen, "ashlar: %s: %s", text.SafeName(name), err) },
+		Note:    func(name, what string) { p.Notef(a.Screen, "ashlar: %s: %s", text.SafeName(name), what) },
 		Planned: func(s transfer.Step) { printStep(a, s) },
 	}
 }
@@ -68,7 +69,7 @@ func printStep(a *app.App, s transfer.Step) {
 	if s.Name == "" {
 		s.Name = "./"
 	}
-	a.Screen.Printf("would %s %s\n", s.Action, terminal.SafeName(s.Name))
+	a.Screen.Printf("would %s %s\n", s.Action, text.SafeName(s.Name))
 }
 
 // patternsValue is --include or --exclude. Both add to one filter, because their order counts.

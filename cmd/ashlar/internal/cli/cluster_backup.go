@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -109,7 +109,7 @@ func writeBackup(ctx context.Context, a *app.App, named, path string) error {
 		}
 		return a.Screen.PrintJSON(out)
 	}
-	a.Screen.Printf("%s: %s of metadata of cluster %s\n", path, terminal.FormatBytes(uint64(size)), b.Cluster)
+	a.Screen.Printf("%s: %s of metadata of cluster %s\n", path, text.Size(uint64(size)), b.Cluster)
 	if b.Secrets != nil {
 		a.Screen.Notef("it also has the secrets of the cluster, sealed for the recovery key that ends in %s", b.Secrets.KeyName())
 		return nil

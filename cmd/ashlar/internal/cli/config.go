@@ -7,7 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -63,7 +63,7 @@ func viewResolved(a *app.App, cmd *cobra.Command) error {
 	}
 	rows := [][]string{{"SETTING", "VALUE", "SOURCE"}}
 	for _, s := range all {
-		rows = append(rows, []string{s.Key, terminal.SafeName(s.Value), s.Source})
+		rows = append(rows, []string{s.Key, text.SafeName(s.Value), s.Source})
 	}
 	return a.Screen.PrintTable(rows)
 }

@@ -12,11 +12,10 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -220,10 +219,10 @@ func (f *treeFlags) copyTree(ctx context.Context, a *app.App, label, where strin
 	noteLeftOut(a, carry.Copy, summary.LeftOut)
 	if err != nil && app.ExitCode(err) != app.ExitPartial {
 		if done := summary.Files + summary.Links + summary.Folders; done > 0 && !summary.DryRun {
-			a.Screen.Notef("ashlar: copied %s before the end; the same command again copies the rest", report.CountText(uint64(done), "file"))
+			a.Screen.Notef("ashlar: copied %s before the end; the same command again copies the rest", text.Count(uint64(done), "file"))
 		}
 		if summary.Deleted > 0 && !summary.DryRun {
-			a.Screen.Notef("ashlar: deleted %s before the end", report.CountText(uint64(summary.Deleted), "file"))
+			a.Screen.Notef("ashlar: deleted %s before the end", text.Count(uint64(summary.Deleted), "file"))
 		}
 		return err
 	}
@@ -237,7 +236,7 @@ func printSummary(a *app.App, s transfer.Summary, where string) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSONLine(s)
 	}
-	line := report.CountText(uint64(s.Files), "file") + ", " + report.CountText(uint64(s.Links), "link") + ", " + report.CountText(uint64(s.Folders), "folder mark") + ", " + terminal.FormatBytes(uint64(s.Bytes))
+	line := text.Count(uint64(s.Files), "file") + ", " + text.Count(uint64(s.Links), "link") + ", " + text.Count(uint64(s.Folders), "folder mark") + ", " + text.Size(uint64(s.Bytes))
 	if s.Direction == protocol.CopyJobKind(false) {
 		line = amountText(s)
 	}
@@ -246,10 +245,10 @@ func printSummary(a *app.App, s transfer.Summary, where string) error {
 		end += fmt.Sprintf("; %d deleted", s.Deleted)
 	}
 	if s.DryRun {
-		a.Screen.Printf("dry run: %s %s%s\n", line, terminal.SafeName(where), end)
+		a.Screen.Printf("dry run: %s %s%s\n", line, text.SafeName(where), end)
 		return nil
 	}
-	a.Screen.Printf("%s in %.1f s %s%s\n", line, s.Seconds, terminal.SafeName(where), end)
+	a.Screen.Printf("%s in %.1f s %s%s\n", line, s.Seconds, text.SafeName(where), end)
 	return nil
 }
 

@@ -16,10 +16,10 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -132,10 +132,10 @@ func (t *demoTour) run(ctx context.Context) (err error) {
 func (t *demoTour) copyTree(name string, move func(transfer.Config) (transfer.Summary, error)) (transfer.Summary, error) {
 	p := t.a.Screen.ShowProgress(name, 0)
 	s, err := move(transfer.Config{Client: t.c, Parallel: transfer.DefaultParallel, Progress: p, Failed: func(name string, err error) {
-		t.a.Screen.Notef("ashlar: %s: %s", terminal.SafeName(name), err)
+		t.a.Screen.Notef("ashlar: %s: %s", text.SafeName(name), err)
 	}})
 	p.Done()
-	t.a.Screen.Printf("%-8s %d files, %d links, %s in %.1f s\n", name, s.Files, s.Links, terminal.FormatBytes(uint64(s.Bytes)), s.Seconds)
+	t.a.Screen.Printf("%-8s %d files, %d links, %s in %.1f s\n", name, s.Files, s.Links, text.Size(uint64(s.Bytes)), s.Seconds)
 	return s, err
 }
 
@@ -146,7 +146,7 @@ func (t *demoTour) printSizes(ctx context.Context, in transfer.Summary) error {
 	}
 	n := status.GetCounters()
 	t.a.Screen.Printf("kept     %s of objects as %s of blocks (compressed, one copy of %d) and %s inline\n",
-		terminal.FormatBytes(n.GetLogicalBytes()), terminal.FormatBytes(n.GetLiveStoredBytes()), status.GetRedundancy(), terminal.FormatBytes(n.GetInlineBytes()))
+		text.Size(n.GetLogicalBytes()), text.Size(n.GetLiveStoredBytes()), status.GetRedundancy(), text.Size(n.GetInlineBytes()))
 	changed, err := localfs.FindChanged(ctx, t.from, t.before)
 	if err == nil && len(changed) == 0 && n.GetLivePlainBytes() > uint64(in.Bytes) {
 		return protocol.Errorf(protocol.Internal, "the second copy added blocks: %d plain bytes kept for %d", n.GetLivePlainBytes(), in.Bytes)
@@ -167,7 +167,7 @@ func (t *demoTour) compare(ctx context.Context) error {
 		return err
 	}
 	if len(changed) > 0 {
-		t.a.Screen.Printf("skipped  %d files that have changed meanwhile, such as %s\n", len(changed), terminal.SafeName(slices.Min(changed)))
+		t.a.Screen.Printf("skipped  %d files that have changed meanwhile, such as %s\n", len(changed), text.SafeName(slices.Min(changed)))
 	}
 	for _, d := range differences {
 		t.a.Screen.Printf("differs  %s\n", d)

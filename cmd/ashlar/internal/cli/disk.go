@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -67,8 +67,8 @@ func printDisks(a *app.App, all []report.Disk) error {
 	rows := [][]string{{"NODE", "DISK", "STATE", "BLOCKS", "USED", "FREE", "CAPACITY", "PATH"}}
 	for _, d := range all {
 		rows = append(rows, []string{
-			fmt.Sprint(d.Node), d.Disk, d.State, fmt.Sprint(d.Blocks), terminal.FormatBytes(d.UsedBytes), terminal.FormatBytes(d.FreeBytes),
-			terminal.FormatBytes(d.CapacityBytes), textOrDash(d.Path),
+			fmt.Sprint(d.Node), d.Disk, d.State, fmt.Sprint(d.Blocks), text.Size(d.UsedBytes), text.Size(d.FreeBytes),
+			text.Size(d.CapacityBytes), textOrDash(d.Path),
 		})
 	}
 	if err := a.Screen.PrintTable(rows); err != nil {
@@ -76,7 +76,7 @@ func printDisks(a *app.App, all []report.Disk) error {
 	}
 	for _, d := range all {
 		if d.Why != "" {
-			a.Screen.Printf("\nnode %d, disk %s: %s\n", d.Node, d.Disk, terminal.SafeName(d.Why))
+			a.Screen.Printf("\nnode %d, disk %s: %s\n", d.Node, d.Disk, text.SafeName(d.Why))
 		}
 	}
 	return nil

@@ -12,8 +12,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 // duCommand makes `ashlar du`.
@@ -124,7 +124,7 @@ func sumPrefix(ctx context.Context, a *app.App, c *client.Client, o location.Obj
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(report.PrefixUsage{Bucket: o.Bucket, Prefix: o.Key, Current: report.Amount(sum)})
 	}
-	a.Screen.Printf("%s in %s\n", sizeOf(sum), report.CountText(uint64(sum.Objects), "current object"))
+	a.Screen.Printf("%s in %s\n", sizeOf(sum), text.Count(uint64(sum.Objects), "current object"))
 	return nil
 }
 
@@ -135,14 +135,14 @@ func warnIfOverQuota(ctx context.Context, a *app.App, c *client.Client, bucket s
 	}
 }
 
-func sizeOf(x client.Amount) string { return terminal.FormatBytes(uint64(x.Bytes)) }
+func sizeOf(x client.Amount) string { return text.Size(uint64(x.Bytes)) }
 
 func usageText(u client.Usage) string {
-	text := sizeOf(u.Total) + " in " + report.CountText(uint64(u.Total.Objects), "object")
+	line := sizeOf(u.Total) + " in " + text.Count(uint64(u.Total.Objects), "object")
 	if u.Counting {
-		text += " so far (still counting)"
+		line += " so far (still counting)"
 	}
-	return text
+	return line
 }
 
 func quotaText(quota client.Amount) string {
@@ -151,7 +151,7 @@ func quotaText(quota client.Amount) string {
 		limits = append(limits, apply.QuotaText(quota.Bytes))
 	}
 	if quota.Objects > 0 {
-		limits = append(limits, report.CountText(uint64(quota.Objects), "object"))
+		limits = append(limits, text.Count(uint64(quota.Objects), "object"))
 	}
 	return strings.Join(limits, ", ")
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -52,7 +52,7 @@ func explanationRows(e report.Explanation) [][]string {
 	rows := [][]string{
 		{"hash", e.Hash},
 		{"phase", fmt.Sprintf("%s, %d references", e.Phase, e.References)},
-		{"size", terminal.FormatBytes(uint64(e.PlainSize)) + ", stored as " + terminal.FormatBytes(uint64(e.StoredSize))},
+		{"size", text.Size(uint64(e.PlainSize)) + ", stored as " + text.Size(uint64(e.StoredSize))},
 		{"copies", report.CopiesText(e.Redundancy, e.ReferencesByRedundancy)},
 		{"floor", e.Floor},
 		{"wanted on", nodeNumbers(e.Wanted)},
@@ -93,7 +93,7 @@ func holderText(h report.Holder) string {
 	name := h.Kind
 	switch {
 	case h.Bucket != "":
-		name += " " + terminal.SafeName(h.Bucket+"/"+h.Name)
+		name += " " + text.SafeName(h.Bucket+"/"+h.Name)
 	case h.Name != "":
 		name += " " + h.Name
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -93,8 +93,8 @@ func showFeed(ctx context.Context, a *app.App, c *client.Client, bucket string) 
 	}
 	err = a.Screen.PrintTable([][]string{
 		{"bucket", bucket},
-		{"keeps", terminal.FormatDuration(feed.Keep)},
-		{"events", fmt.Sprintf("%d, in %s of metadata", feed.Events, terminal.FormatBytes(uint64(feed.Bytes)))},
+		{"keeps", text.Duration(feed.Keep)},
+		{"events", fmt.Sprintf("%d, in %s of metadata", feed.Events, text.Size(uint64(feed.Bytes)))},
 		{"oldest cursor", feed.Oldest.String()},
 		{"present cursor", feed.Cursor.String()},
 	})
@@ -103,7 +103,7 @@ func showFeed(ctx context.Context, a *app.App, c *client.Client, bucket string) 
 	}
 	rows := [][]string{{"READER", "KEY", "CURSOR", "LACKS"}}
 	for _, r := range report.FeedOf(bucket, feed).Readers {
-		rows = append(rows, []string{r.Name, terminal.SafeName(cmp.Or(r.Key, "-")), cmp.Or(r.Cursor, "-"), describeLack(r)})
+		rows = append(rows, []string{r.Name, text.SafeName(cmp.Or(r.Key, "-")), cmp.Or(r.Cursor, "-"), describeLack(r)})
 	}
 	a.Screen.Printf("\n")
 	return a.Screen.PrintTable(rows)
@@ -118,5 +118,5 @@ func describeLack(r report.FeedReader) string {
 	case r.BehindEvents == 0:
 		return "nothing"
 	}
-	return fmt.Sprintf("%s with %s of objects, since %s", report.CountText(uint64(r.BehindEvents), "event"), terminal.FormatBytes(uint64(r.BehindBytes)), localTime(r.BehindSince))
+	return fmt.Sprintf("%s with %s of objects, since %s", text.Count(uint64(r.BehindEvents), "event"), text.Size(uint64(r.BehindBytes)), localTime(r.BehindSince))
 }

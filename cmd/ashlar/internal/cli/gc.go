@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -80,7 +80,7 @@ func workSettingsRows(s report.WorkSettings) [][]string {
 	}
 	rows := [][]string{
 		{"paused", paused},
-		{"grace", terminal.FormatDuration(time.Duration(s.GraceMs) * time.Millisecond)},
+		{"grace", text.Duration(time.Duration(s.GraceMs) * time.Millisecond)},
 		{"tranquility", fmt.Sprintf("%d %%", s.TranquilityPercent)},
 		{"audit rows", fmt.Sprint(s.AuditKeepRows)},
 	}
@@ -88,8 +88,8 @@ func workSettingsRows(s report.WorkSettings) [][]string {
 		return rows
 	}
 	return append(rows,
-		[]string{"code after", terminal.FormatDuration(time.Duration(s.CodeAfterMs) * time.Millisecond)},
-		[]string{"recode within", terminal.FormatDuration(time.Duration(s.RecodeWithinMs) * time.Millisecond)})
+		[]string{"code after", text.Duration(time.Duration(s.CodeAfterMs) * time.Millisecond)},
+		[]string{"recode within", text.Duration(time.Duration(s.RecodeWithinMs) * time.Millisecond)})
 }
 
 // parseCodeWait returns the milliseconds of a flag, or nil if it is not given.
@@ -219,7 +219,7 @@ func printWaiting(a *app.App, list []report.Waiting) error {
 	for _, w := range list {
 		count := fmt.Sprint(w.Count)
 		if isAboutStripes(w.Class) {
-			count = report.CountText(uint64(w.Count), "stripe")
+			count = text.Count(uint64(w.Count), "stripe")
 		}
 		if w.AtLeast {
 			count += " or more"
@@ -256,7 +256,7 @@ func printGCStatus(ctx context.Context, a *app.App) error {
 		}
 	}
 	if c := s.Coding; c != nil && c.SpentBlocks > 0 {
-		pins = append(pins, []string{"spent", fmt.Sprintf("%d blocks, %s, stay until their stripes are replaced", c.SpentBlocks, terminal.FormatBytes(c.SpentStoredBytes))})
+		pins = append(pins, []string{"spent", fmt.Sprintf("%d blocks, %s, stay until their stripes are replaced", c.SpentBlocks, text.Size(c.SpentStoredBytes))})
 	}
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(map[string]any{
@@ -267,8 +267,8 @@ func printGCStatus(ctx context.Context, a *app.App) error {
 	n := s.Counters
 	err = a.Screen.PrintTable(slices.Concat([][]string{
 		{"references", fmt.Sprintf("%d to take back, of %d ended objects", n.UnreferenceLeft, n.UnreferenceJobs)},
-		{"unreferenced", fmt.Sprintf("%d blocks, %s", n.UnreferencedBlocks, terminal.FormatBytes(n.UnreferencedStoredBytes))},
-		{"condemned", fmt.Sprintf("%d blocks, %s", n.CondemnedBlocks, terminal.FormatBytes(n.CondemnedStoredBytes))},
+		{"unreferenced", fmt.Sprintf("%d blocks, %s", n.UnreferencedBlocks, text.Size(n.UnreferencedStoredBytes))},
+		{"condemned", fmt.Sprintf("%d blocks, %s", n.CondemnedBlocks, text.Size(n.CondemnedStoredBytes))},
 		{"version", s.Version + ", reaped up to " + s.Watermark},
 	}, pins, workSettingsRows(settings)))
 	if err != nil {

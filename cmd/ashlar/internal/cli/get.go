@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -108,7 +109,7 @@ func (f *getFlags) get(ctx context.Context, a *app.App, o location.Object, to st
 	if a.Screen.JSON {
 		return a.Screen.PrintJSONLine(answer)
 	}
-	a.Screen.Printf("%s  %s\n", terminal.SafeName(to), terminal.FormatBytes(uint64(answer.Bytes)))
+	a.Screen.Printf("%s  %s\n", text.SafeName(to), text.Size(uint64(answer.Bytes)))
 	return nil
 }
 
@@ -130,7 +131,7 @@ func fileFor(o location.Object, to string) (string, error) {
 func ownFileName(o location.Object) (string, error) {
 	name := path.Base(o.Key)
 	if _, err := filepath.Localize(name); err != nil || name == "." {
-		return "", protocol.Errorf(protocol.InvalidArgument, "no file can have the name %s; say which file to write, as in `ashlar get %s FILE`", protocol.Quote(name), terminal.SafeName(o.String()))
+		return "", protocol.Errorf(protocol.InvalidArgument, "no file can have the name %s; say which file to write, as in `ashlar get %s FILE`", protocol.Quote(name), text.SafeName(o.String()))
 	}
 	return name, nil
 }
@@ -211,13 +212,13 @@ func (f *getFlags) options() ([]client.Option, error) {
 }
 
 // parseSize reads a size; empty is 0.
-func parseSize(text string) (int64, error) {
-	if text == "" {
+func parseSize(input string) (int64, error) {
+	if input == "" {
 		return 0, nil
 	}
-	n, err := terminal.ParseBytes(text)
+	n, err := text.ParseSize(input)
 	if err == nil && n > math.MaxInt64 {
-		err = protocol.Errorf(protocol.InvalidArgument, "%s is too large", text)
+		err = protocol.Errorf(protocol.InvalidArgument, "%s is too large", input)
 	}
 	return int64(n), err
 }

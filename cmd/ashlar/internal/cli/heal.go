@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/heal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -120,28 +120,28 @@ func (f *healFlags) print(a *app.App, r heal.Result) error {
 		return a.Screen.PrintJSON(r)
 	}
 	for _, note := range r.Notes {
-		a.Screen.Notef("%s", terminal.SafeName(note))
+		a.Screen.Notef("%s", text.SafeName(note))
 	}
 	if err := printStillDamaged(a, r); err != nil {
 		return err
 	}
-	checked, verb := report.CountText(r.CheckedBlocks, "block"), "mended"
+	checked, verb := text.Count(r.CheckedBlocks, "block"), "mended"
 	if f.Quick {
 		checked += "; --quick believes the metadata about the others"
 	}
 	if r.DryRun {
 		verb = "can mend"
 	}
-	mended := fmt.Sprintf("%s, %s, %s", report.CountText(r.MendedObjects, "object"), report.CountText(r.MendedBlocks, "block"), terminal.FormatBytes(r.MendedBytes))
+	mended := fmt.Sprintf("%s, %s, %s", text.Count(r.MendedObjects, "object"), text.Count(r.MendedBlocks, "block"), text.Size(r.MendedBytes))
 	for _, source := range slices.Sorted(maps.Keys(r.MendedFrom)) {
 		mended += fmt.Sprintf("; %d from %s", r.MendedFrom[source], source)
 	}
-	rows := [][]string{{"checked", checked}, {verb, mended}, {"damaged", report.CountText(r.DamagedObjects, "object") + ", " + report.CountText(r.LostBlocks, "block")}}
+	rows := [][]string{{"checked", checked}, {verb, mended}, {"damaged", text.Count(r.DamagedObjects, "object") + ", " + text.Count(r.LostBlocks, "block")}}
 	if r.ShortOfNodes > 0 {
-		rows = append(rows, []string{"copies", report.CountText(r.ShortOfNodes, "mended block") + " should have more copies than the cluster has nodes; add nodes"})
+		rows = append(rows, []string{"copies", text.Count(r.ShortOfNodes, "mended block") + " should have more copies than the cluster has nodes; add nodes"})
 	}
 	if r.UnderReplicatedBlocks > 0 && r.DamagedObjects == 0 && !r.DryRun {
-		rows = append(rows, []string{"repair", "the cluster still lacks copies of " + report.CountText(r.UnderReplicatedBlocks, "block") + "; see `ashlar status`"})
+		rows = append(rows, []string{"repair", "the cluster still lacks copies of " + text.Count(r.UnderReplicatedBlocks, "block") + "; see `ashlar status`"})
 	}
 	if err := a.Screen.PrintTable(rows); err != nil || !r.DryRun {
 		return err
@@ -156,7 +156,7 @@ func printStillDamaged(a *app.App, r heal.Result) error {
 	}
 	rows := [][]string{{"STILL DAMAGED", "KIND", "VERSION", "MISSING BLOCKS"}}
 	for _, o := range r.Damaged {
-		rows = append(rows, []string{terminal.SafeName(o.Bucket + "/" + o.Name), o.Kind, o.Version + report.IDText(o.VersionID), fmt.Sprint(o.MissingBlocks)})
+		rows = append(rows, []string{text.SafeName(o.Bucket + "/" + o.Name), o.Kind, o.Version + report.IDText(o.VersionID), fmt.Sprint(o.MissingBlocks)})
 	}
 	err := a.Screen.PrintTable(rows)
 	if more := r.DamagedObjects - uint64(len(r.Damaged)); more > 0 {

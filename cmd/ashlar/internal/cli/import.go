@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -155,7 +156,7 @@ func runImport(ctx context.Context, a *app.App, m s3.Import, places []s3.ImportP
 			return
 		}
 		if count == nil {
-			count = a.Screen.ShowCount("versions of " + terminal.SafeName(p.Bucket))
+			count = a.Screen.ShowCount("versions of " + text.SafeName(p.Bucket))
 		}
 		count.Set(uint64(versions))
 	}
@@ -183,17 +184,17 @@ func printImported(a *app.App, m s3.Import, p s3.ImportProgress) {
 		_ = a.Screen.PrintJSONLine(report.Imported{ImportProgress: p, DryRun: m.DryRun, Verify: m.Verify}) // WriteError has the error.
 		return
 	}
-	copied := fmt.Sprintf("%s (%s)", report.CountText(uint64(p.Copied), "version"), terminal.FormatBytes(uint64(p.Bytes)))
-	text, will := "copied "+copied, ""
+	copied := fmt.Sprintf("%s (%s)", text.Count(uint64(p.Copied), "version"), text.Size(uint64(p.Bytes)))
+	line, will := "copied "+copied, ""
 	switch {
 	case m.Verify:
-		text, p.Present = "compared "+report.CountText(uint64(p.Present), "version"), 0
+		line, p.Present = "compared "+text.Count(uint64(p.Present), "version"), 0
 	case m.DryRun:
-		text, will = "would copy "+copied, "to be "
+		line, will = "would copy "+copied, "to be "
 	}
 	add := func(n int64, what string) {
 		if n > 0 {
-			text += fmt.Sprintf(", %d %s", n, what)
+			line += fmt.Sprintf(", %d %s", n, what)
 		}
 	}
 	add(p.Unchecked, "without an ETag or checksum that proves the content")
@@ -201,9 +202,9 @@ func printImported(a *app.App, m s3.Import, p s3.ImportProgress) {
 	add(p.Updated, will+"updated")
 	add(p.Deleted, will+"deleted")
 	if p.Problems > 0 {
-		text += "; " + report.CountText(uint64(p.Problems), "problem")
+		line += "; " + text.Count(uint64(p.Problems), "problem")
 	}
-	a.Screen.Printf("%s: %s\n", terminal.SafeName(p.Bucket), text)
+	a.Screen.Printf("%s: %s\n", text.SafeName(p.Bucket), line)
 }
 
 func printImportProblem(a *app.App, p s3.ImportProblem) {
@@ -221,7 +222,7 @@ func printImportProblem(a *app.App, p s3.ImportProblem) {
 	if p.VersionID != "" && p.VersionID != protocol.NullVersionID {
 		where += ", version " + p.VersionID
 	}
-	a.Screen.Printf("%s: %s: %s\n", mark, terminal.SafeName(where), terminal.SafeName(p.What))
+	a.Screen.Printf("%s: %s: %s\n", mark, text.SafeName(where), text.SafeName(p.What))
 }
 
 func forgetImports(ctx context.Context, a *app.App, c *client.Client, buckets []string, dryRun bool) error {

@@ -16,7 +16,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -168,7 +168,7 @@ func showSecret(a *app.App, save string, request func() (*pb.KeyInfo, string, er
 	if err = errors.Join(err, file.Close()); err != nil {
 		return errors.Join(err, os.Remove(save))
 	}
-	a.Screen.Notef("the key is in %s; use it with --use-key", terminal.SafeName(save))
+	a.Screen.Notef("the key is in %s; use it with --use-key", text.SafeName(save))
 	return printKey(a, report.KeyOf(key, ""))
 }
 
@@ -191,7 +191,7 @@ func keyListCommand(a *app.App) *cobra.Command {
 						}
 						continue
 					}
-					rows = append(rows, []string{r.ID, terminal.SafeName(r.Name), dateText(r.UsedUnixMs), keyEnd(r), keyMay(r) + ofOwner(r)})
+					rows = append(rows, []string{r.ID, text.SafeName(r.Name), dateText(r.UsedUnixMs), keyEnd(r), keyMay(r) + ofOwner(r)})
 				}
 				if a.Screen.JSON {
 					return nil
@@ -272,10 +272,10 @@ func printKey(a *app.App, k report.Key) error {
 		rows = append(rows, []string{"secret", k.Secret})
 	}
 	if k.Name != "" {
-		rows = append(rows, []string{"name", terminal.SafeName(k.Name)})
+		rows = append(rows, []string{"name", text.SafeName(k.Name)})
 	}
 	if k.Owner != "" {
-		rows = append(rows, []string{"owner", terminal.SafeName(k.Owner)})
+		rows = append(rows, []string{"owner", text.SafeName(k.Owner)})
 	}
 	rows = append(rows, []string{"may", keyMay(k)}, []string{"ends", keyEnd(k)}, []string{"last use", dateText(k.UsedUnixMs)})
 	if k.OldSecretEndsUnixMs > 0 {
@@ -296,7 +296,7 @@ func ofOwner(k report.Key) string {
 	if k.Owner == "" {
 		return ""
 	}
-	return " (owner " + terminal.SafeName(k.Owner) + ")"
+	return " (owner " + text.SafeName(k.Owner) + ")"
 }
 
 func keyEnd(k report.Key) string {

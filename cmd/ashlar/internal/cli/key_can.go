@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -109,7 +109,7 @@ func printDecision(a *app.App, q *pb.KeyCanRequest, ans *pb.KeyCanAnswer) (err e
 			Reason    string `json:"reason"`
 		}{ans.GetAllowed(), ans.GetBy(), ans.GetStatement(), ans.GetSid(), ans.GetReason()})
 	} else {
-		a.Screen.Printf("%s: %s\n", yesNo(ans.GetAllowed()), terminal.SafeName(ans.GetReason()))
+		a.Screen.Printf("%s: %s\n", yesNo(ans.GetAllowed()), text.SafeName(ans.GetReason()))
 	}
 	switch {
 	case err == nil && !ans.GetAllowed():

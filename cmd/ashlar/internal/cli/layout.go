@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -74,7 +74,7 @@ func printLayout(a *app.App, layouts []report.Layout, nodes []report.Node) error
 		}
 		rows = append(rows, []string{
 			fmt.Sprint(n.Node), textOrDash(n.Zone), n.StateText(), weight, fmt.Sprint(n.Places), fmt.Sprint(n.Copies),
-			terminal.FormatBytes(n.CommittedBytes), terminal.FormatBytes(n.CapacityBytes),
+			text.Size(n.CommittedBytes), text.Size(n.CapacityBytes),
 		})
 	}
 	return a.Screen.PrintTable(rows)
@@ -112,8 +112,8 @@ func printLayoutPlan(a *app.App, p report.LayoutPlan, flags string) error {
 	rows := [][]string{{"NODE", "ZONE", "CAPACITY", "PLACES", "AFTER", "BYTES", "AFTER"}}
 	for _, s := range p.Shares {
 		rows = append(rows, []string{
-			fmt.Sprint(s.Node), textOrDash(s.Zone), terminal.FormatBytes(s.CapacityBytes), fmt.Sprint(s.PlacesBefore), fmt.Sprint(s.PlacesAfter),
-			terminal.FormatBytes(s.BytesBefore), terminal.FormatBytes(s.BytesAfter),
+			fmt.Sprint(s.Node), textOrDash(s.Zone), text.Size(s.CapacityBytes), fmt.Sprint(s.PlacesBefore), fmt.Sprint(s.PlacesAfter),
+			text.Size(s.BytesBefore), text.Size(s.BytesAfter),
 		})
 	}
 	if err := a.Screen.PrintTable(rows); err != nil {
@@ -124,7 +124,7 @@ func printLayoutPlan(a *app.App, p report.LayoutPlan, flags string) error {
 		places += s.PlacesAfter
 	}
 	a.Screen.Printf("\nmoves %d of %d places (at least %d must), about %d blocks, %s\n",
-		p.MovedPlaces, places, p.LeastPlaces, p.MovedBlocks, terminal.FormatBytes(p.MovedBytes))
+		p.MovedPlaces, places, p.LeastPlaces, p.MovedBlocks, text.Size(p.MovedBytes))
 	for _, r := range p.Risks {
 		a.Screen.Printf("note: %s\n", r)
 	}
@@ -196,7 +196,7 @@ func applyLayout(ctx context.Context, a *app.App, c *admin.Client, plan *pb.Layo
 	a.Screen.Printf("layout version %d is in effect\n", ans.GetLayoutVersion())
 	if ans.GetSweep() > 0 {
 		a.Screen.Printf("about %d blocks move, %s; `ashlar job show sweep-%d` tells how far that is\n",
-			plan.GetMovedBlocks(), terminal.FormatBytes(plan.GetMovedBytes()), ans.GetSweep())
+			plan.GetMovedBlocks(), text.Size(plan.GetMovedBytes()), ans.GetSweep())
 	}
 	return nil
 }

@@ -3,15 +3,15 @@ package cli
 import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 // noteLeftOut prints a line for each property that objects had and their new versions lack.
 func noteLeftOut(a *app.App, path *carry.Path, counts client.LeftOut) {
 	for _, p := range carry.VersionProperties {
 		if n := carry.Counter(&counts, p); n != nil && *n > 0 {
-			a.Screen.Notef("ashlar: left out the %s of %s: %s", p.Name, report.CountText(*n, "object"), path.Version[p].Explain())
+			a.Screen.Notef("ashlar: left out the %s of %s: %s", p.Name, text.Count(*n, "object"), path.Version[p].Explain())
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -126,7 +126,7 @@ func printRules(a *app.App, rules lifecycle.Config) error {
 		if r.Disabled {
 			state = "disabled"
 		}
-		rows = append(rows, []string{terminal.SafeName(r.ID), state, cmp.Or(filter, "everything"), actions})
+		rows = append(rows, []string{text.SafeName(r.ID), state, cmp.Or(filter, "everything"), actions})
 	}
 	return a.Screen.PrintTable(rows)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
@@ -65,11 +65,11 @@ func printExpiries(a *app.App, expiries iter.Seq2[client.Expiry, error], onlyTot
 			if len(totals) == 0 {
 				rows.Print("ACTION", "SIZE", "MODIFIED", "RULE", "NAME")
 			}
-			name := terminal.SafeName(e.Name)
+			name := text.SafeName(e.Name)
 			if e.ID != "" {
-				name += " (" + terminal.SafeName(e.ID) + ")"
+				name += " (" + text.SafeName(e.ID) + ")"
 			}
-			rows.Print(report.ExpiryAction(e), terminal.FormatBytes(uint64(e.Size)), localTime(e.Modified), terminal.SafeName(e.Rule), name)
+			rows.Print(report.ExpiryAction(e), text.Size(uint64(e.Size)), localTime(e.Modified), text.SafeName(e.Rule), name)
 		}
 		totals.Add(e)
 	}
@@ -88,7 +88,7 @@ func printExpiryTotals(a *app.App, totals report.ExpiryTotals, afterItems bool) 
 	}
 	rows := [][]string{{"RULE", "ACTION", "COUNT", "SIZE"}}
 	for _, t := range totals {
-		rows = append(rows, []string{terminal.SafeName(t.Rule), t.Action, fmt.Sprint(t.Count), terminal.FormatBytes(uint64(t.Bytes))})
+		rows = append(rows, []string{text.SafeName(t.Rule), t.Action, fmt.Sprint(t.Count), text.Size(uint64(t.Bytes))})
 	}
 	return a.Screen.PrintTable(rows)
 }

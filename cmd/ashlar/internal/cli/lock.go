@@ -9,8 +9,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -82,12 +82,12 @@ func parseLockChange(retention, hold string, now time.Time) (change client.LockC
 }
 
 // parseRetention reads a mode, and after a colon a date, years, or any other time from now on.
-func parseRetention(text string, now time.Time) (*client.Retention, error) {
-	mode, end, _ := strings.Cut(text, ":")
+func parseRetention(input string, now time.Time) (*client.Retention, error) {
+	mode, end, _ := strings.Cut(input, ":")
 	r := &client.Retention{Asked: now}
-	if period, err := apply.ParseRetention(text); err == nil && period.Years > 0 {
+	if period, err := apply.ParseRetention(input); err == nil && period.Years > 0 {
 		r.Until = now.AddDate(period.Years, 0, 0)
-	} else if d, err := terminal.ParseDuration(end); err == nil {
+	} else if d, err := text.ParseDuration(end); err == nil {
 		r.Until = now.Add(d)
 	} else if date, err := time.Parse(time.DateOnly, end); err == nil {
 		r.Until = date
@@ -95,7 +95,7 @@ func parseRetention(text string, now time.Time) (*client.Retention, error) {
 		r.Until = date
 	}
 	if r.Mode.UnmarshalText([]byte(strings.ToLower(mode))) != nil || r.Mode == client.NoRetention || r.Until.IsZero() {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "--retention is a mode with a time or a date, as in compliance:30d or governance:2035-01-01, or none; not %s", protocol.Quote(text))
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--retention is a mode with a time or a date, as in compliance:30d or governance:2035-01-01, or none; not %s", protocol.Quote(input))
 	}
 	return r, nil
 }

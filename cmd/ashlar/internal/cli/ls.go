@@ -13,8 +13,8 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -168,14 +168,14 @@ func (f *lsFlags) printEntry(a *app.App, e client.Entry) error {
 }
 
 func (f *lsFlags) entryRow(e client.Entry) []string {
-	name := terminal.SafeName(e.Key())
+	name := text.SafeName(e.Key())
 	switch {
 	case !f.long:
 		return []string{name}
 	case e.IsPrefix():
 		return []string{"-", "-", "-", name}
 	}
-	return []string{terminal.FormatBytes(uint64(e.Size)), e.Modified.Local().Format(time.DateTime), e.Version.String(), name}
+	return []string{text.Size(uint64(e.Size)), e.Modified.Local().Format(time.DateTime), e.Version.String(), name}
 }
 
 // printDeleted prints a bucket as {"prefix": ...} and an object as itself.
@@ -189,11 +189,11 @@ func printDeleted(a *app.App, d client.DeletedObject) error {
 func (f *lsFlags) deletedRow(d client.DeletedObject) []string {
 	switch {
 	case d.Prefix != "":
-		return []string{terminal.SafeName(d.Prefix)}
+		return []string{text.SafeName(d.Prefix)}
 	case !f.long:
-		return []string{terminal.SafeName(d.Name), d.Version.String() + report.IDText(d.VersionID), d.Cause, "until " + localTime(d.Due)}
+		return []string{text.SafeName(d.Name), d.Version.String() + report.IDText(d.VersionID), d.Cause, "until " + localTime(d.Due)}
 	}
 	return []string{
-		terminal.FormatBytes(uint64(d.Size)), d.Version.String() + report.IDText(d.VersionID), d.Cause, localTime(d.Deleted), "until " + localTime(d.Due), terminal.SafeName(d.Name),
+		text.Size(uint64(d.Size)), d.Version.String() + report.IDText(d.VersionID), d.Cause, localTime(d.Deleted), "until " + localTime(d.Due), text.SafeName(d.Name),
 	}
 }

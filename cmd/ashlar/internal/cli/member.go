@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -156,7 +157,7 @@ func removeMember(ctx context.Context, a *app.App, c *admin.Client, name string,
 	case m.Machine != "":
 		a.Screen.Notef("the leader now chooses the voters among the machines that are left; `ashlar member list` shows them")
 	default:
-		a.Screen.Notef("with %s, nothing can be written as soon as one stops; start another with `ashlar metaserver --join`", report.CountText(uint64(ans.GetVoters()), "voter"))
+		a.Screen.Notef("with %s, nothing can be written as soon as one stops; start another with `ashlar metaserver --join`", text.Count(uint64(ans.GetVoters()), "voter"))
 	}
 	return nil
 }

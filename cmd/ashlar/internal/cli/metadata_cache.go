@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/pflag"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -15,13 +15,13 @@ func bindMetadataCache(flags *pflag.FlagSet, text *string) {
 }
 
 // parseMetadataCache returns the size in bytes, or 0 for the default.
-func parseMetadataCache(text string) (int64, error) {
-	if text == "" {
+func parseMetadataCache(input string) (int64, error) {
+	if input == "" {
 		return 0, nil
 	}
-	size, err := parseMemory("metadata-cache", text)
+	size, err := parseMemory("metadata-cache", input)
 	if err == nil && size < minMetadataCache {
-		return 0, protocol.Errorf(protocol.InvalidArgument, "--metadata-cache is at least %s, not %s", terminal.FormatBytes(minMetadataCache), protocol.Quote(text))
+		return 0, protocol.Errorf(protocol.InvalidArgument, "--metadata-cache is at least %s, not %s", text.Size(minMetadataCache), protocol.Quote(input))
 	}
 	return size, err
 }

@@ -7,10 +7,9 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -98,7 +97,7 @@ func (j *copyJob) run(ctx context.Context, kind string, source location.Object, 
 		return nil, err
 	}
 	j.name = protocol.PrefixJobID(kind, j.id)
-	doing := j.verb.doing + " " + terminal.SafeName(source.Bucket+"/"+source.Below())
+	doing := j.verb.doing + " " + text.SafeName(source.Bucket+"/"+source.Below())
 	if noWait && !isInterrupted(ctx) {
 		return nil, printBackgroundJob(j.app, doing, j.name)
 	}
@@ -124,7 +123,7 @@ func (j *copyJob) wait(ctx context.Context, doing string) (client.PrefixJob, err
 			active, said = time.Now(), false
 		} else if !said && time.Since(active) > quietWait {
 			said = true
-			count.Notef("ashlar: %s waits for more copies of the blocks of %s; `ashlar status` says what holds them up", j.name, report.CountText(uint64(now.Copy.Pending), "object"))
+			count.Notef("ashlar: %s waits for more copies of the blocks of %s; `ashlar status` says what holds them up", j.name, text.Count(uint64(now.Copy.Pending), "object"))
 		}
 	})
 }
@@ -142,30 +141,30 @@ func (j *copyJob) noteFailures(job client.PrefixJob) int64 {
 	for _, f := range job.Copy.Failures {
 		if f.Name == job.Prefix && job.Copy.ToPrefix == "" {
 			failed--
-			j.app.Screen.Notef("ashlar: %s: stays where it is: a bucket cannot have the permission bits of a folder", terminal.SafeName(f.Name))
+			j.app.Screen.Notef("ashlar: %s: stays where it is: a bucket cannot have the permission bits of a folder", text.SafeName(f.Name))
 			continue
 		}
-		j.app.Screen.Notef("ashlar: %s: %s", terminal.SafeName(f.Name), f.Err())
+		j.app.Screen.Notef("ashlar: %s: %s", text.SafeName(f.Name), f.Err())
 	}
 	if more := job.Copy.Failed - uint64(len(job.Copy.Failures)); more > 0 {
-		j.app.Screen.Notef("ashlar: and %s more that failed", report.CountText(more, "object"))
+		j.app.Screen.Notef("ashlar: and %s more that failed", text.Count(more, "object"))
 	}
 	if job.Kept > 0 {
 		j.app.Screen.Notef("ashlar: %s not %s, because the old or the new name was written after the job began; the same command again %s them, and replaces what has the new names",
-			report.CountText(job.Kept, "object"), j.verb.did, j.verb.does)
+			text.Count(job.Kept, "object"), j.verb.did, j.verb.does)
 	}
 	return int64(failed)
 }
 
 func amountText(s transfer.Summary) string {
-	return report.CountText(uint64(s.Files), "object") + ", " + terminal.FormatBytes(uint64(s.Bytes))
+	return text.Count(uint64(s.Files), "object") + ", " + text.Size(uint64(s.Bytes))
 }
 
 // printCopies prints the summary. If objects failed or were left, the error is app.Partial, so
 // that no script goes on to delete them.
 func printCopies(a *app.App, s transfer.Summary, target location.Object) error {
 	if !a.Screen.JSON {
-		a.Screen.Printf("%s in %.1f s to %s%s\n", amountText(s), s.Seconds, terminal.SafeName(location.Scheme+target.String()), skippedText(s))
+		a.Screen.Printf("%s in %.1f s to %s%s\n", amountText(s), s.Seconds, text.SafeName(location.Scheme+target.String()), skippedText(s))
 	} else if err := a.Screen.PrintJSONLine(s); err != nil {
 		return err
 	}

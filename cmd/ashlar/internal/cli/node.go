@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -67,8 +67,8 @@ func printNodes(a *app.App, nodes []report.Node) error {
 	rows := [][]string{{"NODE", "ADDRESS", "ZONE", "STATE", "ANSWERS", "COPIES", "COMMITTED", "USED", "FREE", "CAPACITY", "WAITS FOR"}}
 	for _, n := range nodes {
 		rows = append(rows, []string{
-			fmt.Sprint(n.Node), n.Address, textOrDash(n.Zone), n.StateText(), answersText(n.Answers, n.SilentSinceUnixMs), fmt.Sprint(n.Copies), terminal.FormatBytes(n.CommittedBytes),
-			terminal.FormatBytes(n.UsedBytes), terminal.FormatBytes(n.FreeBytes), terminal.FormatBytes(n.CapacityBytes), textOrDash(n.WaitsFor),
+			fmt.Sprint(n.Node), n.Address, textOrDash(n.Zone), n.StateText(), answersText(n.Answers, n.SilentSinceUnixMs), fmt.Sprint(n.Copies), text.Size(n.CommittedBytes),
+			text.Size(n.UsedBytes), text.Size(n.FreeBytes), text.Size(n.CapacityBytes), textOrDash(n.WaitsFor),
 		})
 	}
 	return a.Screen.PrintTable(rows)
@@ -93,13 +93,13 @@ func printNode(ctx context.Context, a *app.App, c *admin.Client, node uint32) er
 		{"answers", answersText(n.Answers, n.SilentSinceUnixMs)},
 		{"weight", weight},
 		{"places", fmt.Sprintf("%d of %d partitions", n.Places, protocol.Partitions)},
-		{"committed", fmt.Sprintf("%d copies, %s", n.Copies, terminal.FormatBytes(n.CommittedBytes))},
-		{"used", fmt.Sprintf("%s of %s, %s free", terminal.FormatBytes(n.UsedBytes), terminal.FormatBytes(n.CapacityBytes), terminal.FormatBytes(n.FreeBytes))},
+		{"committed", fmt.Sprintf("%d copies, %s", n.Copies, text.Size(n.CommittedBytes))},
+		{"used", fmt.Sprintf("%s of %s, %s free", text.Size(n.UsedBytes), text.Size(n.CapacityBytes), text.Size(n.FreeBytes))},
 		{"owes", fmt.Sprintf("%d deletes to acknowledge", n.OwedDeletes)},
 		{"critical", fmt.Sprintf("%d blocks would keep too few copies without it", n.CriticalBlocks)},
 	}
 	if n.LeftBlocks > 0 {
-		rows = append(rows, []string{"left", fmt.Sprintf("%d blocks, %s", n.LeftBlocks, terminal.FormatBytes(n.LeftBytes))})
+		rows = append(rows, []string{"left", fmt.Sprintf("%d blocks, %s", n.LeftBlocks, text.Size(n.LeftBytes))})
 	}
 	return a.Screen.PrintTable(append(rows, []string{"waits for", textOrDash(n.WaitsFor)}))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -76,8 +76,8 @@ func changeNodeSettings(ctx context.Context, a *app.App, q *pb.WorkSetRequest, c
 		return a.Screen.PrintJSON(map[string]any{"down_after_ms": w.DownAfterMs, "away_after_ms": w.AwayAfterMs, "auto_layout": w.AutoLayout})
 	}
 	return a.Screen.PrintTable([][]string{
-		{"down after", terminal.FormatDuration(time.Duration(w.DownAfterMs) * time.Millisecond)},
-		{"away after", terminal.FormatDuration(time.Duration(w.AwayAfterMs) * time.Millisecond)},
+		{"down after", text.Duration(time.Duration(w.DownAfterMs) * time.Millisecond)},
+		{"away after", text.Duration(time.Duration(w.AwayAfterMs) * time.Millisecond)},
 		{"auto layout", yesNo(w.AutoLayout)},
 	})
 }

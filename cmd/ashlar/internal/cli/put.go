@@ -18,10 +18,10 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/localfs"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -133,7 +133,7 @@ func (f *putFlags) putFile(ctx context.Context, a *app.App, from string, o locat
 	p.Done()
 	changes := errors.Is(err, transfer.ErrChanging)
 	if changes || errors.Is(err, transfer.ErrGrowing) {
-		a.Screen.Notef("ashlar: %s: %s", terminal.SafeName(from), err)
+		a.Screen.Notef("ashlar: %s: %s", text.SafeName(from), err)
 		err = &app.Partial{Failed: 1, All: 1}
 	}
 	if err != nil && (changes || app.ExitCode(err) != app.ExitPartial) {
@@ -231,7 +231,7 @@ func (f *putFlags) sharedOptions() ([]client.Option, error) {
 		opts = append(opts, client.WithLock(lock))
 	}
 	if f.blockSize != "" {
-		n, err := terminal.ParseBytes(f.blockSize)
+		n, err := text.ParseSize(f.blockSize)
 		if err != nil {
 			return nil, err
 		}
@@ -260,6 +260,6 @@ func printPut(a *app.App, o client.Object) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSONLine(o)
 	}
-	a.Screen.Printf("%s/%s  %s  version %s%s\n", o.Bucket, terminal.SafeName(o.Name), terminal.FormatBytes(uint64(o.Size)), o.Version, report.IDText(o.VersionID))
+	a.Screen.Printf("%s/%s  %s  version %s%s\n", o.Bucket, text.SafeName(o.Name), text.Size(uint64(o.Size)), o.Version, report.IDText(o.VersionID))
 	return nil
 }

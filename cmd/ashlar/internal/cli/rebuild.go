@@ -17,9 +17,9 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -198,9 +198,9 @@ func writeLossReport(ctx context.Context, path, file string, sources []inventory
 			line("newer block %s %d bytes, version %s, on %s", h, size, v, s.Name())
 		},
 		UnreadableVersion: func(bucket, name, id string) {
-			line("unreadable noncurrent version %s of %s/%s", id, bucket, terminal.SafeName(name))
+			line("unreadable noncurrent version %s of %s/%s", id, bucket, text.SafeName(name))
 		},
-		Unreadable: func(bucket, name string) { line("unreadable object %s/%s", bucket, terminal.SafeName(name)) },
+		Unreadable: func(bucket, name string) { line("unreadable object %s/%s", bucket, text.SafeName(name)) },
 	})
 	if err = errors.Join(err, w.Flush(), f.Close()); err != nil {
 		return loss, protocol.Errorf(protocol.KindOf(err), "the report %s: %w", filepath.Base(path), err)
@@ -215,7 +215,7 @@ func printRebuilt(a *app.App, r report.Rebuilt, asked int) error {
 		{"written", r.File},
 		{"readable", fmt.Sprintf("%d of %d blocks that it refers to", l.Blocks-l.Missing, l.Blocks)},
 		{"lost", fmt.Sprintf("%d blocks; %d objects cannot be read", l.Missing, l.Unreadable)},
-		{"newer", fmt.Sprintf("%d blocks, %s, came after it: their names cannot be known, nor can small objects that came after it", l.Newer, terminal.FormatBytes(l.NewerBytes))},
+		{"newer", fmt.Sprintf("%d blocks, %s, came after it: their names cannot be known, nor can small objects that came after it", l.Newer, text.Size(l.NewerBytes))},
 		{"report", r.Report + " lists them"},
 	}
 	if computed := l.Decodable + l.Salvageable; computed > 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -213,14 +213,14 @@ func printSurvey(a *app.App, s replicate.Survey, dryRun bool) {
 
 func printLines(a *app.App, prefix string, lines []string) {
 	for _, line := range lines {
-		a.Screen.Printf("%s%s\n", prefix, terminal.SafeName(line))
+		a.Screen.Printf("%s%s\n", prefix, text.SafeName(line))
 	}
 }
 
 func printReplicatedTable(a *app.App, results []replicate.Result, dryRun bool) error {
 	rows := [][]string{{"BUCKET", "STATE", "VERSIONS", "SIZE", "SENT", "DELETES", "UPDATES", "LEFT OUT"}}
 	for _, r := range results {
-		phase, sent := r.Phase, terminal.FormatBytes(uint64(r.Sent))
+		phase, sent := r.Phase, text.Size(uint64(r.Sent))
 		switch {
 		case phase != protocol.PhaseDone:
 		case dryRun:
@@ -229,7 +229,7 @@ func printReplicatedTable(a *app.App, results []replicate.Result, dryRun bool) e
 			phase = "incomplete"
 		}
 		rows = append(rows, []string{
-			r.Bucket, phase, fmt.Sprint(r.Versions), terminal.FormatBytes(uint64(r.Bytes)), sent, fmt.Sprint(r.Deletes), fmt.Sprint(r.Updates), fmt.Sprint(r.Conflicts + r.Failures),
+			r.Bucket, phase, fmt.Sprint(r.Versions), text.Size(uint64(r.Bytes)), sent, fmt.Sprint(r.Deletes), fmt.Sprint(r.Updates), fmt.Sprint(r.Conflicts + r.Failures),
 		})
 	}
 	if err := a.Screen.PrintTable(rows); err != nil {
@@ -248,7 +248,7 @@ func printReplicatedTable(a *app.App, results []replicate.Result, dryRun bool) e
 
 func printReplicaProblems(a *app.App, bucket, reason string, conflicts, failures uint64) {
 	if reason != "" {
-		a.Screen.Printf("%s: %s\n", bucket, terminal.SafeName(reason))
+		a.Screen.Printf("%s: %s\n", bucket, text.SafeName(reason))
 	}
 	if conflicts > 0 {
 		a.Screen.Printf("%s: conflicts with objects that were written here: %d; --overwrite replaces them, or move them away and run with --compare\n", bucket, conflicts)

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -93,7 +93,7 @@ func (f *promoteFlags) printPromotions(a *app.App, done []replicate.Promotion, k
 			a.Screen.Printf("%s: kept as set here, unlike the source: %s; --overwrite takes the source's\n", p.Bucket, strings.Join(p.Kept, ", "))
 		}
 		for _, l := range p.Failed {
-			a.Screen.Printf("%s: not activated: %s: %s\n", p.Bucket, l.Name, terminal.SafeName(l.Why))
+			a.Screen.Printf("%s: not activated: %s: %s\n", p.Bucket, l.Name, text.SafeName(l.Why))
 		}
 	}
 	waiting := 0
@@ -102,11 +102,11 @@ func (f *promoteFlags) printPromotions(a *app.App, done []replicate.Promotion, k
 			waiting++
 			continue
 		}
-		text := k.Outcome
+		line := k.Outcome
 		if k.Why != "" {
-			text += "; " + k.Why
+			line += "; " + k.Why
 		}
-		a.Screen.Printf("key %s: %s\n", terminal.SafeName(strings.TrimSpace(k.ID+" "+k.Name)), terminal.SafeName(text))
+		a.Screen.Printf("key %s: %s\n", text.SafeName(strings.TrimSpace(k.ID+" "+k.Name)), text.SafeName(line))
 	}
 	if waiting > 0 {
 		a.Screen.Printf("keys that are not valid until all buckets of their source are promoted: %d\n", waiting)

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -76,7 +76,7 @@ func printReplicas(a *app.App, all []replicate.Status) error {
 			about = "~"
 		}
 		rows = append(rows, []string{
-			s.Bucket, s.Phase, lag, about + fmt.Sprint(s.PendingChanges), about + terminal.FormatBytes(s.PendingBytes), fmt.Sprint(s.Conflicts + s.Failures), localTime(s.Reported),
+			s.Bucket, s.Phase, lag, about + fmt.Sprint(s.PendingChanges), about + text.Size(s.PendingBytes), fmt.Sprint(s.Conflicts + s.Failures), localTime(s.Reported),
 		})
 	}
 	if err := a.Screen.PrintTable(rows); err != nil {
@@ -88,10 +88,10 @@ func printReplicas(a *app.App, all []replicate.Status) error {
 		if s.Phase != protocol.PhasePromoted {
 			printReplicaProblems(a, s.Bucket, s.Error, s.Conflicts, s.Failures)
 		} else if s.Error != "" {
-			a.Screen.Printf("%s: the last error before the promotion: %s\n", s.Bucket, terminal.SafeName(s.Error))
+			a.Screen.Printf("%s: the last error before the promotion: %s\n", s.Bucket, text.SafeName(s.Error))
 		}
 		for _, l := range s.LeftOut {
-			a.Screen.Printf("  %s: %s\n", terminal.SafeName(l.Name), terminal.SafeName(l.Why))
+			a.Screen.Printf("  %s: %s\n", text.SafeName(l.Name), text.SafeName(l.Why))
 		}
 	}
 	printLines(a, "incomplete: ", slices.Compact(slices.Sorted(slices.Values(lacks))))

@@ -12,9 +12,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -113,9 +112,9 @@ func (r *removal) print(a *app.App) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSONLine(r)
 	}
-	what := report.CountText(uint64(r.Deleted), r.noun)
+	what := text.Count(uint64(r.Deleted), r.noun)
 	if r.Markers > 0 {
-		what += " and " + report.CountText(uint64(r.Markers), "delete marker")
+		what += " and " + text.Count(uint64(r.Markers), "delete marker")
 	}
 	if r.DryRun {
 		a.Screen.Printf("dry run: would delete %s\n", what)
@@ -201,13 +200,13 @@ func (f *rmFlags) removeBelow(ctx context.Context, a *app.App, c *client.Client,
 	id, err := c.DeletePrefix(ctx, o.Bucket, prefix)
 	switch {
 	case errors.Is(err, client.ErrNotFound):
-		return protocol.Errorf(protocol.NotFound, "no object begins with %s", terminal.SafeName(o.Bucket+"/"+prefix))
+		return protocol.Errorf(protocol.NotFound, "no object begins with %s", text.SafeName(o.Bucket+"/"+prefix))
 	case err != nil:
 		return err
 	case f.noWait:
-		return printBackgroundJob(a, "deleting "+terminal.SafeName(o.Bucket+"/"+prefix), jobName(id))
+		return printBackgroundJob(a, "deleting "+text.SafeName(o.Bucket+"/"+prefix), jobName(id))
 	}
-	count := a.Screen.ShowCount("deleting " + terminal.SafeName(o.Bucket+"/"+prefix))
+	count := a.Screen.ShowCount("deleting " + text.SafeName(o.Bucket+"/"+prefix))
 	defer count.Done()
 	job, err := c.WaitPrefix(ctx, id, func(j client.PrefixJob) { count.Set(j.Objects) })
 	switch {
@@ -215,7 +214,7 @@ func (f *rmFlags) removeBelow(ctx context.Context, a *app.App, c *client.Client,
 		count.Done()
 		a.Screen.Notef("ashlar: the delete %s continues in the background", jobName(id))
 	case err == nil && job.State != "done":
-		err = protocol.Errorf(protocol.Canceled, "the delete %s was stopped after %s", jobName(id), report.CountText(uint64(job.Objects), "object"))
+		err = protocol.Errorf(protocol.Canceled, "the delete %s was stopped after %s", jobName(id), text.Count(uint64(job.Objects), "object"))
 	}
 	done.add(int(job.Objects), keptUntil(ctx, c, o.Bucket, job))
 	return err

@@ -8,9 +8,9 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -66,5 +66,5 @@ func planVersion(a *app.App, bucket string, e client.VersionEntry, done *removal
 		_ = a.Screen.PrintJSONLine(step) // The summary meets the same error.
 		return
 	}
-	a.Screen.Printf("would delete %s%s\n", terminal.SafeName(step.Name), report.IDText(e.VersionID))
+	a.Screen.Printf("would delete %s%s\n", text.SafeName(step.Name), report.IDText(e.VersionID))
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 type s3Flags struct {
@@ -147,7 +147,7 @@ func (f *s3Flags) announce(a *app.App, endpoint string, keys s3.Keys, shown s3.O
 		a.Screen.Printf("They sign with keys of the cluster. This makes one for the bucket docs, and prints its ID and SECRET:\n\n  ashlar key create --allow all:docs\n\n")
 	}
 	if f.keyFile != "" {
-		a.Screen.Printf("They sign with the key in %s, which has its SECRET.\n\n", terminal.SafeName(f.keyFile))
+		a.Screen.Printf("They sign with the key in %s, which has its SECRET.\n\n", text.SafeName(f.keyFile))
 	}
 	a.Screen.Printf("In another terminal:\n\n  export AWS_ENDPOINT_URL=%s AWS_REGION=%s\n", endpoint, f.region)
 	a.Screen.Printf("  export AWS_ACCESS_KEY_ID=%s\n  export AWS_SECRET_ACCESS_KEY=%s\n", id, secret)

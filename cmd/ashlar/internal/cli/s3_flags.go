@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -88,10 +88,10 @@ func blameFlag(flag string, err error) error {
 func (f *gatewayFlags) cacheSize() (int64, error) { return parseMemory("cache", f.cache) }
 
 // parseMemory reads the value of a flag, in bytes.
-func parseMemory(flag, text string) (int64, error) {
-	n, err := terminal.ParseBytes(text)
+func parseMemory(flag, input string) (int64, error) {
+	n, err := text.ParseSize(input)
 	if err == nil && n > maxCache {
-		err = protocol.Errorf(protocol.InvalidArgument, "at most %s, not %s", terminal.FormatBytes(maxCache), text)
+		err = protocol.Errorf(protocol.InvalidArgument, "at most %s, not %s", text.Size(maxCache), input)
 	}
 	if err != nil {
 		return 0, blameFlag(flag, err)

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -166,7 +166,7 @@ func (g *openGateway) serve(ctx context.Context, connect func(context.Context) (
 	cfg := g.cfg
 	cfg.Connect = connect
 	cfg.Ready = func() error {
-		cfg.S3.Logger.Info("serves S3 clients", "max_memory", terminal.FormatBytes(uint64(cfg.Limits.Memory)), "cache", terminal.FormatBytes(uint64(cfg.Limits.Cache)), "max_connections", cfg.Limits.Conns)
+		cfg.S3.Logger.Info("serves S3 clients", "max_memory", text.Size(uint64(cfg.Limits.Memory)), "cache", text.Size(uint64(cfg.Limits.Cache)), "max_connections", cfg.Limits.Conns)
 		return ready()
 	}
 	return gateway.Serve(ctx, g.listener, cfg)

@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/inventory"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -86,17 +87,17 @@ func printSalvaged(a *app.App, s report.Salvaged) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(s)
 	}
-	salvaged := report.CountText(s.Salvaged, "block") + " computed from parity and stored"
+	salvaged := text.Count(s.Salvaged, "block") + " computed from parity and stored"
 	if s.DryRun {
-		salvaged = report.CountText(s.Salvaged, "block") + " computed from parity; nothing was stored"
+		salvaged = text.Count(s.Salvaged, "block") + " computed from parity; nothing was stored"
 	}
-	lost := report.CountText(s.Lost, "block")
+	lost := text.Count(s.Lost, "block")
 	if s.Lost > 0 {
 		lost += "; when the missing nodes are removed, `ashlar scrub damaged` lists their objects"
 	}
 	return a.Screen.PrintTable([][]string{
 		{"salvaged", salvaged},
-		{"in stripes", report.CountText(s.Decodable, "block") + " without a file, which the cluster rebuilds by itself"},
+		{"in stripes", text.Count(s.Decodable, "block") + " without a file, which the cluster rebuilds by itself"},
 		{"lost", lost},
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -67,14 +67,14 @@ func printScrub(a *app.App, nodes []*pb.BlockNode) error {
 		case !n.Told:
 			state = "not known"
 		case n.Problem != "":
-			state = terminal.SafeName(n.Problem)
+			state = text.SafeName(n.Problem)
 		case n.Paused:
 			state = "paused"
 		case n.IsLate(now):
 			state = "late"
 		}
 		rows = append(rows, []string{
-			fmt.Sprint(n.Node), n.Address, fmt.Sprintf("%d%%", n.PassPermille/10), fmt.Sprintf("%d files, %s", n.Files, terminal.FormatBytes(n.Bytes)),
+			fmt.Sprint(n.Node), n.Address, fmt.Sprintf("%d%%", n.PassPermille/10), fmt.Sprintf("%d files, %s", n.Files, text.Size(n.Bytes)),
 			fmt.Sprint(n.Bad), fmt.Sprint(n.Repaired), fmt.Sprint(n.Waiting), state,
 		})
 	}
@@ -101,13 +101,13 @@ func scrubPaceCommand(a *app.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q := &pb.ScrubRequest{Action: pb.ScrubRequest_PACE}
 			if !strings.EqualFold(args[0], "default") {
-				within, err := terminal.ParseDuration(args[0])
+				within, err := text.ParseDuration(args[0])
 				if err != nil {
 					return protocol.Errorf(protocol.InvalidArgument, "%w", err)
 				}
 				if within < scrub.MinWithin || within > scrub.MaxWithin {
 					return protocol.Errorf(protocol.InvalidArgument, "everything cannot be verified within %s; give a time from %s to %s, such as 14d",
-						args[0], terminal.FormatDuration(scrub.MinWithin), terminal.FormatDuration(scrub.MaxWithin))
+						args[0], text.Duration(scrub.MinWithin), text.Duration(scrub.MaxWithin))
 				}
 				q.WithinSeconds = uint64(within / time.Second)
 			}
@@ -156,6 +156,6 @@ func (d diskClient) changeScrub(ctx context.Context, a *app.App, q *pb.ScrubRequ
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(map[string]int{"told": told})
 	}
-	a.Screen.Printf("%s %s\n", report.CountText(uint64(told), "blockserver"), done)
+	a.Screen.Printf("%s %s\n", text.Count(uint64(told), "blockserver"), done)
 	return nil
 }

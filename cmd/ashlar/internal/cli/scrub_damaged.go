@@ -9,8 +9,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/damage"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 func scrubDamagedCommand(a *app.App) *cobra.Command {
@@ -89,7 +89,7 @@ func (u *unreadable) print(a *app.App, isComplete bool) error {
 			if o.UnreachableBlocks > 0 {
 				missing += fmt.Sprintf(" (%d unreachable)", o.UnreachableBlocks)
 			}
-			rows = append(rows, []string{terminal.SafeName(o.Bucket + "/" + o.Name), o.Kind, o.Version + report.IDText(o.VersionID), missing})
+			rows = append(rows, []string{text.SafeName(o.Bucket + "/" + o.Name), o.Kind, o.Version + report.IDText(o.VersionID), missing})
 		}
 		if err := a.Screen.PrintTable(rows); err != nil {
 			return err
@@ -108,15 +108,15 @@ func (u *unreadable) printSums(a *app.App) {
 		a.Screen.Printf("No object is damaged: every block can be read.\n")
 		return
 	default:
-		a.Screen.Printf("%s cannot be read. No object has them, only unfinished uploads, running reads or objects that are being deleted.\n", report.CountText(blocks, "block"))
+		a.Screen.Printf("%s cannot be read. No object has them, only unfinished uploads, running reads or objects that are being deleted.\n", text.Count(blocks, "block"))
 		return
 	}
 	if u.lostBlocks > 0 {
-		a.Screen.Printf("\nLost: %s. Damaged: %s.\n", report.CountText(u.lostBlocks, "block"), u.Damaged.Text())
+		a.Screen.Printf("\nLost: %s. Damaged: %s.\n", text.Count(u.lostBlocks, "block"), u.Damaged.Text())
 		a.Screen.Printf("`ashlar heal` mends them from a second site, a disk that was given up, or the original files.\n")
 	}
 	if u.unreachableBlocks > 0 {
-		a.Screen.Printf("\nUnreachable: %s. Not damaged, but unreadable now: %s.\n", report.CountText(u.unreachableBlocks, "block"), u.Unreachable.Text())
+		a.Screen.Printf("\nUnreachable: %s. Not damaged, but unreadable now: %s.\n", text.Count(u.unreachableBlocks, "block"), u.Unreachable.Text())
 		a.Screen.Printf("`ashlar doctor` names the nodes and disks that must answer again.\n")
 	}
 }

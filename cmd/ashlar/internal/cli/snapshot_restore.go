@@ -12,9 +12,9 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -90,7 +90,7 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 		}
 		isSpare = isSpare && err != nil && !errors.Is(err, client.ErrUnknownOutcome)
 		if err == nil && out.Undo != "" && !a.Screen.JSON {
-			a.Screen.Notef("ashlar: to undo this, run `ashlar snapshot restore %s %s`", terminal.SafeName(o.String()), out.Undo)
+			a.Screen.Notef("ashlar: to undo this, run `ashlar snapshot restore %s %s`", text.SafeName(o.String()), out.Undo)
 		}
 		return id, err
 	})
@@ -105,11 +105,11 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	if job.State != "done" {
 		// A time ago would be another moment in the next run.
 		return protocol.Errorf(protocol.Canceled, "the job %s was canceled, with %s; `ashlar snapshot restore %s %s` with the same flags restores the rest",
-			j.name, restoredText(out), terminal.SafeName(o.String()), cmp.Or(out.Snapshot, out.Version))
+			j.name, restoredText(out), text.SafeName(o.String()), cmp.Or(out.Snapshot, out.Version))
 	}
 	isSpare = out.Failed+out.Kept == 0
 	if !a.Screen.JSON {
-		a.Screen.Printf("%s is as of %s: %s\n", terminal.SafeName(o.Bucket+"/"+o.Below()), cmp.Or(out.Snapshot, "version "+out.Version), restoredText(out))
+		a.Screen.Printf("%s is as of %s: %s\n", text.SafeName(o.Bucket+"/"+o.Below()), cmp.Or(out.Snapshot, "version "+out.Version), restoredText(out))
 	} else if err := a.Screen.PrintJSONLine(out); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func noteBucketReturn(a *app.App, r report.Restored) (missing uint64) {
 	}
 	if !a.Screen.JSON {
 		a.Screen.Printf("the deleted bucket is back with the settings of its deletion, %s and %s\n",
-			report.CountText(back.NoncurrentVersions, "noncurrent version"), report.CountText(back.DeleteMarkers, "delete marker"))
+			text.Count(back.NoncurrentVersions, "noncurrent version"), text.Count(back.DeleteMarkers, "delete marker"))
 		a.Screen.Notef("ashlar: what ended before or with the bucket does not come back: snapshots, legal holds, unfinished uploads, and the events and readers of its feed")
 	}
 	for _, text := range back.Missing {
@@ -137,10 +137,10 @@ func noteBucketReturn(a *app.App, r report.Restored) (missing uint64) {
 }
 
 func restoredText(r report.Restored) string {
-	return fmt.Sprintf("%s restored (%s), %d deleted, %d unchanged", report.CountText(r.Restored, "object"), terminal.FormatBytes(r.Bytes), r.Deleted, r.Unchanged)
+	return fmt.Sprintf("%s restored (%s), %d deleted, %d unchanged", text.Count(r.Restored, "object"), text.Size(r.Bytes), r.Deleted, r.Unchanged)
 }
 
-// releaseMoment deletes the snapshot of past.Keep if it is spare, or says that it stays. A key may lack the right.
+// releaseMoment deletes the snapshot of query.KeepVersion if it is spare, or says that it stays. A key may lack the right.
 func releaseMoment(ctx context.Context, a *app.App, c *client.Client, bucket, name string, isSpare bool) {
 	if name == "" {
 		return
@@ -171,7 +171,7 @@ func (f *restoreFlags) preview(ctx context.Context, a *app.App, c *client.Client
 		if a.Screen.JSON {
 			return a.Screen.PrintJSONLine(report.RestoreStep{Action: string(action), Name: object.Name, Size: object.Size})
 		}
-		a.Screen.Printf("%-7s  %s\n", action, terminal.SafeName(object.Name))
+		a.Screen.Printf("%-7s  %s\n", action, text.SafeName(object.Name))
 		return nil
 	})
 	if err == nil && !a.Screen.JSON {

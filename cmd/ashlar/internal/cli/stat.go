@@ -10,9 +10,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 func statCommand(a *app.App) *cobra.Command {
@@ -55,11 +54,11 @@ func statCommand(a *app.App) *cobra.Command {
 func statRows(o client.Object) [][]string {
 	where := "inline"
 	if !o.Inline {
-		where = report.CountText(uint64(o.Blocks), "block")
+		where = text.Count(uint64(o.Blocks), "block")
 	}
 	rows := [][]string{
-		{"name", terminal.SafeName(o.Bucket + "/" + o.Name)},
-		{"size", report.CountText(uint64(o.Size), "byte") + " (" + terminal.FormatBytes(uint64(o.Size)) + "), " + where},
+		{"name", text.SafeName(o.Bucket + "/" + o.Name)},
+		{"size", text.Count(uint64(o.Size), "byte") + " (" + text.Size(uint64(o.Size)) + "), " + where},
 		{"version", o.Version.String()},
 		{"modified", o.Modified.Local().Format(time.RFC3339)},
 		{"digest", o.Digest.String()},
@@ -80,14 +79,14 @@ func statRows(o client.Object) [][]string {
 		rows = append(rows, []string{"owner", ownerText(o.Owner)})
 	}
 	for _, e := range o.ACL {
-		rows = append(rows, []string{"acl", e.Permission + " for " + terminal.SafeName(e.Grantee)})
+		rows = append(rows, []string{"acl", e.Permission + " for " + text.SafeName(e.Grantee)})
 	}
 	return slices.Concat(rows, lockRows(o.Lock), pairRows("meta", o.UserMetadata), pairRows("tag", o.Tags))
 }
 
 func pairRows(title string, pairs map[string]string) (rows [][]string) {
 	for _, key := range slices.Sorted(maps.Keys(pairs)) {
-		rows = append(rows, []string{title, terminal.SafeName(key) + " = " + terminal.SafeName(pairs[key])})
+		rows = append(rows, []string{title, text.SafeName(key) + " = " + text.SafeName(pairs[key])})
 	}
 	return rows
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -114,7 +114,7 @@ func (f *statusFlags) printOnce(ctx context.Context, a *app.App, c *client.Clien
 }
 
 func noLeaderWithin(d time.Duration) error {
-	return protocol.Errorf(protocol.Unavailable, "no leader has answered within %s", terminal.FormatDuration(d))
+	return protocol.Errorf(protocol.Unavailable, "no leader has answered within %s", text.Duration(d))
 }
 
 // printWatched prints one update of --watch.
@@ -139,7 +139,7 @@ func statusLine(s report.Status) string {
 		}
 	}
 	line := fmt.Sprintf("%s: %d of %d blockservers up, %s committed, %d blocks at risk, %d to move",
-		s.Version, up, len(s.Blockservers), terminal.FormatBytes(committed), s.CountAtRisk(), s.Counters.MovingBlocks)
+		s.Version, up, len(s.Blockservers), text.Size(committed), s.CountAtRisk(), s.Counters.MovingBlocks)
 	if len(s.Paused) > 0 {
 		line += "; paused: " + strings.Join(s.Paused, ", ")
 	}
@@ -164,12 +164,12 @@ func printStatus(a *app.App, s report.Status) error {
 		{"cluster", s.Cluster},
 		{"version", s.Version + ", index " + numberText(s.AppliedIndex) + ", term " + numberText(s.Term)},
 		{"copies", clusterCopiesText(s)},
-		{"objects", numberText(n.Objects) + ", " + terminal.FormatBytes(n.LogicalBytes) + " (" + terminal.FormatBytes(n.InlineBytes) + " inline)" + noncurrentText(n)},
-		{"trash", numberText(n.TrashObjects) + ", " + terminal.FormatBytes(n.TrashLogicalBytes) + " (" + terminal.FormatBytes(n.TrashInlineBytes) + " inline)"},
-		{"blocks", numberText(n.LiveBlocks) + " live, " + terminal.FormatBytes(n.StoredBytes) + " stored once, " + terminal.FormatBytes(n.CopiesStoredBytes) + " over all copies"},
+		{"objects", numberText(n.Objects) + ", " + text.Size(n.LogicalBytes) + " (" + text.Size(n.InlineBytes) + " inline)" + noncurrentText(n)},
+		{"trash", numberText(n.TrashObjects) + ", " + text.Size(n.TrashLogicalBytes) + " (" + text.Size(n.TrashInlineBytes) + " inline)"},
+		{"blocks", numberText(n.LiveBlocks) + " live, " + text.Size(n.StoredBytes) + " stored once, " + text.Size(n.CopiesStoredBytes) + " over all copies"},
 		{"garbage", garbageText(n)},
 		{"at risk", atRiskText(s)},
-		{"to move", numberText(n.MovingBlocks) + " blocks, " + terminal.FormatBytes(n.MovingStoredBytes)},
+		{"to move", numberText(n.MovingBlocks) + " blocks, " + text.Size(n.MovingStoredBytes)},
 		{"backup", backupText(s)},
 	}...)
 	rows = append(rows, codingRows(s)...)
@@ -193,13 +193,13 @@ func printStatus(a *app.App, s report.Status) error {
 	a.Screen.Printf("\n")
 	rows = [][]string{{"BLOCKSERVER", "ADDRESS", "ZONE", "STATE", "ANSWERS", "COMMITTED", "USED", "FREE", "CAPACITY"}}
 	for _, b := range s.Blockservers {
-		answers, used, free := answersText(b.Reachable, b.SilentSinceUnixMs), terminal.FormatBytes(b.UsedBytes), terminal.FormatBytes(b.FreeBytes)
+		answers, used, free := answersText(b.Reachable, b.SilentSinceUnixMs), text.Size(b.UsedBytes), text.Size(b.FreeBytes)
 		if !s.IsFromLeader() {
 			// Only the leader asks the blockservers.
 			answers, used, free = "?", "?", "?"
 		}
 		rows = append(rows, []string{
-			numberText(uint64(b.Node)), b.Address, textOrDash(b.Zone), b.StateText(), answers, terminal.FormatBytes(b.CommittedBytes), used, free, terminal.FormatBytes(b.CapacityBytes),
+			numberText(uint64(b.Node)), b.Address, textOrDash(b.Zone), b.StateText(), answers, text.Size(b.CommittedBytes), used, free, text.Size(b.CapacityBytes),
 		})
 	}
 	return a.Screen.PrintTable(rows)
@@ -254,11 +254,11 @@ func backupText(s report.Status) string {
 }
 
 func garbageText(n report.Counters) string {
-	text := numberText(n.UnreferencedBlocks) + " blocks, " + terminal.FormatBytes(n.UnreferencedStoredBytes) + ", " + numberText(n.UnreferenceLeft) + " references to take back"
+	line := numberText(n.UnreferencedBlocks) + " blocks, " + text.Size(n.UnreferencedStoredBytes) + ", " + numberText(n.UnreferenceLeft) + " references to take back"
 	if n.UnreferencedBlocks > 0 {
-		text += "; `ashlar gc status` tells what it waits for"
+		line += "; `ashlar gc status` tells what it waits for"
 	}
-	return text
+	return line
 }
 
 func atRiskText(s report.Status) string {

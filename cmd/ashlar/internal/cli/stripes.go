@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
@@ -30,7 +30,7 @@ func noteChangedCode(ctx context.Context, a *app.App, c *client.Client, b client
 		var work pb.WorkListAnswer
 		if c.Ask(ctx, protocol.PathWorkList, &pb.WorkListRequest{Limit: 1}, &work) == nil {
 			wait := time.Duration(work.GetSettings().GetCodeAfterMs()) * time.Millisecond
-			a.Screen.Notef("blocks are coded after %s (`ashlar gc set --code-after`); until then, the cluster's replication factor %d applies", terminal.FormatDuration(wait), status.GetRedundancy())
+			a.Screen.Notef("blocks are coded after %s (`ashlar gc set --code-after`); until then, the cluster's replication factor %d applies", text.Duration(wait), status.GetRedundancy())
 		}
 	}
 	if used, err := c.Usage(ctx, b.Name); err != nil || used.Total.Objects == 0 {

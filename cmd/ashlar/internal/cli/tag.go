@@ -8,8 +8,8 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -62,7 +62,7 @@ func printTags(a *app.App, tags client.Tags) error {
 		return a.Screen.PrintJSON(tags)
 	}
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		a.Screen.Printf("%s=%s\n", terminal.SafeName(key), terminal.SafeName(tags[key]))
+		a.Screen.Printf("%s=%s\n", text.SafeName(key), text.SafeName(tags[key]))
 	}
 	return nil
 }

@@ -5,15 +5,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 // textOrDash makes text safe for a table. Empty text becomes "-".
-func textOrDash(text string) string {
-	if strings.TrimSpace(text) == "" {
+func textOrDash(input string) string {
+	if strings.TrimSpace(input) == "" {
 		return "-"
 	}
-	return terminal.SafeName(text)
+	return text.SafeName(input)
 }
 
 func yesNo(b bool) string {

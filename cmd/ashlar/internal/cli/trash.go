@@ -8,8 +8,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 // trashCommand makes `ashlar trash`.
@@ -60,7 +60,7 @@ func emptyTrash(ctx context.Context, a *app.App, c *client.Client, o location.Ob
 	if done.Objects == 1 {
 		objects = "object"
 	}
-	a.Screen.Printf("%d %s of %s taken out of the trash\n", done.Objects, objects, terminal.FormatBytes(uint64(done.Bytes)))
+	a.Screen.Printf("%d %s of %s taken out of the trash\n", done.Objects, objects, text.Size(uint64(done.Bytes)))
 	if !former {
 		noteFormerTrash(ctx, a, c, o)
 	}

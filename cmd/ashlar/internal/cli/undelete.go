@@ -9,9 +9,9 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -105,7 +105,7 @@ func printUndeleted(a *app.App, o location.Object, u client.Undeleted) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(report.UndeletedOf(o.Bucket, o.Key, u))
 	}
-	a.Screen.Printf("%s is back, at version %s%s (it was %s)\n", terminal.SafeName(o.String()), u.Version, report.IDText(u.VersionID), u.Was)
+	a.Screen.Printf("%s is back, at version %s%s (it was %s)\n", text.SafeName(o.String()), u.Version, report.IDText(u.VersionID), u.Was)
 	if !u.Replaced.IsZero() {
 		a.Screen.Printf("it replaced version %s\n", u.Replaced)
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -39,7 +39,7 @@ func noncurrentText(n report.Counters) string {
 	if n.NoncurrentObjects+n.DeleteMarkers == 0 {
 		return ""
 	}
-	return "; " + report.CountText(n.NoncurrentObjects, "noncurrent version") + ", " + terminal.FormatBytes(n.NoncurrentLogicalBytes) + "; " + report.CountText(n.DeleteMarkers, "delete marker")
+	return "; " + text.Count(n.NoncurrentObjects, "noncurrent version") + ", " + text.Size(n.NoncurrentLogicalBytes) + "; " + text.Count(n.DeleteMarkers, "delete marker")
 }
 
 func printVersionEntry(a *app.App, e client.VersionEntry) error {
@@ -51,16 +51,16 @@ func printVersionEntry(a *app.App, e client.VersionEntry) error {
 
 func versionRow(e client.VersionEntry) []string {
 	if e.IsPrefix() {
-		return []string{"-", "-", "-", "-", terminal.SafeName(e.Prefix)}
+		return []string{"-", "-", "-", "-", text.SafeName(e.Prefix)}
 	}
-	size, age := terminal.FormatBytes(uint64(e.Size)), "noncurrent"
+	size, age := text.Size(uint64(e.Size)), "noncurrent"
 	if e.DeleteMarker {
 		size = "delete marker"
 	}
 	if e.Latest {
 		age = "latest"
 	}
-	return []string{e.VersionID, age, size, localTime(e.Modified), terminal.SafeName(e.Name)}
+	return []string{e.VersionID, age, size, localTime(e.Modified), text.SafeName(e.Name)}
 }
 
 // removeVersions deletes versions and markers by their ids. The newest of each name goes last, so that readers
@@ -102,13 +102,13 @@ func removeVersions(ctx context.Context, c *client.Client, o location.Object, ve
 		}
 	}
 	if !found {
-		return protocol.Errorf(protocol.NotFound, "%s has no version", terminal.SafeName(o.String()))
+		return protocol.Errorf(protocol.NotFound, "%s has no version", text.SafeName(o.String()))
 	}
 	batch = append(batch, newest...)
 	if err := send(); err != nil || locked < 2 {
 		return cmp.Or(err, refused)
 	}
-	return app.WithHint(refused, report.CountText(locked, "locked version")+" remain")
+	return app.WithHint(refused, text.Count(locked, "locked version")+" remain")
 }
 
 // findRestorable returns the version that undelete brings back: the one with this id, or else the newest that is
@@ -149,7 +149,7 @@ func (f *undeleteFlags) restoreVersion(ctx context.Context, c *client.Client, o 
 	case err != nil:
 		return client.Undeleted{}, err
 	case found.Version.IsZero():
-		err := protocol.Errorf(protocol.NotFound, "neither the bucket nor its trash has such a version of %s", terminal.SafeName(o.String()))
+		err := protocol.Errorf(protocol.NotFound, "neither the bucket nor its trash has such a version of %s", text.SafeName(o.String()))
 		return client.Undeleted{}, app.WithHint(err, "`ashlar ls --versions` and `ashlar ls --deleted` list them")
 	case inTrash && f.versionID != "":
 		return c.Undelete(ctx, o.Bucket, o.Key, append(opts, client.Trashed(found.Version), client.KeepingID())...)

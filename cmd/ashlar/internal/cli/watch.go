@@ -10,8 +10,8 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -105,7 +105,7 @@ func printEvents(a *app.App, events iter.Seq2[client.Event, error]) error {
 		default:
 			size := "-"
 			if e.ETag != "" {
-				size = terminal.FormatBytes(uint64(e.Size))
+				size = text.Size(uint64(e.Size))
 			}
 			rows.Print(e.Version.String(), localTime(e.At), e.Kind.String(), size, describeEvent(report.EventOf(e)))
 			err = a.Screen.WriteError()
@@ -120,18 +120,18 @@ func printEvents(a *app.App, events iter.Seq2[client.Event, error]) error {
 func describeEvent(e report.Event) string {
 	var notes []string
 	if e.DeleteMarker {
-		notes = append(notes, "delete marker "+terminal.SafeName(e.VersionID))
+		notes = append(notes, "delete marker "+text.SafeName(e.VersionID))
 	} else if e.VersionID != "" {
-		notes = append(notes, terminal.SafeName(e.VersionID))
+		notes = append(notes, text.SafeName(e.VersionID))
 	}
 	if notes = append(notes, e.Changed...); e.Expired {
 		notes = append(notes, "expired")
 	}
 	if e.Promoted != nil {
-		notes = append(notes, terminal.SafeName(e.Promoted.VersionID)+" is current")
+		notes = append(notes, text.SafeName(e.Promoted.VersionID)+" is current")
 	}
 	if len(notes) == 0 {
-		return terminal.SafeName(e.Name)
+		return text.SafeName(e.Name)
 	}
-	return terminal.SafeName(e.Name) + " (" + strings.Join(notes, ", ") + ")"
+	return text.SafeName(e.Name) + " (" + strings.Join(notes, ", ") + ")"
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/internal/s3event"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -180,7 +180,7 @@ func showWebhooks(ctx context.Context, a *app.App, operator *admin.Client, name 
 		if w.HasToken {
 			token = "yes"
 		}
-		all, webhooks = append(all, w), append(webhooks, []string{w.Name, terminal.SafeName(w.URL), w.Format, token, cmp.Or(strings.Join(w.Buckets, ","), "*"), w.ARN})
+		all, webhooks = append(all, w), append(webhooks, []string{w.Name, text.SafeName(w.URL), w.Format, token, cmp.Or(strings.Join(w.Buckets, ","), "*"), w.ARN})
 		for _, d := range w.Deliveries {
 			deliveries = append(deliveries, []string{w.Name, d.Bucket, fmt.Sprint(d.Gaps), describeDelivery(d)})
 			if d.AsksForReads {
@@ -206,9 +206,9 @@ func describeDelivery(d report.Delivery) string {
 	if d.BehindEvents == 0 {
 		return "up to date"
 	}
-	text := fmt.Sprintf("%s behind, since %s", report.CountText(d.BehindEvents, "event"), localTime(d.BehindSince))
+	line := fmt.Sprintf("%s behind, since %s", text.Count(d.BehindEvents, "event"), localTime(d.BehindSince))
 	if d.Failure != "" {
-		text += ": " + d.Failure
+		line += ": " + d.Failure
 	}
-	return text
+	return line
 }

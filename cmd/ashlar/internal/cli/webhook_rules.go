@@ -11,9 +11,9 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/s3event"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -123,7 +123,7 @@ func showNotifications(ctx context.Context, a *app.App, c *client.Client, bucket
 	}
 	rows := [][]string{{"WEBHOOK", "PREFIX", "SUFFIX", "EVENTS"}}
 	for _, r := range rules {
-		rows = append(rows, []string{r.Webhook, terminal.SafeName(cmp.Or(r.Prefix, "-")), terminal.SafeName(cmp.Or(r.Suffix, "-")), strings.Join(r.Events, ",")})
+		rows = append(rows, []string{r.Webhook, text.SafeName(cmp.Or(r.Prefix, "-")), text.SafeName(cmp.Or(r.Suffix, "-")), strings.Join(r.Events, ",")})
 	}
 	return a.Screen.PrintTable(rows)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -80,8 +80,8 @@ type timeValue struct {
 	negative bool
 }
 
-func (v *timeValue) Set(text string) error {
-	d, err := terminal.ParseDuration(text)
+func (v *timeValue) Set(input string) error {
+	d, err := text.ParseDuration(input)
 	switch {
 	case err != nil:
 		return err
@@ -103,7 +103,7 @@ func dropKind(err error) error {
 
 func (v *timeValue) String() string {
 	if d, err := time.ParseDuration(v.Value.String()); err == nil {
-		return terminal.FormatDuration(d)
+		return text.Duration(d)
 	}
 	return v.Value.String()
 }
@@ -132,14 +132,14 @@ func (v *numberValue) Set(text string) error {
 
 // checks parse values that a command would only parse later. So the error names the flag.
 // The keys are the kinds of value in the usage texts.
-var checks = map[string]func(text string) error{
-	"size":    func(text string) error { _, err := terminal.ParseBytes(text); return err },
-	"version": func(text string) error { _, err := protocol.ParseVersion(text); return err },
+var checks = map[string]func(input string) error{
+	"size":    func(input string) error { _, err := text.ParseSize(input); return err },
+	"version": func(input string) error { _, err := protocol.ParseVersion(input); return err },
 }
 
 type checkedValue struct {
 	pflag.Value
-	check func(text string) error
+	check func(input string) error
 }
 
 func (v *checkedValue) Set(text string) error {

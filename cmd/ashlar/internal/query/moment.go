@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -21,22 +21,22 @@ type Moment struct {
 }
 
 // ParseMoment reads the name of a snapshot, a log version, a date, or a time before now.
-func ParseMoment(text string, now time.Time) (Moment, error) {
-	if protocol.CheckSnapshotName(text) == nil {
-		return Moment{Snapshot: text}, nil
+func ParseMoment(input string, now time.Time) (Moment, error) {
+	if protocol.CheckSnapshotName(input) == nil {
+		return Moment{Snapshot: input}, nil
 	}
-	if v, err := protocol.ParseVersion(text); err == nil && !v.IsZero() {
+	if v, err := protocol.ParseVersion(input); err == nil && !v.IsZero() {
 		return Moment{Version: v}, nil
 	}
 	for _, layout := range dateLayouts {
-		if date, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), now.Location()); err == nil && !date.IsZero() {
+		if date, err := time.ParseInLocation(layout, strings.Replace(input, " ", "T", 1), now.Location()); err == nil && !date.IsZero() {
 			return Moment{Date: date}, nil
 		}
 	}
-	if ago, err := terminal.ParseDuration(strings.TrimSuffix(text, " ago")); err == nil && ago > 0 {
+	if ago, err := text.ParseDuration(strings.TrimSuffix(input, " ago")); err == nil && ago > 0 {
 		return Moment{Date: now.Add(-ago)}, nil
 	}
-	return Moment{}, protocol.Errorf(protocol.InvalidArgument, "%s is no moment; give the name of a snapshot, a time such as \"2026-01-31 14:00\", a time ago such as 90m, or a log version", protocol.Quote(text))
+	return Moment{}, protocol.Errorf(protocol.InvalidArgument, "%s is no moment; give the name of a snapshot, a time such as \"2026-01-31 14:00\", a time ago such as 90m, or a log version", protocol.Quote(input))
 }
 
 // Resolve returns the log version of the moment in a bucket, or zero for the present. Only a date gives a time.

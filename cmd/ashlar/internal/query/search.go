@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -14,29 +14,29 @@ import (
 var Conditions = []string{"tag", "name", "larger", "smaller", "older-than", "newer-than"}
 
 // AddCondition adds one of Conditions to q. Ages count back from now. An empty text is InvalidArgument, like other wrong ones.
-func AddCondition(q *client.Query, condition, text string, now time.Time) error {
+func AddCondition(q *client.Query, condition, input string, now time.Time) error {
 	switch condition {
 	case "tag":
-		return addTag(q, text)
+		return addTag(q, input)
 	case "name":
-		if q.Name = text; text == "" {
+		if q.Name = input; input == "" {
 			return protocol.Errorf(protocol.InvalidArgument, "the pattern is empty; '*' matches every name")
 		}
-		return protocol.CheckPattern(text)
+		return protocol.CheckPattern(input)
 	case "larger":
-		size, err := terminal.ParseBytes(text)
+		size, err := text.ParseSize(input)
 		q.MinSize = int64(min(size, math.MaxInt64-1)) + 1
 		return err
 	case "smaller":
-		size, err := terminal.ParseBytes(text)
+		size, err := text.ParseSize(input)
 		if q.SizeBelow = int64(min(size, math.MaxInt64)); err == nil && size == 0 {
 			return protocol.Errorf(protocol.InvalidArgument, "no object has fewer than 0 bytes; 1 finds the empty ones")
 		}
 		return err
 	case "older-than":
-		return parseAge(text, now, &q.ModifiedBefore)
+		return parseAge(input, now, &q.ModifiedBefore)
 	case "newer-than":
-		return parseAge(text, now, &q.ModifiedSince)
+		return parseAge(input, now, &q.ModifiedSince)
 	}
 	return protocol.Errorf(protocol.InvalidArgument, "a search has no condition %s", protocol.Quote(condition))
 }
@@ -57,8 +57,8 @@ func addTag(q *client.Query, text string) error {
 }
 
 // parseAge sets date to the date of what has this age now.
-func parseAge(text string, now time.Time, date *time.Time) error {
-	age, err := terminal.ParseDuration(text)
+func parseAge(input string, now time.Time, date *time.Time) error {
+	age, err := text.ParseDuration(input)
 	switch {
 	case err != nil:
 		return protocol.Errorf(protocol.InvalidArgument, "%w", err)

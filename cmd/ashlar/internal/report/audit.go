@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -74,9 +75,9 @@ type AuditSetting struct {
 func (s AuditSetting) Text() string {
 	switch s.Name { // the end of a conversion
 	case "objects_converted":
-		return CountText(s.After, "object") + " converted"
+		return text.Count(s.After, "object") + " converted"
 	case "locked_objects_left":
-		return CountText(s.After, "locked version") + " not converted"
+		return text.Count(s.After, "locked version") + " not converted"
 	}
 	show := func(n uint64) string {
 		switch {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 // maxNamed is how many objects or hashes the subject of a row names.
@@ -18,15 +18,15 @@ func (r Audit) Subject() string {
 	case len(r.Objects) > 0:
 		var names []string
 		for _, o := range r.Objects {
-			names = append(names, terminal.SafeName(r.Bucket+"/"+o.Name)+" of "+o.Version+IDText(o.VersionID))
+			names = append(names, text.SafeName(r.Bucket+"/"+o.Name)+" of "+o.Version+IDText(o.VersionID))
 		}
 		parts = append(parts, listSome(names, "objects"))
 	case r.Bucket != "" && (strings.HasPrefix(r.Kind, "bucket-") || r.Kind == "webhook-gap" || strings.HasPrefix(r.Kind, "snapshot-")):
-		parts = append(parts, terminal.SafeName(r.Bucket))
+		parts = append(parts, text.SafeName(r.Bucket))
 	case r.ToBucket != "" && r.Kind != "restore":
-		parts = append(parts, terminal.SafeName(r.Bucket+"/"+r.Prefix)+" to "+terminal.SafeName(r.ToBucket+"/"+r.ToPrefix))
+		parts = append(parts, text.SafeName(r.Bucket+"/"+r.Prefix)+" to "+text.SafeName(r.ToBucket+"/"+r.ToPrefix))
 	case r.Bucket != "":
-		parts = append(parts, terminal.SafeName(r.Bucket+"/"+r.Prefix))
+		parts = append(parts, text.SafeName(r.Bucket+"/"+r.Prefix))
 	}
 	if len(r.Hashes) > 0 {
 		parts = append(parts, listSome(blockNames(r), "blocks"))
@@ -47,35 +47,35 @@ func (r Audit) Subject() string {
 		parts = append(parts, s.Text())
 	}
 	for _, changed := range r.Changed {
-		parts = append(parts, terminal.SafeName(changed))
+		parts = append(parts, text.SafeName(changed))
 	}
 	if slices.ContainsFunc(r.Objects, func(o AuditObject) bool { return o.Bypassed }) {
 		parts = append(parts, "governance bypassed")
 	}
 	if r.Rule != "" {
-		parts = append(parts, "by the rule "+terminal.SafeName(r.Rule))
+		parts = append(parts, "by the rule "+text.SafeName(r.Rule))
 	}
 	if r.Kind == "layout" {
 		parts = append(parts, nodeChanges(r.Changes))
 	}
 	switch {
 	case r.Token != "":
-		parts = append(parts, "certificate "+r.Key+" of the role "+terminal.SafeName(r.Role)+" for the token "+r.Token)
+		parts = append(parts, "certificate "+r.Key+" of the role "+text.SafeName(r.Role)+" for the token "+r.Token)
 	case r.Role != "":
-		parts = append(parts, "token "+r.Key+" of the role "+terminal.SafeName(r.Role))
+		parts = append(parts, "token "+r.Key+" of the role "+text.SafeName(r.Role))
 	case r.Kind == "metaserver-added", r.Kind == "metaserver-removed":
-		parts = append(parts, "metaserver "+terminal.SafeName(r.Key))
+		parts = append(parts, "metaserver "+text.SafeName(r.Key))
 	case r.Key != "":
 		parts = append(parts, "key "+r.Key)
 	}
 	if r.Address != "" {
-		parts = append(parts, "at "+terminal.SafeName(r.Address))
+		parts = append(parts, "at "+text.SafeName(r.Address))
 	}
 	if r.ByKey != "" {
 		parts = append(parts, "with the key "+r.ByKey)
 	}
 	if r.ByCertificate != "" {
-		parts = append(parts, "with the certificate "+terminal.SafeName(r.ByCertificate)+" from "+r.From)
+		parts = append(parts, "with the certificate "+text.SafeName(r.ByCertificate)+" from "+r.From)
 	}
 	if r.ForKey != "" {
 		parts = append(parts, "for the key "+r.ForKey)

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
@@ -67,12 +66,4 @@ func SinceText(unixMs int64) string {
 func ShortID(id string) string {
 	const digits = 12
 	return id[:min(digits, len(id))]
-}
-
-// CountText returns a number with its noun, such as "3 blocks".
-func CountText(n uint64, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -55,20 +55,20 @@ func (j Job) ProgressText() string {
 	if !j.MovesBlocks() {
 		return cmp.Or(j.About, "-")
 	}
-	text := fmt.Sprintf("%d blocks left", j.BlocksLeft)
+	line := fmt.Sprintf("%d blocks left", j.BlocksLeft)
 	if j.BlocksTotal > 0 {
-		text = fmt.Sprintf("%d of %d blocks, %d left", j.BlocksDone, j.BlocksTotal, j.BlocksLeft)
+		line = fmt.Sprintf("%d of %d blocks, %d left", j.BlocksDone, j.BlocksTotal, j.BlocksLeft)
 	}
 	if j.BytesLeft > 0 {
-		text += ", " + terminal.FormatBytes(j.BytesLeft) + " to move"
+		line += ", " + text.Size(j.BytesLeft) + " to move"
 	}
 	if j.BytesPerSecond > 0 {
-		text += ", " + terminal.FormatBytes(j.BytesPerSecond) + "/s"
+		line += ", " + text.Size(j.BytesPerSecond) + "/s"
 	}
 	if j.ETASeconds > 0 {
-		text += ", about " + (time.Duration(j.ETASeconds) * time.Second).String()
+		line += ", about " + (time.Duration(j.ETASeconds) * time.Second).String()
 	}
-	return text
+	return line
 }
 
 // Purpose says what a job does. It continues the job's id.

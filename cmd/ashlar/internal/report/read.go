@@ -7,6 +7,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -19,7 +20,7 @@ func (s *Status) AllIsWellText() string {
 			answer++
 		}
 	}
-	return fmt.Sprintf("%s and %s answer, and every block has its copies", CountText(uint64(len(s.Metaservers)), "metaserver"), CountText(answer, "blockserver"))
+	return fmt.Sprintf("%s and %s answer, and every block has its copies", text.Count(uint64(len(s.Metaservers)), "metaserver"), text.Count(answer, "blockserver"))
 }
 
 // ReadStatus asks for the status, the findings, the nodes and the jobs. With stale, any metaserver may answer.

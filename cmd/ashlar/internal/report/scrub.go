@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -93,7 +94,7 @@ func (s *Scrub) Summary(now time.Time) string {
 
 func daysText(d time.Duration) string {
 	if d%(24*time.Hour) == 0 {
-		return CountText(uint64(d/(24*time.Hour)), "day")
+		return text.Count(uint64(d/(24*time.Hour)), "day")
 	}
 	return d.String()
 }

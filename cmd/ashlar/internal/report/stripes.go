@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -62,12 +62,12 @@ func (c *Coding) CodedText() string {
 	if c.CodedStoredBytes == 0 {
 		return "nothing"
 	}
-	return fmt.Sprintf("%s in %s (%.2f times)", terminal.FormatBytes(c.CodedStoredBytes), terminal.FormatBytes(c.CopiesBytes), float64(c.CopiesBytes)/float64(c.CodedStoredBytes))
+	return fmt.Sprintf("%s in %s (%.2f times)", text.Size(c.CodedStoredBytes), text.Size(c.CopiesBytes), float64(c.CopiesBytes)/float64(c.CodedStoredBytes))
 }
 
 // SpaceText adds to CodedText what waits and what is spent.
 func (c *Coding) SpaceText() string {
-	return fmt.Sprintf("%s, %s waiting, %s spent", c.CodedText(), terminal.FormatBytes(c.WaitingStoredBytes), terminal.FormatBytes(c.SpentStoredBytes))
+	return fmt.Sprintf("%s, %s waiting, %s spent", c.CodedText(), text.Size(c.WaitingStoredBytes), text.Size(c.SpentStoredBytes))
 }
 
 // StripesText counts the stripes by their condition.
@@ -79,7 +79,7 @@ func (c *Coding) StripesText() string {
 		case lack == 0:
 			parts = append(parts, fmt.Sprintf("%d complete", n))
 		default:
-			parts = append(parts, fmt.Sprintf("%d without %s", n, CountText(uint64(lack), "piece")))
+			parts = append(parts, fmt.Sprintf("%d without %s", n, text.Count(uint64(lack), "piece")))
 		}
 	}
 	if c.EndingStripes > 0 {
@@ -114,7 +114,7 @@ func (s *Status) StripesSurviveText() string {
 	if spare <= 0 {
 		return "some may not survive the loss of another node"
 	}
-	return "each survives the loss of " + CountText(uint64(spare), "node") + " now"
+	return "each survives the loss of " + text.Count(uint64(spare), "node") + " now"
 }
 
 // FitCode judges a bucket's code by the cluster's nodes. It returns zero for a key that may not see them.
@@ -129,14 +129,14 @@ func FitCode(ctx context.Context, c *client.Client, code client.Code) findings.F
 // CodeText says what a code costs, and what it survives on these nodes.
 func CodeText(code protocol.Code, fit findings.Fit) string {
 	factor := strconv.FormatFloat(float64(code.Pieces())/float64(code.Data()), 'g', 3, 64)
-	text := fmt.Sprintf("%s: %s times the size, survives the loss of %s", code, factor, CountText(uint64(code.Parity()), "node"))
+	line := fmt.Sprintf("%s: %s times the size, survives the loss of %s", code, factor, text.Count(uint64(code.Parity()), "node"))
 	switch {
 	case fit.SurvivesZone:
-		text += fmt.Sprintf(" or 1 of %d zones", fit.Zones)
+		line += fmt.Sprintf(" or 1 of %d zones", fit.Zones)
 	case fit.LosesZone():
-		text += ", but not of a zone"
+		line += ", but not of a zone"
 	}
-	return text
+	return line
 }
 
 var pieceUses = map[string]string{

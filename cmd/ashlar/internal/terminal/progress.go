@@ -8,6 +8,8 @@ import (
 
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
+
+	"github.com/ashlar/ashlar/internal/text"
 	"golang.org/x/term"
 )
 
@@ -33,7 +35,7 @@ func (s *Screen) ShowProgress(label string, total int64) *Progress {
 	if !s.Live || s.JSON {
 		return &Progress{}
 	}
-	p := &Progress{screen: s, label: SafeName(label)}
+	p := &Progress{screen: s, label: text.SafeName(label)}
 	p.AddTotal(total)
 	return p
 }
@@ -43,7 +45,7 @@ func (s *Screen) ShowStream(label string) *Progress {
 	if !s.Live || s.JSON {
 		return &Progress{}
 	}
-	p := &Progress{screen: s, label: SafeName(label)}
+	p := &Progress{screen: s, label: text.SafeName(label)}
 	p.startBar(mpb.NopStyle(), decor.CurrentKibiByte("% .1f"), decor.Name("  "), speedDecorator())
 	return p
 }

@@ -21,8 +21,6 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -206,32 +204,6 @@ func (r *Rows) Print(cells ...string) {
 		line.WriteString(cell)
 	}
 	r.screen.Printf("%s\n", line.String())
-}
-
-// FormatBytes prints a size for people, as in "1.5 GiB".
-func FormatBytes(n uint64) string { return humanize.IBytes(n) }
-
-// ParseBytes reads a size: a plain number of bytes, or one with a unit such as 64MiB or
-// 1.5GB. Other text is InvalidArgument.
-func ParseBytes(text string) (uint64, error) {
-	n, err := humanize.ParseBytes(text)
-	switch {
-	case err != nil && strings.HasPrefix(err.Error(), "too large"):
-		return 0, protocol.Errorf(protocol.InvalidArgument, "%s is too large", protocol.Quote(text))
-	case err != nil:
-		return 0, protocol.Errorf(protocol.InvalidArgument, "%s is not a size; write a number of bytes, or a unit as in 64MiB", protocol.Quote(text))
-	}
-	return n, nil
-}
-
-// SafeName returns name unchanged if a terminal can print it, otherwise quoted.
-func SafeName(name string) string {
-	for _, r := range name {
-		if !unicode.IsPrint(r) || r == unicode.ReplacementChar {
-			return protocol.Quote(name)
-		}
-	}
-	return name
 }
 
 // escape replaces all characters that are not printable, except those in keep, by escape

@@ -8,7 +8,8 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 func TestOutputWithoutTerminalHasNoBar(t *testing.T) {
@@ -66,19 +67,6 @@ func TestJSONLines(t *testing.T) {
 	}
 }
 
-func TestSafeEscapesWhatATerminalObeys(t *testing.T) {
-	for in, want := range map[string]string{
-		"plain/näme":    "plain/näme",
-		"a\x1b[31mred":  `"a\x1b[31mred"`,
-		"right\u202eto": "\"right\\u202eto\"",
-		"bad\xff":       `"bad\xff"`,
-	} {
-		if got := SafeName(in); got != want {
-			t.Errorf("%q: got %s, want %s", in, got, want)
-		}
-	}
-}
-
 func TestNotesEscapeWhatATerminalObeys(t *testing.T) {
 	var out bytes.Buffer
 	s := New(io.Discard, &out, "")
@@ -101,45 +89,6 @@ func TestLostResultsAreKnown(t *testing.T) {
 	s.Printf("result\n")
 	if s.WriteError() == nil {
 		t.Fatal("a result got lost and nobody knows")
-	}
-}
-
-func TestParseBytes(t *testing.T) {
-	for in, want := range map[string]uint64{"0": 0, "17": 17, "64KiB": 65536, "1.5GB": 1500000000} {
-		if got, err := ParseBytes(in); err != nil || got != want {
-			t.Errorf("%s: got %d, %v", in, got, err)
-		}
-	}
-	if _, err := ParseBytes("many"); err == nil {
-		t.Error("accepted: many")
-	}
-}
-
-func TestDurations(t *testing.T) {
-	for in, want := range map[string]time.Duration{
-		"0": 0, "0s": 0, "90m": 90 * time.Minute, "12h30m": 12*time.Hour + 30*time.Minute, "1d": day, "2w": 14 * day, "1d12h": 36 * time.Hour,
-		"1w1d1h1m1s1ms": 8*day + time.Hour + time.Minute + time.Second + time.Millisecond, "-5s": -5 * time.Second, "106751d": 106751 * day,
-	} {
-		got, err := ParseDuration(in)
-		if err != nil || got != want {
-			t.Errorf("%s: got %v, %v", in, got, err)
-		}
-		if again, err := ParseDuration(FormatDuration(got)); err != nil || again != got {
-			t.Errorf("%s: printed as %s, which reads as %v, %v", in, FormatDuration(got), again, err)
-		}
-	}
-	for in, want := range map[string]string{
-		"": "no time", "-": "no time", "5": "no unit", "d": "no time", "1d5": "no unit", "1y": "unknown unit", "7 days": "unknown unit", "--1s": "no time",
-		"106752d": "too long", "99999999999999999999h": "too long", "100000d100000d": "too long", "1.2.3h": "no time", ".d": "part of a day", "1.5d": "part of a day",
-	} {
-		if got, err := ParseDuration(in); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got %v, %v; want %s", in, got, err, want)
-		}
-	}
-	for want, d := range map[string]time.Duration{"7d": 7 * day, "1d12h0m0s": 36 * time.Hour, "5m0s": 5 * time.Minute, "0s": 0} {
-		if got := FormatDuration(d); got != want {
-			t.Errorf("got %s, want %s", got, want)
-		}
 	}
 }
 
@@ -168,7 +117,7 @@ func TestNameCannotForgeALine(t *testing.T) {
 	const name = "a\nashlar: all is well\r\x1b[2J"
 	var out bytes.Buffer
 	s := &Screen{Out: &out, Err: &out}
-	s.Notef("ashlar: %s: %s", SafeName(name), fmt.Errorf("saving: %w", &os.PathError{Op: "open", Path: name, Err: os.ErrPermission}))
+	s.Notef("ashlar: %s: %s", text.SafeName(name), fmt.Errorf("saving: %w", &os.PathError{Op: "open", Path: name, Err: os.ErrPermission}))
 	s.Notef("ashlar: %s", &os.LinkError{Op: "rename", Old: "part", New: name, Err: os.ErrExist})
 	s.NewRows(4).Print(name, name)
 	if text := out.String(); strings.Count(text, "\n") != 3 || strings.ContainsAny(text, "\r\x1b") {

@@ -85,10 +85,10 @@ func (m *mover) putAll(ctx context.Context, to location.Object) error {
 	})
 }
 
-// isSpecial reports whether tree.Walk has skipped a device, pipe or socket.
+// isSpecial reports whether localfs.Walk has skipped a device, pipe or socket.
 func isSpecial(err error) bool { return protocol.KindOf(err) == protocol.Unsupported }
 
-// pairItems calls fn for each item below m.root, and extra for the objects that have no item. skip is that of tree.Walk.
+// pairItems calls fn for each item below m.root, and extra for the objects that have no item. skip is that of localfs.Walk.
 func (m *mover) pairItems(ctx context.Context, to location.Object, extra func(client.Object) error, fn func(upload) error, skip func(string, error)) error {
 	there := m.listTarget(ctx, to, extra)
 	defer there.stop()
@@ -249,7 +249,7 @@ func (m *mover) putItem(ctx context.Context, dir, bucket, name string, u upload)
 
 // noteUnread reports a file or folder below m.root that could not be read. It is no failure if it was deleted: then
 // the copy is as if the folder had been listed a moment later. But if the root itself is gone, such as a disk that was
-// pulled out, nothing is known about the files. For a disk below the root, tree.Walk sees to that.
+// pulled out, nothing is known about the files. For a disk below the root, localfs.Walk sees to that.
 func (m *mover) noteUnread(local string, err error) {
 	_, missing := os.Lstat(local) // A program may have deleted it only to write it again.
 	if errors.Is(err, fs.ErrNotExist) && errors.Is(missing, fs.ErrNotExist) && m.isRootThere() {

@@ -24,7 +24,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bench"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -109,14 +109,14 @@ func checkNames(flag string, names, known []string) error {
 
 func (p *plan) parseSizes(sizes []string, large, set string) error {
 	var numbers []int
-	for _, text := range append([]string{large}, sizes...) {
-		n, err := terminal.ParseBytes(text)
+	for _, input := range append([]string{large}, sizes...) {
+		n, err := text.ParseSize(input)
 		if err != nil || n < 1 || n > bench.MaxSize {
-			return fmt.Errorf("an object has 1 byte to 1 GiB, not %q", text)
+			return fmt.Errorf("an object has 1 byte to 1 GiB, not %q", input)
 		}
 		numbers = append(numbers, int(n))
 	}
-	n, err := terminal.ParseBytes(set)
+	n, err := text.ParseSize(set)
 	p.LargeSize, p.Sizes, p.SetSize = numbers[0], numbers[1:], int64(min(n, bench.WorkingSet*bench.MaxSize))
 	return err
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bench"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 // table has the figures of all rounds. A figure of 0 is one that is not known.
@@ -188,7 +188,7 @@ func formatFigure(x float64) string {
 	return humanize.Comma(int64(math.Round(x)))
 }
 
-func formatSize(n int) string { return strings.Replace(terminal.FormatBytes(uint64(n)), ".0 ", " ", 1) }
+func formatSize(n int) string { return strings.Replace(text.Size(uint64(n)), ".0 ", " ", 1) }
 
 // median leaves out the figures that are not known.
 func median(figures []float64) float64 {

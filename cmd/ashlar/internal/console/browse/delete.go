@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -113,7 +113,7 @@ func deleteSelection(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	what := report.CountText(uint64(len(d.Items)), "item")
+	what := text.Count(uint64(len(d.Items)), "item")
 	if len(d.Items) == 1 {
 		what = toastName(cmp.Or(d.Items[0].Name, d.Bucket+"/"))
 	}

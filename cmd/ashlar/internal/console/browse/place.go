@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/query"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -106,7 +106,7 @@ func (p place) Fate() string {
 	case b.Versioning == client.VersioningEnabled:
 		return "The bucket keeps old versions, so you can undo this."
 	case b.TrashKeep > 0:
-		return "You can undo this from the trash for " + terminal.FormatDuration(b.TrashKeep) + "."
+		return "You can undo this from the trash for " + text.Duration(b.TrashKeep) + "."
 	case b.Versioning == client.VersioningSuspended:
 		return "Versioning is suspended, so you cannot undo this for objects that were stored since."
 	}

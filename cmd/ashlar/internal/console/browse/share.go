@@ -8,7 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -41,7 +41,7 @@ func share(r *web.Request) error {
 	if v.CannotShare != "" {
 		return protocol.Errorf(protocol.Unsupported, "%s", v.CannotShare)
 	}
-	valid, err := terminal.ParseDuration(r.PostFormValue("for"))
+	valid, err := text.ParseDuration(r.PostFormValue("for"))
 	if err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "%w", err)
 	}

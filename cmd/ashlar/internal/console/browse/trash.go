@@ -5,8 +5,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -89,7 +88,7 @@ func emptyTrash(r *web.Request) error {
 		return err
 	}
 	done, err := r.Direct.EmptyTrash(r.DirectContext(), bucket, client.WithPrefix(param(r, "q")))
-	what := report.CountText(uint64(done.Objects), "object") + " (" + terminal.FormatBytes(uint64(done.Bytes)) + ")"
+	what := text.Count(uint64(done.Objects), "object") + " (" + text.Size(uint64(done.Bytes)) + ")"
 	if err != nil && done.Objects > 0 {
 		return protocol.Errorf(protocol.KindOf(err), "stopped after %s; empty the trash again for the rest: %w", what, err)
 	} else if err != nil {

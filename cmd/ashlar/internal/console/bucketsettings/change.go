@@ -39,7 +39,7 @@ func (s plainSetting) save(r *web.Request) error {
 			return err
 		}
 	}
-	if err := apply(r, change); err != nil {
+	if err := setBucket(r, change); err != nil {
 		return err
 	}
 	toast := "Changed " + s.subject
@@ -64,7 +64,7 @@ func isIrreversible(change client.BucketChange) bool {
 	return change.ObjectLock || change.DefaultRetention != nil && change.DefaultRetention.Mode == client.Compliance
 }
 
-func apply(r *web.Request, change client.BucketChange) error {
+func setBucket(r *web.Request, change client.BucketChange) error {
 	name := r.PathValue("bucket")
 	var err error
 	if change.Redundancy != nil {
@@ -106,7 +106,7 @@ func replace(r *web.Request, setting client.Setting) error {
 		return err
 	}
 	setting.IfVersion = &shown
-	if err = apply(r, client.BucketChange{Settings: &client.Settings{setting}}); errors.Is(err, client.ErrPreconditionFailed) {
+	if err = setBucket(r, client.BucketChange{Settings: &client.Settings{setting}}); errors.Is(err, client.ErrPreconditionFailed) {
 		return errChanged
 	}
 	return err

@@ -12,7 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
@@ -172,11 +172,11 @@ func readTags(form url.Values) (tags []lifecycle.Tag) {
 	return tags
 }
 
-func parseSize(text string) (*int64, error) {
-	if text = strings.TrimSpace(text); text == "" {
+func parseSize(input string) (*int64, error) {
+	if input = strings.TrimSpace(input); input == "" {
 		return nil, nil
 	}
-	size, err := terminal.ParseBytes(text)
+	size, err := text.ParseSize(input)
 	return new(int64(min(size, math.MaxInt64))), err
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -44,7 +45,7 @@ func describeNode(n report.Node, wire *pb.BlockNode, isObserved bool) node {
 	case n.State == "draining", n.State == "joining":
 		d.Tone = "info"
 	case n.BadDisks > 0:
-		d.Tone, d.Label = "bad", report.CountText(uint64(n.BadDisks), "bad disk")
+		d.Tone, d.Label = "bad", text.Count(uint64(n.BadDisks), "bad disk")
 	case n.Full, n.Suspect:
 		d.Tone = "warn"
 	case isObserved:

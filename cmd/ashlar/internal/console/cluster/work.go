@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/dispatch/health"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -76,7 +76,7 @@ func describeRepair(s *report.Status) task {
 		return t
 	}
 	t.Tone, t.State, t.Done, t.Total = "warn", "Running", live-min(lacking, live), live
-	if t.Text = fmt.Sprintf("copies are missing for %d of %s", lacking, report.CountText(live, "block")); s.AtRiskAtMost {
+	if t.Text = fmt.Sprintf("copies are missing for %d of %s", lacking, text.Count(live, "block")); s.AtRiskAtMost {
 		t.Text += " at most"
 	}
 	if s.UnreadableBlocks > 0 {
@@ -115,7 +115,7 @@ const maxNamed = 8
 
 func nameNodes(ids []uint32) string {
 	if len(ids) > maxNamed {
-		return report.CountText(uint64(len(ids)), "node")
+		return text.Count(uint64(len(ids)), "node")
 	}
 	if len(ids) == 1 {
 		return fmt.Sprint("node ", ids[0])
@@ -155,7 +155,7 @@ func listReplications(all []replicate.Status, err error) (work []task) {
 
 func describeReplication(s replicate.Status) task {
 	t := task{ID: "replica-" + s.Bucket, Title: s.Bucket, URL: web.BucketURL(s.Bucket, ""), Tone: "info", State: capitalize(s.Phase)}
-	t.Text = fmt.Sprintf("%s pending, %s", report.CountText(s.PendingChanges, "change"), terminal.FormatBytes(s.PendingBytes))
+	t.Text = fmt.Sprintf("%s pending, %s", text.Count(s.PendingChanges, "change"), text.Size(s.PendingBytes))
 	if s.Comparing {
 		t.Text = "the buckets are being compared; about " + t.Text
 	}
@@ -174,7 +174,7 @@ func describeReplication(s replicate.Status) task {
 	}
 	if leftOut := s.Conflicts + s.Failures; leftOut > 0 && s.Phase != protocol.PhasePromoted {
 		t.Tone = slices.MinFunc([]string{t.Tone, "warn"}, compareTones)
-		t.Text += fmt.Sprintf("; %s left out (`ashlar replicate status`)", report.CountText(leftOut, "change"))
+		t.Text += fmt.Sprintf("; %s left out (`ashlar replicate status`)", text.Count(leftOut, "change"))
 	}
 	if len(s.Lacks) > 0 && s.Phase != protocol.PhasePromoted {
 		t.Tone = slices.MinFunc([]string{t.Tone, "warn"}, compareTones)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -59,7 +59,7 @@ func (v objectView) IsPaged() bool { return v.From > 0 || v.To < v.Info.GetSize(
 
 func showObject(r *web.Request) error {
 	v := objectView{object: objectOf(r)}
-	offset, err := terminal.ParseBytes(cmp.Or(strings.TrimSpace(r.FormValue("after")), "0"))
+	offset, err := text.ParseSize(cmp.Or(strings.TrimSpace(r.FormValue("after")), "0"))
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 // chartHeight is the height of a chart's coordinates. Each slot is 1 wide.
@@ -40,7 +40,7 @@ type unit struct {
 
 var (
 	perSecond      = unit{func(v float64) string { return formatNumber(v) + "/s" }, 1, 1000}
-	bytesPerSecond = unit{func(v float64) string { return terminal.FormatBytes(uint64(v)) + "/s" }, 1024, 1024}
+	bytesPerSecond = unit{func(v float64) string { return text.Size(uint64(v)) + "/s" }, 1024, 1024}
 	inSeconds      = unit{formatSeconds, 0.01, 1000}
 )
 
@@ -89,8 +89,8 @@ func drawTraffic(t *Traffic, now time.Time) []chart {
 			line{Name: "All", Class: "series-1", Total: humanize.Commaf(math.Round(hour.requests)), values: requests},
 			line{Name: "Failed", Class: "series-bad", Total: humanize.Commaf(math.Round(hour.failed)), values: failed}),
 		drawChart("Throughput", bytesPerSecond,
-			line{Name: "In", Class: "series-1", Total: terminal.FormatBytes(uint64(math.Round(hour.received))), values: received},
-			line{Name: "Out", Class: "series-2", Total: terminal.FormatBytes(uint64(math.Round(hour.sent))), values: sent}),
+			line{Name: "In", Class: "series-1", Total: text.Size(uint64(math.Round(hour.received))), values: received},
+			line{Name: "Out", Class: "series-2", Total: text.Size(uint64(math.Round(hour.sent))), values: sent}),
 		drawChart("Latency", inSeconds,
 			line{Name: "Median", Class: "series-1", Total: formatSeconds(hour.quantile(0.5)), values: median},
 			line{Name: "p99", Class: "series-3", Total: formatSeconds(hour.quantile(0.99)), values: slowest}),

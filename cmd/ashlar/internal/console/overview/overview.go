@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 //go:embed templates assets
@@ -67,9 +68,9 @@ func judgeHealth(s *report.Status) health {
 	switch {
 	case critical > 0:
 		return health{"bad", "error", "The cluster needs you now", fmt.Sprintf("%s and %s, the worst first.",
-			report.CountText(uint64(critical), "critical problem"), report.CountText(uint64(warnings), "warning"))}
+			text.Count(uint64(critical), "critical problem"), text.Count(uint64(warnings), "warning"))}
 	case warnings > 0:
-		return health{"warn", "alert", "The cluster works, but needs attention", report.CountText(uint64(warnings), "warning") + "."}
+		return health{"warn", "alert", "The cluster works, but needs attention", text.Count(uint64(warnings), "warning") + "."}
 	case !s.IsFromLeader():
 		return health{"warn", "alert", "The leader has not answered in time", "This is what another metaserver knows. It may be old."}
 	}

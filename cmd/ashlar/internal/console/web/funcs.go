@@ -13,7 +13,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 // These functions are the only ones of the frame that make markup. Each escapes the text that it gets.
@@ -22,7 +22,7 @@ func (s *Server) templateFuncs() template.FuncMap {
 	return template.FuncMap{
 		"asset": s.assets.url, "icon": icon, "name": formatName, "prose": formatProse, "sentence": Sentence, "visible": makeVisible,
 		"duration": formatDuration, "dict": makeDict, "meter": meter, "progress": progress,
-		"bytes":   func(n any) string { return terminal.FormatBytes(uint64(max(0, number(n)))) },
+		"bytes":   func(n any) string { return text.Size(uint64(max(0, number(n)))) },
 		"count":   formatCount,
 		"plural":  formatPlural,
 		"percent": func(part, whole any) string { return fmt.Sprintf("%.0f%%", math.Floor(percent(part, whole))) },

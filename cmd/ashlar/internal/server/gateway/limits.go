@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/rpc/connlimit"
 )
@@ -34,12 +34,12 @@ func (r Resources) FitCache(size int64) int64 { return min(size, r.Memory/8) }
 // Fit gives the zero fields of l, except Cache, defaults that fit the process. It refuses values that do not fit.
 func (r Resources) Fit(l Limits) (Limits, error) {
 	if l.Memory != 0 && l.Memory < s3.MinMemory {
-		return l, protocol.Errorf(protocol.InvalidArgument, "--max-memory is at least %s", terminal.FormatBytes(s3.MinMemory))
+		return l, protocol.Errorf(protocol.InvalidArgument, "--max-memory is at least %s", text.Size(s3.MinMemory))
 	}
 	// Garbage and sockets add half at full load.
 	if need := l.Memory + l.Memory/2 + l.Cache; l.Memory != 0 && need > r.Memory {
 		return l, protocol.Errorf(protocol.InvalidArgument, "one and a half times --max-memory and the cache need %s, but this process may use %s; lower --max-memory or --cache, or raise the limit of the process (cgroup, ulimit or GOMEMLIMIT)",
-			terminal.FormatBytes(uint64(need)), terminal.FormatBytes(uint64(r.Memory)))
+			text.Size(uint64(need)), text.Size(uint64(r.Memory)))
 	}
 	if l.Conns < 0 || l.ConnsPerAddress < 0 {
 		return l, protocol.Errorf(protocol.InvalidArgument, "--max-connections and --max-connections-per-address cannot be negative")

@@ -1,4 +1,4 @@
-package terminal
+package text
 
 import (
 	"fmt"
@@ -12,12 +12,12 @@ import (
 
 const day = 24 * time.Hour
 
-// days are the units that Go's durations do not have, in days.
+// days are the units that Go's durations lack, in days.
 var days = map[string]int64{"d": 1, "w": 7}
 
-// ParseDuration reads a time such as 30s, 12h30m, 1d or 2w. It accepts the units of Go
+// ParseDuration reads a duration such as 30s, 12h30m, 1d or 2w. It accepts the units of Go
 // (ns, us, ms, s, m, h), whole days and weeks. Its error says what is wrong with the text
-// and how to write a time; the caller adds which value it is.
+// and how to write a duration; the caller adds which value it is.
 func ParseDuration(text string) (time.Duration, error) {
 	wrong := func(why string) (time.Duration, error) {
 		return 0, fmt.Errorf("%s %s; write a time as in 30s, 12h30m, 1d or 2w", protocol.Quote(text), why)
@@ -69,14 +69,27 @@ func ParseDuration(text string) (time.Duration, error) {
 	return total, nil
 }
 
-// FormatDuration prints a time in a form that ParseDuration reads. Whole days are printed
+// Duration prints a duration exactly, in a form that ParseDuration reads. Whole days are printed
 // as in 7d.
-func FormatDuration(d time.Duration) string {
+func Duration(d time.Duration) string {
 	switch {
 	case d != 0 && d%day == 0:
 		return strconv.FormatInt(int64(d/day), 10) + "d"
 	case d > day:
-		return FormatDuration(d-d%day) + (d % day).String()
+		return Duration(d-d%day) + (d % day).String()
 	}
 	return d.String()
+}
+
+// Age prints a duration roughly, in its largest whole unit: 45s, 5 minutes, 30 hours, 3 days. A negative one is 0s.
+func Age(d time.Duration) string {
+	switch d = max(d, 0); {
+	case d < time.Minute:
+		return d.Round(time.Second).String()
+	case d < time.Hour:
+		return Count(d/time.Minute, "minute")
+	case d < 2*day:
+		return Count(d/time.Hour, "hour")
+	}
+	return Count(d/day, "day")
 }

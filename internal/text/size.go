@@ -1,0 +1,38 @@
+package text
+
+import (
+	"fmt"
+	"math/bits"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// Size prints a number of bytes, rounded, as in "1.5 GiB" or "120 MiB". It gives the same result on every machine.
+func Size(n uint64) string {
+	if n < 1<<10 {
+		return fmt.Sprintf("%d B", n)
+	}
+	power := (bits.Len64(n) - 1) / 10
+	unit, prefix := uint64(1)<<(10*power), "KMGTPE"[power-1]
+	tenths := n/unit*10 + (n%unit*10+unit/2)/unit
+	if tenths < 100 {
+		return fmt.Sprintf("%d.%d %ciB", tenths/10, tenths%10, prefix)
+	}
+	return fmt.Sprintf("%.0f %ciB", float64(tenths)/10, prefix)
+}
+
+// ParseSize reads a size: a plain number of bytes, or one with a unit such as 64MiB or
+// 1.5GB. Other text is InvalidArgument.
+func ParseSize(text string) (uint64, error) {
+	n, err := humanize.ParseBytes(text)
+	switch {
+	case err != nil && strings.HasPrefix(err.Error(), "too large"):
+		return 0, protocol.Errorf(protocol.InvalidArgument, "%s is too large", protocol.Quote(text))
+	case err != nil:
+		return 0, protocol.Errorf(protocol.InvalidArgument, "%s is not a size; write a number of bytes, or a unit as in 64MiB", protocol.Quote(text))
+	}
+	return n, nil
+}

@@ -1,0 +1,40 @@
+// Package text prints sizes, durations, counts and names for people, and reads sizes and durations as people write them.
+//
+// It is pure: it does no I/O and reads no clock, so the state machine may use it.
+package text
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+type integer interface {
+	~int | ~int32 | ~int64 | ~uint | ~uint32 | ~uint64
+}
+
+// Count returns a number with its noun, such as "1 block" or "3 bad copies".
+func Count[N integer](n N, noun string) string { return fmt.Sprintf("%d %s", n, Plural(n, noun)) }
+
+// Plural returns the form of a regular noun that goes with n.
+func Plural[N integer](n N, noun string) string {
+	if n == 1 {
+		return noun
+	}
+	if stem, endsInY := strings.CutSuffix(noun, "y"); endsInY && strings.TrimRight(stem, "aeou") == stem {
+		return stem + "ies"
+	}
+	return noun + "s"
+}
+
+// SafeName returns name unchanged if a terminal can print it, otherwise quoted.
+func SafeName(name string) string {
+	for _, r := range name {
+		if !unicode.IsPrint(r) || r == unicode.ReplacementChar {
+			return protocol.Quote(name)
+		}
+	}
+	return name
+}
