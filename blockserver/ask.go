@@ -26,19 +26,19 @@ type search[A any] struct {
 	prefer  func(earlier, later error) error
 }
 
-// stop is a metaserver to ask, and the number of not-leader answers that led to it.
+// stop is a metaserver to ask, and the number of not-leader responses that led to it.
 type stop struct {
 	addr string
 	hops int
 }
 
-// run returns the first success or final error. It returns another error when all have answered
+// run returns the first success or final error. It returns another error when all have responded
 // or used up their time.
 func (s search[A]) run(ctx context.Context) (none A, failed error) {
 	type reply struct {
 		stop
-		answer A
-		err    error
+		response A
+		err      error
 	}
 	searching, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -53,9 +53,9 @@ func (s search[A]) run(ctx context.Context) (none A, failed error) {
 			go func() {
 				one, cancel := context.WithTimeout(searching, s.limit)
 				defer cancel()
-				answer, err := s.ask(one, at.addr)
+				response, err := s.ask(one, at.addr)
 				select {
-				case replies <- reply{at, answer, err}:
+				case replies <- reply{at, response, err}:
 				case <-searching.Done():
 				}
 			}()
@@ -67,7 +67,7 @@ func (s search[A]) run(ctx context.Context) (none A, failed error) {
 		select {
 		case r := <-replies:
 			if r.err == nil || s.isFinal(r.err) {
-				return r.answer, r.err
+				return r.response, r.err
 			}
 			delete(open, r.addr)
 			failed = s.prefer(failed, r.err)

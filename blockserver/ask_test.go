@@ -59,7 +59,7 @@ func TestSearchEnds(t *testing.T) {
 	})
 }
 
-// serveVersion starts a metaserver that answers only requests for its version.
+// serveVersion starts a metaserver that serves only requests for its version.
 func serveVersion(t *testing.T, cluster protocol.ID, counter func() uint64) string {
 	server, ln := rpc.NewServer(rpc.ServerConfig{Cluster: func() protocol.ID { return cluster }}), listen(t)
 	rpc.Handle(server, protocol.PathPrepare, func(context.Context, *pb.PrepareRequest) (*pb.PrepareAnswer, error) {

@@ -18,7 +18,7 @@ import (
 // atOnce is how many requests the benchmarks send at the same time.
 const atOnce = 8
 
-// fetchAll sends count requests, atOnce at a time, and checks that each answer has size
+// fetchAll sends count requests, atOnce at a time, and checks that each response has size
 // bytes.
 func fetchAll(b *testing.B, client *fasthttp.HostClient, count int, coding string, size int, cluster string, url func(i int) string) time.Duration {
 	b.Helper()
@@ -44,7 +44,7 @@ func fetchAll(b *testing.B, client *fasthttp.HostClient, count int, coding strin
 	return time.Since(begun)
 }
 
-// serveFromMemory starts a fasthttp server that answers with blocks from memory.
+// serveFromMemory starts a fasthttp server that responds with blocks from memory.
 func serveFromMemory(b *testing.B, blocks [][]byte) *fasthttp.HostClient {
 	b.Helper()
 	server := &fasthttp.Server{Handler: func(ctx *fasthttp.RequestCtx) {
@@ -69,7 +69,7 @@ func serveFromMemory(b *testing.B, blocks [][]byte) *fasthttp.HostClient {
 	return client
 }
 
-// spent is what one side of a comparison has used: elapsed time, and processor time of
+// spent is what one side of a comparison has used: elapsed time, and CPU time of
 // client and server together. Processor time says more on a machine that others use too.
 type spent struct{ wall, cpu time.Duration }
 
@@ -90,7 +90,7 @@ func processorTime(b *testing.B) time.Duration {
 }
 
 // BenchmarkGet compares three ways to get random blocks of 1 MiB, in turns within one run:
-// as stored frames, as plain bytes, and from a fasthttp server that answers from memory.
+// as stored frames, as plain bytes, and from a fasthttp server that responds from memory.
 // Each has 8 requests in flight.
 func BenchmarkGet(b *testing.B) {
 	const size, count, turn = protocol.DefaultBlockSize, 64, 64
@@ -157,7 +157,7 @@ func BenchmarkPut(b *testing.B) {
 }
 
 // BenchmarkStandIn reads a random block of 1 MiB in a stripe of the code 6+3: from its own node, and from a stand-in
-// while one or three pieces are away. The processor time is that of all nodes.
+// while one or three pieces are away. The CPU time is that of all nodes.
 func BenchmarkStandIn(b *testing.B) {
 	const size = 1 << 20
 	var data [][]byte

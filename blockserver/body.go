@@ -81,5 +81,5 @@ func checkWhole(n, declared, limit int, end error) error {
 }
 
 func tooLarge(limit int) error {
-	return protocol.Errorf(protocol.TooLarge, "the body of a block has at most %d bytes here", limit)
+	return protocol.Errorf(protocol.TooLarge, "the body of a block has at most %d bytes here; split the data into smaller blocks", limit)
 }

@@ -36,7 +36,7 @@ const (
 	// quietRounds is how many of these rounds may fail before the log mentions it, which
 	// takes about five seconds. It must be a power of two.
 	quietRounds = 8
-	// maxLeaderHops is how many times one round follows a not-leader answer to another
+	// maxLeaderHops is how many times one round follows a not-leader response to another
 	// metaserver.
 	maxLeaderHops = 3
 	// reportTimeout bounds one report of a bad copy to the metaservers.
@@ -60,7 +60,7 @@ type Config struct {
 	// Metaservers are client addresses, host:port, one or more. They may be empty if Join is
 	// set and TLS is not.
 	Metaservers []string
-	// Join has admin addresses of metaservers whose cluster has an authority of its own. The
+	// Join has admin addresses of metaservers whose cluster has a CA of its own. The
 	// node gets its certificate there. Token is a join token of the role block, which it needs
 	// for the first one.
 	Join  []string
@@ -104,8 +104,8 @@ type Config struct {
 	// MaxRequests bounds the requests in progress; 0 means DefaultMaxRequests. MaxConnsPerAddress
 	// bounds the connections of one IP address; 0 means the default of protocol/rpc.
 	MaxRequests, MaxConnsPerAddress int
-	// ReadTimeout bounds the time to receive a request, WriteTimeout the time to send an
-	// answer, and IdleTimeout the time between two requests. 0 means the default of
+	// ReadTimeout bounds the time to receive a request, WriteTimeout the time to send a
+	// response, and IdleTimeout the time between two requests. 0 means the default of
 	// protocol/rpc.
 	ReadTimeout, WriteTimeout, IdleTimeout time.Duration
 
@@ -132,7 +132,7 @@ func (c *Config) check() error {
 	c.Marks.Reserve = cmp.Or(c.Marks.Reserve, store.DefaultMarks.Reserve)
 	switch {
 	case len(c.Metaservers) == 0 && len(c.Join) == 0:
-		return protocol.Errorf(protocol.InvalidArgument, "a blockserver needs the address of at least one metaserver")
+		return protocol.Errorf(protocol.InvalidArgument, "a blockserver needs the address of at least one metaserver; set --metaservers or --join")
 	case len(c.Metaservers) == 0 && c.TLS.IsSet():
 		return protocol.Errorf(protocol.InvalidArgument, "--join is for certificates that the cluster makes; with --tls-cert, name the metaservers with --metaservers")
 	case len(c.Data) == 0 || len(c.Data) > protocol.MaxDisks:
@@ -140,7 +140,7 @@ func (c *Config) check() error {
 	case len(c.Zone) > protocol.MaxZoneLength:
 		return protocol.Errorf(protocol.InvalidArgument, "a zone's name has at most %d bytes; this one has %d", protocol.MaxZoneLength, len(c.Zone))
 	case c.MaxMemory < MinMaxMemory:
-		return protocol.Errorf(protocol.InvalidArgument, "the memory for blocks in flight is at least %d bytes, not %d", MinMaxMemory, c.MaxMemory)
+		return protocol.Errorf(protocol.InvalidArgument, "the memory limit for blocks in flight must be at least %d bytes, not %d", MinMaxMemory, c.MaxMemory)
 	}
 	if c.ScrubWithin != 0 {
 		if err := scrub.CheckWithin(c.ScrubWithin); err != nil {
@@ -178,7 +178,7 @@ func (c *Config) listen() (net.Listener, error) {
 func (c *Config) checkAddress(at net.Addr) error {
 	tcp, ok := at.(*net.TCPAddr)
 	if ok && !tcp.IP.IsLoopback() && !c.Insecure && c.trust == nil && len(c.Join) == 0 {
-		return protocol.Errorf(protocol.InvalidArgument, "%s is not loopback and there is no TLS; get a certificate with --join and --token, name one with --tls-cert, --tls-key and --tls-ca, or set --insecure to listen all the same", at)
+		return protocol.Errorf(protocol.InvalidArgument, "%s is not loopback and there is no TLS; get a certificate with --join and --token, name one with --tls-cert, --tls-key and --tls-ca, or set --insecure to listen without TLS", at)
 	}
 	if c.Advertise == "" {
 		if ok && tcp.IP.IsUnspecified() {
@@ -187,7 +187,7 @@ func (c *Config) checkAddress(at net.Addr) error {
 		c.Advertise = at.String()
 	}
 	if _, _, err := net.SplitHostPort(c.Advertise); err != nil || len(c.Advertise) > protocol.MaxAddressLength {
-		return protocol.Errorf(protocol.InvalidArgument, "the advertised address is host:port of at most %d bytes, not %s", protocol.MaxAddressLength, protocol.Quote(c.Advertise))
+		return protocol.Errorf(protocol.InvalidArgument, "the advertised address must be host:port of at most %d bytes, not %s", protocol.MaxAddressLength, protocol.Quote(c.Advertise))
 	}
 	return c.trust.CheckServer(trust.Block, c.Advertise)
 }

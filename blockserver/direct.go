@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// The rules of package direct.
+// The rules of package direct, which tests of mutants switch off.
 const (
 	directNeedsNoPass   rule = "DirectNeedsNoPass"
 	directChecksVersion rule = "DirectChecksVersion"
@@ -81,7 +81,7 @@ func (n *directNode) serve(name string, from direct.Caller, h protocol.Hash, siz
 	r := rpc.DirectRequest{Route: protocol.PathBlocks + "/", Rest: h, ID: from.Request, Cluster: from.Cluster}
 	return s.rpc.ServeDirect(r, func(ctx context.Context) error {
 		if !s.work.TryRLock() {
-			return protocol.Errorf(protocol.Unavailable, "the server is closing")
+			return protocol.Errorf(protocol.Unavailable, "the server is closing; retry on another one, or after its restart")
 		}
 		defer s.work.RUnlock()
 		// A caller that gives up leaves its memory to this call, which may hang in a disk or wait for the metaservers.

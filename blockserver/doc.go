@@ -32,20 +32,19 @@
 // for a block, so a PUT with If-None-Match: * stores a block only if it is absent.
 //
 // Invariants, by name:
-//   - Nothing acknowledged before Register: until then PUT, POST and touch answer
-//     not-registered.
+//   - Nothing acknowledged before Register: until then PUT, POST and touch fail with not-registered.
 //   - Verified before the first byte: plain bytes are sent only after the whole block was
 //     checked against its hash. A copy that fails is set aside first.
 //   - Bounded in flight: every block in memory counts against one limit (Config.MaxMemory),
-//     from before it is read until after it is written. At the limit the answer is busy, at
+//     from before it is read until after it is written. At the limit the response is busy, at
 //     once.
 //   - Full early: a disk above its high watermark refuses new blocks with full (507) until it
 //     is below its low one, before it reads the body if the hash is known. Copies that the
 //     leader orders may use some more room.
-//   - Runs with the rest: a node with a missing or failed disk registers without it, as long
+//   - Survives a disk: a node with a missing or failed disk registers without it, as long
 //     as another disk works.
 //   - A stand-in only reads: asked by the SDK for a coded block that it lacks, a node fetches or
-//     computes it, and stores nothing. It answers not-found only on the word of the leader, and
+//     computes it, and stores nothing. It responds with not-found only if the leader confirms that, and with
 //     busy if it cannot tell.
 //   - One spelling: the path of a block has 64 lower-case hexadecimal digits; any other form
 //     is refused.

@@ -15,7 +15,7 @@ func (s *Server) findMetaservers(ctx context.Context) {
 	if !s.joined || len(unknown) == 0 {
 		return
 	}
-	// The answer to a renewal has the addresses. It is the only request that a node may send to an admin port.
+	// The response to a renewal has the addresses. It is the only request that a node may send to an admin port.
 	found, err := join.Renew(ctx, unknown, s.cfg.trust)
 	if err != nil {
 		return

@@ -40,7 +40,7 @@ func (s *Server) checkLastCopies(ctx context.Context, disk protocol.ID) error {
 	}
 	status := &pb.ClusterStatus{}
 	if err := s.askLeader(ctx, protocol.PathClusterStatus, &pb.ClusterStatusRequest{}, status); err != nil {
-		return protocol.Errorf(protocol.Unavailable, "the metaservers cannot be asked whether disk %s holds the last copy of a block (%w); --accept-loss forgets it all the same", disk, err)
+		return protocol.Errorf(protocol.Unavailable, "the metaservers cannot be asked whether disk %s holds the last copy of a block (%w); --accept-loss forgets it anyway", disk, err)
 	}
 	if !s.isLossCounted(m, status) {
 		return protocol.Errorf(protocol.Unavailable, "the metaservers have not noticed yet that disk %s is missing; try again in a moment", disk)
@@ -50,16 +50,16 @@ func (s *Server) checkLastCopies(ctx context.Context, disk protocol.ID) error {
 
 // CheckUnreadable returns PreconditionFailed if, by the leader's status, some block cannot be
 // read, because a missing disk may hold its last copy. It returns Unavailable if the leader
-// does not know yet which nodes answer.
+// does not know yet which nodes respond.
 func CheckUnreadable(status *pb.ClusterStatus, disk protocol.ID) error {
 	lost := status.GetUnreadableBlocks()
 	switch {
 	case !hasAskedNodes(status):
-		return protocol.Errorf(protocol.Unavailable, "the metaservers do not know yet which nodes answer, so disk %s may hold the last copy of a block; try again in a moment", disk)
+		return protocol.Errorf(protocol.Unavailable, "the metaservers do not know yet which nodes respond, so disk %s may hold the last copy of a block; try again in a moment", disk)
 	case lost > 0 && status.GetAtRiskAtMost():
-		return protocol.Errorf(protocol.PreconditionFailed, "up to %d blocks have no copy that answers, and they are still being counted; try again in a moment", lost)
+		return protocol.Errorf(protocol.PreconditionFailed, "up to %d blocks have no reachable copy, and they are still being counted; try again in a moment", lost)
 	case lost > 0:
-		return protocol.Errorf(protocol.PreconditionFailed, "%d blocks have no copy that answers, and disk %s may hold the last one: start the nodes and disks that still work first; --accept-loss forgets it all the same", lost, disk)
+		return protocol.Errorf(protocol.PreconditionFailed, "%d blocks have no reachable copy, and disk %s may hold the last one: start the nodes and disks that still work first; --accept-loss forgets it anyway", lost, disk)
 	}
 	return nil
 }
@@ -73,7 +73,7 @@ func (s *Server) isLossCounted(m *membership, status *pb.ClusterStatus) bool {
 	})
 }
 
-// hasAskedNodes reports whether the leader knows of every node whether it answers. Just after a
+// hasAskedNodes reports whether the leader knows of every node whether it responds. Just after a
 // change of leader it does not, and counts the copies on dead nodes as readable.
 func hasAskedNodes(status *pb.ClusterStatus) bool {
 	return !slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool {

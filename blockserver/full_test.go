@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// A node at its high watermark answers 507 to puts, and later to copies as well. Blocks
+// A node at its high watermark responds with 507 to puts, and later to copies as well. Blocks
 // that it has can still be read, touched and deleted. Below the low watermark it takes new
 // blocks again.
 func TestFullNode(t *testing.T) {
@@ -20,7 +20,7 @@ func TestFullNode(t *testing.T) {
 	from := startReady(t)
 	block := func(i int) []byte { return randomBytes(uint64(i), 50_000) }
 	size := 0
-	var refusal answer
+	var refusal response
 	for refusal.Response == nil {
 		if a := n.do(http.MethodPut, pathOf(block(size)), block(size), protocol.HeaderVersion, "1.20"); a.StatusCode == http.StatusCreated {
 			size++

@@ -14,7 +14,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
-// getBlock answers GET /v1/blocks/{hash}.
+// getBlock handles GET /v1/blocks/{hash}.
 func (s *Server) getBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 	if err := s.checkPass(ctx, access.Read, h); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (s *Server) getBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 	return s.sendPlain(ctx, block, part)
 }
 
-// headBlock answers HEAD /v1/blocks/{hash} with the headers that GET without a range
+// headBlock handles HEAD /v1/blocks/{hash} with the headers that GET without a range
 // returns. It reads only the file's header, unless the client accepts zstd frames.
 func (s *Server) headBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 	if err := s.checkPass(ctx, access.Read, h); err != nil {
@@ -95,7 +95,7 @@ func (s *Server) headBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 	return nil
 }
 
-// setBlockHeaders sets the headers that every answer about a block has. The compressed form
+// setBlockHeaders sets the headers that every response about a block has. The compressed form
 // gets a weak entity tag, because a strong one promises identical bytes.
 func (s *Server) setBlockHeaders(ctx *fasthttp.RequestCtx, info store.Info, zstd bool) {
 	header := &ctx.Response.Header
@@ -120,7 +120,8 @@ func etag(h protocol.Hash) string { return `"` + h.String() + `"` }
 
 // readFrames reads the zstd frames as they are in the file, into leased memory. It returns no
 // lease if some clients could not decode them: a web client need not support a window above
-// protocol.MaxZstdWindow (RFC 9659), and older files may need one. Who asks for the own file gets it all the same.
+// protocol.MaxZstdWindow (RFC 9659), and older files may need one. A request with protocol.HeaderOwnFile gets the frames
+// anyway.
 func (s *Server) readFrames(ctx *fasthttp.RequestCtx, block *store.Block) (*lease, []byte, error) {
 	l, err := s.memory.lease(rpc.SenderOf(ctx), int(block.Info.StoredSize))
 	if err != nil {
@@ -138,7 +139,7 @@ func (s *Server) readFrames(ctx *fasthttp.RequestCtx, block *store.Block) (*leas
 	return l, stored, nil
 }
 
-// sendStored answers with the zstd frames, if every client can decode them. The SDK and
+// sendStored responds with the zstd frames, if every client can decode them. The SDK and
 // blockservers, which name their cluster, check the block's hash themselves. Others, such as
 // curl, would not notice a changed byte, because a frame need not have a checksum. For them the
 // frames are verified first.
@@ -158,7 +159,7 @@ func (s *Server) sendStored(ctx *fasthttp.RequestCtx, block *store.Block) (sent 
 	return true, nil
 }
 
-// sendPlain answers with all plain bytes or with part of them, after all of
+// sendPlain responds with all plain bytes or with part of them, after all of
 // them were verified.
 func (s *Server) sendPlain(ctx *fasthttp.RequestCtx, block *store.Block, part *span) error {
 	who, stored := rpc.SenderOf(ctx), int(block.Info.StoredSize)
@@ -199,14 +200,14 @@ func (s *Server) recheckCopy(ctx *fasthttp.RequestCtx, h protocol.Hash, cause er
 	return cause
 }
 
-// send makes content the body of the answer. content lies in l, which is released after the
+// send makes content the body of the response. content lies in l, which is released after the
 // body was written.
 func (s *Server) send(ctx *fasthttp.RequestCtx, l *lease, content []byte) {
 	s.metrics.sent.Add(float64(len(content)))
 	ctx.Response.SetBodyStream(&outgoing{content: content, lease: l}, len(content))
 }
 
-// outgoing is the body of an answer in leased memory. fasthttp writes it in one piece and
+// outgoing is the body of a response in leased memory. fasthttp writes it in one piece and
 // always closes it, also after an error.
 type outgoing struct {
 	content []byte

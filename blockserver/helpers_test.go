@@ -39,25 +39,25 @@ func TestMain(m *testing.M) {
 		goleak.IgnoreAnyFunction("github.com/valyala/fasthttp.(*workerPool).Start.func2"))
 }
 
-// registrar is a metaserver that only answers the requests of a blockserver. A test can
-// choose the answers.
+// registrar is a metaserver that only responds to the requests of a blockserver. A test can
+// choose the responses.
 type registrar struct {
 	addr    string
 	cluster protocol.ID
 
 	mu    sync.Mutex
 	asked []*pb.RegisterRequest
-	// prepares counts the requests for the present version.
+	// prepares counts the requests for the current version.
 	prepares int
 	reports  []*pb.ReportRequest
-	answer   func(q *pb.RegisterRequest) (*pb.RegisterAnswer, error)
+	response func(q *pb.RegisterRequest) (*pb.RegisterAnswer, error)
 	// keys are those that it gives to nodes; nil: it is too old to have any.
 	keys *pb.NodeKeysAnswer
 	// lastMark is the mark of the revoked certificates in the last request for keys.
 	lastMark atomic.Uint64
-	// status is its answer about the cluster; nil: it does not lead.
+	// status is its response about the cluster; nil: it does not lead.
 	status *pb.ClusterStatus
-	// recipes answers the requests of stand-ins; nil: the cluster has no codes.
+	// recipes responds to the requests of stand-ins; nil: the cluster has no erasure codes.
 	recipes func(*pb.RecipeRequest) (*pb.RecipeAnswer, error)
 }
 
@@ -72,7 +72,7 @@ func newRegistrar(t testing.TB) *registrar { return newTLSRegistrar(t, nil) }
 func newTLSRegistrar(t testing.TB, certificate *trust.Source) *registrar {
 	t.Helper()
 	r := &registrar{cluster: protocol.ID{1, 2, 3}}
-	r.answer = r.admit
+	r.response = r.admit
 	server := rpc.NewServer(rpc.ServerConfig{Name: "registrar", Cluster: func() protocol.ID { return r.cluster }, Trust: certificate, Roles: trust.Table{
 		protocol.PathNodeRegister: trust.Block, protocol.PathNodeKeys: trust.Block, protocol.PathRecipe: trust.Block, protocol.PathPrepare: trust.Anybody, protocol.PathReport: trust.Anybody, protocol.PathClusterStatus: trust.Anybody,
 	}})
@@ -132,7 +132,7 @@ func (r *registrar) register(_ context.Context, q *pb.RegisterRequest) (*pb.Regi
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.asked = append(r.asked, q)
-	return r.answer(q)
+	return r.response(q)
 }
 
 func (r *registrar) admit(q *pb.RegisterRequest) (*pb.RegisterAnswer, error) {
@@ -144,18 +144,18 @@ func (r *registrar) admit(q *pb.RegisterRequest) (*pb.RegisterAnswer, error) {
 	return a, nil
 }
 
-// leadWith makes it the leader, which answers with this status of the cluster.
+// leadWith makes it the leader, which responds with this status of the cluster.
 func (r *registrar) leadWith(s *pb.ClusterStatus) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.status = s
 }
 
-// setAnswer replaces the function that answers Register requests.
-func (r *registrar) setAnswer(fn func(q *pb.RegisterRequest) (*pb.RegisterAnswer, error)) {
+// setResponse replaces the function that responds to Register requests.
+func (r *registrar) setResponse(fn func(q *pb.RegisterRequest) (*pb.RegisterAnswer, error)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.answer = fn
+	r.response = fn
 }
 
 func (r *registrar) registerRequests() []*pb.RegisterRequest {
@@ -237,8 +237,8 @@ func (n *node) waitReady() {
 	}
 }
 
-// answer is an HTTP response with its whole body.
-type answer struct {
+// response is an HTTP response with its whole body.
+type response struct {
 	*http.Response
 	body []byte
 }
@@ -248,7 +248,7 @@ type problem struct {
 	Kind, Detail string
 }
 
-func (a answer) kind() string {
+func (a response) kind() string {
 	var p problem
 	if json.Unmarshal(a.body, &p) != nil {
 		return ""
@@ -257,7 +257,7 @@ func (a answer) kind() string {
 }
 
 // do sends one request. headers are names and values in turns.
-func (n *node) do(method, path string, body []byte, headers ...string) answer {
+func (n *node) do(method, path string, body []byte, headers ...string) response {
 	n.t.Helper()
 	req, err := http.NewRequest(method, "http://"+n.Addr()+path, bytes.NewReader(body))
 	if err != nil {
@@ -275,7 +275,7 @@ func (n *node) do(method, path string, body []byte, headers ...string) answer {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	return answer{resp, got}
+	return response{resp, got}
 }
 
 // mustPut stores plain bytes and returns the path of the block.
@@ -289,7 +289,7 @@ func (n *node) mustPut(plain []byte) string {
 }
 
 // wantKind checks that a is an error of this kind.
-func (n *node) wantKind(a answer, kind protocol.Kind) {
+func (n *node) wantKind(a response, kind protocol.Kind) {
 	n.t.Helper()
 	long := kind == protocol.TooLarge && (a.StatusCode == http.StatusRequestURITooLong || a.StatusCode == http.StatusRequestHeaderFieldsTooLarge)
 	if a.StatusCode != kind.HTTPStatus() && !long || a.kind() != kind.String() {

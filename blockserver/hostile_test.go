@@ -29,14 +29,14 @@ func (n *node) dial() *net.TCPConn {
 	return conn.(*net.TCPConn)
 }
 
-// sendRaw writes text, closes the sending direction, and returns all answers.
-func (n *node) sendRaw(text string) []answer {
+// sendRaw writes text, closes the sending direction, and returns all responses.
+func (n *node) sendRaw(text string) []response {
 	n.t.Helper()
 	conn := n.dial()
 	// The server may stop reading a request that it refuses early, so this write may fail.
 	_, _ = conn.Write([]byte(text))
 	_ = conn.CloseWrite()
-	var out []answer
+	var out []response
 	in := bufio.NewReader(conn)
 	for {
 		resp, err := http.ReadResponse(in, nil)
@@ -47,19 +47,19 @@ func (n *node) sendRaw(text string) []answer {
 		if err != nil {
 			n.t.Errorf("an answer broke off: %v", err)
 		}
-		out = append(out, answer{resp, body})
+		out = append(out, response{resp, body})
 	}
 }
 
-// wantOneAnswer checks that text gets exactly one answer, of this kind.
-func (n *node) wantOneAnswer(text string, kind protocol.Kind) {
+// wantOneResponse checks that text gets exactly one response, of this kind.
+func (n *node) wantOneResponse(text string, kind protocol.Kind) {
 	n.t.Helper()
-	answers := n.sendRaw(text)
-	if len(answers) != 1 {
-		n.t.Errorf("%d answers to %.60q", len(answers), text)
+	responses := n.sendRaw(text)
+	if len(responses) != 1 {
+		n.t.Errorf("%d answers to %.60q", len(responses), text)
 		return
 	}
-	n.wantKind(answers[0], kind)
+	n.wantKind(responses[0], kind)
 }
 
 const host = " HTTP/1.1\r\nHost: x\r\n"
@@ -77,9 +77,9 @@ func TestHostilePaths(t *testing.T) {
 		"/v1/blocks/" + strings.Repeat("a", 8000),
 	} {
 		for _, method := range []string{"PUT", "GET"} {
-			answers := n.sendRaw(method + " " + target + host + "Content-Length: 5\r\n\r\n" + plain)
-			if len(answers) != 1 || answers[0].StatusCode < 400 || answers[0].StatusCode >= 500 || answers[0].kind() == "" {
-				t.Errorf("%s %.80q: %d answers, %v", method, target, len(answers), answers)
+			responses := n.sendRaw(method + " " + target + host + "Content-Length: 5\r\n\r\n" + plain)
+			if len(responses) != 1 || responses[0].StatusCode < 400 || responses[0].StatusCode >= 500 || responses[0].kind() == "" {
+				t.Errorf("%s %.80q: %d answers, %v", method, target, len(responses), responses)
 			}
 		}
 	}
@@ -116,7 +116,7 @@ func TestHostileFraming(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			n := &node{n.Server, t, n.http}
-			n.wantOneAnswer(c.text, c.kind)
+			n.wantOneResponse(c.text, c.kind)
 			n.wantEmpty()
 		})
 	}
@@ -141,7 +141,7 @@ func TestHostileChunksOverLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	body, _ := io.ReadAll(resp.Body)
-	n.wantKind(answer{resp, body}, protocol.TooLarge)
+	n.wantKind(response{resp, body}, protocol.TooLarge)
 	n.wantEmpty()
 }
 
@@ -158,14 +158,14 @@ func TestOneRequest(t *testing.T) {
 		"cluster":  protocol.HeaderCluster + ": " + strings.Repeat("ab", 16) + "\r\n",
 		"id":       protocol.HeaderRequest + ": " + strings.Repeat("x", 100) + "\r\n",
 	} {
-		answers := n.sendRaw(fmt.Sprintf("PUT %s%s%sContent-Length: %d\r\n\r\n%s", path, host, headers, len(body), body))
-		if len(answers) != 1 || answers[0].StatusCode < 400 {
-			t.Errorf("%s: %d answers", name, len(answers))
+		responses := n.sendRaw(fmt.Sprintf("PUT %s%s%sContent-Length: %d\r\n\r\n%s", path, host, headers, len(body), body))
+		if len(responses) != 1 || responses[0].StatusCode < 400 {
+			t.Errorf("%s: %d answers", name, len(responses))
 		}
 	}
-	answers := n.sendRaw(fmt.Sprintf("PUT %s%sContent-Length: %d\r\n\r\n%s", path, host, len(body)-len(smuggled), body))
-	if len(answers) != 2 || answers[0].StatusCode != http.StatusUnprocessableEntity || answers[1].StatusCode != http.StatusOK {
-		t.Errorf("a length that is too short: %d answers", len(answers))
+	responses := n.sendRaw(fmt.Sprintf("PUT %s%sContent-Length: %d\r\n\r\n%s", path, host, len(body)-len(smuggled), body))
+	if len(responses) != 2 || responses[0].StatusCode != http.StatusUnprocessableEntity || responses[1].StatusCode != http.StatusOK {
+		t.Errorf("a length that is too short: %d answers", len(responses))
 	}
 	n.wantEmpty()
 }
@@ -175,11 +175,11 @@ func TestPipelined(t *testing.T) {
 	n := startReady(t)
 	plain := randomBytes(10, 200<<10)
 	path := n.mustPut(plain)
-	answers := n.sendRaw(strings.Repeat("GET "+path+host+"\r\n", 5) + "GET " + path + host + "Connection: close\r\n\r\n")
-	if len(answers) != 6 {
-		t.Fatalf("%d answers", len(answers))
+	responses := n.sendRaw(strings.Repeat("GET "+path+host+"\r\n", 5) + "GET " + path + host + "Connection: close\r\n\r\n")
+	if len(responses) != 6 {
+		t.Fatalf("%d answers", len(responses))
 	}
-	for _, a := range answers {
+	for _, a := range responses {
 		if a.StatusCode != http.StatusOK || !bytes.Equal(a.body, plain) {
 			t.Errorf("%d, %d bytes", a.StatusCode, len(a.body))
 		}
@@ -264,8 +264,8 @@ func TestPromisesCostLittle(t *testing.T) {
 	}
 }
 
-// TestReaderGoneReleasesMemory: when a client closes its connection in the middle of an
-// answer, the answer's memory is released.
+// TestReaderGoneReleasesMemory: when a client closes its connection in the middle of a
+// response, the response's memory is released.
 func TestReaderGoneReleasesMemory(t *testing.T) {
 	t.Parallel()
 	n := startReady(t)

@@ -166,12 +166,12 @@ func TestAnyCase(t *testing.T) {
 		"plain bytes first":    {"Accept-Encoding: identity, zstd;q=0.5\r\n", 200, "", len(plain)},
 		"a tag on line two":    {"If-None-Match: \"a,b\"\r\nIf-None-Match: W/\"" + protocol.HashOf(plain).String() + "\"\r\n", 304, "*", 0},
 	} {
-		answers := n.sendRaw("GET HTTP://" + n.Addr() + pathOf(plain) + " HTTP/1.1\r\nHost: x\r\n" + c.headers + "Connection: close\r\n\r\n")
-		if len(answers) != 1 {
-			t.Errorf("%s: %d answers", name, len(answers))
+		responses := n.sendRaw("GET HTTP://" + n.Addr() + pathOf(plain) + " HTTP/1.1\r\nHost: x\r\n" + c.headers + "Connection: close\r\n\r\n")
+		if len(responses) != 1 {
+			t.Errorf("%s: %d answers", name, len(responses))
 			continue
 		}
-		a := answers[0]
+		a := responses[0]
 		if a.StatusCode != c.status || c.coding != "*" && a.Header.Get("Content-Encoding") != c.coding || c.size >= 0 && len(a.body) != c.size {
 			t.Errorf("%s: %d, %q, %d bytes", name, a.StatusCode, a.Header.Get("Content-Encoding"), len(a.body))
 		}

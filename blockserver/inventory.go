@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
-// serveInventory answers GET /v1/inventory?after={hash}&limit={1..1000} with one page of
+// serveInventory handles GET /v1/inventory?after={hash}&limit={1..1000} with one page of
 // the node's blocks, in hash order over all disks.
 func (s *Server) serveInventory(ctx *fasthttp.RequestCtx) error {
 	if err := checkMethod(ctx, "GET", fasthttp.MethodGet); err != nil {

@@ -17,15 +17,15 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
-// A blockserver gets its certificate from the metaservers if their cluster has an authority of its own
-// (docs/internals/authority.md). It keeps the certificate on all of its disks, so that the loss of one
+// A blockserver gets its certificate from the metaservers if their cluster has a CA of its own
+// (docs/internals/CA.md). It keeps the certificate on all of its disks, so that the loss of one
 // does not matter.
 
 // enrollPause is the pause before a node asks again for its first certificate.
 const enrollPause = time.Second
 
 // openJoined opens the certificate that this node has from its cluster. If there is no valid one, it
-// gets one with the join token, or else for the key of an expired one. It asks until a metaserver answers.
+// gets one with the join token, or else for the key of an expired one. It asks until a metaserver responds.
 func (s *Server) openJoined(ctx context.Context) error {
 	if s.cfg.trust != nil || len(s.cfg.Join) == 0 {
 		return nil
@@ -40,7 +40,7 @@ func (s *Server) openJoined(ctx context.Context) error {
 	}
 	err := s.openSaved(token)
 	if err != nil && s.cfg.Token != "" {
-		s.cfg.Logger.Info("asks for a certificate with the join token", "join", s.cfg.Join, "reason", err)
+		s.cfg.Logger.Info("requesting a certificate with the join token", "join", s.cfg.Join, "reason", err)
 		err = s.openWithToken(ctx, token)
 	}
 	if err != nil && ctx.Err() == nil {
@@ -61,7 +61,7 @@ func (s *Server) openWithToken(ctx context.Context, token join.Token) error {
 	return s.openSaved(token)
 }
 
-// openExpired renews and opens the newest certificate on the disks, if nothing is wrong with it but its time. Otherwise
+// openExpired renews and opens the newest certificate on the disks, if its only fault is that it has expired. Otherwise
 // it returns failed, which says why the node has no certificate.
 func (s *Server) openExpired(ctx context.Context, failed error) error {
 	path, saved := s.findSaved()
@@ -75,7 +75,7 @@ func (s *Server) openExpired(ctx context.Context, failed error) error {
 	if err != nil {
 		return s.explainUnusable(failed, err)
 	}
-	s.cfg.Logger.Warn("asks for a new certificate with the key of the old one", "reason", failed)
+	s.cfg.Logger.Warn("requesting a new certificate with the key of the old one", "reason", failed)
 	for {
 		f, err := join.Revive(ctx, slices.Concat(saved.Servers.Admin, s.cfg.Join), source)
 		switch protocol.KindOf(err) {
@@ -87,9 +87,9 @@ func (s *Server) openExpired(ctx context.Context, failed error) error {
 		case protocol.Unauthorized, protocol.InvalidArgument, protocol.Unsupported:
 			return s.explainUnusable(failed, err)
 		case protocol.NotFound:
-			return s.explainUnusable(failed, errors.New("the certificate has expired, and the metaservers are of a release that cannot renew it"))
+			return s.explainUnusable(failed, errors.New("the certificate has expired, and the metaservers run a release that cannot renew it"))
 		}
-		s.cfg.Logger.Info("waits for a leading metaserver that renews the expired certificate", "join", s.cfg.Join, "error", err)
+		s.cfg.Logger.Info("waiting for a metaserver leader to renew the expired certificate", "join", s.cfg.Join, "error", err)
 		if !sleep.For(ctx, enrollPause) {
 			return protocol.Errorf(protocol.Canceled, "join: %w", ctx.Err())
 		}
@@ -108,14 +108,14 @@ func (s *Server) explainUnusable(ofToken, why error) error {
 }
 
 // openSaved opens the newest certificate on the disks. If token is set, the certificate must come from
-// the same authority.
+// the same CA.
 func (s *Server) openSaved(token join.Token) error {
 	path, saved := s.findSaved()
 	if path == "" {
-		return protocol.Errorf(protocol.InvalidArgument, "this node has no certificate yet; --token has a join token of the role block, which `ashlar token create` makes")
+		return protocol.Errorf(protocol.InvalidArgument, "this node has no certificate yet; create a join token of the role block with `ashlar token create`, and pass it with --token")
 	}
 	if token != (join.Token{}) && token.Pin != saved.Authority {
-		return protocol.Errorf(protocol.InvalidArgument, "the certificate of this node is from another CA than the token")
+		return protocol.Errorf(protocol.InvalidArgument, "the certificate of this node is from another CA than the token; use a token of this node's cluster")
 	}
 	source, err := trust.OpenFiles(join.Names(path), s.cfg.Logger)
 	if err == nil {
@@ -178,7 +178,7 @@ func (s *Server) enroll(ctx context.Context, token join.Token) error {
 		case protocol.Unauthorized, protocol.InvalidArgument, protocol.Unsupported:
 			return protocol.Errorf(protocol.InvalidArgument, "--token: %s", protocol.AsError(err).Detail)
 		}
-		s.cfg.Logger.Info("waits for a metaserver that accepts the join token", "join", s.cfg.Join, "error", err)
+		s.cfg.Logger.Info("waiting for a metaserver that accepts the join token", "join", s.cfg.Join, "error", err)
 		if !sleep.For(ctx, enrollPause) {
 			return protocol.Errorf(protocol.Canceled, "join: %w", ctx.Err())
 		}
@@ -190,7 +190,7 @@ func (s *Server) saveCertificate(f *join.File) (last error) {
 	saved := false
 	for _, path := range s.certificateFiles() {
 		if err := f.Save(path); err != nil {
-			s.cfg.Logger.Warn("a disk does not take the certificate", "file", path, "error", err)
+			s.cfg.Logger.Warn("cannot save the certificate on a disk; check that disk with `ashlar disk list`", "file", path, "error", err)
 			last = err
 		} else {
 			saved = true
@@ -199,10 +199,10 @@ func (s *Server) saveCertificate(f *join.File) (last error) {
 	if saved {
 		return nil
 	}
-	return cmp.Or(last, error(protocol.Errorf(protocol.Disk, "no disk works")))
+	return cmp.Or(last, error(protocol.Errorf(protocol.Disk, "no disk works; `ashlar disk list` says why")))
 }
 
-// keepCertificate renews the certificate until the server ends, also when the cluster has a new authority. If the
+// keepCertificate renews the certificate until the server ends, also when the cluster has a new CA. If the
 // metaservers refuse it, the node gets another one with its join token. The addresses of the metaservers are kept
 // beside the certificate.
 func (s *Server) keepCertificate() {
@@ -212,7 +212,7 @@ func (s *Server) keepCertificate() {
 		path, saved := s.findSaved()
 		if outdated && saved.Chain == s.cfg.trust.Chain() || saved.ShouldRenew(time.Now()) {
 			if err := s.renewCertificate(); err != nil && s.life.Err() == nil {
-				s.cfg.Logger.Warn("the certificate was not renewed; the node tries again", "valid_until", saved.Until, "error", err)
+				s.cfg.Logger.Warn("the certificate was not renewed; retrying", "valid_until", saved.Until, "error", err)
 			}
 		} else if known := s.known.Load(); !slices.Equal(known.Client, saved.Servers.Client) || !slices.Equal(known.Admin, saved.Servers.Admin) {
 			s.saveServers(*known)
@@ -238,7 +238,7 @@ func (s *Server) keepCertificate() {
 	}
 }
 
-// doubtCertificate makes keepCertificate look whether the metaservers still accept the certificate, if err says that
+// doubtCertificate makes keepCertificate check whether the metaservers still accept the certificate, if err says that
 // they have refused a request.
 func (s *Server) doubtCertificate(err error) {
 	if s.joined && protocol.KindOf(err) == protocol.Unauthorized {
@@ -249,7 +249,7 @@ func (s *Server) doubtCertificate(err error) {
 	}
 }
 
-// replaceRefused gets a certificate for a new key if the metaservers refuse the present one, because it was revoked for
+// replaceRefused gets a certificate for a new key if the metaservers refuse the current one, because it was revoked for
 // example. The error says that this is impossible.
 func (s *Server) replaceRefused() error {
 	// A refused request may have come on a connection with an older certificate.
@@ -270,7 +270,7 @@ func (s *Server) replaceRefused() error {
 	case s.cfg.Token == "":
 		s.cfg.Logger.Error("the metaservers refuse the certificate of this node", "error", refused)
 	default:
-		s.cfg.Logger.Error("the metaservers refuse the certificate of this node, and its join token", "error", refused, "token", err)
+		s.cfg.Logger.Error("the metaservers refuse the certificate of this node, and its join token; restart it with a new --token from `ashlar token create`", "error", refused, "token", err)
 	}
 	return err
 }
@@ -293,7 +293,7 @@ func (s *Server) renewCertificate() error {
 func (s *Server) saveServers(known join.Servers) {
 	for _, path := range s.certificateFiles() {
 		if err := join.SetServers(path, known); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.cfg.Logger.Warn("a disk does not take the addresses of the metaservers", "file", path, "error", err)
+			s.cfg.Logger.Warn("cannot save the addresses of the metaservers on a disk; check that disk with `ashlar disk list`", "file", path, "error", err)
 		}
 	}
 }

@@ -72,7 +72,7 @@ func TestCertificateAndJoin(t *testing.T) {
 	}
 }
 
-// TestRefusedDuringAnOutage: one metaserver refuses the certificate of the node, and the next one does not answer. The
+// TestRefusedDuringAnOutage: one metaserver refuses the certificate of the node, and the next one does not respond. The
 // node has to hear of the refusal, because it then gets another certificate.
 func TestRefusedDuringAnOutage(t *testing.T) {
 	a := trusttest.New(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
-// serveManifest answers GET and PUT /v1/metadata/{slot}, where the node stores which blocks
+// serveManifest handles GET and PUT /v1/metadata/{slot}, where the node stores which blocks
 // contain a backup of the metadata. The leader of the metaservers writes it. An operator
 // who has lost all metaservers reads it.
 func (s *Server) serveManifest(ctx *fasthttp.RequestCtx) error {

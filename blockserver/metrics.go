@@ -39,14 +39,14 @@ func newMetrics(s *Server) *metrics {
 		registry: prometheus.NewRegistry(), beside: s.cfg.OtherMetrics,
 		requests: counters("ashlar_blockserver_requests_total", "Requests by request (label verb) and outcome (ok or the kind of error).", "verb", "outcome"),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "ashlar_blockserver_request_duration_seconds", Help: "Time from receiving a request's headers until the answer is ready to be sent.",
+			Name: "ashlar_blockserver_request_duration_seconds", Help: "Time from receiving a request's headers until the response is ready to be sent.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2.5, 12),
 		}, []string{"verb"}),
 		received:  counter("ashlar_blockserver_received_bytes_total", "Bytes of blocks that were received completely."),
 		sent:      counter("ashlar_blockserver_sent_bytes_total", "Bytes of blocks that were sent."),
 		corrupt:   counter("ashlar_blockserver_corrupt_copies_total", "Copies that were found to be bad when they were read."),
 		registers: counters("ashlar_blockserver_register_attempts_total", "Attempts to register with the metaservers, by outcome.", "outcome"),
-		standIns:  counters("ashlar_blockserver_stand_in_reads_total", "Reads of coded blocks that this blockserver lacks, by result: computed from a stripe, fetched from a copy, busy or absent.", "result"),
+		standIns:  counters("ashlar_blockserver_stand_in_reads_total", "Reads of erasure-coded blocks that this blockserver lacks, by result: computed from a stripe, fetched from a copy, busy or absent.", "result"),
 	}
 	m.directCalls = counter("ashlar_blockserver_direct_requests_total", "Puts and gets of blocks that the gateway in the same process has made without a socket.")
 	for _, result := range []string{"computed", "fetched", "busy", "absent"} {
@@ -79,7 +79,7 @@ func (m *metrics) gatherer() prometheus.Gatherer {
 	return m.registry
 }
 
-// serve answers GET /metrics in the text format of Prometheus.
+// serve handles GET /metrics in the text format of Prometheus.
 func (m *metrics) serve(ctx *fasthttp.RequestCtx) error {
 	if err := checkMethod(ctx, "GET", fasthttp.MethodGet); err != nil {
 		return err
@@ -121,7 +121,7 @@ var (
 	acksDesc         = newGauge("ashlar_blockserver_disk_acknowledgements_total", "Acknowledgements that the disk has made since it was formatted.", "disk")
 	lostLinesDesc    = newGauge("ashlar_blockserver_log_lines_lost", "Lines of this server's log that could not be written, since it started.")
 	lostTotalDesc    = newGauge("ashlar_blockserver_log_lines_lost_total", "Lines of this server's log that could not be written.")
-	expiryDesc       = newGauge("ashlar_blockserver_certificate_expiry_timestamp_seconds", "When a certificate ends, in Unix seconds: that of the server, or of its ca.", "certificate")
+	expiryDesc       = newGauge("ashlar_blockserver_certificate_expiry_timestamp_seconds", "When a certificate expires, in Unix seconds: that of the server, or of its ca.", "certificate")
 	fullDesc         = newGauge("ashlar_blockserver_disk_full", "1 while the disk accepts no new blocks from clients, else 0. This begins at the high watermark, or without free inodes, and ends below the low watermark.", "disk")
 	verifiedDesc     = newGauge("ashlar_blockserver_scrub_files_total", "Block files that the scrub has verified since the disk was formatted.", "disk")
 	badDesc          = newGauge("ashlar_blockserver_scrub_bad_total", "Copies found to be bad since the disk was formatted, by the scrub or when they were read.", "disk")

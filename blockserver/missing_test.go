@@ -65,7 +65,7 @@ func TestForgetDisk(t *testing.T) {
 	}
 	path := pathOf([]byte("somewhere"))
 	n.wantKind(n.do(http.MethodGet, path, nil), protocol.Disk)
-	forget := func(disk *pb.DiskStatus, acceptLoss bool) answer {
+	forget := func(disk *pb.DiskStatus, acceptLoss bool) response {
 		body := fmt.Sprintf(`{"disk": "%x", "accept_loss": %v}`, disk.GetDisk(), acceptLoss)
 		return n.do(http.MethodPost, protocol.PathDiskForget, []byte(body), "Content-Type", "application/json")
 	}

@@ -14,7 +14,7 @@ import (
 
 // wanted is what the headers of a read request ask for.
 type wanted struct {
-	// zstd: answer with the stored zstd frames. It is never set together with span.
+	// zstd: respond with the stored zstd frames. It is never set together with span.
 	zstd bool
 	// span is the Range header; empty means all of the content.
 	span string

@@ -34,7 +34,7 @@ func verifyOrder(h protocol.Hash, u uint64) *pb.Order {
 }
 
 // sendOrders sends a batch of orders as a leader does.
-func (n *node) sendOrders(q *pb.OrdersRequest) (*pb.OrdersAnswer, answer) {
+func (n *node) sendOrders(q *pb.OrdersRequest) (*pb.OrdersAnswer, result) {
 	n.t.Helper()
 	body, err := q.MarshalVT()
 	if err != nil {
@@ -50,7 +50,7 @@ func (n *node) sendOrders(q *pb.OrdersRequest) (*pb.OrdersAnswer, answer) {
 	return out, a
 }
 
-// runOrder sends one order and returns its answer.
+// runOrder sends one order and returns its response.
 func (n *node) runOrder(o *pb.Order) *pb.OrderAnswer {
 	n.t.Helper()
 	got, a := n.sendOrders(&pb.OrdersRequest{Generation: 1, Term: 5, Orders: []*pb.Order{o}})
@@ -86,7 +86,7 @@ const (
 )
 
 // A delete order removes a file if and only if the file's version is below the order's. If
-// the file stays, the answer is a claim.
+// the file stays, the response is a claim.
 func TestOrderDelete(t *testing.T) {
 	t.Parallel()
 	n := startReady(t)
@@ -178,7 +178,7 @@ func serveSizeOnly(t *testing.T, size int) string {
 	return server.Listener.Addr().String()
 }
 
-// A bad file is moved to quarantine before the answer Lost, and stays known there.
+// A bad file is moved to quarantine before the response Lost, and stays known there.
 func TestOrderVerify(t *testing.T) {
 	t.Parallel()
 	n := startReady(t)
@@ -221,7 +221,7 @@ func TestOrdersOfADeposedLeader(t *testing.T) {
 	cfg := configFor(t, registrar.addr)
 	n := startNode(t, cfg)
 	n.waitReady()
-	batch := func(generation uint32, term uint64) (a answer) {
+	batch := func(generation uint32, term uint64) (a result) {
 		// With a new generation, the node first registers again.
 		if !wait.For(func() bool {
 			_, a = n.sendOrders(&pb.OrdersRequest{Generation: generation, Term: term})
@@ -253,7 +253,7 @@ func TestOrdersOfADeposedLeader(t *testing.T) {
 }
 
 // TestOrdersBehindADeleteThatHangs: a node has a delete that hangs, and a leader of a new
-// generation sends orders. The answer is Busy within the time slice of its batch. When the
+// generation sends orders. The response is Busy within the time slice of its batch. When the
 // delete has ended, the leader is admitted.
 func TestOrdersBehindADeleteThatHangs(t *testing.T) {
 	t.Parallel()
@@ -278,7 +278,7 @@ func TestOrdersBehindADeleteThatHangs(t *testing.T) {
 		}
 		return nil
 	})
-	deleted := make(chan answer, 1)
+	deleted := make(chan result, 1)
 	go func() {
 		_, a := n.sendOrders(&pb.OrdersRequest{Generation: 1, Term: 5, Orders: []*pb.Order{deleteOrder(h, 30)}})
 		deleted <- a

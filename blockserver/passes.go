@@ -23,13 +23,13 @@ import (
 const (
 	// defaultKeysEvery is the pause between two requests for the keys and for revoked certificates.
 	defaultKeysEvery = 5 * time.Second
-	// keysTimeout bounds the wait for a metaserver that does not answer.
+	// keysTimeout bounds the wait for a metaserver that does not respond.
 	keysTimeout = 3 * time.Second
 	// defaultPassNotice is more than the time after which a busy client renews its layout, which has its pass.
 	defaultPassNotice = time.Minute
 )
 
-// passKeys are what the metaservers have answered to the last request for keys. It never changes.
+// passKeys is the metaservers' response to the last request for keys. It is immutable.
 type passKeys struct {
 	// node is nil if some metaservers have no keys.
 	node *access.NodeKeys
@@ -43,7 +43,7 @@ func (k *passKeys) asksForPasses() bool {
 }
 
 // sealsFor reports whether the node seals a claim for a client that shows this pass to write. While clients
-// change to passes, the metaservers believe a claim without a seal from who has none.
+// change to passes, the metaservers accept an unsealed claim from a client that has no pass.
 func (k *passKeys) sealsFor(pass string, h protocol.Hash) bool {
 	return k.asksForPasses() || k != nil && k.node != nil && k.node.Admit(pass, access.Write, h, time.Now()) == nil
 }
@@ -71,7 +71,7 @@ func (s *Server) admit(ctx context.Context, pass string, verb access.Verbs, h pr
 	k := s.keys.Load()
 	switch {
 	case k == nil:
-		return protocol.Errorf(protocol.NotRegistered, "the node has not reached the metaservers since its start, so it cannot check clients")
+		return protocol.Errorf(protocol.NotRegistered, "the node has not reached the metaservers since its start, so it cannot check clients; retry in a moment")
 	case !k.asksForPasses():
 		return nil
 	}
@@ -88,7 +88,7 @@ func readPass(ctx *fasthttp.RequestCtx) string {
 }
 
 // learnKeys asks all metaservers for the keys of the node that is registered as m. The node uses keys only if
-// no metaserver that answers lacks them: clients would get no passes there. If none gives any, the error is that of
+// no metaserver that responds lacks them: clients would get no passes there. If none gives any, the error is that of
 // the last metaserver, or a refusal of the certificate. Then the keys stay as they are.
 func (s *Server) learnKeys(ctx context.Context, client *rpc.Client, m *membership) (failed error) {
 	if s.cfg.trust == nil {
@@ -97,19 +97,19 @@ func (s *Server) learnKeys(ctx context.Context, client *rpc.Client, m *membershi
 	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
 	defer cancel()
 	addresses := s.metaservers()
-	answers, errs := make([]pb.NodeKeysAnswer, len(addresses)), make([]error, len(addresses))
+	responses, errs := make([]pb.NodeKeysAnswer, len(addresses)), make([]error, len(addresses))
 	var asking sync.WaitGroup
 	for i, addr := range addresses {
 		mark, _ := s.revokedMarks.Load(addr)
 		request := &pb.NodeKeysRequest{Node: uint32(m.node)}
 		request.RevokedMark, _ = mark.(uint64)
-		asking.Go(func() { errs[i] = client.Call(ctx, addr, protocol.PathNodeKeys, request, &answers[i]) })
+		asking.Go(func() { errs[i] = client.Call(ctx, addr, protocol.PathNodeKeys, request, &responses[i]) })
 	}
 	asking.Wait()
 	var learned *access.NodeKeys
 	lacked := false
 	for i, err := range errs {
-		ans := &answers[i]
+		ans := &responses[i]
 		s.cfg.trust.RevokeList(ans.GetRevoked())
 		if err == nil {
 			s.revokedMarks.Store(addresses[i], ans.GetRevokedMark())
@@ -136,7 +136,7 @@ func (s *Server) learnKeys(ctx context.Context, client *rpc.Client, m *membershi
 }
 
 // useKeys replaces the keys. If clients have used the node without passes until now, it asks for them only
-// after Config.PassNotice. So clients that are at work have one by then, and commit what they have stored before.
+// after Config.PassNotice. So active clients have one by then, and commit what they have stored before.
 func (s *Server) useKeys(learned *access.NodeKeys) {
 	old, next := s.keys.Load(), &passKeys{node: learned}
 	switch {
@@ -161,7 +161,7 @@ func (s *Server) keepKeys() {
 		err := s.learnKeys(s.life, client, m)
 		s.doubtCertificate(err)
 		if err != nil && !silent && s.life.Err() == nil {
-			s.cfg.Logger.Warn("no metaserver answers a request for the keys of passes; the node uses those it has", "error", err)
+			s.cfg.Logger.Warn("no metaserver responds to the request for the keys that verify clients' block passes; the node keeps its current keys", "error", err)
 		}
 		silent = err != nil
 	}

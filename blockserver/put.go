@@ -33,7 +33,7 @@ func (s *Server) checkPut(ctx *fasthttp.RequestCtx, h protocol.Hash) (store.PutR
 	return r, s.store.CheckRoom(h)
 }
 
-// putBlock answers PUT /v1/blocks/{hash}. It reads the body only after checkPut has
+// putBlock handles PUT /v1/blocks/{hash}. It reads the body only after checkPut has
 // accepted the request.
 func (s *Server) putBlock(ctx *fasthttp.RequestCtx, h protocol.Hash) error {
 	r, err := s.checkPut(ctx, h)
@@ -74,12 +74,12 @@ func (s *Server) checkPost(ctx *fasthttp.RequestCtx) (store.PutRequest, error) {
 	}
 	r, err := s.checkHeaders(ctx, protocol.Hash{})
 	if err == nil && r.Zstd {
-		err = protocol.Errorf(protocol.Unsupported, "the server names plain bytes only; PUT compressed ones under their hash")
+		err = protocol.Errorf(protocol.Unsupported, "POST takes only uncompressed bytes; PUT compressed ones under their hash")
 	}
 	return r, err
 }
 
-// postBlock answers POST /v1/blocks: the server computes the hash of the plain bytes in the
+// postBlock handles POST /v1/blocks: the server computes the hash of the plain bytes in the
 // body.
 func (s *Server) postBlock(ctx *fasthttp.RequestCtx) error {
 	r, err := s.checkPost(ctx)
@@ -146,7 +146,7 @@ func parsePlainSize(s string) (int, error) {
 	return int(n), nil
 }
 
-// storeAndReply stores r with this body, releases the body, and answers with the
+// storeAndReply stores r with this body, releases the body, and responds with the
 // acknowledgement. To check and store the block, the node also makes its other form, compressed
 // or plain, which takes memory. That memory is charged only now, when the body has arrived, so a
 // request that never sends its body takes none.
@@ -208,7 +208,7 @@ func otherFormSize(r *store.PutRequest) int {
 	return protocol.MaxBlockSize
 }
 
-// acknowledge returns the answer with a claim for a client that showed this pass, and the keys with which the
+// acknowledge returns the response with a claim for a client that showed this pass, and the keys with which the
 // node has sealed the claim; nil if it has not.
 func (s *Server) acknowledge(c protocol.Claim, pass string) (*pb.Ack, *access.NodeKeys) {
 	ack := &pb.Ack{

@@ -85,7 +85,7 @@ func TestPutVersions(t *testing.T) {
 		return a.Header.Get(protocol.HeaderVersion)
 	}
 	// A request without a version gets the highest one that the node has met, which is the
-	// one from Register's answer here.
+	// one from Register's response here.
 	for _, step := range []struct{ sent, kept string }{{"", "1.50"}, {"1.60", "1.60"}, {"1.55", "1.60"}, {"", "1.60"}} {
 		if got := put(step.sent); got != step.kept {
 			t.Errorf("sent %q, kept %s, not %s", step.sent, got, step.kept)

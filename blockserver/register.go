@@ -18,7 +18,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// membership is the answer to a Register request.
+// membership is the response to a Register request.
 type membership struct {
 	node        protocol.NodeID
 	incarnation protocol.Incarnation
@@ -33,7 +33,7 @@ type membership struct {
 // metaservers returns the client addresses of the metaservers.
 func (s *Server) metaservers() []string { return s.known.Load().Client }
 
-// requireRegistration returns the present registration, or NotRegistered if the node must
+// requireRegistration returns the current registration, or NotRegistered if the node must
 // not acknowledge anything. Another registration may replace it at any time.
 func (s *Server) requireRegistration() (*membership, error) {
 	m := s.member.Load()
@@ -53,7 +53,7 @@ func (s *Server) endRegistration(m *membership, q *pb.OrdersRequest) {
 	if !s.member.CompareAndSwap(m, nil) {
 		return
 	}
-	s.cfg.Logger.Warn("the log knows a later start of this node; registering again", "node", m.node, "incarnation", uint64(m.incarnation), "known", q.GetIncarnation(),
+	s.cfg.Logger.Warn("the metaservers have recorded a later start of this node; registering again. If this repeats, look for a second process with a copy of its disks", "node", m.node, "incarnation", uint64(m.incarnation), "known", q.GetIncarnation(),
 		"generation", m.version.Generation, "leaders", q.GetGeneration())
 	s.superseded <- struct{}{}
 }
@@ -72,12 +72,12 @@ func (s *Server) highestSeen() protocol.Version {
 // A block file would keep such a version for ever, and at the next start it would look as
 // if the metadata had been rolled back. If v is above the highest version known here, the
 // node asks the metaservers, once for all waiting requests. The error is Unavailable if not
-// all of them have answered.
+// all of them have responded.
 func (s *Server) checkVersion(ctx context.Context, v protocol.Version) error {
 	if !s.newestVersion().Less(v) {
 		return nil
 	}
-	// The request that asks may wait long for a version that never comes, and learn v on the way.
+	// The running query may wait long for another version that never comes, and learn v meanwhile.
 	look, ended := time.NewTicker(secondAsk), ctx.Done()
 	defer look.Stop()
 	for s.newestVersion().Less(v) {
@@ -122,7 +122,7 @@ func (s *Server) newestVersion() protocol.Version {
 // askVersions asks the metaserver that reported the highest version last time. If it is
 // slow, fails or has a version below v, the node asks all others too. While one is silent, it
 // asks the others again and again: if the leader hangs, they may apply v only after the
-// election. It returns when v is known or all have answered once, with the last error.
+// election. It returns when v is known or all have responded once, with the last error.
 func (s *Server) askVersions(ctx context.Context, v protocol.Version) (failed error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -131,7 +131,7 @@ func (s *Server) askVersions(ctx context.Context, v protocol.Version) (failed er
 		err error
 	}
 	addrs := s.metaservers()
-	replies, open, answered := make(chan reply, len(addrs)), map[int]bool{}, map[int]bool{}
+	replies, open, responded := make(chan reply, len(addrs)), map[int]bool{}, map[int]bool{}
 	ask := func(at int) {
 		open[at] = true
 		go func() { replies <- reply{at, s.askVersion(ctx, at, addrs[at])} }()
@@ -139,7 +139,7 @@ func (s *Server) askVersions(ctx context.Context, v protocol.Version) (failed er
 	ask(int(s.best.Load()) % len(addrs))
 	patience := time.NewTicker(secondAsk)
 	defer patience.Stop()
-	for len(answered) < len(addrs) {
+	for len(responded) < len(addrs) {
 		again := false
 		select {
 		case r := <-replies:
@@ -149,12 +149,12 @@ func (s *Server) askVersions(ctx context.Context, v protocol.Version) (failed er
 			if r.err != nil {
 				failed = r.err
 			}
-			open[r.at], answered[r.at] = false, true
+			open[r.at], responded[r.at] = false, true
 		case <-patience.C:
 			again = true
 		}
 		for at := range addrs {
-			if !open[at] && (again || !answered[at]) {
+			if !open[at] && (again || !responded[at]) {
 				ask(at)
 			}
 		}
@@ -166,11 +166,11 @@ func (s *Server) askVersions(ctx context.Context, v protocol.Version) (failed er
 func (s *Server) askVersion(ctx context.Context, at int, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
-	var answer pb.PrepareAnswer
-	if err := s.peers.Call(ctx, addr, protocol.PathPrepare, &pb.PrepareRequest{}, &answer); err != nil {
+	var response pb.PrepareAnswer
+	if err := s.peers.Call(ctx, addr, protocol.PathPrepare, &pb.PrepareRequest{}, &response); err != nil {
 		return err
 	}
-	v := protocol.Version{Generation: answer.GetVersion().GetGeneration(), Counter: answer.GetVersion().GetCounter()}
+	v := protocol.Version{Generation: response.GetVersion().GetGeneration(), Counter: response.GetVersion().GetCounter()}
 	if s.noteVersion(v) {
 		s.best.Store(int32(at))
 	}
@@ -191,8 +191,8 @@ func (s *Server) noteVersion(v protocol.Version) bool {
 	}
 }
 
-// register asks the metaservers until they register the node, refuse it for good, or ctx
-// ends (Canceled). The store records the answer.
+// register asks the metaservers until they register the node, refuse it permanently, or ctx is done
+// (Canceled). The store records the response.
 func (s *Server) register(ctx context.Context) error {
 	client := s.newMetaClient()
 	defer client.Close()
@@ -213,7 +213,7 @@ func (s *Server) register(ctx context.Context) error {
 			return err // the first start ends with an error that no retry can help
 		}
 		if isStaleStart(err) {
-			// The log applied this request, but the answer was lost. Then the log applied
+			// The log applied this request, but the response was lost. Then the log applied
 			// an older request of this node. So the node begins a new start.
 			request = s.newRegisterRequest()
 		}
@@ -295,7 +295,7 @@ func (s *Server) registerAtAny(ctx context.Context, client *rpc.Client, q *pb.Re
 }
 
 // preferRefusal returns the last of two errors, unless the first one refuses this node's certificate: one metaserver that
-// does not answer must not hide that.
+// does not respond must not hide that.
 func preferRefusal(first, last error) error {
 	if protocol.KindOf(first) == protocol.Unauthorized {
 		return first
@@ -323,15 +323,15 @@ func (s *Server) reportCopy(ctx context.Context, h protocol.Hash, node protocol.
 }
 
 // askLeader sends a request to the leader, and returns the last error if it finds none. It begins with the metaserver
-// that has answered last, so that one that hangs does not delay every request. Several metaservers may have the
-// request at once, so each gets an answer of its own.
-func (s *Server) askLeader(ctx context.Context, path string, q, answer rpc.Message) error {
+// that has responded last, so that one that hangs does not delay every request. Several metaservers may have the
+// request at once, so each gets a response of its own.
+func (s *Server) askLeader(ctx context.Context, path string, q, response rpc.Message) error {
 	type reply struct {
-		from   string
-		answer rpc.Message
+		from     string
+		response rpc.Message
 	}
-	addrs, empty := s.metaservers(), proto.CloneOf(answer)
-	if last := s.answered.Load(); last != nil {
+	addrs, empty := s.metaservers(), proto.CloneOf(response)
+	if last := s.responded.Load(); last != nil {
 		first := max(slices.Index(addrs, *last), 0)
 		addrs = slices.Concat(addrs[first:], addrs[:first])
 	}
@@ -345,37 +345,37 @@ func (s *Server) askLeader(ctx context.Context, path string, q, answer rpc.Messa
 		prefer:  preferRefusal,
 	}.run(ctx)
 	if err == nil {
-		s.answered.Store(&got.from)
-		proto.Merge(answer, got.answer)
+		s.responded.Store(&got.from)
+		proto.Merge(response, got.response)
 	}
 	return err
 }
 
-// registerAt sends the request to one metaserver and checks the answer.
+// registerAt sends the request to one metaserver and checks the response.
 func (s *Server) registerAt(ctx context.Context, client *rpc.Client, addr string, q *pb.RegisterRequest) (*membership, error) {
-	var answer pb.RegisterAnswer
-	err := client.Call(ctx, addr, protocol.PathNodeRegister, q, &answer)
+	var response pb.RegisterAnswer
+	err := client.Call(ctx, addr, protocol.PathNodeRegister, q, &response)
 	s.metrics.registers.WithLabelValues(outcome(err)).Inc()
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := protocol.IDFromBytes(answer.GetCluster())
+	cluster, err := protocol.IDFromBytes(response.GetCluster())
 	if err != nil {
-		return nil, protocol.Errorf(protocol.Internal, "%s answered register with a malformed cluster id: %w", addr, err)
+		return nil, protocol.Errorf(protocol.Internal, "%s responded to the registration with a malformed cluster id: %w", addr, err)
 	}
-	if v := answer.GetVersion(); v.GetGeneration() == 0 {
-		return nil, protocol.Errorf(protocol.Internal, "%s answered register without a version", addr)
+	if v := response.GetVersion(); v.GetGeneration() == 0 {
+		return nil, protocol.Errorf(protocol.Internal, "%s responded to the registration without a version", addr)
 	}
-	if answer.GetNode() == 0 || len(answer.GetDiskNumbers()) != len(q.GetDisks()) {
-		return nil, protocol.Errorf(protocol.Internal, "%s answered register for node %d and %d disks; there are %d", addr, answer.GetNode(), len(answer.GetDiskNumbers()), len(q.GetDisks()))
+	if response.GetNode() == 0 || len(response.GetDiskNumbers()) != len(q.GetDisks()) {
+		return nil, protocol.Errorf(protocol.Internal, "%s responded to the registration for node %d and %d disks; there are %d", addr, response.GetNode(), len(response.GetDiskNumbers()), len(q.GetDisks()))
 	}
-	if answer.GetZoneRefused() {
+	if response.GetZoneRefused() {
 		s.cfg.Logger.Warn("this node stays in its former zone, because objects would no longer survive the loss of a zone; `ashlar doctor` says how to accept that", "refused_zone", q.GetZone())
 	}
-	v := answer.GetVersion()
+	v := response.GetVersion()
 	return &membership{
-		node: protocol.NodeID(answer.GetNode()), incarnation: protocol.Incarnation(answer.GetIncarnation()),
-		cluster: cluster, disks: answer.GetDiskNumbers(), hasCodes: answer.GetHasCodes(),
+		node: protocol.NodeID(response.GetNode()), incarnation: protocol.Incarnation(response.GetIncarnation()),
+		cluster: cluster, disks: response.GetDiskNumbers(), hasCodes: response.GetHasCodes(),
 		version: protocol.Version{Generation: v.GetGeneration(), Counter: v.GetCounter()},
 	}, nil
 }
@@ -397,7 +397,7 @@ func (s *Server) acceptRegistration(m *membership) error {
 
 // pauseBeforeRetry waits before the next round. The pause doubles each time, up to
 // maxRegisterBackoff, and is random in its upper half, so that nodes that start together do
-// not ask at the same time. It returns false if ctx ends.
+// not ask at the same time. It returns false if ctx is done.
 func pauseBeforeRetry(ctx context.Context, attempt int) bool {
 	most := maxRegisterBackoff
 	if attempt < 16 {

@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// wantUnregistered checks that n acknowledges nothing and still answers reads.
+// wantUnregistered checks that n acknowledges nothing and still responds to reads.
 func wantUnregistered(t *testing.T, n *node) {
 	t.Helper()
 	plain := []byte("too early")
@@ -40,7 +40,7 @@ func wantUnregistered(t *testing.T, n *node) {
 func TestNothingAcknowledgedBeforeRegister(t *testing.T) {
 	t.Parallel()
 	r := newRegistrar(t)
-	r.setAnswer(func(*pb.RegisterRequest) (*pb.RegisterAnswer, error) {
+	r.setResponse(func(*pb.RegisterRequest) (*pb.RegisterAnswer, error) {
 		return nil, protocol.Errorf(protocol.Unavailable, "no leader yet")
 	})
 	n := startNode(t, configFor(t, r.addr))
@@ -48,7 +48,7 @@ func TestNothingAcknowledgedBeforeRegister(t *testing.T) {
 		t.Fatal("it does not keep trying")
 	}
 	wantUnregistered(t, n)
-	r.setAnswer(r.admit)
+	r.setResponse(r.admit)
 	n.waitReady()
 	n.mustPut([]byte("now"))
 	if a := n.do(http.MethodGet, "/readyz", nil); a.StatusCode != http.StatusOK {
@@ -65,7 +65,7 @@ func TestNothingAcknowledgedBeforeRegister(t *testing.T) {
 func TestRegisterFollowsLeader(t *testing.T) {
 	t.Parallel()
 	leader, follower := newRegistrar(t), newRegistrar(t)
-	follower.setAnswer(func(*pb.RegisterRequest) (*pb.RegisterAnswer, error) {
+	follower.setResponse(func(*pb.RegisterRequest) (*pb.RegisterAnswer, error) {
 		return nil, &protocol.Error{Kind: protocol.NotLeader, Leader: leader.addr}
 	})
 	dead := listen(t)
@@ -85,21 +85,21 @@ func TestRegisterNotLeaderInCircles(t *testing.T) {
 			return nil, &protocol.Error{Kind: protocol.NotLeader, Leader: to.addr}
 		}
 	}
-	a.setAnswer(circle(b))
-	b.setAnswer(circle(a))
+	a.setResponse(circle(b))
+	b.setResponse(circle(a))
 	n := startNode(t, configFor(t, a.addr))
 	if !wait.For(func() bool { return len(a.registerRequests()) > 4 }) {
 		t.Fatal("it does not keep trying")
 	}
-	b.setAnswer(b.admit)
+	b.setResponse(b.admit)
 	n.waitReady()
 }
 
-func TestRegisterMalformedAnswer(t *testing.T) {
+func TestRegisterMalformedResponse(t *testing.T) {
 	t.Parallel()
 	r := newRegistrar(t)
 	bad := []*pb.RegisterAnswer{{}, {Node: 1, Cluster: []byte("short"), DiskNumbers: []uint32{0}}, {Node: 1, Cluster: r.cluster[:]}, {Cluster: r.cluster[:], DiskNumbers: []uint32{0}}}
-	r.setAnswer(func(q *pb.RegisterRequest) (*pb.RegisterAnswer, error) {
+	r.setResponse(func(q *pb.RegisterRequest) (*pb.RegisterAnswer, error) {
 		if len(bad) == 0 {
 			return r.admit(q)
 		}
@@ -130,7 +130,7 @@ func TestRefusedForGood(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []protocol.Kind{protocol.Removed, protocol.WrongCluster} {
 		r := newRegistrar(t)
-		r.setAnswer(func(*pb.RegisterRequest) (*pb.RegisterAnswer, error) { return nil, protocol.Errorf(kind, "go away") })
+		r.setResponse(func(*pb.RegisterRequest) (*pb.RegisterAnswer, error) { return nil, protocol.Errorf(kind, "go away") })
 		n := startNode(t, configFor(t, r.addr))
 		if err := waitUntilEnded(t, n); protocol.KindOf(err) != kind {
 			t.Errorf("%s: %v", kind, err)
@@ -224,11 +224,11 @@ func TestConfigRefused(t *testing.T) {
 }
 
 // TestRegisterThatCanNeverSucceed: if the metaservers refuse the node's request as invalid,
-// the node ends with the reason and does not go on asking.
+// the node ends with the reason and does not continue asking.
 func TestRegisterThatCanNeverSucceed(t *testing.T) {
 	t.Parallel()
 	r := newRegistrar(t)
-	r.setAnswer(func(*pb.RegisterRequest) (*pb.RegisterAnswer, error) {
+	r.setResponse(func(*pb.RegisterRequest) (*pb.RegisterAnswer, error) {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "start it with --advertise")
 	})
 	dead := listen(t)

@@ -11,15 +11,15 @@ import (
 // sendFileFrom is the stored size from which the kernel sends a block. A smaller one is not worth four more system calls.
 const sendFileFrom = 256 << 10
 
-// sendFile answers with the zstd frames without reading them, if the client verifies them itself. If it returns true, it
-// closes the block later. Otherwise sendStored has to answer, which also finds what is wrong with a file.
+// sendFile responds with the zstd frames without reading them, if the client verifies them itself. If it returns true, it
+// closes the block later. Otherwise sendStored has to respond, which also finds what is wrong with a file.
 func (s *Server) sendFile(ctx *fasthttp.RequestCtx, block *store.Block) bool {
 	who, size := rpc.SenderOf(ctx), int(block.Info.StoredSize)
 	if size < sendFileFrom || !checksHash(ctx) || !rpc.CanSendFile(ctx) {
 		return false
 	}
 	file := block.SeekStored()
-	// The block takes no memory of this process. It counts all the same, so that slow clients cannot hold more files.
+	// The block takes no memory of this process. It is charged anyway, so that slow clients cannot hold more files.
 	if file == nil || s.memory.charge(who, size) != nil {
 		return false
 	}

@@ -17,7 +17,7 @@ func TestSendFile(t *testing.T) {
 	n := startReady(t, func(c *Config) { dir = c.Data[0].Path })
 	plain := randomBytes(1, 1<<20)
 	path := n.mustPut(plain)
-	asSDK := func() answer {
+	asSDK := func() response {
 		return n.do(http.MethodGet, path, nil, "Accept-Encoding", "zstd", protocol.HeaderCluster, n.store.Cluster().String())
 	}
 	want := n.do(http.MethodGet, path, nil, "Accept-Encoding", "zstd")

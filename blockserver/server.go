@@ -46,7 +46,7 @@ type Server struct {
 	scrub  *scrub.Scrub
 	// users counts the requests of clients for blocks. Orders and the scrub yield to them.
 	users *yield.Gate
-	// standIns gets the blocks that clients ask this node for in place of another.
+	// standIns fetches or reconstructs the erasure-coded blocks that clients ask this node for while their own node is down.
 	standIns *pieces.Fetcher
 	leftOut  leftOut
 
@@ -54,7 +54,7 @@ type Server struct {
 	// time.
 	touches, slots chan struct{}
 
-	// member is the present registration; nil if there is none. superseded wakes
+	// member is the current registration; nil if there is none. superseded wakes
 	// keepRegistered when the registration has ended.
 	member     atomic.Pointer[membership]
 	superseded chan struct{}
@@ -66,9 +66,9 @@ type Server struct {
 	// best is the index of the metaserver that reported the version in newest.
 	best   atomic.Int32
 	asking chan struct{}
-	// answered is the metaserver that has answered askLeader last.
-	answered atomic.Pointer[string]
-	// keys are those for passes and claims; nil until the metaservers have answered a request for them.
+	// responded is the metaserver that has responded to askLeader last.
+	responded atomic.Pointer[string]
+	// keys are those for passes and claims; nil until the metaservers have responded to a request for them.
 	keys atomic.Pointer[passKeys]
 	// revokedMarks has the mark of the last list of revoked certificates from each metaserver, by its address.
 	revokedMarks sync.Map
@@ -98,7 +98,7 @@ type Server struct {
 	cut, lost error
 }
 
-// Start opens the store and the port, and returns when the server can answer reads. The
+// Start opens the store and the port, and returns when the server can respond to reads. The
 // node registers in the background. ctx is not used after Start has returned. The error is
 // InvalidArgument for a Config that cannot work, Unavailable if the port cannot be opened,
 // or one of store.Open.
@@ -164,9 +164,8 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// Run starts a server. It returns nil when ctx ends, and an error when the server cannot go
-// on. It waits for requests in progress, but cuts them off after drainTimeout, which is no
-// error.
+// Run starts a server. It returns nil when ctx is done, and an error when the server cannot continue. It
+// waits for requests in progress, but cuts them off after drainTimeout, which is no error.
 func Run(ctx context.Context, cfg Config) error {
 	s, err := Start(ctx, cfg)
 	if err != nil {
@@ -190,7 +189,7 @@ func Run(ctx context.Context, cfg Config) error {
 	defer cancel()
 	err = s.Close(drain)
 	if errors.Is(s.cut, context.DeadlineExceeded) {
-		s.cfg.Logger.Warn("requests under way were cut", "after", drainTimeout)
+		s.cfg.Logger.Warn("requests in progress were aborted at shutdown", "after", drainTimeout)
 		err = s.lost
 	}
 	return errors.Join(cause, err)
@@ -280,7 +279,7 @@ func (s *Server) DiskFailure() (last error) {
 // From then on it may acknowledge.
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
-// Wait waits until the server was closed, and returns nil, or until it cannot go on, and
+// Wait waits until the server was closed, and returns nil, or until it cannot continue, and
 // returns the reason. Removed and WrongCluster mean that the metaservers have refused the
 // node's identity. After an error, the caller still has to call Close.
 func (s *Server) Wait() error {
@@ -293,7 +292,7 @@ func (s *Server) Wait() error {
 	}
 }
 
-// Close accepts no more requests, and waits for those over HTTP until ctx ends. It cuts
+// Close accepts no more requests, and waits for those over HTTP until ctx is done. It cuts
 // off the others, waits for the disks, and closes the store. It returns ctx's error if it
 // has cut off any request. Later calls wait for the first one.
 func (s *Server) Close(ctx context.Context) error {
@@ -337,28 +336,28 @@ func (s *Server) addRoutes() {
 	raw(pathReady, "readyz", s.readyz)
 	raw(pathMetrics, "metrics", s.metrics.serve)
 	s.rpc.HandleFailureReports()
-	rpc.Handle(s.rpc, protocol.PathTouch, func(ctx context.Context, q *pb.TouchRequest) (answer *pb.TouchAnswer, err error) {
+	rpc.Handle(s.rpc, protocol.PathTouch, func(ctx context.Context, q *pb.TouchRequest) (response *pb.TouchAnswer, err error) {
 		err = s.runMeasured("touch", func() error {
-			answer, err = s.touchBlocks(ctx, q)
+			response, err = s.touchBlocks(ctx, q)
 			return err
 		})
-		return answer, err
+		return response, err
 	})
 	s.rpc.LimitBody(protocol.PathTouch, protocol.MaxMetaRequest)
-	rpc.Handle(s.rpc, protocol.PathOrders, func(ctx context.Context, q *pb.OrdersRequest) (answer *pb.OrdersAnswer, err error) {
+	rpc.Handle(s.rpc, protocol.PathOrders, func(ctx context.Context, q *pb.OrdersRequest) (response *pb.OrdersAnswer, err error) {
 		err = s.runMeasured("orders", func() error {
-			answer, err = s.carryOutOrders(ctx, q)
+			response, err = s.carryOutOrders(ctx, q)
 			return err
 		})
-		return answer, err
+		return response, err
 	})
 	s.rpc.LimitBody(protocol.PathOrders, protocol.MaxMetaRequest)
-	rpc.Handle(s.rpc, protocol.PathDiskForget, func(ctx context.Context, q *pb.ForgetDiskRequest) (answer *pb.ForgetDiskAnswer, err error) {
+	rpc.Handle(s.rpc, protocol.PathDiskForget, func(ctx context.Context, q *pb.ForgetDiskRequest) (response *pb.ForgetDiskAnswer, err error) {
 		err = s.runMeasured("forget", func() error { return s.forgetDisk(ctx, q) })
 		return &pb.ForgetDiskAnswer{}, err
 	})
 	s.rpc.LimitBody(protocol.PathDiskForget, protocol.MaxMetaRequest)
-	rpc.Handle(s.rpc, protocol.PathScrub, func(_ context.Context, q *pb.ScrubRequest) (answer *pb.ScrubAnswer, err error) {
+	rpc.Handle(s.rpc, protocol.PathScrub, func(_ context.Context, q *pb.ScrubRequest) (response *pb.ScrubAnswer, err error) {
 		err = s.runMeasured("scrub", func() error { return s.changeScrub(q) })
 		return &pb.ScrubAnswer{}, err
 	})
@@ -385,14 +384,14 @@ func (s *Server) carryOutOrders(ctx context.Context, q *pb.OrdersRequest) (*pb.O
 			return nil, err
 		}
 		s.endRegistration(m, q)
-		return nil, protocol.Errorf(protocol.NotRegistered, "the node was admitted as incarnation %d in generation %d, and the leader is in generation %d and knows incarnation %d; it registers anew", m.incarnation, m.version.Generation, q.GetGeneration(), q.GetIncarnation())
+		return nil, protocol.Errorf(protocol.NotRegistered, "the node was admitted as incarnation %d in generation %d, and the leader is in generation %d and knows incarnation %d; it is registering again", m.incarnation, m.version.Generation, q.GetGeneration(), q.GetIncarnation())
 	}
 	s.notePieces(ctx, q)
-	answer, err := s.orders.CarryOut(ctx, q)
+	response, err := s.orders.CarryOut(ctx, q)
 	if err == nil {
-		answer.Node, answer.Incarnation = uint32(m.node), uint64(m.incarnation)
+		response.Node, response.Incarnation = uint32(m.node), uint64(m.incarnation)
 	}
-	return answer, err
+	return response, err
 }
 
 // charge reserves memory for a block that an order fetches.
@@ -445,12 +444,12 @@ func (s *Server) checkExpect(ctx *fasthttp.RequestCtx) error {
 // meanwhile.
 func (s *Server) runMeasured(name string, fn func() error) (err error) {
 	if !s.work.TryRLock() {
-		return protocol.Errorf(protocol.Unavailable, "the server is closing")
+		return protocol.Errorf(protocol.Unavailable, "the server is closing; retry on another one, or after its restart")
 	}
 	defer s.work.RUnlock()
 	begun := time.Now()
 	// This error is counted if fn panics.
-	err = protocol.Errorf(protocol.Internal, "the handler broke")
+	err = protocol.Errorf(protocol.Internal, "the request handler panicked; see the log of the blockserver, and report this bug")
 	defer func() { s.metrics.observe(name, begun, err) }()
 	err = fn()
 	return err

@@ -79,7 +79,7 @@ func wantsOwnFile(ctx *fasthttp.RequestCtx) bool {
 	return len(ctx.Request.Header.Peek(protocol.HeaderOwnFile)) > 0
 }
 
-// standIn answers a read of a block that this node cannot open, with a copy from another node or with the result of
+// standIn responds to a read of a block that this node cannot open, with a copy from another node or with the result of
 // decoding. If the block is in no stripe, or is lost, it returns cause. If it cannot tell now, the error is Busy: after
 // Unavailable the SDK would avoid this node, and NotFound would count towards DataLost.
 func (s *Server) standIn(ctx *fasthttp.RequestCtx, h protocol.Hash, cause error) error {
@@ -121,12 +121,12 @@ func (s *Server) explainBusy(ctx *fasthttp.RequestCtx, h protocol.Hash, cause er
 	return protocol.Errorf(kind, "this node lacks block %s and cannot compute it now; try again: %s", h, why)
 }
 
-// findElsewhere gets a block by the recipe of any metaserver, and if that fails, by the leader's. So NotFound
-// rests on a linearizable read.
+// findElsewhere gets a block by the recipe of any metaserver, and if that fails, by the leader's. So NotFound is
+// based on a linearizable read.
 func (s *Server) findElsewhere(ctx context.Context, h protocol.Hash) (piece *pieces.Piece, failed error) {
 	var tried *pb.RecipeAnswer
 	for _, level := range []pb.Level{pb.Level_LEVEL_STALE, pb.Level_LEVEL_LINEARIZABLE} {
-		answer, err := s.askRecipes(ctx, h, level)
+		response, err := s.askRecipes(ctx, h, level)
 		if err != nil {
 			failed = err // NotFound comes from a metaserver that knows no stripes
 			if level == pb.Level_LEVEL_STALE {
@@ -134,11 +134,11 @@ func (s *Server) findElsewhere(ctx context.Context, h protocol.Hash) (piece *pie
 			}
 			continue
 		}
-		if answer.Version = nil; tried != nil && proto.Equal(answer, tried) {
+		if response.Version = nil; tried != nil && proto.Equal(response, tried) {
 			break
 		}
-		tried = answer
-		if piece, failed = s.followRecipes(ctx, h, answer); failed == nil || protocol.KindOf(failed) == protocol.Busy {
+		tried = response
+		if piece, failed = s.followRecipes(ctx, h, response); failed == nil || protocol.KindOf(failed) == protocol.Busy {
 			break
 		}
 	}
@@ -150,20 +150,20 @@ func (s *Server) askRecipes(ctx context.Context, h protocol.Hash, level pb.Level
 	if !s.leftOut.enforces(standInAsksLeader) {
 		level = pb.Level_LEVEL_STALE
 	}
-	answer := &pb.RecipeAnswer{}
-	return answer, s.askLeader(ctx, protocol.PathRecipe, &pb.RecipeRequest{Hash: h[:], Level: level}, answer)
+	response := &pb.RecipeAnswer{}
+	return response, s.askLeader(ctx, protocol.PathRecipe, &pb.RecipeRequest{Hash: h[:], Level: level}, response)
 }
 
-func (s *Server) followRecipes(ctx context.Context, h protocol.Hash, answer *pb.RecipeAnswer) (*pieces.Piece, error) {
+func (s *Server) followRecipes(ctx context.Context, h protocol.Hash, response *pb.RecipeAnswer) (*pieces.Piece, error) {
 	// If this node should have the block, the client has to hear that it does not. Its report starts the repair.
-	if len(answer.GetRecipes()) == 0 || slices.Contains(answer.GetSources(), s.cfg.Advertise) {
-		return nil, protocol.Errorf(protocol.NotFound, "this node is no stand-in for block %s", h)
+	if len(response.GetRecipes()) == 0 || slices.Contains(response.GetSources(), s.cfg.Advertise) {
+		return nil, protocol.Errorf(protocol.NotFound, "this node should have block %s itself, so it does not reconstruct it", h)
 	}
 	defer trace.Begin(ctx, trace.Blockservers).End()
-	return s.standIns.Get(ctx, pieces.Request{Hash: h, Sources: answer.GetSources(), Recipes: answer.GetRecipes()})
+	return s.standIns.Get(ctx, pieces.Request{Hash: h, Sources: response.GetSources(), Recipes: response.GetRecipes()})
 }
 
-// sendPiece answers with a block that this node has no file of, and so no version.
+// sendPiece responds with a block that this node has no file of, and so no version.
 func (s *Server) sendPiece(ctx *fasthttp.RequestCtx, h protocol.Hash, piece *pieces.Piece) error {
 	l, err := s.memory.lease(rpc.SenderOf(ctx), len(piece.Content))
 	if err != nil {

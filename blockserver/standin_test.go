@@ -31,30 +31,30 @@ func (r *registrar) setRecipes(fn func(*pb.RecipeRequest) (*pb.RecipeAnswer, err
 	r.recipes = fn
 }
 
-// recipeAnswer returns what a metaserver says about block 0 now.
-func (b *stripeBed) recipeAnswer() *pb.RecipeAnswer {
+// recipeResponse returns what a metaserver says about block 0 now.
+func (b *stripeBed) recipeResponse() *pb.RecipeAnswer {
 	recipe := proto.CloneOf(b.recipe)
 	return &pb.RecipeAnswer{Sources: recipe.Pieces[0].Sources, Recipes: []*pb.Recipe{recipe}}
 }
 
-// publish makes the metaserver answer with the recipe as it is now, and returns the count of its answers.
+// publish makes the metaserver response with the recipe as it is now, and returns the count of its responses.
 func (b *stripeBed) publish() *atomic.Int32 {
-	answer, asked := b.recipeAnswer(), new(atomic.Int32)
+	response, asked := b.recipeResponse(), new(atomic.Int32)
 	b.meta.setRecipes(func(*pb.RecipeRequest) (*pb.RecipeAnswer, error) {
 		asked.Add(1)
-		return answer, nil
+		return response, nil
 	})
 	return asked
 }
 
 // read asks a node for block 0 as the SDK does.
-func (b *stripeBed) read(n *node, headers ...string) answer {
+func (b *stripeBed) read(n *node, headers ...string) response {
 	b.t.Helper()
 	return n.do(http.MethodGet, pathOf(b.plain[0]), nil, slices.Concat([]string{"Accept-Encoding", "zstd", protocol.HeaderCluster, b.meta.cluster.String()}, headers)...)
 }
 
 // readUntilSure reads again while the node says busy, which a stalled machine may cause.
-func (b *stripeBed) readUntilSure(n *node) (a answer) {
+func (b *stripeBed) readUntilSure(n *node) (a response) {
 	b.t.Helper()
 	wait.Until(b.t, "an answer other than busy", func() bool {
 		a = b.read(n)
@@ -79,7 +79,7 @@ func (b *stripeBed) wantRead(n *node) {
 	}
 }
 
-func checkKind(what string, a answer, kind protocol.Kind) error {
+func checkKind(what string, a response, kind protocol.Kind) error {
 	if a.kind() != kind.String() {
 		return fmt.Errorf("%s: answered %d %s, not %s", what, a.StatusCode, a.kind(), kind)
 	}
@@ -168,7 +168,7 @@ func checkStandInSaysBusy(b *stripeBed) error {
 func checkStandInAsksLeader(b *stripeBed) error {
 	n := b.nodes[4]
 	b.remove(0)
-	present, old := b.recipeAnswer(), b.recipeAnswer()
+	present, old := b.recipeResponse(), b.recipeResponse()
 	for _, piece := range old.Recipes[0].Pieces {
 		piece.Sources = nil
 	}
@@ -224,7 +224,7 @@ func TestAnUnregisteredNodeKnowsWhetherItIsAStandIn(t *testing.T) {
 	withoutPieces := b.addNode()
 	b.remove(0)
 	asked := b.publish()
-	b.meta.setAnswer(func(*pb.RegisterRequest) (*pb.RegisterAnswer, error) {
+	b.meta.setResponse(func(*pb.RegisterRequest) (*pb.RegisterAnswer, error) {
 		return nil, protocol.Errorf(protocol.Unavailable, "no leader")
 	})
 	restart := func(n *node) *node {
@@ -260,7 +260,7 @@ func TestANewDiskOfAStandInIsMarked(t *testing.T) {
 	wantMarked(added)
 }
 
-func TestStandInBeginsWithTheMetaserverThatAnswers(t *testing.T) {
+func TestStandInBeginsWithTheMetaserverThatResponds(t *testing.T) {
 	t.Parallel()
 	b := newStripeBed(t)
 	b.publish()
@@ -275,8 +275,8 @@ func TestStandInBeginsWithTheMetaserverThatAnswers(t *testing.T) {
 	wait.Until(t, "a read that does not ask the first metaserver", func() bool {
 		before := asked.Load()
 		if before == 0 {
-			// After a stall, the second may answer before the first has got the request.
-			n.answered.Store(&failing.addr)
+			// After a stall, the second may respond before the first has got the request.
+			n.responded.Store(&failing.addr)
 		}
 		b.wantRead(n)
 		return before > 0 && asked.Load() == before

@@ -23,15 +23,15 @@ func (s *Server) serveStatus(ctx *fasthttp.RequestCtx) error {
 // fit into the free memory now.
 func (s *Server) Status() *pb.BlockserverStatus {
 	cluster := s.store.Cluster()
-	answer := &pb.BlockserverStatus{
+	response := &pb.BlockserverStatus{
 		Zone: s.cfg.Zone, HighestSeen: versionToWire(s.highestSeen()), SealsClaims: s.sealsClaims(), FirstLock: s.firstLock(), MakesPieces: true,
 		FreeSlots: uint32(max(0, s.memory.bytes.Limit()-s.memory.bytes.Used()) / protocol.DefaultBlockSize),
 	}
 	if !cluster.IsZero() {
-		answer.Cluster = cluster[:]
+		response.Cluster = cluster[:]
 	}
 	if m := s.member.Load(); m != nil {
-		answer.Registered, answer.Node, answer.Incarnation = true, uint32(m.node), uint64(m.incarnation)
+		response.Registered, response.Node, response.Incarnation = true, uint32(m.node), uint64(m.incarnation)
 	}
 	scrubbed := s.scrub.Status()
 	for i, d := range s.store.Disks() {
@@ -44,12 +44,12 @@ func (s *Server) Status() *pb.BlockserverStatus {
 		if d.Failure != nil {
 			status.Failure = d.Failure.Error()
 		}
-		answer.Disks = append(answer.Disks, status)
+		response.Disks = append(response.Disks, status)
 	}
 	for _, d := range s.store.MissingDisks() {
-		answer.Disks = append(answer.Disks, &pb.DiskStatus{Disk: d.ID[:], Missing: true, Failure: "missing: " + d.Why})
+		response.Disks = append(response.Disks, &pb.DiskStatus{Disk: d.ID[:], Missing: true, Failure: "missing: " + d.Why})
 	}
-	return answer
+	return response
 }
 
 func scrubToWire(s scrub.Status) *pb.Scrub {
@@ -76,10 +76,10 @@ func (s *Server) changeScrub(q *pb.ScrubRequest) error {
 	case pb.ScrubRequest_PACE:
 		return s.scrub.SetPace(time.Duration(min(q.GetWithinSeconds(), uint64(2*scrub.MaxWithin/time.Second))) * time.Second)
 	}
-	return protocol.Errorf(protocol.InvalidArgument, "a scrub is started, paused, resumed or paced; %d is none of them", q.GetAction())
+	return protocol.Errorf(protocol.InvalidArgument, "unknown scrub action %d; the actions are start, pause, resume and pace", q.GetAction())
 }
 
-// healthz handles GET /healthz, which succeeds as long as the process answers.
+// healthz handles GET /healthz, which succeeds as long as the process responds.
 func (s *Server) healthz(ctx *fasthttp.RequestCtx) error {
 	return ok(ctx)
 }

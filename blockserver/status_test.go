@@ -92,7 +92,7 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// TestCloseDrains: a request that is in progress when Close begins still gets its answer.
+// TestCloseDrains: a request that is in progress when Close begins still gets its response.
 func TestCloseDrains(t *testing.T) {
 	t.Parallel()
 	n := startReady(t)

@@ -12,20 +12,20 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// startLog answers Register as the log does. A start that it does not know gets a new
+// startLog responds to Register as the log does. A start that it does not know gets a new
 // incarnation, and a past start is refused as stale.
 type startLog struct {
 	mu      sync.Mutex
 	cluster protocol.ID
 	starts  [][]byte
-	// current is the number of the present start, from 1; incarnation is its incarnation.
+	// current is the number of the current start, from 1; incarnation is its incarnation.
 	current, incarnation int
 	generation           uint32
 }
 
 func newStartLog(r *registrar) *startLog {
 	l := &startLog{cluster: r.cluster, generation: 1}
-	r.setAnswer(l.register)
+	r.setResponse(l.register)
 	return l
 }
 
@@ -67,7 +67,7 @@ func (n *node) waitIncarnation(want uint64) {
 	}
 }
 
-// A delayed Register request of an older start is applied after that of the present one.
+// A delayed Register request of an older start is applied after that of the current one.
 // The log then has an incarnation that no process uses, until the node learns this from its
 // orders and registers again.
 func TestSupersededNodeRegistersAnew(t *testing.T) {
@@ -78,7 +78,7 @@ func TestSupersededNodeRegistersAnew(t *testing.T) {
 	n.waitReady()
 	h := n.putAt([]byte("stone"), "1.20")
 	log.applyOlderStart()
-	batch := func(term, incarnation uint64) answer {
+	batch := func(term, incarnation uint64) response {
 		_, a := n.sendOrders(&pb.OrdersRequest{Generation: 1, Term: term, Node: 7, Incarnation: incarnation, Orders: []*pb.Order{deleteOrder(h, 30)}})
 		return a
 	}
@@ -109,7 +109,7 @@ func TestSupersededNodeRegistersAnew(t *testing.T) {
 	}
 }
 
-// The log applies a start, but its answer is lost, and then applies a delayed request of an
+// The log applies a start, but its response is lost, and then applies a delayed request of an
 // older start. Every retry of the first start is stale now, so the node must draw a new
 // one.
 func TestStaleStartIsDrawnAnew(t *testing.T) {
@@ -117,7 +117,7 @@ func TestStaleStartIsDrawnAnew(t *testing.T) {
 	r := newRegistrar(t)
 	log := newStartLog(r)
 	lost := false
-	r.setAnswer(func(q *pb.RegisterRequest) (*pb.RegisterAnswer, error) {
+	r.setResponse(func(q *pb.RegisterRequest) (*pb.RegisterAnswer, error) {
 		a, err := log.register(q)
 		if !lost {
 			lost = true
@@ -163,7 +163,7 @@ func TestSupersededAndRemoved(t *testing.T) {
 	newStartLog(r)
 	n := startNode(t, configFor(t, r.addr))
 	n.waitReady()
-	r.setAnswer(func(*pb.RegisterRequest) (*pb.RegisterAnswer, error) {
+	r.setResponse(func(*pb.RegisterRequest) (*pb.RegisterAnswer, error) {
 		return nil, protocol.Errorf(protocol.Removed, "go away")
 	})
 	_, a := n.sendOrders(&pb.OrdersRequest{Generation: 1, Term: 1, Node: 7, Incarnation: 2})

@@ -16,8 +16,8 @@ type touched struct {
 	err   error
 }
 
-// touchBlocks answers POST /v1/touch. It verifies each block, raises its version to the
-// requested one and acknowledges it. The answer lists as absent the hashes without a file
+// touchBlocks handles POST /v1/touch. It verifies each block, raises its version to the
+// requested one and acknowledges it. The response lists as absent the hashes without a file
 // (ENOENT, no other error), and as failed, with the error's kind, those with any other
 // error. If the request names no version, it is the highest one that the node has seen.
 func (s *Server) touchBlocks(ctx context.Context, q *pb.TouchRequest) (*pb.TouchAnswer, error) {
@@ -49,7 +49,7 @@ func (s *Server) touchBlocks(ctx context.Context, q *pb.TouchRequest) (*pb.Touch
 	if err := ctx.Err(); err != nil {
 		return nil, protocol.Errorf(protocol.Canceled, "touch: %w", err)
 	}
-	return s.touchAnswer(string(q.GetPass()), hashes, results), nil
+	return s.touchResponse(string(q.GetPass()), hashes, results), nil
 }
 
 // unpackHashes splits hashes that are stored one after the other.
@@ -69,7 +69,7 @@ func unpackHashes(packed []byte) ([]protocol.Hash, error) {
 }
 
 // touchAll touches every hash, at most touchSlots at once over all requests. It returns
-// when all are done, or after ctx has ended.
+// when all are done, or after ctx is done.
 func (s *Server) touchAll(ctx context.Context, hashes []protocol.Hash, v protocol.Version) []touched {
 	results := make([]touched, len(hashes))
 	var all sync.WaitGroup
@@ -89,20 +89,20 @@ func (s *Server) touchAll(ctx context.Context, hashes []protocol.Hash, v protoco
 	return results
 }
 
-func (s *Server) touchAnswer(pass string, hashes []protocol.Hash, results []touched) *pb.TouchAnswer {
-	answer := &pb.TouchAnswer{}
+func (s *Server) touchResponse(pass string, hashes []protocol.Hash, results []touched) *pb.TouchAnswer {
+	response := &pb.TouchAnswer{}
 	for i, r := range results {
 		h := hashes[i]
 		switch kind := protocol.KindOf(r.err); kind {
 		case 0:
 			ack, _ := s.acknowledge(r.claim, pass)
-			answer.Acks = append(answer.Acks, ack)
+			response.Acks = append(response.Acks, ack)
 		case protocol.NotFound:
-			answer.Absent = append(answer.Absent, h[:]...)
+			response.Absent = append(response.Absent, h[:]...)
 		default:
-			answer.Failed = append(answer.Failed, h[:]...)
-			answer.FailedKinds = append(answer.FailedKinds, uint32(kind))
+			response.Failed = append(response.Failed, h[:]...)
+			response.FailedKinds = append(response.FailedKinds, uint32(kind))
 		}
 	}
-	return answer
+	return response
 }

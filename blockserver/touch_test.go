@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-func (n *node) sendTouch(q *pb.TouchRequest) (*pb.TouchAnswer, answer) {
+func (n *node) sendTouch(q *pb.TouchRequest) (*pb.TouchAnswer, response) {
 	n.t.Helper()
 	body, err := q.MarshalVT()
 	if err != nil {
@@ -52,7 +52,7 @@ func TestTouch(t *testing.T) {
 			t.Errorf("ack %v", ack)
 		}
 	}
-	// A touch at a lower version leaves the higher one, and the answer says so.
+	// A touch at a lower version leaves the higher one, and the response says so.
 	q.Version.Counter = 60
 	if got, _ = n.sendTouch(&q); len(got.GetAcks()) != 30 || got.GetAcks()[0].GetVersion().GetCounter() != 70 {
 		t.Errorf("lower: %v", got.GetAcks())

@@ -53,7 +53,7 @@ type BlockCopy struct {
 }
 
 // PutBlock stores one block of 1 to protocol.MaxBlockSize bytes, with the cluster's
-// default number of copies, and returns its hash. No object refers to the block, so the
+// default replication factor, and returns its hash. No object refers to the block, so the
 // cluster deletes it after a while.
 func (c *Client) PutBlock(ctx context.Context, plain []byte) (Hash, error) {
 	return c.storeBlock(ctx, plain, nil)

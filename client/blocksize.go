@@ -10,7 +10,7 @@ import (
 // blockSize returns the size into which the put cuts: that of the put, else that of the client, else
 // that of the bucket.
 //
-// The bucket's size comes with every answer to a prepare request. So only the first put into a bucket has to
+// The bucket's size comes with every response to a prepare request. So only the first put into a bucket has to
 // ask, and it does so only in a cluster in which some bucket has had a size.
 func (p *put) blockSize(ctx context.Context) int {
 	c, bucket := p.client, p.request.GetBucket()

@@ -15,8 +15,8 @@ type Bucket struct {
 	// TrashKeep is how long the trash keeps deleted and overwritten objects, in whole
 	// milliseconds, at most protocol.MaxTrashKeepMs of them; 0 means there is no trash.
 	TrashKeep time.Duration
-	// Redundancy is the number of copies of each block, for objects that are put from now
-	// on; 0 means the cluster's default.
+	// Redundancy is the replication factor: the number of copies of each block, for objects that are put
+	// from now on; 0 means the cluster's default.
 	Redundancy int
 	// Code is the erasure code of its objects. If there is one, Redundancy is 0.
 	Code Code
@@ -61,24 +61,24 @@ type BucketChange struct {
 	// now on, rounded up to milliseconds; 0 turns the trash off. Objects already in the
 	// trash keep their date.
 	TrashKeep *time.Duration
-	// Redundancy is the number of copies of each block for objects that are put from now
+	// Redundancy is the replication factor for objects that are put from now
 	// on, 1 to protocol.MaxRedundancy; 0 means the cluster's default. Existing objects
 	// keep the number they were put with (see Renew). A block that several objects share
 	// gets the highest number that any of them asks for, but never more copies than there
 	// are nodes. A commit never waits for more than the cluster's quorum.
 	Redundancy *int
-	// Code is the erasure code; 0 ends it. A code ends the bucket's Redundancy, and any Redundancy its code. Either
+	// Code is the erasure code; 0 removes it. Setting Code clears Redundancy, and setting Redundancy clears Code. Either
 	// way, the cluster converts the existing objects in the background. Blocks are written as copies, and coded
 	// later. It needs feature level 3, and fails with ErrPreconditionFailed if the nodes do not fit the code.
 	Code *Code
-	// AutoCode, in place of Code, chooses the cheapest code that survives as much as the bucket's copies.
+	// AutoCode, in place of Code, chooses the cheapest erasure code that survives as many failures as the bucket's replication factor.
 	AutoCode bool
-	// AcceptZoneLoss allows a code that would not survive the loss of a zone.
+	// AcceptZoneLoss allows an erasure code that would not survive the loss of a zone.
 	AcceptZoneLoss bool
 
 	// The other fields need feature level 3 and a created bucket.
 
-	// QuotaBytes and QuotaObjects limit Usage.Total; 0 means no limit. They may be below the present usage, and
+	// QuotaBytes and QuotaObjects limit Usage.Total; 0 means no limit. They may be below the current usage, and
 	// stay when the bucket is deleted. Only operators can change them.
 	QuotaBytes, QuotaObjects *int64
 	// BlockSize is the size of the blocks of new objects, from protocol.MinBucketBlockSize to protocol.MaxBucketBlockSize;
@@ -89,7 +89,7 @@ type BucketChange struct {
 	Owner *string
 	// Versioning enables or suspends versioning. With VersioningOff, it stays as it is.
 	Versioning Versioning
-	// ObjectLock turns object lock on, for good. It needs versioning, which this change may enable.
+	// ObjectLock turns object lock on, permanently. It needs versioning, which this change may enable.
 	ObjectLock bool
 	// DefaultRetention needs object lock. The zero value removes it.
 	DefaultRetention *DefaultRetention
@@ -123,7 +123,7 @@ func (ch BucketChange) toChange() (*pb.BucketChange, error) {
 	return change, protocol.CheckOwner(change.GetOwner())
 }
 
-// toRequest returns the request for the trash, the redundancy and the code, or nil if all stay.
+// toRequest returns the request for the trash, the replication factor and the erasure code, or nil if all stay.
 func (ch BucketChange) toRequest(bucket string) (*pb.BucketSetRequest, error) {
 	if err := protocol.CheckBucket(bucket); err != nil {
 		return nil, err
@@ -144,7 +144,7 @@ func (ch BucketChange) toRequest(bucket string) (*pb.BucketSetRequest, error) {
 	}
 	if r := ch.Redundancy; r != nil {
 		if *r < 0 || *r > protocol.MaxRedundancy {
-			return nil, protocol.Errorf(protocol.InvalidArgument, "a bucket has 1 to %d copies, or 0 for the cluster's default, not %d", protocol.MaxRedundancy, *r)
+			return nil, protocol.Errorf(protocol.InvalidArgument, "the replication factor of a bucket is 1 to %d copies, or 0 for the cluster's default, not %d", protocol.MaxRedundancy, *r)
 		}
 		q.Redundancy = new(uint32(*r))
 	}
@@ -172,7 +172,7 @@ func (c *Client) Bucket(ctx context.Context, bucket string, opts ...Option) (Buc
 // SetBucket changes settings of a bucket for objects that are put or deleted from now on,
 // and returns all settings. With IfVersion it fails with ErrChanged if the settings have
 // another version. That can be the result of this very call, if a first attempt succeeded
-// and its answer was lost.
+// and its response was lost.
 //
 // What needs a created bucket is changed first, whole or not at all. That fails with
 // ErrNoSuchBucket, or with ErrNotAdopted if a gateway keeps the bucket's settings. A bucket

@@ -16,7 +16,7 @@ type BucketState int
 
 // The states of a bucket.
 const (
-	// BucketUnknown is the answer of metaservers below feature level 3.
+	// BucketUnknown is the response of metaservers below feature level 3.
 	BucketUnknown = BucketState(pb.BucketState_BUCKET_STATE_UNKNOWN)
 	// BucketAbsent has no objects and was not created.
 	BucketAbsent = BucketState(pb.BucketState_BUCKET_STATE_ABSENT)
@@ -35,9 +35,9 @@ func (s BucketState) String() string {
 	return strings.ToLower(strings.TrimPrefix(pb.BucketState(s).String(), "BUCKET_STATE_"))
 }
 
-// CreateBucket makes a bucket that exists even without objects, together with its settings. Only the trash, the code and
-// the redundancy follow in a second step. It fails with ErrBucketExists if the bucket exists in any state. It
-// needs feature level 3, and gateways of earlier releases cannot serve the bucket.
+// CreateBucket makes a bucket that exists even without objects, together with its settings. Only the trash, the erasure code
+// and the replication factor follow in a second step. It fails with ErrBucketExists if the bucket exists in any state. It needs
+// feature level 3, and gateways of earlier releases cannot serve the bucket.
 func (c *Client) CreateBucket(ctx context.Context, bucket string, settings BucketChange) (Bucket, error) {
 	q, fields, err := settings.split(bucket)
 	if err != nil {
@@ -51,15 +51,15 @@ func (c *Client) CreateBucket(ctx context.Context, bucket string, settings Bucke
 	}
 	set, err := c.sendBucketSet(ctx, q)
 	if err != nil {
-		return b, fmt.Errorf("bucket %s was created, but its trash, copies or code are still to be set: %w", bucket, err)
+		return b, fmt.Errorf("bucket %s was created, but its trash, replication factor or erasure code are still to be set: %w", bucket, err)
 	}
 	return set, nil
 }
 
 // DeleteBucket deletes a bucket with its owner and its S3 settings. It fails with ErrBucketNotEmpty or
 // ErrNoSuchBucket. With IfVersion, the bucket must be the one that was created at that version (Bucket.Created).
-// The trash, its setting, the redundancy, the code and the quota stay. While the trash has objects, RestorePrefix and Undelete
-// bring the bucket back. It needs feature level 3.
+// The trash, its setting, the replication factor, the erasure code and the quota stay. While the trash has objects, RestorePrefix and
+// Undelete bring the bucket back. It needs feature level 3.
 func (c *Client) DeleteBucket(ctx context.Context, bucket string, opts ...Option) (Bucket, error) {
 	o, err := applyOptions(verbSetBucket, opts)
 	if err == nil {

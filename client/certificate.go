@@ -14,11 +14,11 @@ import (
 // updateTimeout bounds one update, also while the client is closed.
 const updateTimeout = 5 * time.Second
 
-// keepCertificate renews the certificate until the client is closed: after a third of its time, as servers do, and
-// whenever the cluster has replaced its authority. A last update is completed when the client is closed, because the
-// program may not connect again before the old authority has ended.
+// keepCertificate renews the certificate until the client is closed: after a third of its lifetime, as servers do, and
+// whenever the cluster has replaced its CA. A last update is completed when the client is closed, because the
+// program may not connect again before the old CA has expired.
 func (c *Client) keepCertificate(source *trust.Source) {
-	// Who has the certificate and its key in files of their own renews them too.
+	// A user who keeps the certificate and its key in separate files is responsible for renewing them.
 	renews := join.IsOneFile(source)
 	for closing := false; !closing; {
 		inUse := join.InUse(source) // another process may have renewed it
@@ -40,7 +40,7 @@ func (c *Client) keepCertificate(source *trust.Source) {
 	}
 }
 
-// updateCertificate gets the certificate of this client anew, from the present authority of the cluster. It reports
+// updateCertificate gets the certificate of this client anew, from the current CA of the cluster. It reports
 // whether the cluster makes certificates.
 func (c *Client) updateCertificate(source *trust.Source) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), updateTimeout)
@@ -52,13 +52,13 @@ func (c *Client) updateCertificate(source *trust.Source) bool {
 	}
 	if err == nil {
 		if err = join.Adopt(source, ans.GetCertificate()); protocol.KindOf(err) == protocol.Disk {
-			c.cfg.Logger.Warn("the certificate was renewed for this process only, because its file cannot be replaced. Let this user write to the folder, or log in again before the certificate in the file ends",
+			c.cfg.Logger.Warn("the certificate was renewed for this process only, because its file cannot be replaced. Let this user write to the folder, or log in again before the certificate in the file expires",
 				"file", source.Files().Cert, "ends", old.Until, "error", err)
 			return true
 		}
 	}
 	if err != nil {
-		c.cfg.Logger.Warn("the certificate of this client was not renewed; the client tries again", "ends", old.Until, "error", err)
+		c.cfg.Logger.Warn("the certificate of this client was not renewed; retrying", "ends", old.Until, "error", err)
 	}
 	return true
 }

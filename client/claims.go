@@ -15,7 +15,7 @@ import (
 // acknowledgements of the nodes that stored the blocks. If the metaservers refuse claims,
 // sendUntilAccepted gets new ones and sends the request again
 // (docs/internals/reclamation.md, Commit), at most MaxRefusedRounds times. Each attempt
-// needs a new sequence number, because a refusal counts as an answer. pg may be nil.
+// needs a new sequence number, because a refusal counts as a response. pg may be nil.
 func (p *put) sendUntilAccepted(ctx context.Context, pg *page, send func() error) error {
 	var err error
 	for round := range MaxRefusedRounds {
@@ -73,13 +73,13 @@ func (p *put) renewClaims(ctx context.Context, pg *page, refused []protocol.Hash
 // selectUnclaimed returns the refused blocks that need new claims, and how many copies
 // each needs. After a first refusal, these are the blocks that are still not live, with
 // the number of copies that the bucket wants now. If blocks are refused again, the bucket
-// may want more copies by now, or the metaserver that answered lags behind. Then
+// may want more copies by now, or the metaserver that responded lags behind. Then
 // selectUnclaimed returns every refused block, with the cluster's quorum, which is always
 // enough.
 func (p *put) selectUnclaimed(ctx context.Context, refused []protocol.Hash, again bool) ([]protocol.Hash, blocks.Need) {
 	fleet, bucket := p.client.fleet, p.request.GetBucket()
 	fleet.ForgetNeed(bucket)
-	// Ask even if again is set, because the answers also contain the newest version, which
+	// Ask even if again is set, because the responses also contain the newest version, which
 	// new claims need.
 	dead := p.findNotLive(ctx, refused)
 	need := fleet.Need(ctx, bucket)
@@ -162,7 +162,7 @@ func (p *put) reloadBlock(ctx context.Context, b *block, touched []protocol.Clai
 			return nil, err
 		}
 		if len(found) == 0 {
-			return nil, protocol.Errorf(protocol.ClaimsRefused, "no blockserver that answers has block %s of this put any more, and the source cannot be read again; put the object again", b.hash.Short())
+			return nil, protocol.Errorf(protocol.ClaimsRefused, "no reachable blockserver has block %s of this put any more, and the source cannot be read again; put the object again", b.hash.Short())
 		}
 		plain, err := p.fetchFrom(ctx, b, found)
 		if err == nil {

@@ -49,7 +49,7 @@ type Config struct {
 	// start; the client learns the others from it.
 	Endpoints []string
 	// Cluster pins the cluster: endpoints of other clusters are skipped. Zero accepts the
-	// cluster that answers. If Endpoints then belong to several clusters, Open fails with
+	// cluster that responds. If Endpoints then belong to several clusters, Open fails with
 	// ErrWrongCluster and names them.
 	Cluster protocol.ID
 	// TLS names the files of a certificate with the role client or admin, for a cluster with
@@ -90,7 +90,7 @@ type Config struct {
 	Logger *slog.Logger
 	// Waiting is called once, from any goroutine, when a request has waited 2 s for the
 	// metaservers, such as while they have no leader, or for a quorum of blockservers. why is
-	// the last error. Requests go on waiting for up to 30 s. nil means no call.
+	// the last error. Requests continue waiting for up to 30 s. nil means no call.
 	Waiting func(why error)
 	// MetaserversChanged is called, from a goroutine of the client, when the result of
 	// Client.Metaservers has changed. The client asks at least once a minute. nil means no call.
@@ -139,9 +139,9 @@ type Client struct {
 
 	// keepAlive is the longest time that the session of an open upload, or a hold, goes unused.
 	keepAlive time.Duration
-	// holdAfter is how long a short read goes on before it holds its blocks.
+	// holdAfter is how long a short read continues before it holds its blocks.
 	holdAfter time.Duration
-	// abortTimeout is how long requests about an upload may go on after it was given up.
+	// abortTimeout is how long requests about an upload may continue after it was given up.
 	abortTimeout time.Duration
 
 	life context.Context
@@ -240,7 +240,7 @@ func checkBlockSize(n int) error {
 // Cluster returns the id of the cluster that this client is pinned to.
 func (c *Client) Cluster() protocol.ID { return c.rpc.Cluster() }
 
-// Seen returns the highest version in any answer so far.
+// Seen returns the highest version in any response so far.
 func (c *Client) Seen() Version { return c.meta.HighestSeen() }
 
 // Stats returns what the client has transferred since Open.
@@ -347,7 +347,7 @@ func (c *Client) readStatus(ctx context.Context, l Level) (*pb.ClusterStatus, er
 }
 
 // Ask sends one lookup or operator request (protocol.PathExplain, PathWork and so on) to the
-// leader and decodes the answer into ans, which must be empty. The request may be sent several
+// leader and decodes the response into ans, which must be empty. The request may be sent several
 // times; all of these requests are safe to repeat.
 func (c *Client) Ask(ctx context.Context, path string, req, ans rpc.Message) error {
 	ctx, end, err := c.beginCall(ctx)

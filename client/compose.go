@@ -16,7 +16,7 @@ const (
 // Source is the part of an object that Copy, Move or Compose takes.
 type Source struct {
 	Bucket, Name string
-	// Version is the version that the object must have. Zero takes the present one.
+	// Version is the version that the object must have. Zero takes the current one.
 	Version Version
 	// Offset and Length select a range of bytes. A length of 0 means to the end.
 	Offset, Length int64
@@ -56,7 +56,7 @@ func (c *Client) Move(ctx context.Context, from Source, bucket, name string, opt
 	case from.VersionID != "" || !from.At.IsZero():
 		err = protocol.Errorf(protocol.InvalidArgument, "only the current object can be moved; copy the version instead")
 	case from.Bucket == bucket && from.Name == name:
-		err = protocol.Errorf(protocol.InvalidArgument, "the object has this name already")
+		err = protocol.Errorf(protocol.InvalidArgument, "the object has this name already; choose another target")
 	case o.removes != nil:
 		err = protocol.Errorf(protocol.InvalidArgument, "Move deletes the old name, and cannot delete another object too")
 	}

@@ -119,31 +119,31 @@ func (m *composition) explain(ctx context.Context, err error) error {
 // takeAll takes the sources in order. It asks for the first blocks of several at the same time.
 func (m *composition) takeAll(ctx context.Context, sources []Source) error {
 	type found struct {
-		answer *pb.LookupAnswer
-		err    error
+		response *pb.LookupAnswer
+		err      error
 	}
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ahead, cancel := context.WithCancel(ctx) // not for take: it keeps the upload's session alive until the commit
 	defer cancel()
-	answers := make(chan chan found, maxLookAhead)
+	responses := make(chan chan found, maxLookAhead)
 	asking.Go(func() {
-		defer close(answers)
+		defer close(responses)
 		for _, s := range sources {
 			one := make(chan found, 1)
 			select {
-			case answers <- one:
+			case responses <- one:
 			case <-ahead.Done():
 				return
 			}
 			asking.Go(func() {
-				answer, err := m.put.client.lookupSource(ahead, s, false)
-				one <- found{answer, err}
+				response, err := m.put.client.lookupSource(ahead, s, false)
+				one <- found{response, err}
 			})
 		}
 	})
 	for i := 0; i < len(sources); i++ {
-		one, open := <-answers
+		one, open := <-responses
 		if !open {
 			return withCanceledKind(context.Cause(ctx))
 		}
@@ -151,7 +151,7 @@ func (m *composition) takeAll(ctx context.Context, sources []Source) error {
 		if f.err != nil {
 			return f.err
 		}
-		if err := m.take(ctx, sources[i], f.answer, len(sources) == 1); err != nil {
+		if err := m.take(ctx, sources[i], f.response, len(sources) == 1); err != nil {
 			return err
 		}
 	}
@@ -222,7 +222,7 @@ func (m *composition) takeListed(ctx context.Context, s Source, ans *pb.LookupAn
 	if err != nil {
 		return at, err
 	}
-	var run *pb.CopySource // of this answer: a run is in one page of its object
+	var run *pb.CopySource // of this response: a run is in one page of its object
 	for i, e := range extents {
 		if at >= end {
 			break

@@ -21,7 +21,7 @@ type PrefixCopy struct {
 	Failed   uint64        `json:"failed"`
 	Failures []CopyFailure `json:"failures,omitempty"`
 	// Pending counts the objects that are begun and not finished. Waits means that the job
-	// goes on only when the blockservers have made more copies of their blocks.
+	// continues only when the blockservers have made more copies of their blocks.
 	Pending int  `json:"pending"`
 	Waits   bool `json:"waits"`
 	// At is the version that a job of CopyPast or RestorePrefix reads. Lapsed means that the job was canceled because it

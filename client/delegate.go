@@ -18,5 +18,5 @@ type Delegate interface {
 // key. nil undoes that. It takes the grant gateway or the rights of an operator, and feature level 3: older metaservers
 // ignore d. So ask admin.Client.Ticket first. d must be safe for concurrent use.
 //
-// In such a context, nobody can set the trash, the redundancy or the code of a bucket.
+// In such a context, nobody can set the trash, the replication factor or the erasure code of a bucket.
 func ForDelegate(ctx context.Context, d Delegate) context.Context { return meta.ForDelegate(ctx, d) }

@@ -22,7 +22,7 @@ type hangingNode struct {
 
 	mu      sync.Mutex
 	refuses bool
-	// resumes has what each hanging call does with its buffer when the disk answers again.
+	// resumes has what each hanging call does with its buffer when the disk responds again.
 	resumes []func()
 }
 

@@ -28,8 +28,8 @@
 //     changes. If the client can no longer tell which, it returns ErrUnknownOutcome and
 //     never repeats the change by itself.
 //   - Committed means stored. Put succeeds only after the metaservers have counted a
-//     quorum of durable copies of every block: the cluster's quorum, or the bucket's
-//     number of copies where that is lower.
+//     quorum of durable copies of every block: the cluster's quorum, or the bucket's replication factor
+//     where that is lower.
 //   - Bounded. Puts and read-ahead stay within the memory budget, whatever the size of
 //     the objects and the number of calls. Each Reader holds at most two blocks beside
 //     it, and those that ReadAt keeps; each Writer holds one. Every retry has a named limit.

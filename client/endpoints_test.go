@@ -11,7 +11,7 @@ import (
 )
 
 // TestTwoClusters: a client never chooses between two clusters. Otherwise the fastest
-// answer would decide where writes go.
+// response would decide where writes go.
 func TestTwoClusters(t *testing.T) {
 	t.Parallel()
 	one, two := ashlartest.Start(t), ashlartest.Start(t, ashlartest.WithMetaservers(1), ashlartest.WithBlockservers(1))

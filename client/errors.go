@@ -60,12 +60,12 @@ var (
 	// ErrUnknownOutcome: the change may have happened, or may still happen. Read the
 	// object before you decide what to do.
 	ErrUnknownOutcome = errorOfKind(protocol.UnknownOutcome)
-	// ErrCanceled: the context ended or the client was closed; nothing was
+	// ErrCanceled: the context was done or the client was closed; nothing was
 	// changed. It also wraps the context's own error.
 	ErrCanceled = errorOfKind(protocol.Canceled)
 	// ErrBusy: a server had too many requests at the same time, at every attempt.
 	ErrBusy = errorOfKind(protocol.Busy)
-	// ErrFull: the blockservers have no room.
+	// ErrFull: the blockservers have no free space.
 	ErrFull = errorOfKind(protocol.Full)
 	// ErrQuotaExceeded: the object does not fit into the quota of its bucket; the error says what uses it.
 	ErrQuotaExceeded = errorOfKind(protocol.QuotaExceeded)
@@ -84,7 +84,7 @@ var (
 	ErrWrongCluster = errorOfKind(protocol.WrongCluster)
 	// ErrLimitExceeded: a count, such as the number of sessions, is at its limit.
 	ErrLimitExceeded = errorOfKind(protocol.LimitExceeded)
-	// ErrUnauthorized: identity missing or wrong.
+	// ErrUnauthorized: authentication has failed, or the key may not do this.
 	ErrUnauthorized = errorOfKind(protocol.Unauthorized)
 )
 

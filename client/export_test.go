@@ -10,7 +10,7 @@ import (
 // SetKeepAlive sets how often a running upload sends a request to keep its session open.
 func (c *Client) SetKeepAlive(d time.Duration) { c.keepAlive = d }
 
-// SetAbortTimeout sets how long requests about an upload may go on after it was given up.
+// SetAbortTimeout sets how long requests about an upload may continue after it was given up.
 func (c *Client) SetAbortTimeout(d time.Duration) { c.abortTimeout = d }
 
 // RenewAround renews an object with a new number of copies. Between the lookup and the
@@ -60,7 +60,7 @@ func (r *Reader) Kept() int {
 	return len(r.kept.blocks)
 }
 
-// LookingUp reports whether r waits for the answer with its next page of blocks.
+// LookingUp reports whether r waits for the response with its next page of blocks.
 func (r *Reader) LookingUp() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -83,7 +83,7 @@ func (r *Reader) FailLookup(err error) {
 	close(r.lookup.done)
 }
 
-// SetHoldAfter sets how long a read of one page of blocks goes on before it holds them.
+// SetHoldAfter sets how long a read of one page of blocks continues before it holds them.
 func (c *Client) SetHoldAfter(d time.Duration) { c.holdAfter = d }
 
 // GetAround is Get for a read of one page of blocks. It calls happens between the lookup and the hold.

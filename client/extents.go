@@ -26,7 +26,7 @@ func extentsFrom(page []extent, offset int64) []extent {
 	return nil
 }
 
-// parseExtents reads the blocks of a lookup answer and checks their sizes and copies,
+// parseExtents reads the blocks of a lookup response and checks their sizes and copies,
 // because the sizes decide how much memory is allocated.
 func parseExtents(ans *pb.LookupAnswer) ([]extent, error) {
 	b := ans.GetBlocks()

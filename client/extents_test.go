@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-func testAnswer() *pb.LookupAnswer {
+func testResponse() *pb.LookupAnswer {
 	return &pb.LookupAnswer{
 		Object:      &pb.ObjectInfo{Bucket: "bucket", Name: "name", Size: 300, Digest: make([]byte, 32)},
 		Blocks:      &pb.Blocks{Hashes: bytes.Repeat([]byte{1}, 64), PlainSizes: []uint32{100, 200}, StoredSizes: []uint32{90, 180}},
@@ -18,7 +18,7 @@ func testAnswer() *pb.LookupAnswer {
 }
 
 func TestExtents(t *testing.T) {
-	list, err := parseExtents(testAnswer())
+	list, err := parseExtents(testResponse())
 	if err != nil || len(list) != 2 || list[1].offset != 100 || list[1].ref.Size != 200 || len(list[1].ref.Copies) != 1 || list[0].ref.Copies[0].Node != 1 {
 		t.Errorf("%+v, %v", list, err)
 	}
@@ -33,7 +33,7 @@ func TestExtents(t *testing.T) {
 			a.Blocks.PlainSizes = make([]uint32, protocol.MaxBlocksPerPage+1)
 		},
 	} {
-		a := testAnswer()
+		a := testResponse()
 		spoil(a)
 		if _, err := parseExtents(a); protocol.KindOf(err) != protocol.Internal {
 			t.Errorf("%s: %v", name, err)
@@ -41,7 +41,7 @@ func TestExtents(t *testing.T) {
 	}
 }
 
-// TestTake: a lookup answer that does not cover the range is an error; data is never
+// TestTake: a lookup response that does not cover the range is an error; data is never
 // missing silently.
 func TestTake(t *testing.T) {
 	for _, tc := range []struct {
@@ -59,7 +59,7 @@ func TestTake(t *testing.T) {
 		{"nothing", 0, 300, func(a *pb.LookupAnswer) { a.Blocks, a.Copies = nil, nil }, false},
 		{"only what was before", 250, 300, func(a *pb.LookupAnswer) { a.Blocks.PlainSizes = []uint32{1, 1} }, false},
 	} {
-		a := testAnswer()
+		a := testResponse()
 		tc.spoil(a)
 		r := &Reader{at: tc.at, limit: tc.limit}
 		if err := r.acceptPage(a); (err == nil) != tc.ok {
@@ -68,9 +68,9 @@ func TestTake(t *testing.T) {
 	}
 }
 
-// FuzzExtents tests the reader with arbitrary answers of a metaserver.
+// FuzzExtents tests the reader with arbitrary responses of a metaserver.
 func FuzzExtents(f *testing.F) {
-	body, err := testAnswer().MarshalVT()
+	body, err := testResponse().MarshalVT()
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -151,10 +151,10 @@ func (c *Client) ReadFeedMessage(ctx context.Context, bucket string, q FeedQuery
 	}
 }
 
-// watchPause is how long Watch waits after the cluster has not answered.
+// watchPause is how long Watch waits after the cluster has not responded.
 const watchPause = time.Second
 
-// Watch iterates over the changes of a bucket until ctx ends: each once, in order. Once the cluster has answered, it
+// Watch iterates over the changes of a bucket until ctx is done: each once, in order. Once the cluster has responded, it
 // waits out any outage. Other errors are those of ReadFeed, and end the iteration. q.Wait is ignored.
 //
 // To keep a copy of a bucket, take the cursor from Feed, list the bucket, then watch after the cursor.

@@ -11,7 +11,7 @@ import (
 // Feed describes the change feed of a bucket.
 type Feed struct {
 	Keep time.Duration
-	// Cursor is the present cursor, and Oldest the oldest that has not expired.
+	// Cursor is the current cursor, and Oldest the oldest that has not expired.
 	Cursor, Oldest Version
 	// Events is how many events it has, and Bytes how much metadata they take.
 	Events, Bytes int64

@@ -12,7 +12,7 @@ import (
 )
 
 // hold keeps blocks live for a running read or put, whatever happens to the objects that have
-// them (docs/internals/reclamation.md, Hold). A call that cannot get its hold goes on without it,
+// them (docs/internals/reclamation.md, Hold). A call that cannot get its hold continues without it,
 // and fails only if its blocks are really deleted.
 type hold struct {
 	client       *Client
@@ -52,7 +52,7 @@ func (h *hold) send(ctx context.Context, q *pb.HoldRequest) error {
 	return err
 }
 
-// keep calls renew at intervals until ctx ends or renew returns false. When ctx has ended, it
+// keep calls renew at intervals until ctx is done or renew returns false. When ctx is done, it
 // releases the hold. After a failure, the next renewal comes long before the hold expires.
 func (h *hold) keep(ctx context.Context, renew func() (again bool)) {
 	for again := true; again && sleep.For(ctx, h.client.keepAlive); {

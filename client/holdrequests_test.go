@@ -14,7 +14,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
-// holdServer answers requests for holds with the kinds of a script, and with success after its end.
+// holdServer responds to requests for holds with the kinds of a script, and with success after its end.
 type holdServer struct {
 	script   []protocol.Kind
 	requests []string

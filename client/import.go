@@ -25,7 +25,7 @@ type Import struct {
 	// zero means that the name has none. Otherwise the call fails with ErrPreconditionFailed. If it holds, there is
 	// no conflict.
 	After *Version
-	// Overwrite goes on despite a conflict. It does not help if another version has the same id.
+	// Overwrite continues despite a conflict. It does not help if another version has the same id.
 	Overwrite bool
 	// Owner, if set, lets ImportAttributes change the version's owner; empty means that of the bucket. It needs
 	// feature level 4.
@@ -47,7 +47,7 @@ type Cursor struct {
 // CursorMove makes, changes or removes one of a bucket's protocol.MaxCursors cursors.
 type CursorMove struct {
 	Name string
-	// From is the cursor's present version, or zero if it does not exist. Otherwise the call fails with ErrChanged.
+	// From is the cursor's current version, or zero if it does not exist. Otherwise the call fails with ErrChanged.
 	From Version
 	// Value has up to protocol.MaxCursorValue bytes.
 	Value  []byte
@@ -140,7 +140,7 @@ func (c *Client) Cursors(ctx context.Context, bucket string) (cursors []Cursor, 
 	}
 }
 
-// ToChange returns the change that gives an object this lock, even if its retention has run out. It removes nothing.
+// ToChange returns the change that gives an object this lock, even if its retention has expired. It removes nothing.
 func (l Lock) ToChange() (change LockChange) {
 	if l.Mode != NoRetention {
 		change.Retention = &Retention{Mode: l.Mode, Until: l.Until, Asked: time.Now()}

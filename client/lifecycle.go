@@ -34,8 +34,8 @@ func (c *Client) SetLifecycle(ctx context.Context, bucket string, rules lifecycl
 	return err
 }
 
-// LifecycleSetting returns the setting that stores these rules, or removes all if there are none. It has the present
-// time, so send it soon.
+// LifecycleSetting returns the setting that stores these rules, or removes all if there are none. It has the current time,
+// so send it soon.
 func LifecycleSetting(rules lifecycle.Config) (s Setting, err error) {
 	if s = (Setting{Kind: pb.SettingKind_SETTING_KIND_LIFECYCLE, Remove: len(rules.Rules) == 0}); !s.Remove {
 		s.Value, err = lifecycle.Encode(rules, time.Now())
@@ -69,7 +69,7 @@ type Expiry struct {
 	// Size is 0 for an upload.
 	Size     int64     `json:"size"`
 	Modified time.Time `json:"modified"`
-	// Locked says that it stays all the same: for Reader, a registered reader of the feed, or else for object lock.
+	// Locked says that it stays anyway: for Reader, a registered reader of the feed, or else for object lock.
 	Locked bool   `json:"locked,omitempty"`
 	Reader string `json:"reader,omitempty"`
 }

@@ -90,7 +90,7 @@ func (c *Client) listPage(ctx context.Context, q *pb.ListRequest) (*pb.ListAnswe
 	if err := c.meta.Read(ctx, protocol.PathList, q, &ans); err != nil {
 		return nil, err
 	}
-	return &ans, checkAnsweredAt(q.GetAt(), ans.GetAt())
+	return &ans, checkRespondedAt(q.GetAt(), ans.GetAt())
 }
 
 // mergeEntries sorts a page's objects and prefixes together.

@@ -18,9 +18,9 @@ type LockMode int
 // The modes of a retention.
 const (
 	NoRetention = LockMode(pb.LockMode_LOCK_MODE_NONE)
-	// Governance yields to a call with BypassingGovernance, if its key may do that.
+	// Governance can be overridden by a call with BypassingGovernance, if its key may do that.
 	Governance = LockMode(pb.LockMode_LOCK_MODE_GOVERNANCE)
-	// Compliance yields to nobody. It can only be extended.
+	// Compliance cannot be overridden by anybody. It can only be extended.
 	Compliance = LockMode(pb.LockMode_LOCK_MODE_COMPLIANCE)
 )
 
@@ -43,7 +43,7 @@ func (m *LockMode) UnmarshalText(text []byte) error {
 
 // Lock keeps an object version from being deleted: by a retention, by a legal hold, or both.
 type Lock struct {
-	// A retention lasts at least until its date, and at least as long as was meant when it was set.
+	// A retention lasts at least until its date, and at least for the duration that was requested, whatever the clocks do.
 	Mode      LockMode  `json:"mode,omitempty"`
 	Until     time.Time `json:"until,omitzero"`
 	LegalHold bool      `json:"legal_hold,omitempty"`
@@ -149,7 +149,7 @@ func (e *LockedError) Error() string { return e.cause.Error() }
 // Unwrap returns an error of the kind protocol.Locked.
 func (e *LockedError) Unwrap() error { return e.cause }
 
-// explainLocked puts the reasons of a delete's answer into its outcomes.
+// explainLocked puts the reasons of a delete's response into its outcomes.
 func explainLocked(q *pb.DeleteRequest, ans *pb.DeleteAnswer, done []Deleted) {
 	for _, r := range ans.GetLocked() {
 		if at := r.GetItem(); at < uint32(len(done)) {

@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
-// onlyAt is a network in which one address answers. It notes those that were called.
+// onlyAt is a network in which one address responds. It notes those that were called.
 type onlyAt struct {
 	addr   string
 	called []string

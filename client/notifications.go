@@ -60,7 +60,7 @@ func NotificationSetting(rules []NotificationRule) Setting {
 func (s Setting) NotificationRules() (rules []NotificationRule, err error) {
 	var n pb.Notifications
 	if err := n.UnmarshalVT(s.Value); err != nil {
-		return nil, protocol.Errorf(protocol.Corrupt, "the notification rules are damaged: %w", err)
+		return nil, protocol.Errorf(protocol.Corrupt, "the notification rules are damaged; set them again: %w", err)
 	}
 	for _, r := range n.GetRules() {
 		rules = append(rules, NotificationRule{ID: r.GetId(), Webhook: r.GetWebhook(), Events: r.GetEvents(), Prefix: r.GetPrefix(), Suffix: r.GetSuffix(), ARN: r.GetArn()})

@@ -21,7 +21,7 @@ type Object struct {
 	// Version is the version of the log entry that committed the object.
 	Version Version `json:"version"`
 	// VersionID is the id of this version in a bucket with versioning. A null version has
-	// protocol.NullVersionID in answers about versions, and else none.
+	// protocol.NullVersionID in responses about versions, and else none.
 	VersionID string `json:"version_id,omitempty"`
 	// First is the version of the put, if the object has become current again at a later Version.
 	First Version `json:"-"`
@@ -35,7 +35,7 @@ type Object struct {
 	// committed without the SDK and without a digest.
 	Digest Hash `json:"digest"`
 	// Modified is the clock time of the metaserver that accepted the commit, for display
-	// only. It is zero in Put's answer.
+	// only. It is zero in Put's response.
 	Modified time.Time `json:"modified,omitzero"`
 	// Inline reports that the content is stored in metadata. Otherwise Blocks is the
 	// number of its blocks.
@@ -43,7 +43,7 @@ type Object struct {
 	Blocks int64 `json:"blocks,omitempty"`
 	// Redundancy is how many copies of each block the object asks for; 0 means the
 	// cluster's default. It is the bucket's setting at the time of the put. It is 0 in
-	// Put's answer and for inline objects.
+	// Put's response and for inline objects.
 	Redundancy int `json:"redundancy,omitempty"`
 	// Code is the erasure code that the object asks for instead. Its blocks may still wait for it.
 	Code Code `json:"code,omitempty"`
@@ -100,7 +100,7 @@ func objectFromWire(i *pb.ObjectInfo) (Object, error) {
 		Code: Code(i.GetCode()), ACLHidden: i.GetAclHidden(),
 	}
 	if l := i.GetLock(); l != nil {
-		// No stored lock is empty, and older metaservers say no more than that.
+		// No stored lock is empty, so an empty one means that it is hidden. Older metaservers have no other way to say that.
 		o.Lock, o.LockHidden = lockFromWire(l), i.GetLockHidden() || l.SizeVT() == 0
 	}
 	if l := i.GetLabels(); l != nil {

@@ -18,7 +18,7 @@ const (
 	// default and needs a leader.
 	Linearizable Level = iota
 	// Session sees at least every version that this client has seen. Any replica can
-	// answer.
+	// respond.
 	Session
 	// Stale returns whatever the replica has. It works without a leader.
 	Stale
@@ -109,7 +109,7 @@ type options struct {
 	pageSize     int
 	onPage       func(after string) bool
 	// trashed is the version that Undelete brings back. replace lets it replace a live
-	// object. due receives the time when the trash will delete the object for good.
+	// object. due receives the time when the trash will delete the object permanently.
 	trashed *pb.Version
 	replace bool
 	keepID  bool
@@ -238,7 +238,7 @@ func WithRange(offset, length int64) Option {
 }
 
 // OnDemand is for a Reader that may not be read from its start to its end, such as that of a zip file. Get then fetches
-// no block. Read-ahead begins when Read goes on to a second block, and grows with each further one.
+// no block. Read-ahead begins when Read continues to a second block, and grows with each further one.
 func OnDemand() Option {
 	return Option{"OnDemand", verbGet, func(o *options) { o.onDemand = true }}
 }
@@ -249,7 +249,7 @@ func IfAccepted(fn func(Object) error) Option {
 	return Option{"IfAccepted", verbGet, func(o *options) { o.accept = fn }}
 }
 
-// WithLevel sets how fresh the answer must be.
+// WithLevel sets how fresh the response must be.
 func WithLevel(l Level) Option {
 	return Option{"WithLevel", verbGet | verbStat | verbList | verbFind | verbFS | verbListVersions | verbBlock | verbListDeleted | verbBucket, func(o *options) { o.level = l }}
 }
@@ -318,8 +318,8 @@ func Replacing() Option {
 	return Option{"Replacing", verbUndelete, func(o *options) { o.replace = true }}
 }
 
-// WithTrashDue sets t to the time when the trash will delete the removed objects for
-// good. t becomes zero if the bucket has no trash or nothing was deleted.
+// WithTrashDue sets t to the time when the trash will delete the removed objects permanently. t becomes zero
+// if the bucket has no trash or nothing was deleted.
 func WithTrashDue(t *time.Time) Option {
 	return Option{"WithTrashDue", verbDelete, func(o *options) { o.due, *t = t, time.Time{} }}
 }

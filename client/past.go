@@ -40,15 +40,15 @@ func (c *Client) checkAt(ctx context.Context, at *pb.Version) error {
 	return c.requireLevel(ctx, 3, pastFeature)
 }
 
-// checkAnsweredAt is for a metaserver that was left behind in an upgrade, and can still answer a stale read.
-func checkAnsweredAt(asked, answered *pb.Version) error {
-	if versionFromWire(asked) != versionFromWire(answered) {
+// checkRespondedAt is for a metaserver that was left behind in an upgrade, and can still respond to a stale read.
+func checkRespondedAt(asked, responded *pb.Version) error {
+	if versionFromWire(asked) != versionFromWire(responded) {
 		return protocol.Errorf(protocol.Unsupported, "a metaserver cannot read the past; upgrade it, or stop it")
 	}
 	return nil
 }
 
-// Moment is a version of the log, and a date at which it was the present one.
+// Moment is a version of the log, and a date at which it was the current one.
 type Moment struct {
 	Version Version   `json:"version"`
 	Time    time.Time `json:"time"`
@@ -56,7 +56,7 @@ type Moment struct {
 
 // VersionAt returns the version at which At shows a bucket as it was at t, by the clocks of the metaservers. It
 // rounds t down to a second. If buckets with a trash change all the time, it rounds to a minute after a day, and to
-// an hour after 60 days. A time after the last change gives the present version. The version says nothing about
+// an hour after 60 days. A time after the last change gives the current version. The version says nothing about
 // other buckets. It takes WithLevel, and fails with ErrBeyondHorizon unless the bucket's trash covers t.
 func (c *Client) VersionAt(ctx context.Context, bucket string, t time.Time, opts ...Option) (Moment, error) {
 	q := &pb.PastVersionRequest{Bucket: bucket, UnixMs: t.UnixMilli()}
@@ -101,7 +101,7 @@ func (c *Client) listSnapshots(ctx context.Context, q *pb.SnapshotListRequest, o
 	return past, nil
 }
 
-// beginPastRead checks a question about the past of a bucket, and returns how fresh its answer must be.
+// beginPastRead checks a request about the past of a bucket, and returns how fresh its response must be.
 func (c *Client) beginPastRead(ctx context.Context, bucket string, opts []Option) (level pb.Level, minVersion *pb.Version, err error) {
 	o, err := applyOptions(verbBucket, opts)
 	if err == nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// PolicySetting returns the setting that gives a bucket a policy in S3's JSON. An empty text removes the policy.
+// PolicySetting returns the setting that gives a bucket a policy in S3's JSON. An empty string removes the policy.
 func PolicySetting(text string) Setting {
 	return Setting{Kind: pb.SettingKind_SETTING_KIND_POLICY, Value: []byte(text), Remove: text == ""}
 }

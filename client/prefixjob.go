@@ -98,7 +98,7 @@ func (c *Client) WaitPrefix(ctx context.Context, id Version, progress func(Prefi
 			return jobs[0], nil
 		}
 		if !sleep.For(ctx, pause) {
-			return jobs[0], protocol.Errorf(protocol.Canceled, "stopped waiting, but the prefix job goes on: %w", context.Cause(ctx))
+			return jobs[0], protocol.Errorf(protocol.Canceled, "stopped waiting, but the prefix job continues: %w", context.Cause(ctx))
 		}
 	}
 }

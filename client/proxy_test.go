@@ -16,13 +16,13 @@ import (
 )
 
 // lossy forwards connections to a server. Sometimes it closes one after the server has
-// answered, before the client gets the answer.
+// responded, before the client gets the response.
 type lossy struct {
 	ln   net.Listener
 	to   string
 	lost atomic.Int64
 	seen atomic.Int64
-	// every: lose every nth answer; 0 means none.
+	// every: lose every nth response; 0 means none.
 	every atomic.Int64
 	wg    sync.WaitGroup
 }
@@ -79,8 +79,8 @@ func (p *lossy) forward(conn net.Conn) {
 	}
 }
 
-// TestAnswersLost: a change whose answer was lost is sent again and runs only once.
-func TestAnswersLost(t *testing.T) {
+// TestResponsesLost: a change whose response was lost is sent again and runs only once.
+func TestResponsesLost(t *testing.T) {
 	w := newWorld(t, ashlartest.WithMetaservers(1))
 	p := newLossy(t, w.Endpoints()[0])
 	p.every.Store(3)
@@ -90,7 +90,7 @@ func TestAnswersLost(t *testing.T) {
 		wg.Go(func() {
 			for j := range 10 {
 				name := fmt.Sprint(i, "/", j)
-				// After a lost answer a client uses an address that it has learned. Only a
+				// After a lost response a client uses an address that it has learned. Only a
 				// new client starts at the proxy.
 				c := w.Open(client.Config{Endpoints: []string{p.ln.Addr().String()}})
 				if _, err := c.Put(t.Context(), "bucket", name, bytes.NewReader(append([]byte(name), content...)), client.IfAbsent()); err != nil {
@@ -112,7 +112,7 @@ func TestAnswersLost(t *testing.T) {
 	p.every.Store(0)
 }
 
-// TestEmptyTrashCountsOnce: the objects of a lost answer are in the count.
+// TestEmptyTrashCountsOnce: the objects of a lost response are in the count.
 func TestEmptyTrashCountsOnce(t *testing.T) {
 	w := newWorld(t, ashlartest.WithMetaservers(1))
 	p := newLossy(t, w.Endpoints()[0])

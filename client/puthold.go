@@ -10,7 +10,7 @@ import (
 )
 
 // reusedBlocks holds the blocks of one page that a put has not stored, because other objects
-// have them. A put that cannot read its source again would fail if those objects ended before
+// have them. A put that cannot read its source again would fail if those objects were deleted before
 // the page is sent.
 type reusedBlocks struct {
 	mu sync.Mutex
@@ -32,7 +32,7 @@ type reusedBatch struct {
 	err    error
 }
 
-// add holds b until release is called or ctx ends. It returns false if the block may have gone
+// add holds b until release is called or ctx is done. It returns false if the block may have gone
 // since it was found live, so that the put has to store it.
 func (u *reusedBlocks) add(ctx context.Context, p *put, b *block) bool {
 	u.mu.Lock()
@@ -71,7 +71,7 @@ func (u *reusedBlocks) send(ctx context.Context, p *put, more *pb.Blocks) error 
 	return err
 }
 
-// keepForPut keeps the hold until ctx ends. Only a request with blocks can make it, and a later
+// keepForPut keeps the hold until ctx is done. Only a request with blocks can make it, and a later
 // one may do so after a refusal.
 func (h *hold) keepForPut(ctx context.Context) {
 	h.keep(ctx, func() bool {

@@ -26,10 +26,10 @@ type fetch struct {
 // pageLookup is the running request for the next page of blocks.
 type pageLookup struct {
 	// early: the caller does not wait for the page yet.
-	early  bool
-	done   chan struct{}
-	answer *pb.LookupAnswer
-	err    error
+	early    bool
+	done     chan struct{}
+	response *pb.LookupAnswer
+	err      error
 }
 
 // fillReadAhead requests further blocks, and the next page of them early enough. It never waits. The
@@ -111,11 +111,11 @@ func (r *Reader) startLookup() {
 	go func() {
 		defer r.client.calls.Done()
 		defer close(l.done)
-		l.answer, l.err = r.client.lookupObject(ctx, q)
+		l.response, l.err = r.client.lookupObject(ctx, q)
 	}()
 }
 
-// takePage makes the answer of the lookup the present page, if it has arrived. If an early lookup has
+// takePage makes the response of the lookup the current page, if it has arrived. If an early lookup has
 // failed, the next one may succeed before the caller needs the page. Any other error is queued like a
 // block, so that the caller first gets the bytes before it.
 func (r *Reader) takePage() bool {
@@ -133,7 +133,7 @@ func (r *Reader) takePage() bool {
 		return false
 	}
 	if err == nil {
-		err = r.acceptPage(l.answer)
+		err = r.acceptPage(l.response)
 	}
 	if err != nil {
 		r.more = false
@@ -178,7 +178,7 @@ func (r *Reader) awaitNextBlock() (*fetch, error) {
 	return nil, r.canceled()
 }
 
-// canceled returns the error of a Reader whose context has ended.
+// canceled returns the error of a Reader whose context is done.
 func (r *Reader) canceled() error {
 	return protocol.Errorf(protocol.Canceled, "reading %s: %w", protocol.Quote(r.name), context.Cause(r.ctx))
 }
@@ -254,14 +254,14 @@ func (r *Reader) explainUnreadable(ctx context.Context, e extent, err error) err
 // explainGone turns the error of a later lookup into ErrChanged if the version being read is gone.
 func (r *Reader) explainGone(err error) error {
 	if k := protocol.KindOf(err); k == protocol.Changed || k == protocol.NotFound {
-		return protocol.Errorf(protocol.Changed, "%s was replaced or deleted while version %s was being read", protocol.Quote(r.name), r.object.Version)
+		return protocol.Errorf(protocol.Changed, "%s was replaced or deleted while version %s was being read; read it again", protocol.Quote(r.name), r.object.Version)
 	}
 	return err
 }
 
 // lookupAgain asks the leader where the copies of e are now, and for a new pass. It returns
 // ErrChanged if the object is no longer the version being read, and no copies if the leader does
-// not answer.
+// not respond.
 func (r *Reader) lookupAgain(ctx context.Context, e extent, throughHold bool) (now blocks.Ref, err error) {
 	q := r.lookupRequest(e.offset, 1)
 	if !throughHold {

@@ -102,7 +102,7 @@ func testEqualReaders(t *testing.T, w *world) {
 	}
 }
 
-// TestReadsWhileLookingUp: a reader hands out the blocks that it knows, although no metaserver answers its question
+// TestReadsWhileLookingUp: a reader hands out the blocks that it knows, although no metaserver responds to its request
 // for the next ones.
 func TestReadsWhileLookingUp(t *testing.T) {
 	tier.Need(t, tier.Full) // Close waits for the metaserver that is gone.
@@ -127,7 +127,7 @@ func TestReadsWhileLookingUp(t *testing.T) {
 	}
 }
 
-// testFailedLookup: the metaservers do not answer when the next page of blocks is looked up, but they do before the
+// testFailedLookup: the metaservers do not respond when the next page of blocks is looked up, but they do before the
 // caller needs it.
 func testFailedLookup(t *testing.T, w *world) {
 	const blockSize = 1 << 10

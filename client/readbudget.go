@@ -9,11 +9,11 @@ import (
 // gets the read-ahead of the other. It is more than a caller usually finds ready and takes at once.
 const slowness = DefaultReadAhead + 2
 
-// readBudget shares the memory for read-ahead among the Readers of a client. Who comes first gets
-// it. Without room, a Reader takes blocks away from one whose caller leaves them lying: it has taken
-// nothing while the caller of the Reader in need took slowness blocks, and all callers together as much as the
-// whole budget. So stalled and slow callers, however many, do not slow down others, and Readers of the same
-// speed do not take blocks from each other.
+// readBudget shares the memory for read-ahead among the Readers of a client. It is given out first come, first
+// served. Without room, a Reader takes blocks away from one whose caller does not consume them: it has taken nothing
+// while the caller of the Reader in need took slowness blocks, and all callers together as much as the whole budget.
+// So stalled and slow callers, however many, do not slow down others, and Readers of the same speed do not take
+// blocks from each other.
 //
 // A Reader calls the budget with its own mu locked. The budget only tries to lock another Reader.
 type readBudget struct {
@@ -102,7 +102,7 @@ func (b *readBudget) subtract(s *readShare, n int64) {
 }
 
 // noteTaken says that the caller of s has taken a block of n bytes. It returns an equal share of the budget for each
-// Reader that uses it, in bytes. A quarter is in no share: a new Reader counts only once it has got some.
+// Reader that uses it, in bytes. A quarter of the budget is kept for new Readers, which count only once they have got some.
 func (b *readBudget) noteTaken(s *readShare, n int64) (equalShare int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

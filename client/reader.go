@@ -49,8 +49,8 @@ type Reader struct {
 	next int64
 	// lookup is the running request for that page.
 	lookup *pageLookup
-	// fetches are the running requests, in order. current is the unread rest of the
-	// present block, which is currentBlock, or of an object that is stored in metadata.
+	// fetches are the running requests, in order. current is the unread rest of the current block, which is
+	// currentBlock, or of an object that is stored in metadata.
 	fetches      []*fetch
 	share        readShare
 	window       readWindow
@@ -154,7 +154,7 @@ func (r *Reader) lookupRequest(offset, length int64) *pb.LookupRequest {
 	return q
 }
 
-// acceptPage checks the blocks of a lookup answer and queues them for reading.
+// acceptPage checks the blocks of a lookup response and queues them for reading.
 func (r *Reader) acceptPage(ans *pb.LookupAnswer) error {
 	if r.at == r.limit {
 		return nil
@@ -174,7 +174,7 @@ func (r *Reader) setPage(page []extent) {
 	r.more = r.next < r.limit
 }
 
-// parsePage checks a lookup answer, and returns its blocks from the one with the byte from to the end of the range.
+// parsePage checks a lookup response, and returns its blocks from the one with the byte from to the end of the range.
 func (r *Reader) parsePage(ans *pb.LookupAnswer, from int64) ([]extent, error) {
 	page, err := parseExtents(ans)
 	if err != nil {
@@ -185,7 +185,7 @@ func (r *Reader) parsePage(ans *pb.LookupAnswer, from int64) ([]extent, error) {
 		page = page[:n-1]
 	}
 	if len(page) == 0 {
-		return nil, protocol.Errorf(protocol.Internal, "a metaserver's answer lacks the block at byte %d of %s", from, protocol.Quote(r.object.Name))
+		return nil, protocol.Errorf(protocol.Internal, "a metaserver's response lacks the block at byte %d of %s", from, protocol.Quote(r.object.Name))
 	}
 	if end := page[len(page)-1].end(); end < r.limit && !ans.GetMore() {
 		return nil, protocol.Errorf(protocol.Internal, "the blocks of %s end at byte %d of %d", protocol.Quote(r.object.Name), end, r.object.Size)
@@ -279,7 +279,7 @@ func (r *Reader) WriteTo(w io.Writer) (int64, error) {
 	}
 }
 
-// takeBlock takes the present block out of the Reader. chunk is its unread part, whole
+// takeBlock takes the current block out of the Reader. chunk is its unread part, whole
 // the block itself, which the caller must release. lent is what it has of the ReadMemory. If that
 // lends nothing, chunk is a copy of a piece, and whole is nil.
 func (r *Reader) takeBlock() (chunk []byte, whole *blocks.Block, lent int64, err error) {
@@ -349,7 +349,7 @@ func (r *Reader) loadCurrent() error {
 	return nil
 }
 
-// cutCurrent sets current to the part of the present block that the caller reads next.
+// cutCurrent sets current to the part of the current block that the caller reads next.
 func (r *Reader) cutCurrent() {
 	plain := r.currentBlock.Plain
 	r.current = plain[r.at-r.currentFrom : min(r.limit-r.currentFrom, int64(len(plain)))]

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// holdAfter is how long a read of one page of blocks goes on before it holds them. Most have
-	// ended by then, and write nothing to the log. Until then, the grace period keeps the blocks.
+	// holdAfter is how long a read of one page of blocks continues before it holds them. Most reads have
+	// finished by then, and write nothing to the log. Until then, the grace period keeps the blocks.
 	holdAfter = time.Second
 	// holdPatience bounds how long Get waits for the hold of a read of several pages.
 	holdPatience = 2 * time.Second
@@ -19,7 +19,7 @@ const (
 	maxOpenRounds = 4
 )
 
-// openAndHold looks the object up, and sees to it that this version can be read to its end. The
+// openAndHold looks the object up, and makes sure that this version can be read to its end. The
 // later pages of blocks would be lost with the object, so a read that needs them holds it first.
 func (r *Reader) openAndHold() error {
 	asked, askedID := r.options.ifVersion, r.options.versionID
@@ -59,7 +59,7 @@ func (r *Reader) openAndHold() error {
 }
 
 // holdLater holds the object in the background, unless the Reader has ended by then. all is the
-// answer with all blocks of the read, or nil.
+// response with all blocks of the read, or nil.
 func (r *Reader) holdLater(after time.Duration, all *pb.LookupAnswer) {
 	timer := time.AfterFunc(after, func() {
 		if r.ctx.Err() != nil || r.client.addCall() != nil {
@@ -74,7 +74,7 @@ func (r *Reader) holdLater(after time.Duration, all *pb.LookupAnswer) {
 }
 
 // takeForRead makes or renews the hold on the object. If the object is gone already, it holds the
-// blocks of all, unless that is nil. It returns false if that was refused for good.
+// blocks of all, unless that is nil. It returns false if that was refused permanently.
 func (h *hold) takeForRead(ctx context.Context, all *pb.LookupAnswer) bool {
 	err := h.send(ctx, &pb.HoldRequest{})
 	if protocol.KindOf(err) == protocol.Changed && all != nil {
@@ -83,7 +83,7 @@ func (h *hold) takeForRead(ctx context.Context, all *pb.LookupAnswer) bool {
 	return !isRefusedForGood(err)
 }
 
-// keepForRead keeps the hold until ctx ends. A renewal also makes a hold that has failed or expired.
+// keepForRead keeps the hold until ctx is done. A renewal also makes a hold that has failed or expired.
 func (h *hold) keepForRead(ctx context.Context, all *pb.LookupAnswer) {
 	h.keep(ctx, func() bool { return h.takeForRead(ctx, all) })
 }

@@ -40,7 +40,7 @@ type ReadMemory struct {
 
 // blockMemory is what one Reader has of a ReadMemory.
 type blockMemory struct {
-	// The Reader's mu protects these. extent is that of the present block. dropped: it must be fetched again.
+	// The Reader's mu protects these. extent is that of the current block. dropped: it must be fetched again.
 	size    int64
 	extent  extent
 	dropped bool
@@ -56,7 +56,7 @@ func NewReadMemory(limit int64) *ReadMemory {
 	return &ReadMemory{limit: limit, turn: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
 }
 
-// WithReadMemory lets a Reader hold its present block in m. Its WriteTo needs up to 64 KiB besides,
+// WithReadMemory lets a Reader hold its current block in m. Its WriteTo needs up to 64 KiB besides,
 // and the blocks of ReadAt are not counted.
 func WithReadMemory(m *ReadMemory) Option {
 	return Option{"WithReadMemory", verbGet, func(o *options) { o.memory = m }}
@@ -77,7 +77,7 @@ func (m *ReadMemory) Used() int64 {
 	return m.used
 }
 
-// take waits for n bytes. It returns false if ctx has ended.
+// take waits for n bytes. It returns false if ctx is done.
 func (m *ReadMemory) take(ctx context.Context, n int64) bool {
 	select {
 	case m.turn <- struct{}{}:
@@ -144,7 +144,7 @@ func (m *ReadMemory) free(n int64) {
 	}
 }
 
-// lend counts the present block of r as lent, and returns its size. It returns 0 if half of the limit is lent already:
+// lend counts the current block of r as lent, and returns its size. It returns 0 if half of the limit is lent already:
 // slow callers could otherwise keep all memory.
 func (m *ReadMemory) lend(r *Reader) int64 {
 	m.mu.Lock()
@@ -165,7 +165,7 @@ func (m *ReadMemory) takeBack(n int64) {
 }
 
 // reserveNextBlock waits for memory for the block that the caller needs next, and requests the block unless the
-// read-ahead has done so. It returns false if the Reader's context has ended.
+// read-ahead has done so. It returns false if the Reader's context is done.
 func (r *Reader) reserveNextBlock() bool {
 	if r.options.memory == nil || r.memory.size > 0 {
 		return true
@@ -193,7 +193,7 @@ func (r *Reader) reserveNextBlock() bool {
 	return true
 }
 
-// leaveBlock is called when the caller has got bytes of the present block. Until it comes back, the rest may be given up.
+// leaveBlock is called when the caller has got bytes of the current block. Until it comes back, the rest may be given up.
 func (r *Reader) leaveBlock() {
 	m := r.options.memory
 	switch {
@@ -211,7 +211,7 @@ func (r *Reader) leaveBlock() {
 	}
 }
 
-// releaseBlock gives up the present block and its memory.
+// releaseBlock gives up the current block and its memory.
 func (r *Reader) releaseBlock() {
 	r.currentBlock.Release()
 	r.current, r.currentBlock = nil, nil
@@ -222,7 +222,7 @@ func (r *Reader) releaseBlock() {
 	}
 }
 
-// copyPiece returns a copy of the next bytes of the present block, which is valid until the next call.
+// copyPiece returns a copy of the next bytes of the current block, which is valid until the next call.
 func (r *Reader) copyPiece() []byte {
 	n := min(len(r.current), copiedPiece)
 	r.memory.piece = append(r.memory.piece[:0], r.current[:n]...)

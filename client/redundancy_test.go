@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// withCopies is a change of the bucket's number of copies.
+// withCopies is a change of the bucket's replication factor.
 func withCopies(n int) client.BucketChange { return client.BucketChange{Redundancy: &n} }
 
 func (w *world) setBucket(c *client.Client, change client.BucketChange) client.Bucket {
@@ -98,7 +98,7 @@ func testRedundancy(t *testing.T, w *world) {
 	w.setBucket(w.c, withCopies(0))
 }
 
-// TestRedundancyChanges changes the bucket's number of copies during a put: first up,
+// TestRedundancyChanges changes the bucket's replication factor during a put: first up,
 // then down after an upload has begun. The metaservers refuse claims that are too few,
 // and the client renews them.
 func TestRedundancyChanges(t *testing.T) {
@@ -153,7 +153,7 @@ func TestRedundancyWithoutNodes(t *testing.T) {
 	}
 }
 
-// testRenew: a renewed object has the bucket's present number of copies and is otherwise
+// testRenew: a renewed object has the bucket's current replication factor and is otherwise
 // the same, with one page of blocks or several. Blocks with too few copies get more.
 func testRenew(t *testing.T, w *world) {
 	ctx := t.Context()

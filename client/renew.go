@@ -8,8 +8,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Renew applies the bucket's present number of copies or code (SetBucket) to an object. It copies the
-// object to its own name; the old version is treated like any overwritten object. Blocks that
+// Renew applies the bucket's current replication factor or erasure code (SetBucket) to an object. It copies
+// the object to its own name; the old version is treated like any overwritten object. Blocks that
 // already have enough copies are neither read nor sent. An object that already asks for the
 // same, or that is inline, is returned unchanged. Renew fails with ErrPreconditionFailed if the
 // object is replaced or deleted meanwhile. From feature level 2 on, the object keeps its tags, its
@@ -26,7 +26,7 @@ func (c *Client) Renew(ctx context.Context, bucket, name string) (Object, error)
 	return c.renewFound(ctx, o, settings)
 }
 
-// renewFound renews the object of an answer.
+// renewFound renews the object of a response.
 func (c *Client) renewFound(ctx context.Context, o Object, settings Bucket) (Object, error) {
 	if o.Inline || o.Redundancy == settings.Redundancy && o.Code == settings.Code {
 		return o, nil

@@ -31,7 +31,7 @@ func bucketReturnFromWire(r *pb.BucketReturn) *BucketReturn {
 	}
 	out := &BucketReturn{NoncurrentVersions: r.GetNoncurrentVersions(), DeleteMarkers: r.GetDeleteMarkers()}
 	if r.GetLacksVersions() {
-		out.Missing = append(out.Missing, "noncurrent versions or delete markers may be missing, because some had left the trash; `ashlar audit` names what was deleted for good")
+		out.Missing = append(out.Missing, "noncurrent versions or delete markers may be missing, because some had left the trash; `ashlar audit` names what was deleted permanently")
 	}
 	if r.GetLacksNotifications() {
 		out.Missing = append(out.Missing, "the notification rules are missing, because the bucket can no longer use one of their webhooks; `ashlar webhook subscribe` sets new ones")

@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// put stores content and checks the answer.
+// put stores content and checks the response.
 func (w *world) put(bucket, name string, content []byte, opts ...client.Option) client.Object {
 	w.t.Helper()
 	obj, err := w.c.Put(w.t.Context(), bucket, name, bytes.NewReader(content), opts...)

@@ -45,7 +45,7 @@ func (c *Client) CreateSnapshot(ctx context.Context, bucket, name string, opts .
 	})
 }
 
-// DeleteSnapshot deletes a snapshot and returns it. The objects that only this one has kept are then deleted for good,
+// DeleteSnapshot deletes a snapshot and returns it. The objects that only this one has kept are then deleted permanently,
 // in the background. It needs the verb purge, and fails with ErrNotFound if there is no such snapshot.
 // It fails with ErrPreconditionFailed while the snapshot is published, or a job reads it.
 func (c *Client) DeleteSnapshot(ctx context.Context, bucket, name string) (Snapshot, error) {

@@ -22,7 +22,7 @@ const (
 	reportAfter = time.Second
 	// keepAlive is the longest time for which the session of an open upload is not used,
 	// however slow the source is. Servers expire a session only after several idle minutes.
-	// If it expires all the same, the upload fails but no data is damaged.
+	// If it expires anyway, the upload fails but no data is damaged.
 	keepAlive = 90 * time.Second
 	// versionAge is how old the version of a new block may be. So a blockserver asks the
 	// metaservers about the versions of a client once in this time, and not for every put.

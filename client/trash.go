@@ -19,7 +19,7 @@ type DeletedObject struct {
 	// Cause is "deleted", "overwritten", "prefix" (deleted by DeletePrefix), "expired" (by a lifecycle rule) or "version" (by its id).
 	Cause string `json:"cause"`
 	// Deleted is when the object was deleted, by a metaserver's clock. Due is when the
-	// trash deletes it for good.
+	// trash deletes it permanently.
 	Deleted time.Time `json:"deleted"`
 	Due     time.Time `json:"due"`
 	// Prefix is set for a bucket; the other fields are then zero.
@@ -156,7 +156,7 @@ func deletedFromWire(t *pb.TrashedObject) (DeletedObject, error) {
 	}, err
 }
 
-// EmptyTrash deletes the trash of bucket for good, whether objects are due or not;
+// EmptyTrash deletes the trash of bucket permanently, whether objects are due or not;
 // WithPrefix limits it to some names. It goes through the names once, in order. An object
 // that enters the trash meanwhile stays if its name has already been passed. If there is
 // an error, the result counts what was deleted before it.

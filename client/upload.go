@@ -49,7 +49,7 @@ func (u *upload) appendPage(ctx context.Context, pg *page) error {
 		}
 	}
 	if u.pages == protocol.MaxPagesPerUpload {
-		return protocol.Errorf(protocol.TooLarge, "an object has at most %d blocks; use larger ones", protocol.MaxPagesPerUpload*protocol.MaxBlocksPerPage)
+		return protocol.Errorf(protocol.TooLarge, "an object has at most %d blocks; use a larger block size", protocol.MaxPagesPerUpload*protocol.MaxBlocksPerPage)
 	}
 	copied, err := u.copyPage(ctx, pg)
 	if !copied && err == nil {
@@ -86,7 +86,7 @@ func (u *upload) copyPage(ctx context.Context, pg *page) (done bool, err error) 
 }
 
 // reportRunning reports the running put to the metaservers, first after some time and then at regular intervals,
-// until ctx ends. So they keep its blocks, which are in no object yet (docs/internals/reclamation.md, Lag of W). They also
+// until ctx is done. So they keep its blocks, which are in no object yet (docs/internals/reclamation.md, Lag of W). They also
 // keep the session open, which is any one if session is nil.
 func (u *upload) reportRunning(ctx context.Context, session *meta.Session, first time.Duration) {
 	c := u.put.client
@@ -105,7 +105,7 @@ func (u *upload) reportRunning(ctx context.Context, session *meta.Session, first
 	}
 }
 
-// createUpload creates the upload. If ctx ends meanwhile, the request still completes and
+// createUpload creates the upload. If ctx is done meanwhile, the request still completes and
 // the upload is then aborted: an abandoned upload would count against the session's
 // limit.
 func (u *upload) createUpload(ctx context.Context) error {
@@ -177,7 +177,7 @@ func (u *upload) abortUpload(ctx context.Context) {
 	}
 }
 
-// abortUpload deletes an upload. It works even if ctx has ended, which may be why the put
+// abortUpload deletes an upload. It works even if ctx is done, which may be why the put
 // failed.
 func (c *Client) abortUpload(ctx context.Context, session *meta.Session, upload []byte) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.abortTimeout)

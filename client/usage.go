@@ -104,10 +104,10 @@ func (c *Client) CheckQuota(ctx context.Context, bucket, name string, size int64
 	return c.Ask(ctx, protocol.PathQuotaCheck, &pb.QuotaCheckRequest{Bucket: bucket, Name: name, Size: uint64(max(size, 0))}, &pb.QuotaCheckAnswer{})
 }
 
-// minCheckedPut is the size from which a put asks whether it fits, so as not to send its bytes in vain.
+// minCheckedPut is the size from which a put asks whether it fits, so as not to send its bytes for nothing.
 const minCheckedPut = 8 << 20
 
-// checkQuota ends a put early that does not fit. done is how many bytes it has at least. The answer about its first
+// checkQuota ends a put early that does not fit. done is how many bytes it has at least. The response about its first
 // block has told whether the bucket has a quota, so other buckets cost no request.
 func (p *put) checkQuota(ctx context.Context, done int64) error {
 	if !p.client.fleet.HasQuota(p.request.GetBucket()) {

@@ -80,7 +80,7 @@ func checkLookedUp(q *pb.LookupRequest, found *pb.ObjectInfo) error {
 	case found.GetDeleteMarker():
 		return &DeleteMarkerError{Bucket: q.GetBucket(), Name: q.GetName(), VersionID: found.GetVersionId(), Modified: timeFromWire(found.GetModifiedUnixMs())}
 	case q.GetVersionId() != "" && found.GetVersionId() == "" && q.GetIfVersion() == nil:
-		// A metaserver that was left behind in an upgrade can still answer a stale read.
+		// A metaserver that was left behind in an upgrade can still respond to a stale read.
 		return protocol.Errorf(protocol.Unsupported, "a metaserver does not know object versions; upgrade it, or stop it")
 	}
 	return nil
@@ -149,7 +149,7 @@ func (c *Client) ListVersions(ctx context.Context, bucket string, opts ...Option
 				return
 			}
 			if ans.GetNext() == q.GetAfter() && ans.GetNextId() == q.GetAfterId() {
-				err = protocol.Errorf(protocol.Internal, "a metaserver's listing of versions stands still at %s", protocol.Quote(q.GetAfter()))
+				err = protocol.Errorf(protocol.Internal, "a metaserver's listing of versions does not advance at %s", protocol.Quote(q.GetAfter()))
 			}
 			q.After, q.AfterId = ans.GetNext(), ans.GetNextId()
 		}

@@ -65,7 +65,7 @@ func (c *Client) NewWriter(ctx context.Context, bucket, name string, opts ...Opt
 	return w, nil
 }
 
-// canceled returns the error of a Writer whose context has ended.
+// canceled returns the error of a Writer whose context is done.
 func (w *Writer) canceled() error {
 	return protocol.Errorf(protocol.Canceled, "nothing was stored: %w", context.Cause(w.ctx))
 }

@@ -22,7 +22,7 @@ type FS interface {
 	// OpenUpdate opens a regular file for reading and writing in place.
 	OpenUpdate(name string) (File, error)
 	// ReadPastCache returns the content of a regular file of at most limit bytes as the
-	// disk has it. It does not use the system's cache in memory, if the system allows that.
+	// disk has it. It does not use the page cache, if the system allows that.
 	// It reads into buf if that is large enough.
 	ReadPastCache(name string, limit int64, buf []byte) ([]byte, error)
 	// Mkdir makes a directory with mode 0700. If the name exists, the error is fs.ErrExist.
@@ -61,7 +61,7 @@ type File interface {
 	io.WriterAt
 	// Size returns the length in bytes.
 	Size() (int64, error)
-	// Allocate makes the file at least size bytes long and takes the room for them on the
+	// Allocate makes the file at least size bytes long and takes the space for them on the
 	// disk. Without that, the system may find out that the disk is full after WriteAt, when it
 	// moves the bytes out of its memory, and lose them without an error. The error is
 	// errors.ErrUnsupported if the file system cannot do it.
@@ -74,7 +74,7 @@ type File interface {
 	Sync() error
 	// Datasync is Sync without metadata that no reader needs, such as times.
 	Datasync() error
-	// ForgetCache lets the system take the synced bytes from this offset on out of its cache in memory.
+	// ForgetCache lets the system take the synced bytes from this offset on out of the page cache.
 	ForgetCache(from int64)
 	// Close closes the file. It makes nothing durable.
 	Close() error

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// These verbs open the folder of a name with one look-up, where os.Root opens every folder
+// These operations open the folder of a name with one look-up, where os.Root opens every folder
 // on the way.
 
 func (r *real) mkdirBeneath(name string) error {

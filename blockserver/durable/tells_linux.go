@@ -7,9 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// syncTells is true for the file systems of which it is known, from Linux 5.17 on: before,
-// syncfs keeps some of their errors to itself. Others, such as FUSE and overlays, may take
-// syncfs for done before the bytes are on a disk.
+// syncTells reports whether syncfs reports every failed write. That is known for some file systems, from
+// Linux 5.17 on. Others, such as FUSE and overlays, may return from syncfs before the bytes are on a disk.
 func syncTells(dir *os.File) bool {
 	var u unix.Utsname
 	var major, minor int

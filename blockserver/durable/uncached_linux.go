@@ -56,7 +56,7 @@ func readAligned(f *os.File, size int, buf []byte) ([]byte, error) {
 }
 
 // alignedBuffer returns an empty slice at an aligned address whose capacity is size,
-// rounded up; it is part of buf if there is room.
+// rounded up; it is part of buf if there is space.
 func alignedBuffer(buf []byte, size int) []byte {
 	size = (size + directAlign - 1) / directAlign * directAlign
 	for {
@@ -77,7 +77,7 @@ func isBadSector(err error) bool {
 	return errors.Is(err, unix.ENODATA) || errors.Is(err, unix.EREMOTEIO) || errors.Is(err, unix.EILSEQ)
 }
 
-// isLostDevice reports whether err means that the device does not answer. That says nothing
+// isLostDevice reports whether err means that the device does not respond. That says nothing
 // about the file.
 func isLostDevice(err error) bool {
 	return errors.Is(err, unix.ETIMEDOUT) || errors.Is(err, unix.ENOLINK) || errors.Is(err, unix.ENODEV)

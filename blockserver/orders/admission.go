@@ -24,10 +24,10 @@ func (p place) less(o place) bool {
 // OrderRefused if the node has met a higher generation or term (Lower is refused). If q has
 // the highest generation so far, that generation is stored durably. When AdmitLeader
 // returns nil, no delete of an earlier leader is running any more. To wait for such deletes
-// it occupies the slot of a batch, and it waits until q's time slice or ctx ends. Other
+// it occupies the slot of a batch, and it waits until q's time slice or ctx is done. Other
 // errors: InvalidArgument for a generation that cannot exist, Busy if no slot is free or
 // the deletes do not end in time, Disk, NotRegistered, and UnknownOutcome or Canceled if
-// ctx ends while a disk syncs.
+// ctx is done while a disk syncs.
 func (w *Worker) AdmitLeader(ctx context.Context, q *pb.OrdersRequest) error {
 	leave, err := w.admitUntil(ctx, q, sliceEnd(q))
 	if err == nil {
@@ -72,7 +72,7 @@ func (w *Worker) refuseLower(p place) error {
 // refuseLowerLocked is refuseLower; the caller holds mu.
 func (w *Worker) refuseLowerLocked(p place) error {
 	if p.less(w.met) {
-		return protocol.Errorf(protocol.OrderRefused, "orders of generation %d, term %d; this node has already seen generation %d, term %d", p.generation, p.term, w.met.generation, w.met.term)
+		return protocol.Errorf(protocol.OrderRefused, "orders of generation %d, term %d come from a former leader; this node has already seen generation %d, term %d", p.generation, p.term, w.met.generation, w.met.term)
 	}
 	w.met = p
 	return nil

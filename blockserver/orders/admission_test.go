@@ -10,7 +10,7 @@ import (
 )
 
 // TestAdmissionEndsWithItsRequest: a delete hangs while a later leader asks to be admitted.
-// The request waits no longer than its own time slice and context, and the answer is Busy.
+// The request waits no longer than its own time slice and context, and the response is Busy.
 // The later leader is not admitted during the delete, but no order of an earlier leader
 // begins any more.
 func TestAdmissionEndsWithItsRequest(t *testing.T) {
@@ -34,10 +34,10 @@ func checkAdmissionEnds(t *testing.T, ctx context.Context, higher *pb.OrdersRequ
 	lower := b.putAndOrderDeletes(2)
 	first, second := &pb.OrdersRequest{Generation: 1, Term: 5, Orders: lower.Orders[:1]}, &pb.OrdersRequest{Generation: 1, Term: 5, Orders: lower.Orders[1:]}
 	begun, goOn := b.pauseNextChange()
-	answered := make(chan error, 1)
+	responded := make(chan error, 1)
 	go func() {
 		_, err := b.w.CarryOut(context.Background(), first)
-		answered <- err
+		responded <- err
 	}()
 	<-begun
 	for range 10 {
@@ -53,7 +53,7 @@ func checkAdmissionEnds(t *testing.T, ctx context.Context, higher *pb.OrdersRequ
 		t.Errorf("a batch of before: %v", err)
 	}
 	goOn()
-	if err := <-answered; err != nil {
+	if err := <-responded; err != nil {
 		t.Error(err)
 	}
 	higher.SliceMs = 10_000
@@ -71,11 +71,11 @@ func TestAdmissionHoldsASlot(t *testing.T) {
 	b := newBed(t)
 	q := b.putAndOrderDeletes(4)
 	begun, goOn := b.pauseNextChange()
-	answered := make(chan error, 4)
+	responded := make(chan error, 4)
 	for _, o := range q.Orders {
 		go func() {
 			_, err := b.w.CarryOut(context.Background(), &pb.OrdersRequest{Generation: 1, Term: 5, Orders: []*pb.Order{o}})
-			answered <- err
+			responded <- err
 		}()
 	}
 	<-begun
@@ -88,7 +88,7 @@ func TestAdmissionHoldsASlot(t *testing.T) {
 	}
 	goOn()
 	for range q.Orders {
-		if err := <-answered; err != nil {
+		if err := <-responded; err != nil {
 			t.Error(err)
 		}
 	}

@@ -8,20 +8,20 @@ import (
 )
 
 // delete carries out Delete(h, t) of reclamation.md: it removes the file of block h if and
-// only if the file's version is below t. If the file stays, the answer is also a claim. A
+// only if the file's version is below t. If the file stays, the response is also a claim. A
 // claim needs verified bytes, so delete then calls Touch with the version that the file
 // has.
 func (w *Worker) delete(ctx context.Context, h protocol.Hash, t protocol.Version) (*pb.OrderAnswer, error) {
-	answer, err := w.cfg.Store.Delete(ctx, h, t)
+	result, err := w.cfg.Store.Delete(ctx, h, t)
 	if err != nil {
 		return nil, err
 	}
-	if !answer.Kept {
+	if !result.Kept {
 		return &pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_NONE_BELOW}, nil
 	}
-	claim, err := w.cfg.Store.Touch(ctx, h, answer.Version)
+	claim, err := w.cfg.Store.Touch(ctx, h, result.Version)
 	if err != nil {
 		return nil, err
 	}
-	return answerWithClaim(pb.Outcome_OUTCOME_KEPT, claim), nil
+	return resultWithClaim(pb.Outcome_OUTCOME_KEPT, claim), nil
 }

@@ -1,12 +1,12 @@
 // Package orders carries out the orders that the metaservers' leader sends to a
 // blockserver: to copy, delete or verify a block, to survey a new stripe, or to make one of
-// its pieces. Each order gets one answer.
+// its pieces. Each order gets one response.
 //
 // An order can be repeated, and its work may already be done. A copy order for a block that
-// is here only raises its version, and a delete order answers that there is no older file.
+// is here only raises its version, and a delete order responds that there is no older file.
 // A batch has a time slice. Orders that did not begin within it are handed back, so a slow
 // disk gets fewer orders and there is no queue here. An order that fails changes nothing,
-// and its answer has the kind of the error.
+// and its response has the kind of the error.
 //
 // While users keep the node busy, copies, surveys and pieces take turns (package yield), if the
 // leader allows that. They run after the other orders of their batch.
@@ -19,7 +19,7 @@
 //   - Verified before visible: fetched bytes stay in memory until their hash is the one
 //     that was ordered; only then are they stored (reclamation.md, Rules of a block
 //     server). A fetch holds no lock.
-//   - Absent before lost: the answer is Lost only if there is no good file, and a bad one
+//   - Absent before lost: the response is Lost only if there is no good file, and a bad one
 //     is durably in quarantine. Any error except "absent" and "quarantined" is a failure:
 //     neither a loss nor an acknowledgement.
 //   - The form stays: make stores only frames of the ordered form, and never replaces a good

@@ -15,11 +15,11 @@ func (w *Worker) survey(ctx context.Context, o *pb.Order) (*pb.OrderAnswer, erro
 	surveyed, unreadable, err := w.cfg.Pieces.Survey(ctx, o.GetRecipe())
 	switch {
 	case protocol.KindOf(err) == protocol.Busy:
-		return answerHandedBack(o), nil
+		return handedBackResult(o), nil
 	case err != nil:
-		answer := w.answerFailed(o, err)
-		answer.Unreadable = unreadable
-		return answer, nil
+		result := w.failedResult(o, err)
+		result.Unreadable = unreadable
+		return result, nil
 	}
 	return &pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_SURVEYED, Surveyed: surveyed}, nil
 }
@@ -28,12 +28,12 @@ func (w *Worker) survey(ctx context.Context, o *pb.Order) (*pb.OrderAnswer, erro
 // ordered form, and it computes them if no source has them. It never replaces a good file.
 func (w *Worker) makePiece(ctx context.Context, h protocol.Hash, v protocol.Version, o *pb.Order) (*pb.OrderAnswer, error) {
 	claim, err := w.cfg.Store.Touch(ctx, h, v)
-	var answer *pb.OrderAnswer
+	var result *pb.OrderAnswer
 	if err == nil {
-		answer, err = w.answerWithForm(ctx, claim, o.GetForm())
+		result, err = w.resultWithForm(ctx, claim, o.GetForm())
 	}
 	if !isAbsent(err) && !store.MayBeOnMissingDisk(err) {
-		return answer, err
+		return result, err
 	}
 	if len(o.GetSources()) == 0 && o.GetRecipe() == nil {
 		return nil, protocol.Errorf(protocol.NotFound, "this node has no good file of block %s, and the order names no source or recipe", h)
@@ -44,7 +44,7 @@ func (w *Worker) makePiece(ctx context.Context, h protocol.Hash, v protocol.Vers
 	}
 	piece, err := w.cfg.Pieces.Get(ctx, q)
 	if protocol.KindOf(err) == protocol.Busy {
-		return answerHandedBack(o), nil
+		return handedBackResult(o), nil
 	}
 	if err != nil {
 		return nil, err
@@ -57,15 +57,15 @@ func (w *Worker) makePiece(ctx context.Context, h protocol.Hash, v protocol.Vers
 		return nil, err
 	}
 	// A client may have stored another form meanwhile, which Put has kept.
-	return w.answerWithForm(ctx, claim, o.GetForm())
+	return w.resultWithForm(ctx, claim, o.GetForm())
 }
 
-// answerWithForm returns the answer about a claimed file: Held, or OtherForm if want is set and the file has another
+// resultWithForm returns the response about a claimed file: Held, or OtherForm if want is set and the file has another
 // form. Bit rot changes the form too, so such a file is verified first. If it is bad, the error is Quarantined.
-func (w *Worker) answerWithForm(ctx context.Context, claim protocol.Claim, want []byte) (*pb.OrderAnswer, error) {
-	answer := answerWithClaim(pb.Outcome_OUTCOME_HELD, claim)
+func (w *Worker) resultWithForm(ctx context.Context, claim protocol.Claim, want []byte) (*pb.OrderAnswer, error) {
+	result := resultWithClaim(pb.Outcome_OUTCOME_HELD, claim)
 	if len(want) == 0 {
-		return answer, nil
+		return result, nil
 	}
 	form, err := w.cfg.Store.FormOf(ctx, claim.Hash)
 	if err != nil || !bytes.Equal(form[:], want) {
@@ -77,8 +77,8 @@ func (w *Worker) answerWithForm(ctx context.Context, claim protocol.Claim, want 
 			return nil, err
 		}
 	}
-	if answer.Ack.Form = form[:]; !bytes.Equal(form[:], want) {
-		answer.Outcome = pb.Outcome_OUTCOME_OTHER_FORM
+	if result.Ack.Form = form[:]; !bytes.Equal(form[:], want) {
+		result.Outcome = pb.Outcome_OUTCOME_OTHER_FORM
 	}
-	return answer, nil
+	return result, nil
 }

@@ -77,8 +77,8 @@ func (w *Worker) CarryOut(ctx context.Context, q *pb.OrdersRequest) (*pb.OrdersA
 		return nil, err
 	}
 	defer leave()
-	answers := w.carryOutAll(ctx, q, end)
-	return &pb.OrdersAnswer{Answers: answers, FreeSlots: w.FreeSlots()}, nil
+	results := w.carryOutAll(ctx, q, end)
+	return &pb.OrdersAnswer{Answers: results, FreeSlots: w.FreeSlots()}, nil
 }
 
 // sliceOf returns the length of q's time slice.
@@ -97,22 +97,22 @@ func (w *Worker) FreeSlots() uint32 {
 	return uint32((cap(w.batches) - len(w.batches)) * MaxBatch / cap(w.batches))
 }
 
-// carryOutAll answers all orders of q. Those that wait for turns come last and have time of their own, so that neither
+// carryOutAll executes all orders of q. Those that wait for turns come last and have time of their own, so that neither
 // kind keeps the other from running.
 func (w *Worker) carryOutAll(ctx context.Context, q *pb.OrdersRequest, end time.Time) []*pb.OrderAnswer {
-	answers := make([]*pb.OrderAnswer, len(q.GetOrders()))
+	results := make([]*pb.OrderAnswer, len(q.GetOrders()))
 	atOnce, inTurns := w.splitOrders(q)
 	if len(atOnce) > 0 {
-		w.carryOutUntil(ctx, q, atOnce, end, answers)
+		w.carryOutUntil(ctx, q, atOnce, end, results)
 		end = time.Now().Add(sliceOf(q) / turnsShare)
 	}
-	w.carryOutUntil(ctx, q, inTurns, end, answers)
-	return answers
+	w.carryOutUntil(ctx, q, inTurns, end, results)
+	return results
 }
 
-// carryOutUntil sets the answers with these indexes. It runs up to workers orders at once, until end, or until an order
+// carryOutUntil sets the responses with these indexes. It runs up to workers orders at once, until end, or until an order
 // of a higher generation or term arrives.
-func (w *Worker) carryOutUntil(ctx context.Context, q *pb.OrdersRequest, indexes []int, end time.Time, answers []*pb.OrderAnswer) {
+func (w *Worker) carryOutUntil(ctx context.Context, q *pb.OrdersRequest, indexes []int, end time.Time, results []*pb.OrderAnswer) {
 	next := make(chan int, len(indexes))
 	for _, i := range indexes {
 		next <- i
@@ -124,41 +124,41 @@ func (w *Worker) carryOutUntil(ctx context.Context, q *pb.OrdersRequest, indexes
 			for i := range next {
 				o := q.GetOrders()[i]
 				if ctx.Err() != nil || time.Now().After(end) {
-					answers[i] = answerHandedBack(o)
+					results[i] = handedBackResult(o)
 					continue
 				}
-				answers[i] = w.carryOutInTurn(ctx, q, o)
+				results[i] = w.carryOutInTurn(ctx, q, o)
 			}
 		})
 	}
 	group.Wait()
 }
 
-func answerHandedBack(o *pb.Order) *pb.OrderAnswer {
+func handedBackResult(o *pb.Order) *pb.OrderAnswer {
 	return &pb.OrderAnswer{Id: o.GetId(), Outcome: pb.Outcome_OUTCOME_HANDED_BACK}
 }
 
-// carryOutOne runs one order of q and returns its answer. The order is handed back if a
+// carryOutOne runs one order of q and returns its response. The order is handed back if a
 // higher generation or term is known by now. Running deletes are counted, because a delete
 // of an earlier generation must not run while the inventory of a new one is taken. Other
 // orders remove no good file, so they are not counted.
 func (w *Worker) carryOutOne(ctx context.Context, q *pb.OrdersRequest, o *pb.Order) *pb.OrderAnswer {
 	isDelete := o.GetKind() == pb.OrderKind_ORDER_KIND_DELETE
 	if !w.beginOrder(placeOf(q), isDelete) {
-		return answerHandedBack(o)
+		return handedBackResult(o)
 	}
 	if isDelete {
 		defer w.endDelete()
 	}
-	answer, err := w.dispatch(ctx, o)
+	result, err := w.dispatch(ctx, o)
 	if err != nil {
-		answer = w.answerFailed(o, err)
+		result = w.failedResult(o, err)
 	}
-	answer.Id = o.GetId()
-	return answer
+	result.Id = o.GetId()
+	return result
 }
 
-func (w *Worker) answerFailed(o *pb.Order, err error) *pb.OrderAnswer {
+func (w *Worker) failedResult(o *pb.Order, err error) *pb.OrderAnswer {
 	e := protocol.AsError(err)
 	w.cfg.Logger.Debug("order failed", "kind", o.GetKind(), "hash", protocol.Quote(string(o.GetHash())), "error", err)
 	return &pb.OrderAnswer{Outcome: pb.Outcome_OUTCOME_FAILED, Kind: uint32(e.Kind), Detail: e.Detail}
@@ -177,7 +177,7 @@ func (w *Worker) dispatch(ctx context.Context, o *pb.Order) (*pb.OrderAnswer, er
 	}
 	v := protocol.Version{Generation: o.GetVersion().GetGeneration(), Counter: o.GetVersion().GetCounter()}
 	if v.IsZero() {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "an order names a version")
+		return nil, protocol.Errorf(protocol.InvalidArgument, "an order must name a version")
 	}
 	switch o.GetKind() {
 	case pb.OrderKind_ORDER_KIND_COPY:
@@ -189,11 +189,11 @@ func (w *Worker) dispatch(ctx context.Context, o *pb.Order) (*pb.OrderAnswer, er
 	case pb.OrderKind_ORDER_KIND_MAKE:
 		return w.makePiece(ctx, h, v, o)
 	}
-	return nil, protocol.Errorf(protocol.Unsupported, "this node does not know orders of kind %d", o.GetKind())
+	return nil, protocol.Errorf(protocol.Unsupported, "this node does not know orders of kind %d; upgrade it", o.GetKind())
 }
 
-// answerWithClaim returns an answer that contains an acknowledgement.
-func answerWithClaim(outcome pb.Outcome, c protocol.Claim) *pb.OrderAnswer {
+// resultWithClaim returns a response that contains an acknowledgement.
+func resultWithClaim(outcome pb.Outcome, c protocol.Claim) *pb.OrderAnswer {
 	return &pb.OrderAnswer{Outcome: outcome, Ack: &pb.Ack{
 		Hash: c.Hash[:], Node: uint32(c.Node), Incarnation: uint64(c.Incarnation), Disk: c.Disk, Ack: c.Ack,
 		Version: &pb.Version{Generation: c.Version.Generation, Counter: c.Version.Counter}, PlainSize: c.PlainSize, StoredSize: c.StoredSize,

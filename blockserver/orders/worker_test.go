@@ -28,13 +28,13 @@ func checkBatchEnds(t *testing.T, generation uint32, term uint64) {
 	w, s := b.w, b.store
 	q := b.putAndOrderDeletes(orders.MaxBatch)
 	begun, goOn := b.pauseNextChange()
-	answered := make(chan *pb.OrdersAnswer, 1)
+	responded := make(chan *pb.OrdersAnswer, 1)
 	go func() {
 		a, err := w.CarryOut(ctx, q)
 		if err != nil {
 			t.Error(err)
 		}
-		answered <- a
+		responded <- a
 	}()
 	<-begun
 	files := make(chan uint64, 1)
@@ -50,7 +50,7 @@ func checkBatchEnds(t *testing.T, generation uint32, term uint64) {
 	}
 	goOn()
 	admitted := <-files
-	a := <-answered
+	a := <-responded
 	done, back := uint64(0), uint64(0)
 	for _, o := range a.GetAnswers() {
 		switch o.GetOutcome() {

@@ -66,12 +66,12 @@ func newYieldingBed(t *testing.T, isBusy bool, deletes int) (*bed, *orders.Worke
 
 func countDone(t *testing.T, w *orders.Worker, q *pb.OrdersRequest) (copies, deletes int) {
 	t.Helper()
-	answer, err := w.CarryOut(t.Context(), q)
+	result, err := w.CarryOut(t.Context(), q)
 	if err != nil {
 		t.Fatal(err)
 	}
 	outcomes := map[pb.Outcome]int{}
-	for _, a := range answer.GetAnswers() {
+	for _, a := range result.GetAnswers() {
 		outcomes[a.GetOutcome()]++
 	}
 	return outcomes[pb.Outcome_OUTCOME_HELD], outcomes[pb.Outcome_OUTCOME_NONE_BELOW]

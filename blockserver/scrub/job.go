@@ -24,7 +24,7 @@ type job struct {
 	changed chan struct{}
 	// buf is the buffer into which run reads files.
 	buf []byte
-	// failures counts how often run has failed since it left a folder behind.
+	// failures counts how often run has failed since it last finished a folder.
 	failures int
 
 	// saving is held while the notes are written to the disk.
@@ -47,7 +47,7 @@ func newJob(cfg *Config, disk int) *job {
 		j.notes = read
 	} else {
 		if err != nil || content != nil {
-			cfg.Logger.Warn("the notes of the scrub cannot be read; the disk is verified from the beginning", "path", j.diskState().Path, "err", err)
+			cfg.Logger.Warn("the saved progress of the scrub cannot be read; the disk is verified from the beginning", "path", j.diskState().Path, "err", err)
 		}
 		j.notes.beginPass(cfg.Now())
 		j.notes.Begun, j.notes.Bad = j.notes.PassBegun, j.diskState().Quarantined
@@ -61,7 +61,7 @@ func (j *job) diskState() store.DiskState { return j.cfg.Store.Disk(j.disk) }
 // errStopped ends a walk because an operator has paused it or begun another.
 var errStopped = errors.New("stopped")
 
-// run verifies one section after another until ctx ends.
+// run verifies one section after another until ctx is done.
 func (j *job) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		wait := j.waitBeforeNext()
@@ -92,7 +92,7 @@ func (j *job) waitBeforeNext() time.Duration {
 	case disk.Failure != nil:
 		j.problem = "the disk has failed"
 	case disk.Quarantined >= maxAside || disk.QuarantinedBytes >= maxAsideBytes:
-		j.problem = fmt.Sprintf("%d bad copies (%d bytes) are set aside, and no more are until some of them are replaced", disk.Quarantined, disk.QuarantinedBytes)
+		j.problem = fmt.Sprintf("%d bad copies (%d bytes) are set aside, which is the limit; the scrub waits until some of them are replaced", disk.Quarantined, disk.QuarantinedBytes)
 	case j.notes.Paused:
 	case j.notes.Next < store.Folders:
 		return 0
@@ -126,7 +126,7 @@ func (j *job) passPeriod() time.Duration {
 // passTime returns how long one pass should take. The caller holds mu.
 func (j *job) passTime() time.Duration { return j.passPeriod() / 4 * 3 }
 
-// verifySection verifies the rest of the present section.
+// verifySection verifies the rest of the current section.
 func (j *job) verifySection(ctx context.Context) error {
 	j.mu.Lock()
 	next, pass := j.notes.Next, j.notes.pass
@@ -169,7 +169,7 @@ func (j *job) noteProgress(pass uint64, next int) error {
 		j.notes.Hurried = false
 		message := "scrub has verified every block file of a disk"
 		if len(j.notes.Skipped) > 0 {
-			message = "scrub has ended a pass, and could not verify some block files"
+			message = "scrub has finished a pass, and could not verify some block files"
 		}
 		j.cfg.Logger.Info(message, "path", j.diskState().Path, "took", now.Sub(time.Unix(j.notes.PassBegun, 0)), "bad_so_far", j.countBad())
 	}
@@ -217,7 +217,7 @@ func (j *job) verifyFolder(ctx context.Context, pass uint64, folder int) error {
 	return nil
 }
 
-// givesUp reports whether the pass goes on without the file that has caused err: it belongs
+// givesUp reports whether the pass continues without the file that has caused err: it belongs
 // to a later release, is not a regular file, or has failed too often. So one file does not
 // keep the rest of the disk from being verified.
 func (j *job) givesUp(err error) bool {
@@ -229,7 +229,7 @@ func (j *job) givesUp(err error) bool {
 }
 
 func (j *job) skipFile(pass uint64, h protocol.Hash, err error) {
-	j.cfg.Logger.Warn("the scrub cannot verify a file and goes on without it", "path", j.diskState().Path, "hash", h.String(), "err", err)
+	j.cfg.Logger.Warn("the scrub cannot verify a file and skips it", "path", j.diskState().Path, "hash", h.String(), "err", err)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.notes.pass == pass {

@@ -23,11 +23,10 @@ const (
 // notes is what a job stores on its disk. Times are in Unix seconds; 0 means never.
 type notes struct {
 	Format int `json:"format"`
-	// Next is the first folder that the present pass has not verified yet. Between two
+	// Next is the first folder that the current pass has not verified yet. Between two
 	// passes it is store.Folders.
 	Next int `json:"next_folder"`
-	// PassBegun and SectionBegun are the times at which the present pass and its present
-	// section began.
+	// PassBegun and SectionBegun are the times at which the current pass and its current section began.
 	PassBegun    int64 `json:"pass_begun"`
 	SectionBegun int64 `json:"section_begun"`
 	// Begun is when the first pass began; 0 in older notes.
@@ -37,7 +36,7 @@ type notes struct {
 	Verified []int64 `json:"verified"`
 	// Skipped has, for each section in which a file could not be verified, the hash of one
 	// such file. The section keeps its old date until a pass verifies all of it.
-	// SectionSkipped says that the present pass has skipped a file of its present section.
+	// SectionSkipped says that the current pass has skipped a file of its current section.
 	Skipped        map[int]string `json:"skipped,omitempty"`
 	SectionSkipped bool           `json:"section_skipped,omitempty"`
 	// Files and Bytes count what was verified, and Bad counts the copies that were found
@@ -74,7 +73,7 @@ func (n *notes) beginPass(now time.Time) {
 	n.pass++
 }
 
-// markVerified records that the pass has left every folder below next behind, and sets the
+// markVerified records that the pass has finished every folder below next, and sets the
 // dates of the sections that are complete now.
 func (n *notes) markVerified(next int, now time.Time) {
 	for n.Next < next {
@@ -90,7 +89,7 @@ func (n *notes) markVerified(next int, now time.Time) {
 	}
 }
 
-// markSkipped records that the file of h, in the present section, was not verified.
+// markSkipped records that the file of h, in the current section, was not verified.
 func (n *notes) markSkipped(h protocol.Hash) {
 	if n.Skipped == nil {
 		n.Skipped = map[int]string{}

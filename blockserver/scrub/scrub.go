@@ -57,7 +57,7 @@ type Config struct {
 // CheckWithin returns InvalidArgument if a pass cannot take this time.
 func CheckWithin(d time.Duration) error {
 	if d < MinWithin || d > MaxWithin {
-		return protocol.Errorf(protocol.InvalidArgument, "every block is verified within %s at least and %s at most, not %s", MinWithin, MaxWithin, d)
+		return protocol.Errorf(protocol.InvalidArgument, "the scrub period must be between %s and %s, not %s", MinWithin, MaxWithin, d)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func New(cfg Config) *Scrub {
 	return s
 }
 
-// Run verifies files until ctx ends.
+// Run verifies files until ctx is done.
 func (s *Scrub) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	for _, j := range s.jobs {
@@ -153,7 +153,7 @@ type Status struct {
 	// Within is the time in which every file is verified once.
 	Within time.Duration
 	Paused bool
-	// Permille is how much of the present pass is done; 1000 between two passes.
+	// Permille is how much of the current pass is done; 1000 between two passes.
 	Permille uint32
 	// Files and Bytes count what was verified since the disk was formatted. Bad counts the
 	// copies that were found bad, and Waiting those of them that have no good copy yet.

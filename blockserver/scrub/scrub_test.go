@@ -358,7 +358,7 @@ func TestCrashAnywhere(t *testing.T) {
 	}
 }
 
-// TestFileThatCannotBeChecked: a pass goes on past such a file, and the disk does not count
+// TestFileThatCannotBeChecked: a pass continues past such a file, and the disk does not count
 // as verified until a later pass has read it.
 func TestFileThatCannotBeChecked(t *testing.T) {
 	for name, fault := range map[string]error{"read refused": syscall.EINVAL, "no regular file": fs.ErrInvalid} {

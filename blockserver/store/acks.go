@@ -124,7 +124,7 @@ func parseAcks(content []byte) (tally, error) {
 		}
 	}
 	if !found {
-		return tally{}, protocol.Errorf(protocol.Corrupt, "neither slot of %s is readable", nameAcks)
+		return tally{}, protocol.Errorf(protocol.Corrupt, "neither slot of %s is readable, so the disk's write counter is lost; replace the disk", nameAcks)
 	}
 	best.clean = best.clean && !damaged
 	return best, nil
@@ -138,8 +138,8 @@ func newAcksFile(disk protocol.ID) []byte {
 	return content
 }
 
-// acks is a disk's count of acknowledgements. On a disk with a journal, each batch has the
-// present count, and a slot is written only when one half of the journal was cleared.
+// acks is a disk's count of acknowledgements. On a disk with a journal, each batch has the current count,
+// and a slot is written only when one half of the journal was cleared.
 type acks struct {
 	disk *disk
 	file durable.File
@@ -167,7 +167,7 @@ func openAcks(d *disk) (*acks, error) {
 		return nil, err
 	}
 	if slot.disk != d.marker.Disk {
-		return nil, protocol.Errorf(protocol.Corrupt, "%s/%s counts for disk %s; the marker names %s", d.path, nameAcks, slot.disk, d.marker.Disk)
+		return nil, protocol.Errorf(protocol.Corrupt, "%s/%s belongs to disk %s, but the folder is disk %s; do not mix the files of different disks", d.path, nameAcks, slot.disk, d.marker.Disk)
 	}
 	file, err := d.fs.OpenUpdate(nameAcks)
 	if err != nil {
@@ -218,7 +218,7 @@ type counts struct {
 	batch, acks, blocks, bytes uint64
 }
 
-// countsBefore returns the present counts. batch is the next batch of the journal.
+// countsBefore returns the current counts. batch is the next batch of the journal.
 func (d *disk) countsBefore(batch uint64) counts {
 	return counts{batch: batch, acks: d.acks.durableCount(), blocks: uint64(max(d.blocks.Load(), 0)), bytes: uint64(max(d.used.Load(), 0))}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// hand stores, touches and deletes blocks of its own, and knows what was answered.
+// hand stores, touches and deletes blocks of its own, and knows what was acknowledged.
 type hand struct {
 	store *store.Store
 	// kept are blocks that must be there, at this version or above; gone must not.
@@ -27,7 +27,7 @@ func newHand(s *store.Store) *hand {
 	return &hand{s, map[protocol.Hash]protocol.Version{}, map[protocol.Hash]bool{}}
 }
 
-// churn goes on until the power is cut, or for some steps.
+// churn continues until the power is cut, or for some steps.
 func (h *hand) churn(first, steps uint64) {
 	for i := first; i < first+steps; i++ {
 		if errors.Is(h.step(i), crashfs.ErrCrashed) {
@@ -87,7 +87,7 @@ func (h *hand) delete(hash protocol.Hash, below uint64) error {
 	return err
 }
 
-// check compares what a store has after a power cut with what was answered before.
+// check compares what a store has after a power cut with what was acknowledged before.
 func (h *hand) check(s *store.Store) error {
 	for hash, v := range h.kept {
 		if info, err := s.Verify(context.Background(), hash); err != nil || info.Version.Less(v) {

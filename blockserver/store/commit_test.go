@@ -117,7 +117,7 @@ func TestWaitEndsWithItsContext(t *testing.T) {
 }
 
 // TestMeetGivesUpBehindAFullDisk: the disk hangs and the queue of jobs is full. The next
-// job waits only until its context ends.
+// job waits only until its context is done.
 func TestMeetGivesUpBehindAFullDisk(t *testing.T) {
 	d, _ := openIdleDisk(t, 0)
 	for range maxCommit {

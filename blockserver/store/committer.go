@@ -60,7 +60,7 @@ func (c *committer) submit(change entry, acknowledge bool) *job {
 }
 
 // submitWithContext queues a job without a change. While the queue is full, because the disk
-// does not respond, it waits until ctx ends and then returns Canceled.
+// does not respond, it waits until ctx is done and then returns Canceled.
 func (c *committer) submitWithContext(ctx context.Context, acknowledge bool) (*job, error) {
 	j := &job{acknowledge: acknowledge, done: make(chan struct{})}
 	select {

@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// Deleted is the answer to a delete of the versions below t. No such version is left. If
+// Deleted is the response to a delete of the versions below t. No such version is left. If
 // Kept is true, there is a file at Version, which is t or higher. That is not a claim yet;
 // a Touch at Version makes one.
 type Deleted struct {
@@ -40,7 +40,7 @@ func (s *Store) Delete(ctx context.Context, h protocol.Hash, below protocol.Vers
 	for _, d := range s.disks {
 		d.acks.raiseHighestSeen(below)
 	}
-	answer, err := s.deleteCopies(h, below)
+	result, err := s.deleteCopies(h, below)
 	if err != nil {
 		return Deleted{}, err
 	}
@@ -60,10 +60,10 @@ func (s *Store) Delete(ctx context.Context, h protocol.Hash, below protocol.Vers
 	if err := s.CheckNoDiskMissing(); err != nil {
 		return Deleted{}, err
 	}
-	return answer, nil
+	return result, nil
 }
 
-func (s *Store) deleteCopies(h protocol.Hash, below protocol.Version) (answer Deleted, err error) {
+func (s *Store) deleteCopies(h protocol.Hash, below protocol.Version) (result Deleted, err error) {
 	for _, c := range s.findCopies(h) {
 		switch {
 		case protocol.KindOf(c.err) == protocol.Corrupt:
@@ -73,14 +73,14 @@ func (s *Store) deleteCopies(h protocol.Hash, below protocol.Version) (answer De
 		case c.head.Version().Less(below):
 			err = s.removeCopy(c, h, below)
 		default:
-			answer.Kept, answer.Version = true, answer.Version.Max(c.head.Version())
+			result.Kept, result.Version = true, result.Version.Max(c.head.Version())
 			err = c.disk.checkUsable()
 		}
 		if err != nil {
 			return Deleted{}, err
 		}
 	}
-	return answer, nil
+	return result, nil
 }
 
 // removeCopy removes a copy whose version is below, durably.
@@ -108,7 +108,7 @@ func (s *Store) removeCopy(c copyOf, h protocol.Hash, below protocol.Version) er
 
 // RaiseHighestSeen raises the highest version that every working disk has met to v, if it
 // is lower. That is durable, so HighestSeen is not lower after a restart. The errors are
-// Disk and NotRegistered, and UnknownOutcome or Canceled if ctx ends while a disk syncs.
+// Disk and NotRegistered, and UnknownOutcome or Canceled if ctx is done while a disk syncs.
 func (s *Store) RaiseHighestSeen(ctx context.Context, v protocol.Version) error {
 	adm, err := s.beginAcknowledging(ctx)
 	if err != nil {

@@ -43,7 +43,7 @@ type disk struct {
 	// its low one. There is one value for clients' blocks and one for copies that the
 	// leader orders.
 	full [2]atomic.Bool
-	// crowded is the same for inodes.
+	// crowded is like full, for inodes.
 	crowded [2]atomic.Bool
 	// refusedAt is the time of the file system's last refusal because it was full. It is
 	// nil if something was deleted since.

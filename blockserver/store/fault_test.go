@@ -47,7 +47,7 @@ func checkExpectedKind(err error) error {
 }
 
 // TestFaultAnywhere makes one operation fail, each in turn, with EIO or ENOSPC, before or
-// after its effect. The test then goes on, and also crashes the disk. Every answer must be
+// after its effect. The test then continues, and also crashes the disk. Every response must be
 // true or a typed error.
 func TestFaultAnywhere(t *testing.T) {
 	t.Parallel()
@@ -107,7 +107,7 @@ func TestCountsAfterAFailedRemoval(t *testing.T) {
 	}
 }
 
-// TestCountsAfterAFullSync: the journal notes a large block, but its file finds no room when it is synced. The
+// TestCountsAfterAFullSync: the journal notes a large block, but its file finds no space when it is synced. The
 // counts are right after a power cut, whenever it comes, and whatever came next.
 func TestCountsAfterAFullSync(t *testing.T) {
 	nexts := []func(*world) error{
@@ -347,8 +347,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// TestRetire: a node goes on without a disk that has failed. Blocks on that disk can still
-// be read. If only that disk may have a block, a delete or verify answers that the node
+// TestRetire: a node continues without a disk that has failed. Blocks on that disk can still
+// be read. If only that disk may have a block, a delete or verify responds that the node
 // does not know.
 func TestRetire(t *testing.T) {
 	for _, fault := range []error{syscall.EROFS, errIO} {

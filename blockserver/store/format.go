@@ -96,7 +96,7 @@ func (d *disk) checkEmpty() error {
 			return err
 		}
 		if foreign != "" {
-			return invalidArgument("%s is not empty (%s) and has no %s: not a disk of this node, or not mounted", d.path, foreign, nameMarker)
+			return invalidArgument("%s is not empty (%s) and has no %s: not a disk of this node, or not mounted; mount the disk, or use an empty folder", d.path, foreign, nameMarker)
 		}
 	}
 	return nil

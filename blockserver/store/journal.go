@@ -148,7 +148,7 @@ func (j *journal) acceptsEntry(e *entry) bool {
 // maxEntriesSize returns the limit for the entries of one batch, in bytes.
 func (j *journal) maxEntriesSize() int64 { return min(maxBatch, j.limit/2) }
 
-// makeRoom makes room for a batch with the entries of these jobs, and returns the jobs. If
+// makeRoom makes space for a batch with the entries of these jobs, and returns the jobs. If
 // the disk is full, it may refuse the jobs that store blocks, and returns only the others.
 func (j *journal) makeRoom(jobs []*job) ([]*job, error) {
 	for {
@@ -178,7 +178,7 @@ func (j *journal) makeRoom(jobs []*job) ([]*job, error) {
 }
 
 // growHalf makes the half in use longer if the next batch needs that and the limit allows it.
-// If the disk has no room, the result full is a Full error.
+// If the disk has no space, the result full is a Full error.
 func (j *journal) growHalf(need int64) (full, err error) {
 	h := &j.halves[j.at]
 	for h.used+need > h.size && h.size < j.limit {
@@ -194,7 +194,7 @@ func (j *journal) growHalf(need int64) (full, err error) {
 	return nil, nil
 }
 
-// refuseBlocks answers the jobs that store blocks with err and returns the others.
+// refuseBlocks responds to the jobs that store blocks with err and returns the others.
 func refuseBlocks(jobs []*job, err error) (left []*job) {
 	for _, job := range jobs {
 		if job.change.event != stored {

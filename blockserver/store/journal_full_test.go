@@ -27,7 +27,7 @@ func fill(t *testing.T, disk *crashfs.FS, free uint64) {
 }
 
 // TestReplayOnAFullDiskWritesInPlace: a process is killed on a full disk. All files are there, so
-// the replay needs no room, and a power cut after it loses nothing.
+// the replay needs no space, and a power cut after it loses nothing.
 func TestReplayOnAFullDiskWritesInPlace(t *testing.T) {
 	disk := crashfs.New(crashfs.Config{Capacity: 16 << 20})
 	s := openSmall(t, disk)
@@ -94,11 +94,11 @@ func readMarker(t *testing.T, disk durable.FS) []byte {
 	return content
 }
 
-// strictRoom is a disk that records each file that was written without allocating its room
+// strictRoom is a disk that records each file that was written without allocating its space
 // first, and without a sync.
 type strictRoom struct {
 	durable.FS
-	// refuses: the file system cannot take the room first.
+	// refuses: the file system cannot take the space first.
 	refuses bool
 	mu      sync.Mutex
 	without map[string]bool
@@ -144,7 +144,7 @@ func (f *strictFile) Sync() error {
 	return f.File.Sync()
 }
 
-// TestUnsyncedFilesHaveTheirRoom: the room of a file is allocated before its bytes are written,
+// TestUnsyncedFilesHaveTheirRoom: the space of a file is allocated before its bytes are written,
 // if the file is not synced. Where the file system cannot allocate, the file is synced. Both
 // are true in a replay as well.
 func TestUnsyncedFilesHaveTheirRoom(t *testing.T) {

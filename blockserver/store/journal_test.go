@@ -355,7 +355,7 @@ func overwrite(disk *crashfs.FS, b []byte, offset int64) error {
 }
 
 // TestDamagedCountIsNoCleanStop: after a power cut, the newer slot of ashlar-acks cannot be read.
-// The older slot is from a clean stop. The start must replay the journal all the same.
+// The older slot is from a clean stop. The start must replay the journal anyway.
 func TestDamagedCountIsNoCleanStop(t *testing.T) {
 	disk := crashfs.New(crashfs.Config{})
 	s := openSmall(t, disk)
@@ -395,7 +395,7 @@ func TestDamagedCountIsNoCleanStop(t *testing.T) {
 }
 
 // TestStartAfterACrashReadsFewFiles: the start after a power cut reads only the blocks that the journal
-// still names, however many the disk has. Its counts are right all the same.
+// still names, however many the disk has. Its counts are right anyway.
 func TestStartAfterACrashReadsFewFiles(t *testing.T) {
 	opened := map[int]int{}
 	for _, blocks := range []int{100, 300} {
@@ -435,8 +435,8 @@ func TestStartAfterACrashReadsFewFiles(t *testing.T) {
 	}
 }
 
-// TestReplayWithoutRoom: if there is no room to replay the journal, the disk is not used. Once
-// there is room, nothing is lost.
+// TestReplayWithoutRoom: if there is no space to replay the journal, the disk is not used. Once
+// there is space, nothing is lost.
 func TestReplayWithoutRoom(t *testing.T) {
 	disk := crashfs.New(crashfs.Config{Capacity: 16 << 20})
 	s := openSmall(t, disk)

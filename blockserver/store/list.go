@@ -165,7 +165,7 @@ func (d *disk) listLeafHashes(leaf string) ([]protocol.Hash, error) {
 	for _, e := range entries {
 		h, err := protocol.ParseHash(e.Name)
 		if err != nil || e.Name[:4] != leaf {
-			d.log.Warn("foreign file among the blocks", "path", d.path, "name", protocol.Quote(dir+"/"+e.Name))
+			d.log.Warn("foreign file among the blocks; it is ignored, so move it out of the data folder", "path", d.path, "name", protocol.Quote(dir+"/"+e.Name))
 			continue
 		}
 		hashes = append(hashes, h)

@@ -40,15 +40,15 @@ func (s *Store) PutManifest(ctx context.Context, slot int, text []byte) error {
 	}
 	s.manifests.Lock()
 	defer s.manifests.Unlock()
-	if present, _, err := s.newestManifest(slot); err == nil && m.Version.Less(present.Version) {
-		return protocol.Errorf(protocol.Changed, "slot %d has the manifest of version %s, which is later than %s", slot, present.Version, m.Version)
+	if current, _, err := s.newestManifest(slot); err == nil && m.Version.Less(current.Version) {
+		return protocol.Errorf(protocol.Changed, "slot %d has the manifest of version %s, which is later than %s", slot, current.Version, m.Version)
 	}
 	return s.replaceOnAllDisks(manifestName(slot), text)
 }
 
 // replaceOnAllDisks writes a small file to every disk that works. It fails if none takes it.
 func (s *Store) replaceOnAllDisks(name string, text []byte) error {
-	kept, last := false, error(protocol.Errorf(protocol.Disk, "no disk works"))
+	kept, last := false, error(protocol.Errorf(protocol.Disk, "no disk works; `ashlar disk list` says why"))
 	for _, d := range s.disks {
 		if d.retired.Load() || d.checkUsable() != nil {
 			continue

@@ -54,7 +54,7 @@ func parseMarker(content []byte) (marker, error) {
 		return marker{}, protocol.Errorf(protocol.Corrupt, "%s is unreadable: %v", nameMarker, err)
 	}
 	if probe.Format < 1 || probe.Format > markerFormat {
-		return marker{}, protocol.Errorf(protocol.Unsupported, "%s has format %d; this program reads formats 1 to %d", nameMarker, probe.Format, markerFormat)
+		return marker{}, protocol.Errorf(protocol.Unsupported, "%s has format %d; this program reads formats 1 to %d, so use a later release", nameMarker, probe.Format, markerFormat)
 	}
 	var m marker
 	dec := json.NewDecoder(bytes.NewReader(content))
@@ -83,9 +83,9 @@ func agreeMarkers(found []marker, forget []protocol.ID) (agreed marker, missing 
 		case slices.Contains(agreed.Disks, m.Disk):
 			return marker{}, nil, invalidArgument("two folders have the id of disk %s; one is a copy: leave it out of --data", m.Disk)
 		case !agreed.Identity.IsZero() && m.Identity != agreed.Identity:
-			return marker{}, nil, invalidArgument("disk %s belongs to another node (%s) than the rest (%s)", m.Disk, m.Identity, agreed.Identity)
+			return marker{}, nil, invalidArgument("disk %s belongs to another node (%s) than the rest (%s); leave it out of --data", m.Disk, m.Identity, agreed.Identity)
 		case !m.Cluster.IsZero() && !agreed.Cluster.IsZero() && m.Cluster != agreed.Cluster:
-			return marker{}, nil, protocol.Errorf(protocol.WrongCluster, "disk %s belongs to cluster %s, the rest to %s", m.Disk, m.Cluster, agreed.Cluster)
+			return marker{}, nil, protocol.Errorf(protocol.WrongCluster, "disk %s belongs to cluster %s, the rest to %s; leave it out of --data", m.Disk, m.Cluster, agreed.Cluster)
 		}
 		agreed.Identity = m.Identity
 		if !m.Cluster.IsZero() {
@@ -113,7 +113,7 @@ func (s *Store) Cluster() protocol.ID {
 	return protocol.ID{}
 }
 
-// SetRegistration sets the answer to the node's Register request. Before that, the store
+// SetRegistration sets the response to the node's Register request. Before that, the store
 // acknowledges nothing. diskNumbers has the number of each disk in Disks() that is not
 // retired. The first call writes cluster and node to the markers. A later call with another
 // cluster returns WrongCluster. If the node gets another number, because the metadata was
@@ -141,7 +141,7 @@ func (s *Store) SetRegistration(cluster protocol.ID, node protocol.NodeID, incar
 	return nil
 }
 
-// Incarnation returns the incarnation of the present registration, or 0 if there is none.
+// Incarnation returns the incarnation of the current registration, or 0 if there is none.
 func (s *Store) Incarnation() protocol.Incarnation {
 	if adm := s.admission.Load(); adm != nil {
 		return adm.incarnation
@@ -149,7 +149,7 @@ func (s *Store) Incarnation() protocol.Incarnation {
 	return 0
 }
 
-// EndRegistration ends the present registration before the node registers again. New
+// EndRegistration ends the current registration before the node registers again. New
 // acknowledgements get NotRegistered, and those in progress have ended when it returns.
 // Blocks can still be read. The counts in Disks do not change until the next
 // SetRegistration.
@@ -203,12 +203,12 @@ func (d *disk) differsInFormatOnly(m marker) bool {
 	if err != nil {
 		return false
 	}
-	present, err := durable.ReadFile(d.fs, nameMarker, maxMarker)
-	return err == nil && bytes.Equal(present, before)
+	current, err := durable.ReadFile(d.fs, nameMarker, maxMarker)
+	return err == nil && bytes.Equal(current, before)
 }
 
 // overwriteMarker overwrites the marker's file with one that differs in a single digit. That
-// needs no room on the disk, and a single byte cannot be torn.
+// needs no space on the disk, and a single byte cannot be torn.
 func (d *disk) overwriteMarker(content []byte) error {
 	file, err := d.fs.OpenUpdate(nameMarker)
 	if err != nil {

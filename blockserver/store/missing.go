@@ -11,10 +11,9 @@ import (
 )
 
 // A node works with the disks that it has. A disk is missing if the markers name it and it
-// is not here. Nobody knows which blocks are on it. So until an operator forgets it, a
-// delete or verify must not answer that a block does not exist. A disk that fails while the
-// node runs is retired. The same holds for it, but blocks that can still be read from it
-// are served.
+// is not here. Nobody knows which blocks are on it. So until an operator forgets it, a delete or verify must
+// not report that a block does not exist. A disk that fails while the node runs is retired. The same holds
+// for it, but blocks that can still be read from it are served.
 
 // MissingDisk is a disk that belongs to this node and was not found.
 type MissingDisk struct {
@@ -82,7 +81,7 @@ func (s *Store) RetireFailedDisks() {
 }
 
 // ForgetDisk removes a missing disk from the node, because an operator says that it will
-// not return. From then on, the node answers for its blocks as if they had never existed.
+// not return. From then on, the node treats its blocks as if they had never existed.
 // The markers of all other disks are written again. The errors are NotFound for an unknown
 // disk, PreconditionFailed for one that works, and Disk.
 func (s *Store) ForgetDisk(id protocol.ID) error {
@@ -171,13 +170,13 @@ func (s *Store) noteMissingDisks(missing []protocol.ID, format bool) {
 			return true
 		})
 	}
-	why := "no folder given has it"
+	why := "it is in none of the --data folders"
 	if len(s.aside) > 0 {
 		why = strings.Join(s.aside, "; ")
 	}
 	for _, id := range missing {
 		s.addMissing(id, why)
-		s.log.Error("disk is missing; the node runs with its other disks, and blocks of this one are made again elsewhere. Mount it and start again; or, if it will not return, run `ashlar disk forget`. A new disk in its place is formatted by a start with --format",
+		s.log.Error("disk is missing; the node runs with its other disks, and blocks of this one are rebuilt elsewhere. Mount it and start again; or, if it will not return, run `ashlar disk forget`. A new disk in its place is formatted by a start with --format",
 			"disk", id, "found", why)
 	}
 }

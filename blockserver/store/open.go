@@ -153,7 +153,7 @@ func (s *Store) resolveIdentity(cfg *Config) (*marker, error) {
 	}
 	if cfg.Cluster != nil {
 		if want := cfg.Cluster(); !want.IsZero() && !agreed.Cluster.IsZero() && agreed.Cluster != want {
-			return nil, protocol.Errorf(protocol.WrongCluster, "the disks belong to cluster %s, not to %s", agreed.Cluster, want)
+			return nil, protocol.Errorf(protocol.WrongCluster, "the disks belong to cluster %s, not to %s; check --data and --cluster", agreed.Cluster, want)
 		}
 	}
 	s.noteMissingDisks(missing, cfg.Format)

@@ -33,7 +33,7 @@ type PutRequest struct {
 	// clients may not use (Marks.Reserve).
 	Ordered bool
 	// Written is called at most once, if Put does not need Body until it returns: a large block
-	// may have to wait long for the disk's sync, and its bytes need no room here meanwhile. It
+	// may have to wait long for the disk's sync, and its bytes need no space here meanwhile. It
 	// may be nil.
 	Written func()
 }
@@ -44,7 +44,7 @@ type parcel struct {
 	plainSize uint32
 	stored    []byte
 	warm      bool
-	// written gives back the bytes. It is nil if another disk may need them.
+	// written releases the body's memory. It is nil if another disk may need the body.
 	written func()
 }
 
@@ -54,7 +54,7 @@ type parcel struct {
 //
 // The errors are TooLarge, ShortBody, SizeExceeded and HashMismatch; InvalidArgument and
 // Unsupported for zstd frames that are not accepted; Full, Disk and NotRegistered;
-// UnknownOutcome if ctx ends while the disk syncs, and Canceled if it ends before.
+// UnknownOutcome if ctx is done while the disk syncs, and Canceled if it ends before.
 func (s *Store) Put(ctx context.Context, r PutRequest) (protocol.Claim, error) {
 	adm, err := s.beginAcknowledging(ctx)
 	if err != nil {
@@ -307,7 +307,7 @@ func (d *disk) nameBlockFile(tmp string, h protocol.Hash) error {
 	case durable.IsExhausted(err):
 		return errors.Join(d.wrapError("rename", err), d.removeTmp(tmp))
 	}
-	// The rename may have taken effect all the same. The next Put must not find a name that
+	// The rename may have taken effect anyway. The next Put must not find a name that
 	// is not durable.
 	return errors.Join(d.wrapError("rename", err), d.removeName(tmp), d.removeName(blockName(h)))
 }
@@ -332,8 +332,8 @@ func (d *disk) writeTmpFile(name string, sync bool, parts ...[]byte) error {
 }
 
 // createTmpFile writes a new file, which the caller has to finish. If that will not sync the file,
-// createTmpFile first allocates its room, so that a later sync of the file system cannot run out
-// of room.
+// createTmpFile first allocates its space, so that a later sync of the file system cannot run out
+// of space.
 func (d *disk) createTmpFile(name string, sync bool, parts ...[]byte) (*tmpFile, error) {
 	file, err := d.fs.Create(name)
 	if err != nil {

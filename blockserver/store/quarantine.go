@@ -105,7 +105,7 @@ func (s *Store) quarantineCopy(d *disk, h protocol.Hash) (protocol.Version, erro
 func (d *disk) moveToQuarantine(h protocol.Hash, v protocol.Version) error {
 	if err := d.fs.Rename(blockName(h), quarantineName(h, v)); err != nil {
 		if _, gone := d.fs.Stat(blockName(h)); gone != nil {
-			// The file may have been moved all the same. Then the store would forget its
+			// The file may have been moved anyway. Then the store would forget its
 			// version, so the disk counts as failed.
 			return d.markFailed("quarantine", err)
 		}
@@ -166,7 +166,7 @@ func (d *disk) loadQuarantine() error {
 		h, err1 := protocol.ParseHash(digits)
 		v, err2 := protocol.ParseVersion(version)
 		if err := errors.Join(err1, err2); err != nil {
-			d.log.Warn("foreign file in quarantine", "path", d.path, "name", protocol.Quote(e.Name))
+			d.log.Warn("foreign file in quarantine; it is ignored, so move it out of the data folder", "path", d.path, "name", protocol.Quote(e.Name))
 			continue
 		}
 		entry, err := d.fs.Stat(dirQuarantine + "/" + e.Name)

@@ -40,7 +40,7 @@ func (d *disk) replay(first uint64) (next uint64, counted bool, err error) {
 			blocks[e.hash] = blocks[e.hash].add(e)
 		}
 	}
-	// The removals come first, because they make room for the blocks.
+	// The removals come first, because they make space for the blocks.
 	hashes := slices.SortedFunc(maps.Keys(blocks), protocol.Hash.Compare)
 	for _, removals := range []bool{true, false} {
 		var changes []entry
@@ -80,7 +80,7 @@ func (d *disk) explainReplay(h protocol.Hash, err error) error {
 	if !durable.IsFull(err) {
 		return err
 	}
-	return protocol.Errorf(protocol.Disk, "%s is too full to write again what its journal holds, such as block %s; nothing is lost: free some space on its file system, outside of the blockserver's folder, and start again: %w", d.path, h, err)
+	return protocol.Errorf(protocol.Disk, "%s is too full to replay its journal, such as block %s; nothing is lost: free some space on its file system, outside of the blockserver's folder, and start again: %w", d.path, h, err)
 }
 
 // readJournal returns the good batches whose number is at least first, in order. whole is false if a
@@ -241,10 +241,10 @@ func (d *disk) storeAgain(e entry, sync bool) error {
 	// If a batch was lost, only the file may have the version of the last touch. Then it keeps its
 	// name until the new file takes it.
 	newer := false
-	if file, present, err := d.openBlock(e.hash, false); err == nil {
+	if file, current, err := d.openBlock(e.hash, false); err == nil {
 		_ = file.Close()
-		newer = head.Version().Less(present.Version())
-		head.RaiseVersion(present.Version())
+		newer = head.Version().Less(current.Version())
+		head.RaiseVersion(current.Version())
 	}
 	tmp, header := d.newTmpName(), head.Encode()
 	if newer || !d.reuseFile(tmp, e.hash, sync, header[:], e.head[blockfile.HeaderSize:]) {
@@ -265,8 +265,8 @@ func (d *disk) storeAgain(e entry, sync bool) error {
 	return d.syncNames(e.hash)
 }
 
-// reuseFile moves the present file of h to the name tmp and overwrites it. That is faster than a new
-// file and needs no room on the disk. If the result is false, the caller has to write a new file, unless
+// reuseFile moves the current file of h to the name tmp and overwrites it. That is faster than a new
+// file and needs no space on the disk. If the result is false, the caller has to write a new file, unless
 // the disk has failed.
 func (d *disk) reuseFile(tmp string, h protocol.Hash, sync bool, head, frames []byte) bool {
 	if err := d.fs.Rename(blockName(h), tmp); err != nil {
@@ -286,10 +286,10 @@ func (d *disk) overwriteFile(name string, sync bool, head, frames []byte) error 
 	}
 	defer file.Close()
 	size := int64(len(head) + len(frames))
-	if present, err := file.Size(); err != nil || present != size {
+	if current, err := file.Size(); err != nil || current != size {
 		return errors.Join(err, io.ErrShortWrite)
 	}
-	// After a crash, the file may have its length but not its room.
+	// After a crash, the file may have its length but not its space.
 	if err := file.Allocate(size); err != nil {
 		return err
 	}

@@ -171,13 +171,13 @@ func (d *disk) reserve(size int64) error {
 	taken := d.reserved.Add(size) + d.used.Load()
 	if d.capacity != 0 && uint64(max(taken, 0)) > d.capacity {
 		d.reserved.Add(-size)
-		return protocol.Errorf(protocol.Full, "%s holds its capacity of %d bytes", d.path, d.capacity)
+		return protocol.Errorf(protocol.Full, "%s holds its capacity of %d bytes; raise that in --data, add a disk, or delete objects", d.path, d.capacity)
 	}
 	return nil
 }
 
 // chooseDisk returns the disk for a new block of size bytes. It considers the working disks
-// that have room for the block, and takes the one with the most free space. Disks within
+// that have space for the block, and takes the one with the most free space. Disks within
 // one percent of that count as equal, for example two folders of one file system. Of these
 // it takes the disk whose block files have the fewest bytes, or the first such disk.
 func (s *Store) chooseDisk(why purpose, size int64) (*disk, error) {

@@ -49,7 +49,7 @@ func TestScrubOfAFileWithoutPermissions(t *testing.T) {
 }
 
 // TestBadSectorPastTheCache: a read past the page cache returns the device's own errors. A
-// file in a bad sector is moved to quarantine. If the device does not answer, nothing is
+// file in a bad sector is moved to quarantine. If the device does not respond, nothing is
 // known about the file.
 func TestBadSectorPastTheCache(t *testing.T) {
 	for fault, want := range map[error]protocol.Kind{

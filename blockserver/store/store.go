@@ -42,9 +42,9 @@
 //   - Absent is ENOENT: any other error is Disk, and says nothing about the file.
 //   - A failed sync is final: the disk acknowledges nothing more in this start.
 //   - Full takes nothing new: a disk above its high mark refuses new blocks until it is
-//     below its low mark. Touches and deletes need no room and always work.
+//     below its low mark. Touches and deletes need no space and always work.
 //   - Absent is all disks: while a disk is missing or retired, a block that is on no other
-//     disk is neither absent nor deleted, and the answer is Disk (missing.go).
+//     disk is neither absent nor deleted, and the response is Disk (missing.go).
 //   - One lock per hash: checking a file and changing it are one step under the lock.
 //     Incoming bytes are verified before it is taken.
 package store
@@ -117,7 +117,7 @@ type Store struct {
 	sound  *sound
 	codecs *codecs
 
-	// admission is the present registration. It is nil before SetRegistration and after
+	// admission is the current registration. It is nil before SetRegistration and after
 	// EndRegistration.
 	admission atomic.Pointer[admission]
 	adopting  sync.Mutex
@@ -132,7 +132,7 @@ type Store struct {
 	closed bool
 }
 
-// admission is the node's present registration.
+// admission is the node's current registration.
 type admission struct {
 	cluster     protocol.ID
 	node        protocol.NodeID

@@ -31,7 +31,7 @@ func (h *held) waitForClaim(ctx context.Context, adm *admission) (protocol.Claim
 //
 // The errors are NotFound if no disk has the block (only after ENOENT), Quarantined if the
 // copy is or was bad, Disk, and NotRegistered. For Disk, MayBeOnMissingDisk reports whether
-// a missing disk may have the block. UnknownOutcome means that ctx has ended while the disk
+// a missing disk may have the block. UnknownOutcome means that ctx is done while the disk
 // was syncing.
 func (s *Store) Touch(ctx context.Context, h protocol.Hash, v protocol.Version) (protocol.Claim, error) {
 	adm, err := s.beginAcknowledging(ctx)

@@ -67,7 +67,7 @@ func (w *twin) quarantine(h protocol.Hash) protocol.Kind {
 }
 
 // TestTwin runs random operations on a store with three disks and on the twin, with
-// restarts and power cuts between them. Both must give the same answers.
+// restarts and power cuts between them. Both must give the same responses.
 func TestTwin(t *testing.T) {
 	t.Parallel()
 	for seed := range tier.Pick[uint64](4, 12, 12) {

@@ -19,7 +19,7 @@ import (
 // fact is what must be true about one block, according to the acknowledgements so far.
 type fact struct {
 	// present means that there are good bytes at this version or above. If trying is true,
-	// a later delete or quarantine was begun and not answered. Then the bytes may be gone
+	// a later delete or quarantine was begun and not acknowledged. Then the bytes may be gone
 	// too.
 	present bool
 	version protocol.Version
@@ -54,7 +54,7 @@ type world struct {
 // crashBlocks are small enough for the journal, except for the second one.
 var crashBlocks = [4][]byte{storetest.Text(1, 700), storetest.Random(2, 20_000), storetest.Random(3, 40), {}}
 
-// smallJournal has room for eight batches in each half, and takes blocks of up to half of it.
+// smallJournal has space for eight batches in each half, and takes blocks of up to half of it.
 const smallJournal = 32 << 10
 
 // withoutJournal is a file system that does not report every failed write when it is synced.

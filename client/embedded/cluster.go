@@ -70,7 +70,7 @@ type Cluster struct {
 
 func (cfg Config) withDefaults() (Config, error) {
 	if cfg.Dir == "" {
-		return cfg, protocol.Errorf(protocol.InvalidArgument, "an embedded cluster needs a folder")
+		return cfg, protocol.Errorf(protocol.InvalidArgument, "an embedded cluster needs a folder; set Config.Dir")
 	}
 	if cfg.Metaservers == 0 {
 		cfg.Metaservers = 3
@@ -246,7 +246,7 @@ func (c *Cluster) waitReady(ctx context.Context) error {
 	return nil
 }
 
-// waitForServer waits until a server is ready or fails, or ctx ends.
+// waitForServer waits until a server is ready or fails, or ctx is done.
 func waitForServer(ctx context.Context, is <-chan struct{}, wait func() error) error {
 	failed := make(chan error, 1)
 	// This goroutine ends when the server ends, which is at Close at the latest.
@@ -314,7 +314,7 @@ func (c *Cluster) blockservers() []*blockserver.Server {
 }
 
 // Close stops the blockservers and then the metaservers. Running requests may finish
-// until ctx ends. The folder can be started again.
+// until ctx is done. The folder can be started again.
 func (c *Cluster) Close(ctx context.Context) error {
 	c.mu.Lock()
 	blocks, meta := c.blocks, c.meta

@@ -8,7 +8,7 @@
 // its ports, because the servers know each other by them.
 //
 // A test can kill and restart one server at a time to see how a program reacts. A killed
-// server does not hand over leadership and does not answer running requests. This is
+// server does not hand over leadership and does not respond to running requests. This is
 // still not the death of a process, which only a real process can show.
 //
 // Invariants, by name:

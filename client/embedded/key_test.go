@@ -389,7 +389,7 @@ func TestKeyOnAdminPort(t *testing.T) {
 			err = h.Do(t.Context(), c.AdminEndpoints()[waitForLeader(t, c)], "/debug/pprof/cmdline", &q, &resp)
 			return resp.StatusCode() != http.StatusMisdirectedRequest && resp.StatusCode() != http.StatusServiceUnavailable
 		})
-		// The admin port does not repeat the id of the request, so this client takes no answer as a success.
+		// The admin port does not repeat the id of the request, so this client takes no response as a success.
 		if resp.StatusCode() != http.StatusOK && resp.StatusCode() != http.StatusUnauthorized {
 			t.Errorf("answered %d, %v", resp.StatusCode(), err)
 		}

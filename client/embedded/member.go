@@ -9,9 +9,9 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// endedContext returns a context that has ended. A server that is closed with it does not
+// canceledContext returns a context that has ended. A server that is closed with it does not
 // hand over leadership and does not wait for running requests.
-func endedContext() context.Context {
+func canceledContext() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	return ctx
@@ -68,14 +68,14 @@ func (c *Cluster) KillMetaserver(i int) error {
 	if s == nil {
 		return nil
 	}
-	return ignoreCanceled(s.Close(endedContext()))
+	return ignoreCanceled(s.Close(canceledContext()))
 }
 
 // RestartMetaserver starts metaserver i again after KillMetaserver and returns
 // when it is ready.
 func (c *Cluster) RestartMetaserver(ctx context.Context, i int) error {
 	if s := c.metaservers()[i]; s != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "metaserver %d runs", i+1)
+		return protocol.Errorf(protocol.InvalidArgument, "metaserver %d runs already; kill it before a restart", i+1)
 	}
 	err := c.restartMeta(ctx, i)
 	for range restartTries {
@@ -116,14 +116,14 @@ func (c *Cluster) KillBlockserver(i int) error {
 	if s == nil {
 		return nil
 	}
-	return ignoreCanceled(s.Close(endedContext()))
+	return ignoreCanceled(s.Close(canceledContext()))
 }
 
 // RestartBlockserver starts blockserver i again after KillBlockserver and
 // returns when it is registered.
 func (c *Cluster) RestartBlockserver(ctx context.Context, i int) error {
 	if s := c.blockservers()[i]; s != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "blockserver %d runs", i+1)
+		return protocol.Errorf(protocol.InvalidArgument, "blockserver %d runs already; kill it before a restart", i+1)
 	}
 	ln, err := listenOn(ctx, &c.book.Block[i])
 	if err != nil {

@@ -33,7 +33,7 @@ func TestPagesChangeNothing(t *testing.T) {
 			}
 			body, err := io.ReadAll(resp.Body)
 			_ = resp.Body.Close()
-			// During an election, a metaserver answers 503 or names another one.
+			// During an election, a metaserver responds with 503 or names another one.
 			misses := resp.StatusCode == http.StatusMisdirectedRequest || resp.StatusCode == http.StatusServiceUnavailable
 			refused := resp.StatusCode == http.StatusUnauthorized && bytes.Contains(body, []byte("a web page from"))
 			if err != nil || refused != (origin != "") || origin == "" && resp.StatusCode >= 300 && !misses {

@@ -219,7 +219,7 @@ func TestInventedCopies(t *testing.T) {
 	}
 }
 
-// TestPassAfterRestart: a client goes on while all servers are restarted one by one.
+// TestPassAfterRestart: a client continues while all servers are restarted one by one.
 func TestPassAfterRestart(t *testing.T) {
 	a := trusttest.New(t)
 	c := startProtected(t, a)
@@ -261,7 +261,7 @@ func TestPassAfterRestart(t *testing.T) {
 }
 
 // TestRevokedCertificate: all servers refuse a revoked certificate, also on connections that are open, and
-// after a restart. Others go on.
+// after a restart. Others continue.
 func TestRevokedCertificate(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel() // it mostly waits for the nodes to ask again

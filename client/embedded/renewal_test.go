@@ -75,7 +75,7 @@ func (w *warnings) Handle(context.Context, slog.Record) error {
 }
 
 // TestRenewedLogin: clients renew a login that is older than a third of its time, also if several use its file. Who
-// revokes the old certificate also ends the new one. A client that cannot replace the file goes on, and warns.
+// revokes the old certificate also ends the new one. A client that cannot replace the file continues, and warns.
 func TestRenewedLogin(t *testing.T) {
 	tier.Need(t, tier.Full)
 	s, a := startOwnAuthority(t)

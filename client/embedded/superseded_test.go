@@ -16,7 +16,7 @@ import (
 )
 
 // TestLateRegister: a blockserver was restarted, and the register request of its older
-// start arrives after that of the present one, with a lower count of acknowledgements.
+// start arrives after that of the current one, with a lower count of acknowledgements.
 // The node notices this and registers again, and the leader asks for its inventory (the
 // list of its blocks).
 func TestLateRegister(t *testing.T) {
@@ -43,15 +43,15 @@ func TestLateRegister(t *testing.T) {
 	}
 	peer := rpc.NewClient(rpc.ClientConfig{Cluster: cl.Cluster()})
 	defer peer.Close()
-	var answer pb.RegisterAnswer
+	var response pb.RegisterAnswer
 	if err := peer.Call(t.Context(), c.Endpoints()[0], protocol.PathNodeRegister, &pb.RegisterRequest{
 		Identity: marker.Identity[:], Address: c.BlockEndpoints()[0], Zone: "zone-1", Start: []byte("an older start.."),
 		Disks: []*pb.DiskInfo{{Disk: marker.Disk[:], CapacityBytes: 1 << 30}},
-	}, &answer); err != nil {
+	}, &response); err != nil {
 		t.Fatal(err)
 	}
-	if answer.Node != uint32(c.NodeOf(0)) || answer.Incarnation != 2 || !answer.InventoryDue {
-		t.Fatalf("the late request was answered %v", &answer)
+	if response.Node != uint32(c.NodeOf(0)) || response.Incarnation != 2 || !response.InventoryDue {
+		t.Fatalf("the late request was answered %v", &response)
 	}
 	healed := func() bool {
 		status, err := cl.Status(t.Context())
@@ -59,8 +59,8 @@ func TestLateRegister(t *testing.T) {
 			return false
 		}
 		for _, n := range status.GetNodes() {
-			if n.GetNode() == answer.Node {
-				return n.GetIncarnation() == 3 && !n.GetSuspect() && uint32(c.NodeOf(0)) == answer.Node
+			if n.GetNode() == response.Node {
+				return n.GetIncarnation() == 3 && !n.GetSuspect() && uint32(c.NodeOf(0)) == response.Node
 			}
 		}
 		return false

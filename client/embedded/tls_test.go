@@ -129,7 +129,7 @@ func TestStrangersAreRefused(t *testing.T) {
 		t.Errorf("a client without a certificate: %v", err)
 	}
 
-	// A client of another cluster ends the handshake itself. One with a wrong role gets an answer.
+	// A client of another cluster ends the handshake itself. One with a wrong role gets a response.
 	for _, files := range []trust.Files{trusttest.New(t).Issue(trust.Meta), a.Issue(trust.Client)} {
 		source := trusttest.Open(t, files)
 		addr := c.meta[0].RaftAddr()
@@ -198,7 +198,7 @@ func TestServersSpeakForThemselves(t *testing.T) {
 	}
 }
 
-// TestNewAuthorityUnderLoad: certificates and the authority behind them are replaced while clients
+// TestNewAuthorityUnderLoad: certificates and the CA behind them are replaced while clients
 // read and write, and no operation fails.
 func TestNewAuthorityUnderLoad(t *testing.T) {
 	tier.Need(t, tier.Full)
@@ -227,15 +227,15 @@ func TestNewAuthorityUnderLoad(t *testing.T) {
 	for _, f := range all {
 		trusttest.Write(t, f.CA, append(a.PEM(), next.PEM()...))
 	}
-	waitForAll("all trust the new CA", func(url string) bool { return !strings.Contains(answer(ofNext, url), refusal) })
+	waitForAll("all trust the new CA", func(url string) bool { return !strings.Contains(response(ofNext, url), refusal) })
 	for i, role := range []trust.Roles{trust.Client, trust.Meta, trust.Block} {
 		next.Renew(all[i], role, trusttest.Request{})
 	}
-	waitForAll("all show new certificates", func(url string) bool { return answer(next.HTTP(), url) != "" })
+	waitForAll("all show new certificates", func(url string) bool { return response(next.HTTP(), url) != "" })
 	for _, f := range all {
 		trusttest.Write(t, f.CA, next.PEM())
 	}
-	waitForAll("nobody trusts the old CA", func(url string) bool { return strings.Contains(answer(ofOld, url), refusal) })
+	waitForAll("nobody trusts the old CA", func(url string) bool { return strings.Contains(response(ofOld, url), refusal) })
 	before := work.done.Load()
 	if !wait.For(func() bool { return work.done.Load() >= before+20 || work.Err() != nil }) {
 		t.Error("the clients do not go on with the new CA")
@@ -293,8 +293,8 @@ func putAndGet(ctx context.Context, cl *client.Client, name, content string) err
 	return err
 }
 
-// answer returns the body of an answer, or nothing if there is none.
-func answer(c *http.Client, url string) string {
+// response returns the body of a response, or nothing if there is none.
+func response(c *http.Client, url string) string {
 	resp, err := c.Get(url)
 	if err != nil {
 		return ""

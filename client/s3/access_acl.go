@@ -22,7 +22,7 @@ func grant(grantee, permission string) client.ACLEntry {
 	return client.ACLEntry{Grantee: grantee, Permission: permission}
 }
 
-// orPrivate returns the list that holds. Without one, only the owner has access.
+// orPrivate returns the access control list that applies. Without one, only the owner has access.
 func orPrivate(acl client.ACL, ownerID string) client.ACL {
 	if acl == nil {
 		return client.ACL{grant(ownerID, protocol.PermissionAll)}
@@ -78,7 +78,7 @@ func cannedACL(name, owner, bucketOwner string) (client.ACL, error) {
 	case "aws-exec-read", "log-delivery-write":
 		return nil, notImplemented("the access control list " + name)
 	}
-	return nil, refuse("InvalidArgument", "there is no access control list "+protocol.Quote(name))
+	return nil, refuse("InvalidArgument", "there is no canned access control list "+protocol.Quote(name))
 }
 
 type xmlGrantee struct {
@@ -161,7 +161,7 @@ func (q *request) putACL() (err error) {
 	if err != nil {
 		return err
 	}
-	q.answer.WriteHeader(http.StatusOK)
+	q.response.WriteHeader(http.StatusOK)
 	return nil
 }
 
@@ -174,7 +174,7 @@ func (q *request) readACL(ownerID string) (client.ACL, error) {
 	}
 	if name := q.http.Header.Get(aclHeader); name != "" || !sent {
 		if name == "" || sent {
-			return nil, refuse("InvalidRequest", "a request has either the header x-amz-acl or a body")
+			return nil, refuse("InvalidRequest", "send either the header x-amz-acl or a body, not both")
 		}
 		return cannedACL(name, ownerID, ownerOfBucket(q.row))
 	}
@@ -200,7 +200,7 @@ func (q *request) readACL(ownerID string) (client.ACL, error) {
 		}
 		acl = append(acl, grant(to, g.Permission))
 	}
-	// Groups come first, as in the lists that have names.
+	// Groups come first, as in the canned lists.
 	slices.SortStableFunc(acl, func(a, b client.ACLEntry) int {
 		switch {
 		case isPublic(client.ACL{a}) == isPublic(client.ACL{b}):
@@ -266,9 +266,9 @@ func (q *request) checkACL(acl client.ACL, ownerID string) error {
 	case err != nil:
 		return err
 	case rules.block.BlockPublicAcls && isPublic(acl):
-		return refuse("AccessDenied", "the bucket's public access block forbids this access control list")
+		return refuse("AccessDenied", "the bucket's public access block forbids this access control list; use a private one, or change the block with PutPublicAccessBlock")
 	case rules.enforced && first(q.http.Header, aclHeader) != ownerControls:
-		return refuse("AccessControlListNotSupported", "the bucket allows no access control lists (BucketOwnerEnforced)")
+		return refuse("AccessControlListNotSupported", "the bucket allows no access control lists (BucketOwnerEnforced); leave the list out, and grant access with a bucket policy")
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
-// This file describes a request in the terms of policies: its action, and the facts that conditions can ask for.
+// This file describes a request in the terms of policies: its action, and its facts: the values of the condition keys.
 
 // otherActions has the operations whose action has another name.
 var otherActions = map[string]access.Action{
@@ -44,7 +44,7 @@ var decidedLater = map[string]bool{
 	"UploadPart": true, "UploadPartCopy": true, "CompleteMultipartUpload": true,
 }
 
-// withAction completes a line of the table operations.
+// withAction fills in the policy action of an entry of the table operations.
 func (op operation) withAction() operation {
 	if op.action = otherActions[op.name]; op.action == 0 {
 		op.action = access.FindAction(op.name)

@@ -15,7 +15,7 @@ import (
 // lists of buckets that are not adopted, which the metaservers cannot read, and those of all buckets if the gateway may
 // not act for its clients. There, the keys of a bucket's owner may do everything, and all others need a grant.
 
-// need is the grant that an operation takes.
+// need is the ACL permission that an operation requires.
 type need struct{ level, permission string }
 
 var (
@@ -48,7 +48,7 @@ func (g *Gateway) findAccessRules(ctx context.Context, bucket string) (rules acc
 	return rules, err
 }
 
-// caller returns the owner of the request's key, or an empty text if it has no key.
+// caller returns the owner of the request's key, or an empty string if it has no key.
 func (q *request) caller() string {
 	if q.anonymous {
 		return ""
@@ -94,7 +94,7 @@ func (q *request) authorize(h http.Header) error {
 			return err
 		}
 		if wanted != ownerOfBucket(q.row) {
-			return refuse("AccessDenied", "the bucket has another owner than the request expects")
+			return refuse("AccessDenied", "the bucket's owner differs from x-amz-expected-bucket-owner")
 		}
 	}
 	err := q.checkGrant(q.bucket, q.name, q.operation.need)
@@ -107,7 +107,7 @@ func (q *request) authorize(h http.Header) error {
 	return q.refuseChangeOfSnapshot()
 }
 
-// checkGrant fails unless the caller may do in a bucket what need says, or the metaservers are going to decide that.
+// checkGrant fails unless the caller has the permission need in the bucket, or the metaservers will check it.
 func (q *request) checkGrant(bucketName, name string, n need) error {
 	row, err := q.rowOf(bucketName)
 	if err != nil || q.caller() == ownerOfBucket(row) || q.delegate != nil && isCreated(row) {
@@ -130,7 +130,7 @@ func (q *request) checkGrant(bucketName, name string, n need) error {
 	return q.honourOldACL(bucketName)
 }
 
-// honourOldACL lets a request go on that only an ACL outside the log allows. A gateway with an operator's rights uses
+// honourOldACL lets a request continue that only an ACL outside the log allows. A gateway with an operator's rights uses
 // these. Any other one must adopt the bucket, so that the metaservers see the ACL.
 func (q *request) honourOldACL(bucket string) error {
 	s, err := q.gateway.standing.find(asGateway(q.ctx()), q.gateway.client)
@@ -179,7 +179,7 @@ func (q *request) checkOwnACLs(bucketName, name string, n need) error {
 	}
 	o, err := q.gateway.client.Stat(ctx, bucketName, name, q.inVersion())
 	if errors.Is(err, client.ErrNotFound) {
-		// Only who may list the bucket learns that an object is missing.
+		// Only a caller who may list the bucket learns that an object is missing.
 		if q.isGranted(rules.acl, protocol.PermissionRead, rules) {
 			return cmp.Or[error](q.explainMissingVersion(err), refuse("NoSuchKey", "there is no such object"))
 		}
@@ -232,7 +232,7 @@ func (q *request) checkAllowed(o client.Object) error {
 }
 
 func refuseStranger() error {
-	return refuse("AccessDenied", "the bucket belongs to somebody else, who has not allowed this")
+	return refuse("AccessDenied", "the bucket belongs to another owner, who has not allowed this in a policy or an access control list")
 }
 
 func refuseReplaced() error {

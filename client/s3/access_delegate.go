@@ -17,10 +17,10 @@ import (
 )
 
 // The gateway sends its requests to the metaservers in the name of its client, so they decide as they do for the SDK.
-// It shows a ticket for a key of the cluster, vouches for a key that only it knows, and names nobody for an anonymous
-// client.
+// For a key of the cluster it sends a ticket: the metaservers' proof that the client's signature was valid. It vouches for a
+// key that only it knows, and names nobody for an anonymous client.
 
-// standing is what the cluster lets a gateway do.
+// standing is the gateway's own rights in the cluster.
 type standing struct {
 	// delegates is false below feature level 3, and without the grant gateway or an operator's rights. Then the gateway
 	// decides alone, and acts as itself.
@@ -29,7 +29,7 @@ type standing struct {
 	asked      time.Time
 }
 
-// knownStanding asks for the gateway's standing once in keyMemory.
+// knownStanding caches the gateway's standing for keyMemory.
 type knownStanding struct{ last atomic.Pointer[standing] }
 
 func (k *knownStanding) find(ctx context.Context, c *client.Client) (*standing, error) {
@@ -119,7 +119,7 @@ func (q *request) delegateToClient(h http.Header) error {
 // asGateway returns a context for the gateway's own work, which tells the client nothing.
 func asGateway(ctx context.Context) context.Context { return client.ForDelegate(ctx, nil) }
 
-// addFacts adds what an operation that is decided later has found out.
+// addFacts adds condition values that were not in the request's headers (see decidedLater).
 func (q *request) addFacts(facts access.Facts) error {
 	if q.delegate == nil || len(facts) == 0 {
 		return nil
@@ -137,10 +137,10 @@ func (q *request) decide() error {
 	return err
 }
 
-// preferRefusal replaces the complaint about a request that was not decided yet, if its client may not send it at all.
-// A complaint can tell something about the bucket, such as whether it has object lock.
+// preferRefusal returns AccessDenied in place of another error if the request was not authorized yet and is not allowed. The
+// other error could reveal something about the bucket, such as whether it has object lock.
 func (q *request) preferRefusal(err error) error {
-	if err == nil || !q.operation.isDecidedLater || q.answer.written {
+	if err == nil || !q.operation.isDecidedLater || q.response.written {
 		return err
 	}
 	if status := statusOf(asS3(err)); status == http.StatusForbidden || status >= http.StatusInternalServerError {
@@ -161,7 +161,7 @@ func (q *request) decideInstead(r access.Request) error {
 	return err
 }
 
-// serving returns a context for a step that is decided as r, with further facts.
+// serving returns a context for a step that is authorized as r, with further condition values.
 func (q *request) serving(r access.Request, facts ...access.Fact) (context.Context, error) {
 	if q.delegate == nil {
 		return q.ctx(), nil
@@ -173,8 +173,8 @@ func (q *request) serving(r access.Request, facts ...access.Fact) (context.Conte
 	return client.ForDelegate(q.ctx(), other), err
 }
 
-// isLikelyAllowed reports whether the request may go by a recalled row, so that only its lookup, commit or delete decides.
-// An upload that is going to be refused should not be received first.
+// isLikelyAllowed reports whether the request may use a cached bucket row, so that it is authorized only by its lookup, commit or
+// delete. An upload that is going to be refused should not be received first.
 func (q *request) isLikelyAllowed(row client.Bucket) bool {
 	isOwner := q.caller() == ownerOfBucket(row)
 	switch {
@@ -195,7 +195,7 @@ func (q *request) checkScope() error {
 		return protocol.Errorf(protocol.Unsupported, "%s needs feature level 3; upgrade all metaservers", q.operation.name)
 	}
 	if verb := q.operation.verb; verb != 0 && !q.key.allows(verb, q.bucket, q.name) || isSpecial && q.key.Scope != nil {
-		return refuse("AccessDenied", "the key may not do this here")
+		return refuse("AccessDenied", "the access key may not do this here; `ashlar key can` says why")
 	}
 	return q.checkScopeOfChange(q.operation.effects.Changes)
 }
@@ -205,7 +205,7 @@ func (q *request) checkScopeOfChange(changes access.Data) error {
 	has := func(verb Verb) bool { return q.key.allows(verb, q.bucket, q.name) }
 	switch {
 	case changes&access.ACLs != 0 && !has(Read):
-		return refuse("AccessDenied", "the key may not read this object, so it may not change its ACL")
+		return refuse("AccessDenied", "the access key may not read this object, so it may not change its ACL")
 	case changes&access.Settings != 0 && (!has(Read) || !has(Write) || !has(Delete) || !has(List)):
 		return refuse("AccessDenied", "to change the settings of a bucket, a key must be allowed to read, write, delete and list all of it")
 	}

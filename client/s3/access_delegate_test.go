@@ -118,7 +118,7 @@ func (w *world) setPolicy(bucket string, statements ...string) string {
 	return text
 }
 
-func (w *world) answers(got reply, status int, code string) {
+func (w *world) responses(got reply, status int, code string) {
 	w.t.Helper()
 	if got.status != status || got.code() != code {
 		w.t.Errorf("status %d, not %d %s: %s", got.status, status, code, got.body)
@@ -130,7 +130,7 @@ func TestGatewayGrant(t *testing.T) {
 	shared := newGranted(t)
 	for name, part := range inorder.Of(map[string]func(*testing.T, *granted){
 		"ServesEverything": testServesEverything, "DoesNothingElse": testDoesNothingElse, "Tickets": testTickets, "EndOfSecret": testEndOfSecret,
-		"PolicyOperations": testPolicyOperations, "MissingOrForbidden": testMissingOrForbidden, "NoAnswerForOthers": testNoAnswerForOthers,
+		"PolicyOperations": testPolicyOperations, "MissingOrForbidden": testMissingOrForbidden, "NoResponseForOthers": testNoResponseForOthers,
 		"Facts": testFacts, "FactsOfUploads": testFactsOfUploads, "OwnersOfKeys": testOwnersOfKeys, "Vouching": testVouching,
 		"NotAdopted": testNotAdopted, "Renewal": testRenewal, "NoComplaintToStrangers": testNoComplaintToStrangers, "WriteOnly": testWriteOnly,
 		"RightsToLocks": testRightsToLocks, "RequiredConditions": testRequiredConditions, "RefusedDeletes": testRefusedDeletes,
@@ -147,8 +147,8 @@ func testServesEverything(t *testing.T, g *granted) {
 		t.Run(name, func(t *testing.T) { part(t, g.world.in(t)) })
 	}
 	g.must(200, "PUT", "/older", "")
-	g.mustAnswerV2("version 2", "older", "")
-	g.answers(g.postFormUntil("tomorrow", "older", ""), 400, "InvalidPolicyDocument")
+	g.mustRespondV2("version 2", "older", "")
+	g.responses(g.postFormUntil("tomorrow", "older", ""), 400, "InvalidPolicyDocument")
 	g.has(g.postFormUntil("2001-01-01T00:00:00Z", "older", ""), "AccessDenied", "has expired")
 	id, sweeper := g.beginUpload("/older/abandoned"), g.gateway(s3.Config{KeepUploads: time.Millisecond})
 	g.putPart("/older/abandoned", id, 1, "part")
@@ -321,7 +321,7 @@ func testRenewal(t *testing.T, g *granted) {
 		})
 		r.Body = io.NopCloser(io.MultiReader(strings.NewReader(large[1:]), pause, strings.NewReader(large[:1])))
 		sign(r, w.key, time.Now(), "")
-		w.answers(w.send(r), 200, "")
+		w.responses(w.send(r), 200, "")
 	})
 	withTicketUntil(ended, "a large download", func() {
 		if got := w.must(200, "GET", "/renewal/slow", ""); got.body != large[1:]+large[:1] {
@@ -345,8 +345,8 @@ func testEndOfSecret(t *testing.T, g *granted) {
 		w.must(200, "GET", "/ending/a", "")
 	}
 	third := rotate(0)
-	g.answers(second.do("GET", "/ending/a", ""), 403, "SignatureDoesNotMatch")
-	g.answers(old.do("PUT", "/ending/a", ""), 403, "SignatureDoesNotMatch")
+	g.responses(second.do("GET", "/ending/a", ""), 403, "SignatureDoesNotMatch")
+	g.responses(old.do("PUT", "/ending/a", ""), 403, "SignatureDoesNotMatch")
 	third.must(200, "GET", "/ending/a", "")
 
 	r := third.request("PUT", "/ending/late", "")
@@ -355,7 +355,7 @@ func testEndOfSecret(t *testing.T, g *granted) {
 	}))
 	r.Body = io.NopCloser(io.LimitReader(r.Body, 1))
 	sign(r, third.key, time.Now(), "")
-	g.answers(third.send(r), 403, "InvalidAccessKeyId")
+	g.responses(third.send(r), 403, "InvalidAccessKeyId")
 	g.must(404, "GET", "/ending/late", "")
 }
 
@@ -363,11 +363,11 @@ const publicRead = `{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObjec
 
 func testPolicyOperations(t *testing.T, g *granted) {
 	g.check(g.c.Put(t.Context(), "site", "public/a", strings.NewReader("content")))
-	g.answers(g.do("GET", "/site?policy", ""), 404, "NoSuchBucketPolicy")
+	g.responses(g.do("GET", "/site?policy", ""), 404, "NoSuchBucketPolicy")
 	g.must(204, "DELETE", "/site?policy", "")
-	g.answers(g.anonymous("GET", "/site/public/a", ""), 403, "AccessDenied")
+	g.responses(g.anonymous("GET", "/site/public/a", ""), 403, "AccessDenied")
 	for _, text := range []string{"", "{}", `{"Statement": [` + publicRead + "]}", strings.Repeat(" ", access.MaxPolicySize+1)} {
-		g.answers(g.do("PUT", "/site?policy", text), 400, "MalformedPolicy")
+		g.responses(g.do("PUT", "/site?policy", text), 400, "MalformedPolicy")
 	}
 	g.has(g.must(200, "GET", "/site?policyStatus", ""), "<IsPublic>false<")
 
@@ -376,20 +376,20 @@ func testPolicyOperations(t *testing.T, g *granted) {
 		t.Errorf("the policy comes back as %s", got.body)
 	}
 	g.has(g.must(200, "GET", "/site?policyStatus", ""), "<IsPublic>true<")
-	g.answers(g.anonymous("GET", "/site/public/a", ""), 200, "")
-	g.answers(g.anonymous("GET", "/site?policy", ""), 403, "AccessDenied")
+	g.responses(g.anonymous("GET", "/site/public/a", ""), 200, "")
+	g.responses(g.anonymous("GET", "/site?policy", ""), 403, "AccessDenied")
 
 	// Released keys gain no power, and a gateway without --allow-public stays closed.
 	released := g.as(g.newKey("", "all:*"))
-	g.answers(released.do("PUT", "/site?policy", text), 403, "AccessDenied")
-	g.answers(released.do("DELETE", "/site?policy", ""), 403, "AccessDenied")
+	g.responses(released.do("PUT", "/site?policy", text), 403, "AccessDenied")
+	g.responses(released.do("DELETE", "/site?policy", ""), 403, "AccessDenied")
 	closed := g.as(g.key)
 	closed.server = g.listen(g.gateway(s3.Config{}))
-	g.answers(closed.anonymous("GET", "/site/public/a", ""), 403, "AccessDenied")
+	g.responses(closed.anonymous("GET", "/site/public/a", ""), 403, "AccessDenied")
 	closed.has(closed.must(403, "PUT", "/site?policy", text), "--allow-public")
 
 	g.must(204, "DELETE", "/site?policy", "")
-	g.answers(g.anonymous("GET", "/site/public/a", ""), 403, "AccessDenied")
+	g.responses(g.anonymous("GET", "/site/public/a", ""), 403, "AccessDenied")
 }
 
 // testMissingOrForbidden: only who may list a name learns that it is missing.
@@ -415,11 +415,11 @@ func testMissingOrForbidden(_ *testing.T, g *granted) {
 	} {
 		// The first gateway has not seen the bucket yet.
 		for _, bob.server = range []*httptest.Server{g.listen(g.gateway(s3.Config{AllowPublic: true})), g.server} {
-			g.answers(bob.do("GET", c.path, ""), c.status, c.code)
-			g.answers(bob.anonymous("GET", c.path, ""), c.status, c.code)
+			g.responses(bob.do("GET", c.path, ""), c.status, c.code)
+			g.responses(bob.anonymous("GET", c.path, ""), c.status, c.code)
 		}
 	}
-	g.answers(bob.do("PUT", "/hidden/a?partNumber=1&uploadId="+strings.Repeat("0", 32), ""), 403, "AccessDenied")
+	g.responses(bob.do("PUT", "/hidden/a?partNumber=1&uploadId="+strings.Repeat("0", 32), ""), 403, "AccessDenied")
 }
 
 // testNoComplaintToStrangers: operations that are decided late tell only those who may send them what is wrong.
@@ -437,9 +437,9 @@ func testNoComplaintToStrangers(_ *testing.T, g *granted) {
 		{"POST", "/quiet?delete", "", "MalformedXML", 400},
 		{"POST", "/quiet/a?uploadId=none", completion("none"), "NoSuchUpload", 404},
 	} {
-		g.answers(g.do(c.method, c.path, c.body), c.status, c.code)
-		g.answers(bob.do(c.method, c.path, c.body), 403, "AccessDenied")
-		g.answers(bob.anonymous(c.method, c.path, c.body), 403, "AccessDenied")
+		g.responses(g.do(c.method, c.path, c.body), c.status, c.code)
+		g.responses(bob.do(c.method, c.path, c.body), 403, "AccessDenied")
+		g.responses(bob.anonymous(c.method, c.path, c.body), 403, "AccessDenied")
 	}
 }
 
@@ -469,8 +469,8 @@ func testWriteOnly(_ *testing.T, g *granted) {
 	}
 }
 
-// testNoAnswerForOthers: lookups and commits of different clients share batches, and blocks share the cache.
-func testNoAnswerForOthers(t *testing.T, g *granted) {
+// testNoResponseForOthers: lookups and commits of different clients share batches, and blocks share the cache.
+func testNoResponseForOthers(t *testing.T, g *granted) {
 	g.must(200, "PUT", "/shared", "")
 	g.must(200, "PUT", "/shared/a", strings.Repeat("secret", 1000))
 	denied := g.newKey("", "all:*")
@@ -517,18 +517,18 @@ func testFacts(_ *testing.T, g *granted) {
 			if got := w.anonymous("GET", "/facts/"+name, "", header...); got.status != status {
 				g.t.Errorf("%v: status %d, not %d", header, got.status, status)
 			}
-			g.answers(w.anonymous("GET", "/facts/"+name, ""), 403, "AccessDenied")
+			g.responses(w.anonymous("GET", "/facts/"+name, ""), 403, "AccessDenied")
 		}
 	}
-	g.answers(secure.anonymous("GET", "/facts/tls", ""), 200, "")
-	g.answers(g.anonymous("GET", "/facts/page", "", "Referer", "https://example.org/a"), 200, "")
-	g.answers(g.anonymous("GET", "/facts/page", ""), 403, "AccessDenied")
+	g.responses(secure.anonymous("GET", "/facts/tls", ""), 200, "")
+	g.responses(g.anonymous("GET", "/facts/page", "", "Referer", "https://example.org/a"), 200, "")
+	g.responses(g.anonymous("GET", "/facts/page", ""), 403, "AccessDenied")
 	g.must(200, "PUT", "/facts/copy", "", "X-Amz-Copy-Source", "facts/page")
 	for _, source := range []string{"facts/office", "/facts/%6Fffice", "facts/office?versionId=null"} {
 		g.must(403, "PUT", "/facts/copy", "", "X-Amz-Copy-Source", source)
 	}
-	g.answers(g.postForm("facts", ""), 403, "AccessDenied")
-	g.answers(g.anonymous("GET", "/facts/page?"+g.linkV2("GET", time.Hour, "/facts/page"), ""), 403, "AccessDenied")
+	g.responses(g.postForm("facts", ""), 403, "AccessDenied")
+	g.responses(g.anonymous("GET", "/facts/page?"+g.linkV2("GET", time.Hour, "/facts/page"), ""), 403, "AccessDenied")
 }
 
 // testRequiredConditions: only a condition that takes effect satisfies a policy that asks for one.
@@ -598,14 +598,14 @@ func testOwnersOfKeys(t *testing.T, g *granted) {
 	carol, dave := g.as(g.newKey("carol", everything)), g.as(g.newKey("dave", everything))
 	carol.must(200, "PUT", "/carols", "")
 	carol.must(200, "PUT", "/carols/a", "")
-	g.answers(dave.do("PUT", "/carols", ""), 409, "BucketAlreadyExists")
-	g.answers(g.do("GET", "/carols/a", ""), 403, "AccessDenied")
+	g.responses(dave.do("PUT", "/carols", ""), 409, "BucketAlreadyExists")
+	g.responses(g.do("GET", "/carols/a", ""), 403, "AccessDenied")
 	carol.has(carol.must(200, "GET", "/", ""), "<Owner><ID>carol<", "<Name>carols<")
 	if got := dave.must(200, "GET", "/", ""); strings.Contains(got.body, "<Name>") {
 		t.Errorf("dave's buckets: %s", got.body)
 	}
 	acl := `<AccessControlPolicy><AccessControlList><Grant><Grantee><ID>%s</ID></Grantee><Permission>WRITE</Permission></Grant></AccessControlList></AccessControlPolicy>`
-	g.answers(carol.do("PUT", "/carols?acl", fmt.Sprintf(acl, "dav")), 400, "InvalidArgument")
+	g.responses(carol.do("PUT", "/carols?acl", fmt.Sprintf(acl, "dav")), 400, "InvalidArgument")
 	carol.must(200, "PUT", "/carols?acl", fmt.Sprintf(acl, "dave"))
 	dave.must(200, "PUT", "/carols/b", "")
 	carol.has(carol.must(200, "GET", "/carols", ""), "<Owner><ID>carol<", "<Owner><ID>dave<")
@@ -637,8 +637,8 @@ func testVouching(_ *testing.T, g *granted) {
 	g.must(200, "PUT", "/lent?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	id := g.must(200, "PUT", "/lent/a", "").header.Get("X-Amz-Version-Id")
 	w.server = g.listen(g.gateway(s3.Config{Client: g.connect(g.newKey("", "all,purge:lent", "all:"+s3.StateBucket)), Keys: w.key, AllowPublic: true}))
-	w.answers(w.anonymous("DELETE", "/lent/a", ""), 204, "")
-	w.answers(w.anonymous("DELETE", "/lent/a?versionId="+id, ""), 403, "AccessDenied")
+	w.responses(w.anonymous("DELETE", "/lent/a", ""), 204, "")
+	w.responses(w.anonymous("DELETE", "/lent/a?versionId="+id, ""), 403, "AccessDenied")
 	w.has(w.anonymous("POST", "/lent?delete", "<Delete><Object><Key>a</Key><VersionId>"+id+"</VersionId></Object></Delete>"), "<Code>AccessDenied<")
 	w.must(204, "DELETE", "/lent/a?versionId="+id, "")
 }
@@ -662,18 +662,18 @@ func testNotAdopted(t *testing.T, g *granted) {
 	g.must(204, "DELETE", "/marked/gone", "")
 	g.as(g.newKey("", "read:marked")).must(403, "PUT", "/marked/private?acl", "", "X-Amz-Acl", "public-read")
 	g.as(g.newKey("erin", "read:marked")).must(200, "GET", "/marked/private", "")
-	g.answers(operator.anonymous("GET", "/marked/public", ""), 200, "")
+	g.responses(operator.anonymous("GET", "/marked/public", ""), 200, "")
 	for _, w := range []*world{operator, g.world} {
-		g.answers(w.anonymous("GET", "/marked/private", ""), 403, "AccessDenied")
-		g.answers(w.anonymous("PUT", "/marked/public", ""), 403, "AccessDenied")
+		g.responses(w.anonymous("GET", "/marked/private", ""), 403, "AccessDenied")
+		g.responses(w.anonymous("PUT", "/marked/public", ""), 403, "AccessDenied")
 	}
 	mustBe(client.BucketMarked)
-	g.answers(g.anonymous("GET", "/marked/public", ""), 200, "")
+	g.responses(g.anonymous("GET", "/marked/public", ""), 200, "")
 	mustBe(client.BucketCreated)
-	g.answers(g.anonymous("GET", "/marked/private", ""), 403, "AccessDenied")
+	g.responses(g.anonymous("GET", "/marked/private", ""), 403, "AccessDenied")
 
 	// The old ACL of a copy's target does not lift the policy of its source.
 	operator.must(200, "PUT", "/marked-open", "", "X-Amz-Acl", "public-read-write")
 	g.setPolicy("marked", `{"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "BUCKET/*", "Condition": {"StringEquals": {"aws:PrincipalType": "Anonymous"}}}`)
-	g.answers(operator.anonymous("PUT", "/marked-open/copy", "", "X-Amz-Copy-Source", "marked/public"), 403, "AccessDenied")
+	g.responses(operator.anonymous("PUT", "/marked-open/copy", "", "X-Amz-Copy-Source", "marked/public"), 403, "AccessDenied")
 }

@@ -26,11 +26,11 @@ func (q *request) getPolicy() error {
 	if !found {
 		return refuse("NoSuchBucketPolicy", "the bucket has no policy")
 	}
-	h := q.answer.Header()
+	h := q.response.Header()
 	h.Set("Content-Type", "application/json")
 	h.Set("Content-Length", strconv.Itoa(len(s.Value)))
-	q.answer.WriteHeader(http.StatusOK)
-	_, err = q.answer.Write(s.Value)
+	q.response.WriteHeader(http.StatusOK)
+	_, err = q.response.Write(s.Value)
 	return err
 }
 
@@ -58,9 +58,9 @@ func (q *request) putPolicy() error {
 		return err
 	}
 	if warnings := policy.Warnings(); len(warnings) > 0 {
-		q.gateway.cfg.Logger.Warn("a bucket policy may not mean what its writer meant", "bucket", q.bucket, "warning", warnings[0], "warnings", len(warnings))
+		q.gateway.cfg.Logger.Warn("a bucket policy may not work as intended; review it", "bucket", q.bucket, "warning", warnings[0], "warnings", len(warnings))
 	}
-	q.answer.WriteHeader(http.StatusNoContent)
+	q.response.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
@@ -70,7 +70,7 @@ func (q *request) deletePolicy() error {
 			return err
 		}
 	}
-	q.answer.WriteHeader(http.StatusNoContent)
+	q.response.WriteHeader(http.StatusNoContent)
 	return nil
 }
 

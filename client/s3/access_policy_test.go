@@ -108,8 +108,8 @@ func TestProgramsWithPolicies(t *testing.T) {
 			export MC_HOST_nobody=$AWS_ENDPOINT_URL
 			[ "$(mc cat nobody/minio/public/a)" = content ]
 			echo content | mc pipe nobody/minio/inbox/a`, nil)
-		w.answers(w.anonymous("GET", "/minio/private", ""), 403, "AccessDenied")
-		w.answers(w.anonymous("PUT", "/minio/public/a", ""), 403, "AccessDenied")
+		w.responses(w.anonymous("GET", "/minio/private", ""), 403, "AccessDenied")
+		w.responses(w.anonymous("PUT", "/minio/public/a", ""), 403, "AccessDenied")
 		w.must(200, "GET", "/minio/inbox/a", "")
 	})
 	t.Run("tofu", func(t *testing.T) {

@@ -267,7 +267,7 @@ func testTags(t *testing.T, w *world) {
 	upload := between(w.must(200, "POST", "/tags/parts?uploads", "", "X-Amz-Tagging", "of=parts").body, "<UploadId>", "</UploadId>")
 	etag := w.must(200, "PUT", "/tags/parts?partNumber=1&uploadId="+upload, "content").header.Get("ETag")
 	complete := "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>" + etag + "</ETag></Part></CompleteMultipartUpload>"
-	for range 2 { // A client may have missed the first answer.
+	for range 2 { // A client may have missed the first response.
 		w.must(200, "POST", "/tags/parts?uploadId="+upload, complete)
 		if got := tags("/tags/parts"); got != "of=parts;" {
 			t.Errorf("tags of a multipart upload: %s", got)

@@ -71,8 +71,8 @@ func (g *Gateway) findBucket(ctx context.Context, name string, kinds ...pb.Setti
 	return b, err
 }
 
-// findRow sets q.row. A plain put, get or delete by the bucket's owner takes the row that was seen lately. The
-// metaservers check that it still holds (inBucket), or the request reads it again when it finds no object.
+// findRow sets q.row. A plain put, get or delete by the bucket's owner takes the cached row. The metaservers check
+// that it is still valid (inBucket), or the request reads it again when it finds no object.
 func (q *request) findRow() error {
 	if q.operation.plain && q.versionID == "" {
 		q.row, q.recalled = q.gateway.rows.Find(q.bucket)
@@ -91,7 +91,7 @@ func (q *request) freshRow() error {
 	return q.readRow()
 }
 
-// readRow also makes the metaservers decide about the request, if that can be done yet.
+// readRow reads the bucket's row. The metaservers authorize the request in the same call, if its facts are known yet.
 func (q *request) readRow() (err error) {
 	ctx := q.ctx()
 	if q.operation.isDecidedLater {
@@ -211,7 +211,7 @@ func (g *Gateway) createBucket(ctx context.Context, b client.Bucket, settings cl
 	return g.endUploads(asGateway(ctx), b.Name, b.Created)
 }
 
-// deleteBucket deletes a bucket without objects, and its uploads. It spares a later bucket of the same name.
+// deleteBucket deletes a bucket without objects, and its uploads. It leaves alone a later bucket of the same name.
 func (g *Gateway) deleteBucket(ctx context.Context, b client.Bucket) error {
 	defer g.rows.Forget(b.Name)
 	var opts []client.Option

@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// oldGatewayMemory is how long a gateway of feature level 2 goes on serving a bucket after its adoption. It would ignore
+// oldGatewayMemory is how long a gateway of feature level 2 continues serving a bucket after its adoption. It would ignore
 // a policy or a new owner, so an adoption returns only after this time. The marker stays until then, which tells
 // everybody else to wait too. Tests shorten it.
 var oldGatewayMemory = recent.Memory + time.Second
@@ -21,7 +21,7 @@ var oldGatewayMemory = recent.Memory + time.Second
 const (
 	// adoptionPatience is how long a request waits for an adoption. It is below the timeouts of S3 clients.
 	adoptionPatience = 25 * time.Second
-	// maxAdoption bounds an adoption that goes on without its request.
+	// maxAdoption bounds an adoption that continues without its request.
 	maxAdoption = 6 * time.Hour
 )
 
@@ -29,7 +29,7 @@ const (
 // the bucket is in use. Versioning, policies, locks, lifecycle rules and quotas need that. It needs feature level 3.
 //
 // Gateways of earlier releases cannot serve the bucket afterwards, and Adopt waits 11 seconds until they have noticed.
-// Anybody can go on with an adoption that was interrupted. It does nothing if the bucket is adopted already.
+// Anybody can continue with an adoption that was interrupted. It does nothing if the bucket is adopted already.
 func Adopt(ctx context.Context, c *client.Client, bucket string) error {
 	return Adoption{Client: c}.Run(ctx, bucket)
 }
@@ -99,7 +99,7 @@ func (a Adoption) Run(ctx context.Context, buckets ...string) error {
 }
 
 // ForChange runs a change of a bucket or of its objects, and adopts the bucket if the change needs that. When it
-// returns, no gateway of an earlier release goes on without the change. If the client may not adopt, it returns the
+// returns, no gateway of an earlier release continues without the change. If the client may not adopt, it returns the
 // change's ErrNotAdopted, which says what an operator has to run.
 func (a Adoption) ForChange(ctx context.Context, bucket string, change func() error) error {
 	var before client.Bucket
@@ -144,7 +144,7 @@ func outwaitOldGateways(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// move makes the rows of a bucket valid. waits means that an old gateway may not have noticed yet.
+// move copies the settings of a bucket into the log. waits means that an old gateway may not have noticed yet.
 func (a Adoption) move(ctx context.Context, old *legacy.Store, p *AdoptionProgress) (waits bool, err error) {
 	b, err := a.Client.Bucket(ctx, p.Bucket)
 	switch p.Was = b.State; {
@@ -171,7 +171,7 @@ func (a Adoption) move(ctx context.Context, old *legacy.Store, p *AdoptionProgre
 	if b.State != client.BucketImplicit || p.Settings > 0 {
 		return true, nil
 	}
-	// A cluster that creates rows has old gateways only where they have left something.
+	// In a cluster that creates its buckets in the log, old gateways can only have used buckets in which they left settings.
 	rows, err := a.Client.CreatesRows(ctx, b.Name)
 	return !rows, err
 }
@@ -209,7 +209,7 @@ func listNames(buckets iter.Seq2[client.Bucket, error], wanted func(client.Bucke
 	return names, nil
 }
 
-// finishAdoptions goes on with the adoptions that somebody has begun, and that would otherwise keep settings frozen.
+// finishAdoptions continues with the adoptions that somebody has begun, and that would otherwise keep settings frozen.
 func (g *Gateway) finishAdoptions(ctx context.Context) error {
 	marked, err := g.old.ListMarked(ctx)
 	if err != nil {
@@ -227,7 +227,7 @@ func (g *Gateway) finishAdoptions(ctx context.Context) error {
 	return err
 }
 
-// adopt adopts a bucket for a request. If that takes too long, it goes on while the client tries again.
+// adopt adopts a bucket for a request. If that takes too long, it continues while the client tries again.
 func (g *Gateway) adopt(ctx context.Context, bucket string) error {
 	done := g.adoptions.DoChan(bucket, func() (any, error) {
 		ctx, cancel := context.WithTimeout(asGateway(context.WithoutCancel(ctx)), maxAdoption)
@@ -242,7 +242,7 @@ func (g *Gateway) adopt(ctx context.Context, bucket string) error {
 		}
 		return result.Err
 	case <-time.After(adoptionPatience):
-		return protocol.Errorf(protocol.Busy, "the settings of bucket %s are being moved into the log, which this request needs; try again", bucket)
+		return protocol.Errorf(protocol.Busy, "the settings of bucket %s are being migrated to the current format (adoption), which this request needs; try again", bucket)
 	case <-ctx.Done():
 		return ctx.Err()
 	}

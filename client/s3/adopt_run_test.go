@@ -120,7 +120,7 @@ func (w *world) mustBeAdopted(bucket string) {
 	}
 }
 
-// testInterruptedAdoption: clients see the same after each step, and anybody can go on from there.
+// testInterruptedAdoption: clients see the same after each step, and anybody can continue from there.
 func testInterruptedAdoption(t *testing.T, w *world) {
 	stopAt := func(stops func(s3.AdoptionProgress) bool) func(string) {
 		return func(bucket string) {
@@ -369,7 +369,7 @@ func testDeletedBucket(t *testing.T, w *world) {
 	}
 
 	w.must(200, "PUT", "/deleted", "")
-	r, answer := httptest.NewRequest("PUT", "/deleted/slow", strings.NewReader("x")), httptest.NewRecorder()
+	r, response := httptest.NewRequest("PUT", "/deleted/slow", strings.NewReader("x")), httptest.NewRecorder()
 	r.Body = io.NopCloser(io.MultiReader(readerFunc(func([]byte) (int, error) {
 		if got := w.do("DELETE", "/deleted", ""); got.status != 204 {
 			t.Errorf("during the upload: %d %s", got.status, got.body)
@@ -378,8 +378,8 @@ func testDeletedBucket(t *testing.T, w *world) {
 	}), strings.NewReader("x")))
 	sign(r, w.key, time.Now(), "")
 	r.Header.Set("Content-Length", "1")
-	if other.server.Config.Handler.ServeHTTP(answer, r); answer.Code != 404 || w.stateOf("deleted") != client.BucketAbsent {
-		t.Errorf("an upload that has begun before: %d %s", answer.Code, answer.Body)
+	if other.server.Config.Handler.ServeHTTP(response, r); response.Code != 404 || w.stateOf("deleted") != client.BucketAbsent {
+		t.Errorf("an upload that has begun before: %d %s", response.Code, response.Body)
 	}
 
 	// A gateway that remembers the bucket serves the next one of its name.

@@ -61,7 +61,7 @@ func NewClusterKeys(ctx context.Context, c *client.Client) (*ClusterKeys, error)
 	return k, nil
 }
 
-// FindKey returns a key of the cluster without a signature, which takes the rights of an operator. It refuses keys with an
+// FindKey returns a key of the cluster without a signature, which needs the rights of an operator. It refuses keys with an
 // owner or a policy. A key that is revoked, or gets another secret, is used for keyMemory more. A Gateway calls it only
 // if it gets no tickets.
 func (k *ClusterKeys) FindKey(ctx context.Context, id string, at SigningPlace) (Key, error) {
@@ -94,7 +94,7 @@ func (k *ClusterKeys) FindKey(ctx context.Context, id string, at SigningPlace) (
 	return found.key, nil
 }
 
-// addBounded forgets all other values if there are maxKeys.
+// addBounded adds a value to a cache, and first empties the cache if it has maxKeys entries.
 func addBounded[K comparable, V any](m map[K]V, key K, value V) {
 	if len(m) >= maxKeys {
 		clear(m)
@@ -118,12 +118,12 @@ func (k *ClusterKeys) ask(ctx context.Context, use keyUse) (Key, error) {
 func (k *ClusterKeys) verifyV2(ctx context.Context, id string, texts [][]byte, signature []byte) (bool, error) {
 	valid, err := k.admin.VerifySignature(ctx, id, texts, signature)
 	if protocol.KindOf(err) == protocol.NotFound { // the path, not the key
-		return false, refuseV2("Signature Version 2 needs a newer release on the metaservers")
+		return false, refuseV2("Signature Version 2 needs a newer release on the metaservers; upgrade them, or sign with version 4")
 	}
 	return valid, k.explain(ctx, id, err)
 }
 
-// explain tells a key that has ended from a gateway that may not ask.
+// explain distinguishes an expired or revoked key from a gateway that lacks the right to look keys up.
 func (k *ClusterKeys) explain(ctx context.Context, id string, err error) error {
 	if protocol.KindOf(err) == protocol.Unauthorized {
 		if _, why := k.findValid(ctx, id); why != nil {
@@ -133,7 +133,7 @@ func (k *ClusterKeys) explain(ctx context.Context, id string, err error) error {
 	return err
 }
 
-// findValid fails with client.ErrNotFound if the key has ended.
+// findValid fails with client.ErrNotFound if the key has expired or was revoked.
 func (k *ClusterKeys) findValid(ctx context.Context, id string) (*pb.KeyInfo, error) {
 	info, err := k.admin.Key(ctx, id)
 	// Metaservers of earlier releases find the id of an imported key invalid.

@@ -191,7 +191,7 @@ func TestClusterKeys(t *testing.T) {
 	if _, err := keys.FindKey(t.Context(), docs.ID, s3.SigningPlace{}); !errors.Is(err, client.ErrNotFound) {
 		t.Errorf("a revoked key: %v", err)
 	}
-	// Without the cluster, only what was refused lately is known to be refused.
+	// Without the cluster, only what was refused recently is known to be refused.
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	find := func(id string) error {

@@ -85,7 +85,7 @@ type derivedKeys struct {
 	keys   [][]byte
 }
 
-// lastDerived spares most requests the derivation, because gateways with a secret usually have only one.
+// lastDerived caches the last signing keys, because gateways with a secret usually have only one.
 var lastDerived atomic.Pointer[derivedKeys]
 
 func (k Key) allows(verb Verb, bucket, name string) bool {

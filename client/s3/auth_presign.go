@@ -15,11 +15,11 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// MaxShare is how long a link may be valid.
+// MaxShare is how long a presigned URL may be valid.
 const MaxShare = sigv4.MaxExpires
 
-// Share returns a link with which everybody can read an object for some time, without a key. endpoint is the URL of a
-// gateway. Share opens the link with client, or with http.DefaultClient if that is nil, before it returns it. So it fails with protocol.NotFound if there is no such object, and
+// Share returns a presigned URL with which everybody can read an object for some time, without a key. endpoint is the URL of a
+// gateway. Share tests the URL with client, or with http.DefaultClient if that is nil, before it returns it. So it fails with protocol.NotFound if there is no such object, and
 // with protocol.Unauthorized if the key may not read it.
 func Share(ctx context.Context, client *http.Client, endpoint string, key OneKey, bucket, name string, valid time.Duration) (string, error) {
 	u, err := url.Parse(endpoint)
@@ -38,7 +38,7 @@ func Share(ctx context.Context, client *http.Client, endpoint string, key OneKey
 	return link, open(ctx, cmp.Or(client, http.DefaultClient), link)
 }
 
-// hostHeader returns the host as browsers and curl send it, because it is signed: in small letters, and without the
+// hostHeader returns the host as browsers and curl send it, because it is signed: in lower case, and without the
 // usual port.
 func hostHeader(u *url.URL) string {
 	host := strings.ToLower(u.Host)
@@ -48,7 +48,7 @@ func hostHeader(u *url.URL) string {
 	return host
 }
 
-// open reads the first byte behind a link.
+// open reads the first byte of a presigned URL.
 func open(ctx context.Context, client *http.Client, link string) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, link, nil)
 	if err != nil {
@@ -57,16 +57,16 @@ func open(ctx context.Context, client *http.Client, link string) error {
 	r.Header.Set("Range", "bytes=0-0")
 	ans, err := client.Do(r)
 	if err != nil {
-		return protocol.Errorf(protocol.Unavailable, "the gateway does not answer: %w", hideLink(err))
+		return protocol.Errorf(protocol.Unavailable, "the gateway does not respond: %w", hideLink(err))
 	}
 	defer ans.Body.Close()
 	switch ans.StatusCode {
 	case http.StatusOK, http.StatusPartialContent, http.StatusRequestedRangeNotSatisfiable: // An empty object has no first byte.
 		return nil
 	}
-	var refused errorAnswer
+	var refused errorResponse
 	if err := xml.NewDecoder(io.LimitReader(ans.Body, maxXML)).Decode(&refused); err != nil {
-		return protocol.Errorf(protocol.Unavailable, "%s is no S3 gateway: it answers %s", r.URL.Host, protocol.Quote(ans.Status))
+		return protocol.Errorf(protocol.Unavailable, "%s is no S3 gateway: it responds with %s; check the address", r.URL.Host, protocol.Quote(ans.Status))
 	}
 	kind := protocol.InvalidArgument
 	switch {
@@ -77,10 +77,10 @@ func open(ctx context.Context, client *http.Client, link string) error {
 	case ans.StatusCode >= http.StatusInternalServerError:
 		kind = protocol.Unavailable
 	}
-	return protocol.Errorf(kind, "the gateway answers %s", protocol.Quote(refused.Code+": "+cmp.Or(refused.Explanation, refused.Message)))
+	return protocol.Errorf(kind, "the gateway responds with %s", protocol.Quote(refused.Code+": "+cmp.Or(refused.Explanation, refused.Message)))
 }
 
-// hideLink removes the link from an error of net/http, because whoever reads a log could use it.
+// hideLink removes the presigned URL from an error of net/http, because whoever reads a log could use it.
 func hideLink(err error) error {
 	if e, ok := err.(*url.Error); ok {
 		return e.Err

@@ -36,7 +36,7 @@ func (q *request) authenticate() error {
 	})
 }
 
-// refuseUnsigned is the same for every bucket, so that nobody learns which are public.
+// refuseUnsigned returns the same error for every bucket, so that nobody learns which are public.
 func refuseUnsigned(what string) error {
 	return refuse("AccessDenied", "the "+what+" is not signed; to serve public buckets, start the server or gateway with --allow-public")
 }

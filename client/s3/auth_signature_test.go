@@ -47,8 +47,8 @@ func (w *world) postFormUntil(expiration, bucket, conditions string, fields ...s
 	return w.anonymous("POST", "/"+bucket, body+"--line--\r\n", "Content-Type", "multipart/form-data; boundary=line")
 }
 
-// mustAnswerV2 sends a signature of version 2 in a header, in a URL and in a form. Each must get the error code.
-func (w *world) mustAnswerV2(what, bucket, code string) {
+// mustRespondV2 sends a signature of version 2 in a header, in a URL and in a form. Each must get the error code.
+func (w *world) mustRespondV2(what, bucket, code string) {
 	w.t.Helper()
 	date := time.Now().UTC().Format(http.TimeFormat)
 	signature := w.signV2("PUT\n\ntext/plain\n" + date + "\nx-amz-meta-color:red\n/" + bucket + "/a%20b")
@@ -84,8 +84,8 @@ func TestSignatures(t *testing.T) {
 	w := &world{t: t, c: operator, key: s3.OneKey{ID: made.GetKey().GetId(), Secret: made.GetSecret()}}
 	w.server = w.serve(s3.Config{Keys: keys})
 	w.must(200, "PUT", "/docs", "")
-	w.mustAnswerV2("a key of the cluster", "docs", "")
-	w.mustAnswerV2("outside of its scope", "other", "AccessDenied")
+	w.mustRespondV2("a key of the cluster", "docs", "")
+	w.mustRespondV2("outside of its scope", "other", "AccessDenied")
 	if key, err := keys.FindKey(t.Context(), w.key.ID, s3.SigningPlace{}); err != nil || key.Secret != "" {
 		t.Errorf("the gateway has a secret, or %v", err)
 	}
@@ -100,29 +100,29 @@ func TestSignatures(t *testing.T) {
 			t.Fatal(err)
 		}
 		imported.must(200, "PUT", "/docs/imported", "content")
-		imported.mustAnswerV2("an imported key", "docs", "")
+		imported.mustRespondV2("an imported key", "docs", "")
 		imported.key.Secret += "x"
 		imported.must(403, "GET", "/docs/imported", "")
-		imported.mustAnswerV2("a wrong secret for an imported key", "docs", "SignatureDoesNotMatch")
+		imported.mustRespondV2("a wrong secret for an imported key", "docs", "SignatureDoesNotMatch")
 	}
 
 	other := w.in(t)
 	other.key.Secret = "wrong"
-	other.mustAnswerV2("a wrong secret", "docs", "SignatureDoesNotMatch")
+	other.mustRespondV2("a wrong secret", "docs", "SignatureDoesNotMatch")
 	other.server = w.serve(s3.Config{})
-	other.mustAnswerV2("a wrong secret for the key of a file", "docs", "SignatureDoesNotMatch")
+	other.mustRespondV2("a wrong secret for the key of a file", "docs", "SignatureDoesNotMatch")
 	other.key = w.key
-	other.mustAnswerV2("the key of a file", "docs", "")
+	other.mustRespondV2("the key of a file", "docs", "")
 	other.server = w.serve(s3.Config{NoSignatureV2: true, AllowPublic: true})
-	other.mustAnswerV2("switched off", "docs", "InvalidRequest")
+	other.mustRespondV2("switched off", "docs", "InvalidRequest")
 	other.must(200, "GET", "/docs/form", "")
 	other.server, other.key.Secret = w.serve(s3.Config{Keys: derivedOnly{}}), ""
-	other.mustAnswerV2("a key without a secret", "docs", "InvalidRequest")
+	other.mustRespondV2("a key without a secret", "docs", "InvalidRequest")
 
 	if err := admin.New(operator).RevokeKey(t.Context(), w.key.ID); err != nil {
 		t.Fatal(err)
 	}
-	w.mustAnswerV2("a revoked key", "docs", "InvalidAccessKeyId")
+	w.mustRespondV2("a revoked key", "docs", "InvalidAccessKeyId")
 }
 
 // testLinksV2: a presigned URL does what was signed, and nothing else.

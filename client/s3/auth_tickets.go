@@ -39,7 +39,7 @@ type ticketOfKey struct {
 	// signingKey checks further signatures of version 4 that have the same secret, day and region.
 	signingKey []byte
 	owner      string
-	// grants only spare the gateway a question. The metaservers decide.
+	// grants only save the gateway a request. The metaservers decide.
 	grants access.Grants
 	given  time.Time
 }
@@ -92,7 +92,7 @@ func (k *tickets) find(ctx context.Context, s *signature) (*ticketOfKey, error) 
 	return t, s.verify([][]byte{t.signingKey}) // The chunks of the body need the key.
 }
 
-var errNoTickets error = protocol.Errorf(protocol.Unsupported, "the gateway gets no tickets, which take feature level 3 and the grant gateway")
+var errNoTickets error = protocol.Errorf(protocol.Unsupported, "the gateway cannot act for its clients; that needs feature level 3 and a key with the grant gateway")
 
 const signatureMismatch = "SignatureDoesNotMatch"
 
@@ -100,7 +100,7 @@ var errNotSigned error = refuse(signatureMismatch, "the signature is wrong; chec
 
 var errOldSignature error = refuse("AccessDenied", "the signature is too old for the cluster: version 4 is valid for a week; sign again, or check the clocks of the metaservers")
 
-// ask shows the signature to a metaserver.
+// ask sends the signature to a metaserver, to get a ticket.
 func (k *tickets) ask(ctx context.Context, s *signature) (*ticketOfKey, error) {
 	now, q := time.Now(), &pb.KeyTicketRequest{Id: s.id, Day: s.at.Day, Region: s.at.Region}
 	q.Texts, q.Signature = s.show()
@@ -137,8 +137,8 @@ func (k *tickets) ask(ctx context.Context, s *signature) (*ticketOfKey, error) {
 	return t, nil
 }
 
-// renewTicket shows the signature of the request again: its ticket has run out during a long upload, or its key or secret
-// has ended.
+// renewTicket sends the signature of the request again: its ticket has expired during a long upload, or its key or secret is no
+// longer valid.
 func (q *request) renewTicket(ctx context.Context) (access.Ticket, error) {
 	t, err := q.gateway.tickets.ask(ctx, q.signed)
 	if err = explainKey(q.keyID, err); err == nil {

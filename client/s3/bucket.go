@@ -64,7 +64,7 @@ func (q *request) readNewBucket() (change client.BucketChange, err error) {
 	case ownership == protocol.BucketOwnerEnforced && len(acl) > 1:
 		return change, refuse("InvalidBucketAclWithObjectOwnership", "a bucket without access control lists (BucketOwnerEnforced) must be private")
 	case ownership != protocol.BucketOwnerEnforced && ownership != protocol.BucketOwnerPreferred && ownership != protocol.ObjectWriter:
-		return change, refuse("InvalidArgument", "there is no ownership "+protocol.Quote(ownership))
+		return change, refuse("InvalidArgument", "the object ownership is BucketOwnerEnforced, BucketOwnerPreferred or ObjectWriter, not "+protocol.Quote(ownership))
 	default:
 		settings = append(settings, client.Setting{Kind: pb.SettingKind_SETTING_KIND_OWNERSHIP, Value: []byte(ownership)})
 	}
@@ -102,25 +102,25 @@ func (q *request) createBucket() error {
 	if err != nil {
 		return err
 	}
-	q.answer.Header().Set("Location", "/"+q.bucket)
-	q.answer.WriteHeader(http.StatusOK)
+	q.response.Header().Set("Location", "/"+q.bucket)
+	q.response.WriteHeader(http.StatusOK)
 	return nil
 }
 
-// refuseExisting answers a client that wants to make a bucket a second time.
+// refuseExisting responds to a client that wants to make a bucket a second time.
 func (q *request) refuseExisting(b client.Bucket) error {
 	switch {
 	case b.State == client.BucketAbsent:
 		return refuse("OperationAborted", "the bucket was made and deleted while this request ran; try again")
 	case ownerOfBucket(b) != q.caller():
-		return refuse("BucketAlreadyExists", "somebody else has a bucket with this name")
+		return refuse("BucketAlreadyExists", "somebody else has a bucket with this name; choose another name")
 	}
 	return refuse("BucketAlreadyOwnedByYou", "the bucket exists already")
 }
 
 func (q *request) headBucket() error {
-	q.answer.Header().Set("X-Amz-Bucket-Region", q.gateway.cfg.Region)
-	q.answer.WriteHeader(http.StatusOK)
+	q.response.Header().Set("X-Amz-Bucket-Region", q.gateway.cfg.Region)
+	q.response.WriteHeader(http.StatusOK)
 	return nil
 }
 
@@ -128,7 +128,7 @@ func (q *request) deleteBucket() error {
 	if err := q.gateway.deleteBucket(q.ctx(), q.row); err != nil {
 		return err
 	}
-	q.answer.WriteHeader(http.StatusNoContent)
+	q.response.WriteHeader(http.StatusNoContent)
 	return nil
 }
 

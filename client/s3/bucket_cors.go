@@ -51,7 +51,7 @@ var bucketCORS = bucketSetting[corsRules]{
 
 func checkCORS(c corsRules) error {
 	if len(c.CORSRule) == 0 || len(c.CORSRule) > maxCORSRules {
-		return refuse("MalformedXML", "there are 1 to 100 CORS rules")
+		return refuse("MalformedXML", "a CORS configuration must have 1 to 100 rules")
 	}
 	for _, r := range c.CORSRule {
 		if len(r.AllowedMethod) == 0 || len(r.AllowedOrigin) == 0 {
@@ -80,7 +80,7 @@ func matches(pattern, text string) bool {
 	return len(text) >= len(before)+len(after) && strings.HasPrefix(text, before) && strings.HasSuffix(text, after)
 }
 
-// find returns the first rule that allows the request, and the origin that the answer names.
+// find returns the first rule that allows the request, and the origin that the response names.
 func (c *corsRules) find(origin, method string, headers []string) (r *CORSRule, allowed string) {
 	for i := range c.CORSRule {
 		r := &c.CORSRule[i]
@@ -101,7 +101,7 @@ func (c *corsRules) find(origin, method string, headers []string) (r *CORSRule, 
 	return nil, ""
 }
 
-// allowOrigin tells a browser whether the page that has sent the request may use the answer. It reports whether
+// allowOrigin tells a browser whether the page that has sent the request may use the response. It reports whether
 // a rule allows that.
 func (q *request) allowOrigin(bucket string) (bool, error) {
 	origin := q.http.Header.Get("Origin")
@@ -123,7 +123,7 @@ func (q *request) allowOrigin(bucket string) (bool, error) {
 			headers = append(headers, name)
 		}
 	}
-	h := q.answer.Header()
+	h := q.response.Header()
 	h.Add("Vary", "Origin, Access-Control-Request-Headers, Access-Control-Request-Method")
 	r, allowed := c.find(origin, method, headers)
 	if r == nil {
@@ -146,7 +146,7 @@ func (q *request) allowOrigin(bucket string) (bool, error) {
 	return true, nil
 }
 
-// preflight answers a browser that asks whether a page may send a request. Browsers do not sign the question.
+// preflight responds to a browser that asks whether a page may send a request. Browsers do not sign a preflight request.
 func (q *request) preflight() error {
 	q.operation.name = "Preflight"
 	q.bucket, q.name = q.gateway.splitPath(q.http)
@@ -155,11 +155,11 @@ func (q *request) preflight() error {
 	}
 	allowed, err := q.allowOrigin(q.bucket)
 	if err == nil && !allowed {
-		err = refuse("AccessForbidden", "no CORS rule of the bucket allows this")
+		err = refuse("AccessForbidden", "no CORS rule of the bucket allows this origin, method and headers; add one with PutBucketCors")
 	}
 	if err != nil {
 		return err
 	}
-	q.answer.WriteHeader(http.StatusOK)
+	q.response.WriteHeader(http.StatusOK)
 	return nil
 }

@@ -8,7 +8,8 @@ import (
 )
 
 // From these sizes on, the gateway asks whether a body fits before it reads it. A client that does not wait for
-// 100 Continue may see a reset connection instead of the early error, so for it that pays only for long bodies.
+// 100 Continue may see a reset connection instead of the early error, so for such a client the check is only
+// worthwhile for long bodies.
 const (
 	minCheckedWaiting = 1 << 20
 	minChecked        = 64 << 20

@@ -97,7 +97,7 @@ func (s bucketSetting[T]) put(q *request) error {
 	if err != nil {
 		return err
 	}
-	q.answer.WriteHeader(http.StatusOK)
+	q.response.WriteHeader(http.StatusOK)
 	return nil
 }
 
@@ -107,7 +107,7 @@ func (s bucketSetting[T]) delete(q *request) error {
 			return err
 		}
 	}
-	q.answer.WriteHeader(http.StatusNoContent)
+	q.response.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
@@ -159,7 +159,7 @@ var bucketOwnership = bucketSetting[ownershipControls]{
 	check: func(q *request, c ownershipControls) error { return q.checkObjectOwnership(c.Rule[0].ObjectOwnership) },
 	encode: func(c ownershipControls) ([]byte, error) {
 		if len(c.Rule) != 1 {
-			return nil, refuse("MalformedXML", "ownership controls have one rule")
+			return nil, refuse("MalformedXML", "ownership controls must have exactly one rule")
 		}
 		return []byte(c.Rule[0].ObjectOwnership), nil
 	},
@@ -174,7 +174,7 @@ func (q *request) checkObjectOwnership(ownership string) error {
 		return nil
 	case protocol.BucketOwnerEnforced:
 	default:
-		return refuse("MalformedXML", "there is no ownership "+protocol.Quote(ownership))
+		return refuse("MalformedXML", "the object ownership is BucketOwnerEnforced, BucketOwnerPreferred or ObjectWriter, not "+protocol.Quote(ownership))
 	}
 	acl, ownerID, err := q.findACL()
 	if err != nil {

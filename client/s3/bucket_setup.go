@@ -165,11 +165,11 @@ type ACL string
 const (
 	// PrivateACL allows nothing to others than the owner.
 	PrivateACL ACL = "private"
-	// CustomACL stands for a list that has no name. It cannot be set.
+	// CustomACL stands for a list that is not a canned one. It cannot be set.
 	CustomACL ACL = "custom"
 )
 
-// BucketACLs returns the lists that a bucket can get by name.
+// BucketACLs returns the canned lists that a bucket can get.
 func BucketACLs() []ACL {
 	return []ACL{PrivateACL, "public-read", "public-read-write", "authenticated-read"}
 }

@@ -5,10 +5,10 @@ import (
 	"net/http"
 )
 
-// Clients ask for settings that no bucket of Ashlar has. The answers say so in the way in which
+// Clients ask for settings that no bucket of Ashlar has. The responses say so in the way in which
 // S3 says it.
 
-// missing answers that there is no such setting.
+// missing responds that there is no such setting.
 func missing(code string) func(*request) error {
 	return func(*request) error {
 		return refuse(code, "the bucket has no such setting")
@@ -31,7 +31,7 @@ func (q *request) getLocation() error {
 	}{Region: region})
 }
 
-// unset answers with the setting of a bucket for which nobody has set it: an empty element.
+// unset responds with the setting of a bucket for which nobody has set it: an empty element.
 func unset(element string) func(*request) error {
 	return func(q *request) error {
 		return q.writeSetting(struct{ XMLName xml.Name }{xml.Name{Space: namespace, Local: element}})
@@ -47,6 +47,6 @@ func (q *request) getPayer() error {
 
 // deleteNothing deletes a setting that no bucket has.
 func (q *request) deleteNothing() error {
-	q.answer.WriteHeader(http.StatusNoContent)
+	q.response.WriteHeader(http.StatusNoContent)
 	return nil
 }

@@ -31,7 +31,7 @@ const (
 type algorithm struct {
 	name  string
 	start func() hash.Hash
-	// header has the checksum in requests and answers, and key in the metadata of an object.
+	// header has the checksum in requests and responses, and key in the metadata of an object.
 	header, key string
 }
 

@@ -8,43 +8,43 @@ import (
 )
 
 const (
-	// besideFrom is the length up to which content is hashed at once, because a goroutine would cost more.
-	besideFrom = 32 << 10
-	// besidePiece is how much is hashed at a time. An upload fills one piece while another one is hashed.
-	besidePiece = protocol.DefaultBlockSize / 2
+	// backgroundFrom is the length up to which content is hashed at once, because a goroutine would cost more.
+	backgroundFrom = 32 << 10
+	// backgroundPiece is how much is hashed at a time. An upload fills one piece while another one is hashed.
+	backgroundPiece = protocol.DefaultBlockSize / 2
 )
 
-var besidePieces = sync.Pool{New: func() any { return new([besidePiece]byte) }}
+var besidePieces = sync.Pool{New: func() any { return new([backgroundPiece]byte) }}
 
-// besideHash computes a slow hash in another goroutine, while its caller receives and stores the content. It is not safe
+// backgroundHash computes a slow hash in another goroutine, while its caller receives and stores the content. It is not safe
 // for concurrent use. It needs no closing: each goroutine ends with its piece.
-type besideHash struct {
+type backgroundHash struct {
 	hash    hash.Hash
 	written int64
 	// piece has the filled bytes that no goroutine has got yet. It is nil if there are none.
-	piece   *[besidePiece]byte
+	piece   *[backgroundPiece]byte
 	filled  int
 	running sync.WaitGroup
 }
 
-func (h *besideHash) write(p []byte) {
-	if h.written += int64(len(p)); h.written <= besideFrom {
+func (h *backgroundHash) write(p []byte) {
+	if h.written += int64(len(p)); h.written <= backgroundFrom {
 		h.hash.Write(p)
 		return
 	}
 	for len(p) > 0 {
 		if h.piece == nil {
-			h.piece = besidePieces.Get().(*[besidePiece]byte)
+			h.piece = besidePieces.Get().(*[backgroundPiece]byte)
 		}
 		n := copy(h.piece[h.filled:], p)
-		if p, h.filled = p[n:], h.filled+n; h.filled == besidePiece {
+		if p, h.filled = p[n:], h.filled+n; h.filled == backgroundPiece {
 			h.flush()
 		}
 	}
 }
 
 // flush begins to hash what was written, and does not wait for the result.
-func (h *besideHash) flush() {
+func (h *backgroundHash) flush() {
 	piece, filled := h.piece, h.filled
 	if piece == nil {
 		return
@@ -58,7 +58,7 @@ func (h *besideHash) flush() {
 }
 
 // sum waits for the hash of all that was written.
-func (h *besideHash) sum() []byte {
+func (h *backgroundHash) sum() []byte {
 	h.flush()
 	h.running.Wait()
 	return h.hash.Sum(nil)

@@ -25,7 +25,7 @@ func (q *request) findNewChecksum(from client.Object) (*algorithm, error) {
 	a := checksumOf(checksumHeader + wanted)
 	switch {
 	case a == nil:
-		return nil, refuse("InvalidRequest", "the gateway does not know the checksum "+protocol.Quote(wanted))
+		return nil, refuse("InvalidRequest", "the gateway does not know the checksum algorithm "+protocol.Quote(wanted))
 	case old != nil && old.algorithm == a && old.kind() == fullObject:
 		return nil, nil
 	}

@@ -15,7 +15,7 @@
 //
 //   - Whole or nothing. An upload is stored only if all of it has arrived, and if it agrees with
 //     everything that the client has said about it: length, hashes, checksums and signatures.
-//   - Never "done" for nothing. An operation that the gateway lacks answers NotImplemented, and so does a header
+//   - No false success. An operation that the gateway lacks responds with NotImplemented, and so does a header
 //     that would be a broken promise if it were ignored (request_unsupported.go). What S3 ignores is ignored.
 //   - Private by default. Every bucket has an owner. Others, and requests without a signature, can do
 //     only what a policy or an access control list allows. A new object or bucket never inherits a list.
@@ -28,7 +28,7 @@
 //
 // A copy moves no bytes (client.Copy). A multipart upload is an empty object of StateBucket, with the
 // metadata that the finished object will have, and each of its parts is an object there too. So every
-// gateway can go on with every upload. To complete one, a single change of the cluster makes the object
+// gateway can continue with every upload. To complete one, a single change of the cluster makes the object
 // of its parts and deletes the upload (client.Compose). To abort one, the upload is deleted. So an upload
 // is either completed or aborted, whatever several clients ask for at the same time. Parts that are left
 // over are deleted by [Gateway.EndAbandonedUploads]. The object keeps the sizes and checksums of its parts

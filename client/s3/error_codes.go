@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// statuses has the HTTP status of every error code that the gateway answers with.
+// statuses has the HTTP status of every error code that the gateway responds with.
 var statuses = map[string]int{
 	"AccessForbidden":                         http.StatusForbidden,
 	"AccessDenied":                            http.StatusForbidden,
@@ -75,7 +75,7 @@ var statuses = map[string]int{
 	"SlowDown":                                http.StatusServiceUnavailable,
 	"XAmzContentSHA256Mismatch":               http.StatusBadRequest,
 
-	// Answers to questions about settings that no bucket has.
+	// Responses to requests for settings that no bucket has.
 	"NoSuchBucketPolicy":                             http.StatusNotFound,
 	"NoSuchCORSConfiguration":                        http.StatusNotFound,
 	"NoSuchLifecycleConfiguration":                   http.StatusNotFound,
@@ -156,13 +156,13 @@ var faults = map[string]string{
 	"ServiceUnavailable":  "the cluster cannot do this now; the gateway's log has the reason beside the id of this request",
 }
 
-// explainLeft tells a client that has left, and so ended its request, from a fault of the cluster.
+// explainLeft keeps a client's disconnect, which cancels its request, from counting as a fault of the cluster.
 func explainLeft(ctx context.Context, err error) error {
 	var known *sigv4.Error
 	if ctx.Err() == nil || errors.As(err, &known) {
 		return err
 	}
-	return refuse("RequestTimeout", "the client has closed the connection before the answer")
+	return refuse("RequestTimeout", "the client has closed the connection before the response")
 }
 
 const (
@@ -170,7 +170,7 @@ const (
 	hostIDHeader    = "X-Amz-Id-2"
 )
 
-type errorAnswer struct {
+type errorResponse struct {
 	XMLName xml.Name `xml:"Error"`
 	errorText
 	details
@@ -219,9 +219,9 @@ func (q *request) suggestDomain(err error) error {
 	return refuse(e.Code, e.Message+"; if "+host+" is the name of the gateway, start it with --domain "+host)
 }
 
-// describeError returns the body of the answer to err, which the client gets as e.
-func (q *request) describeError(e *sigv4.Error, err error) errorAnswer {
-	out := errorAnswer{errorText: wordError(e), Resource: q.http.URL.Path, RequestID: q.id, HostID: q.id}
+// describeError returns the body of the response to err, which the client gets as e.
+func (q *request) describeError(e *sigv4.Error, err error) errorResponse {
+	out := errorResponse{errorText: wordError(e), Resource: q.http.URL.Path, RequestID: q.id, HostID: q.id}
 	if detailed, found := errors.AsType[*detailedError](err); found {
 		out.details = detailed.details
 	}
@@ -246,10 +246,10 @@ func (q *request) describeError(e *sigv4.Error, err error) errorAnswer {
 // (RFC 9110, section 15.4.5).
 var cacheHeaders = []string{"Etag", "Last-Modified", "Cache-Control", "Expires"}
 
-// statusOf returns the status of an answer with this error.
+// statusOf returns the status of a response with this error.
 func statusOf(e *sigv4.Error) int { return cmp.Or(statuses[e.Code], http.StatusInternalServerError) }
 
-// fail answers with an error.
+// fail responds with an error.
 func (q *request) fail(err error) {
 	err = q.suggestDomain(err)
 	e := asS3(err)
@@ -259,13 +259,13 @@ func (q *request) fail(err error) {
 		q.writeXML(status, q.describeError(e, err))
 		return
 	}
-	if q.answer.written {
+	if q.response.written {
 		return // The declared length is not reached, so net/http closes the connection.
 	}
-	h := q.answer.Header()
+	h := q.response.Header()
 	if status == http.StatusNotModified {
 		clearObject(h, cacheHeaders...)
-		q.answer.WriteHeader(status)
+		q.response.WriteHeader(status)
 		return
 	}
 	clearObject(h)
@@ -278,10 +278,10 @@ func (q *request) fail(err error) {
 		h.Set("Retry-After", "1")
 	}
 	if q.http.Method == http.MethodHead {
-		q.answer.WriteHeader(status)
+		q.response.WriteHeader(status)
 		return
 	}
-	if q.answersJSON {
+	if q.respondsInJSON {
 		q.writeJSON(status, out.errorText)
 		return
 	}

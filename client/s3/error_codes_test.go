@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// TestStatusOfKinds: clients repeat a request after a status from 500 on. So a refusal for good has a
+// TestStatusOfKinds: clients repeat a request after a status from 500 on. So a refusal permanently has a
 // lower one.
 func TestStatusOfKinds(t *testing.T) {
 	for kind, want := range map[protocol.Kind]int{
@@ -34,7 +34,7 @@ func TestFaultsOfTheCluster(t *testing.T) {
 	}
 }
 
-// TestFaultsOfDeletes: an answer about several objects points to the log as well, so the log has the reason, but only
+// TestFaultsOfDeletes: a response about several objects points to the log as well, so the log has the reason, but only
 // once for each request.
 func TestFaultsOfDeletes(t *testing.T) {
 	var log strings.Builder
@@ -49,7 +49,7 @@ func TestFaultsOfDeletes(t *testing.T) {
 	}
 }
 
-// TestObstacles: a client learns why a write cannot be stored, but not what the servers have answered.
+// TestObstacles: a client learns why a write cannot be stored, but not what the servers have returned.
 func TestObstacles(t *testing.T) {
 	for kind, code := range map[protocol.Kind]string{protocol.Full: "InsufficientStorage", protocol.LayoutUnready: "ServiceUnavailable", protocol.Unavailable: "ServiceUnavailable"} {
 		got := asS3(protocol.Errorf(kind, "block 1: %w", &protocol.Obstacle{Why: "it is full", Next: "add a disk", Err: protocol.Errorf(kind, "/srv/block-7")}))

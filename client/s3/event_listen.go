@@ -17,9 +17,9 @@ import (
 const (
 	// watchPage bounds the events that a stream holds in memory.
 	watchPage = 100
-	// watchPing is the longest silence of a stream while the cluster answers. Proxies close silent connections.
+	// watchPing is the longest silence of a stream while the cluster responds. Proxies close silent connections.
 	watchPing = 5 * time.Second
-	// watchPause is how long a stream waits after the cluster has not answered.
+	// watchPause is how long a stream waits after the cluster has not responded.
 	watchPause = time.Second
 )
 
@@ -42,8 +42,8 @@ func (q *request) listen() error {
 	defer cancel()
 	defer context.AfterFunc(q.gateway.watches, cancel)()
 	q.streams, feed.Wait = true, watchPing
-	q.answer.Header().Set("Content-Type", "application/x-ndjson")
-	q.answer.Header().Set("X-Accel-Buffering", "no") // Otherwise nginx holds the lines back.
+	q.response.Header().Set("Content-Type", "application/x-ndjson")
+	q.response.Header().Set("X-Accel-Buffering", "no") // Otherwise nginx holds the lines back.
 	for pinged := (time.Time{}); ; {
 		if cursor := page.GetCursor(); cursor != nil {
 			feed.After = client.Version{Generation: cursor.GetGeneration(), Counter: cursor.GetCounter()}
@@ -83,7 +83,7 @@ func (q *request) checkWatcher(ctx context.Context, prefix string) error {
 	}
 	key, err := q.gateway.cfg.Keys.FindKey(ctx, q.keyID, q.signed.at)
 	if err == nil && (key.Secret != q.key.Secret || !key.allows(List, q.bucket, prefix)) {
-		return refuse("AccessDenied", "the key may not list this")
+		return refuse("AccessDenied", "the access key may not list this bucket or prefix; `ashlar key can` says why")
 	}
 	return explainKey(q.keyID, err)
 }
@@ -113,13 +113,13 @@ func (q *request) sendLines(messages []s3event.Message) error {
 	if len(messages) == 0 {
 		messages = []s3event.Message{{}}
 	}
-	lines := json.NewEncoder(q.answer)
+	lines := json.NewEncoder(q.response)
 	for _, m := range messages {
 		if err := lines.Encode(m); err != nil {
 			return err
 		}
 	}
-	return q.answer.control.Flush()
+	return q.response.control.Flush()
 }
 
 // mayBeStream reports whether a request may be for listen. It is known before the operation is.

@@ -81,10 +81,10 @@ func (q *request) putNotifications() error {
 		return err
 	}
 	if slices.ContainsFunc(rules, func(r client.NotificationRule) bool { return s3event.AsksForReads(r.Events) }) {
-		q.answer.Header().Set("Warning", `299 - "`+s3event.ReadsWarning+`"`)
+		q.response.Header().Set("Warning", `299 - "`+s3event.ReadsWarning+`"`)
 		q.gateway.cfg.Logger.Warn("a notification rule asks for reads, which are not reported", "bucket", q.bucket)
 	}
-	q.answer.WriteHeader(http.StatusOK)
+	q.response.WriteHeader(http.StatusOK)
 	return nil
 }
 

@@ -105,9 +105,9 @@ func testMinIORecords(t *testing.T, w *world) {
 	const name = "/minio-events/u/1/in/a.ogg"
 	r := startEventReceiver(w, "minio-events")
 	r.register("/down", false)
-	answer := r.subscribe("<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectRemoved:*</Event><Event>s3:ObjectAccessed:*</Event>" +
+	response := r.subscribe("<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectRemoved:*</Event><Event>s3:ObjectAccessed:*</Event>" +
 		"<Filter><S3Key><FilterRule><Name>prefix</Name><Value>u/*/in/</Value></FilterRule></S3Key></Filter>")
-	w.hasHeaders(answer, "Warning", `299 - "`+s3event.ReadsWarning+`"`)
+	w.hasHeaders(response, "Warning", `299 - "`+s3event.ReadsWarning+`"`)
 	w.must(200, "PUT", name, "1", "X-Amz-Meta-Room-Id", "7", "X-Amz-Meta-Ashlar-Type", "own", "Content-Type", "audio/ogg", "X-Amz-Storage-Class", "REDUCED_REDUNDANCY",
 		"Cache-Control", "no-cache", "Content-Disposition", "inline", "Content-Encoding", "identity", "Content-Language", "en", "Expires", "0")
 	w.must(200, "PUT", name, "2", "X-Amz-Meta-Room-Id", "8")

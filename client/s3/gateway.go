@@ -42,7 +42,7 @@ type Config struct {
 	MaxMemory int64
 	// MaxRequests bounds the number of requests in progress in the same way, but without a wait; 0 means no bound but MaxMemory.
 	MaxRequests int
-	// StallTimeout ends requests whose client sends or accepts no byte for this long. An answer also ends if 256 KiB of
+	// StallTimeout ends requests whose client sends or accepts no byte for this long. A response also ends if 256 KiB of
 	// it take longer, unless the connection renews its write deadline, as those of `ashlar s3` do.
 	StallTimeout time.Duration
 	// KeepUploads is how long a multipart upload may take, from its beginning. Then
@@ -70,13 +70,13 @@ type Config struct {
 type Gateway struct {
 	cfg    Config
 	client *client.Client
-	// rows has the buckets that were seen lately, without their settings (findRow).
+	// rows has the buckets that were seen recently, without their settings (findRow).
 	rows      *recent.Map[client.Bucket]
 	old       *legacy.Store
 	adoptions singleflight.Group
 	// rules has the lifecycle rules of the buckets that were used (recallRules).
 	rules *recent.Map[knownRules]
-	// createsRows is that of client. Tests replace it, because a new cluster always does.
+	// createsRows is Client.CreatesRows. Tests replace it, because it is always true in a new cluster.
 	createsRows func(ctx context.Context, bucket string) (bool, error)
 	// tickets is nil unless cfg.Keys are those of the cluster.
 	tickets   *tickets
@@ -137,7 +137,7 @@ func newGateway(cfg Config) *Gateway {
 type request struct {
 	gateway   *Gateway
 	http      *http.Request
-	answer    *answer
+	response  *responseWriter
 	id        string
 	trace     trace.Trace
 	query     url.Values
@@ -157,18 +157,18 @@ type request struct {
 	verified bool
 	// charges are what the request has taken of the number of requests, and of the memory.
 	charges [chargeKinds]charge
-	// body is that of the connection, below all that decodes it.
+	// body is the raw body, before any decoding.
 	body countedBody
 	// secure means that the client has used TLS, to the gateway or to a proxy.
 	secure bool
 	// isTLSProven means that the gateway or a trusted proxy has seen that, and isProxied that such a proxy has sent the request.
 	isTLSProven, isProxied bool
-	// keptAlive means that the answer has begun before its result was known (keepAlive).
+	// keptAlive means that the response has begun before its result was known (keepAlive).
 	keptAlive bool
-	// streams means that the answer has no length and no end, so only a cut connection can show an error.
+	// streams means that the response has no length and no end, so only a cut connection can show an error.
 	streams bool
-	// answersJSON means that the request is a call of MinIO, whose errors are JSON.
-	answersJSON bool
+	// respondsInJSON means that the request is a call of MinIO, whose errors are JSON.
+	respondsInJSON bool
 	// waited is how long the request has waited for memory.
 	waited time.Duration
 	// anonymous means that the request is not signed.
@@ -177,7 +177,7 @@ type request struct {
 	allowed client.Version
 	// versionID is the version that the request names: in its path, or as the source of its copy.
 	versionID string
-	// row is the bucket, without its settings. recalled means that it was not read for this request.
+	// row is the bucket, without its settings. recalled means that it comes from the cache.
 	row      client.Bucket
 	recalled bool
 	// storedTags are those of the object that the request stores.
@@ -196,22 +196,22 @@ func (q *request) endpoint() string {
 	return "http://" + q.http.Host
 }
 
-// ServeHTTP answers one request.
+// ServeHTTP responds to one request.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) { g.serve(w, r, nil) }
 
-// Refuse answers one request with err and does nothing else, for servers with limits of their own. It
-// still answers a health check.
+// Refuse responds to one request with err and does nothing else, for servers with limits of their own. It
+// still responds to a health check.
 func (g *Gateway) Refuse(w http.ResponseWriter, r *http.Request, err error) { g.serve(w, r, err) }
 
-// serve answers with refusal, unless it is nil.
+// serve responds with refusal, unless it is nil.
 func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, refusal error) {
-	answer := g.beginAnswer(w, r)
-	q := &request{gateway: g, answer: answer}
+	response := g.beginResponse(w, r)
+	q := &request{gateway: g, response: response}
 	q.trace.Start(r.Context())
 	// A handler must not change its request.
 	own := r.WithContext(&q.trace)
 	q.http, q.id = own, q.trace.ID()
-	answer.watch, q.body.watch = &q.trace.Stopwatch, &q.trace.Stopwatch
+	response.watch, q.body.watch = &q.trace.Stopwatch, &q.trace.Stopwatch
 	q.followProxy()
 	if r.ContentLength != 0 {
 		q.body.ReadCloser, own.Body = own.Body, &q.body
@@ -220,7 +220,7 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, refusal error) {
 	w.Header()[requestIDHeader], w.Header()[hostIDHeader] = ids, ids
 	begin := g.cfg.Now()
 	err := q.admitAndRun(refusal)
-	abort := (errors.Is(err, errPanic) || q.streams && err != nil) && answer.written
+	abort := (errors.Is(err, errPanic) || q.streams && err != nil) && response.written
 	q.limitUnreadBody(r)
 	if err != nil {
 		if q.prepareDiscard(r) {
@@ -229,7 +229,7 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, refusal error) {
 		err = explainLeft(r.Context(), err)
 		q.fail(err)
 	}
-	cut := q.finishAnswer(err, abort)
+	cut := q.finishResponse(err, abort)
 	took := g.cfg.Now().Sub(begin)
 	q.logIfSlow(took)
 	if g.cfg.Served != nil {
@@ -244,7 +244,7 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, refusal error) {
 	}
 }
 
-var errPanic = errors.New("the gateway has a bug")
+var errPanic = errors.New("the gateway has a bug; please report it with this log line")
 
 // admitAndRun does what the request asks for, unless there is a refusal or no room. A panic becomes an error, so that it
 // is logged and counted like one.
@@ -282,7 +282,8 @@ func (q *request) run() error {
 		err = q.route()
 	}
 	if err != nil {
-		// A page may read why it was refused. That reason matters more than an error in reading the rules.
+		// Refusals get CORS headers too, so that a web page can read them. The refusal matters more than an error in reading the CORS
+		// rules.
 		bucket, _ := q.gateway.splitPath(q.http)
 		_, _ = q.allowOrigin(bucket)
 		return err

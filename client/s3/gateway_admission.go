@@ -27,7 +27,7 @@ const (
 	fairness = 7
 )
 
-// What a request counts for, in KiB.
+// The memory that a request is charged, in KiB.
 const (
 	// plainCost covers the connection and what waits in its socket, a page of a list of blocks, and a piece of a block.
 	plainCost = 256
@@ -69,7 +69,7 @@ func (g *Gateway) MemoryUsed() int64 {
 	return (a.transfers.Used()+a.others.Used())<<10 + a.blocks.Used()
 }
 
-// The places in request.charges.
+// The indexes of request.charges.
 const (
 	requestCharge = iota
 	memoryCharge

@@ -13,7 +13,7 @@ import (
 )
 
 // Programs that were made for MinIO ask whether its server is well before they begin, without a signature:
-// `mc ready`, `mc ping` and the health checks of containers. So these paths answer here as they do there.
+// `mc ready`, `mc ping` and the health checks of containers. So these paths respond here as they do there.
 const healthPrefix = "/minio/health/"
 
 const (
@@ -23,7 +23,7 @@ const (
 	probeTimeout = 2 * time.Second
 )
 
-// healthChecks has what must hold for a path. nil means that it is enough that the gateway answers.
+// healthChecks has what must hold for a path. nil means that it is enough that the gateway responds.
 var healthChecks = map[string]func(*pb.ClusterStatus) bool{
 	"live":         nil,
 	"ready":        canRead,
@@ -45,7 +45,7 @@ func canWrite(s *pb.ClusterStatus) bool {
 	return canRead(s) && !s.MetaserversFull && takers >= s.Quorum && len(zones) >= int(min(s.QuorumZones, s.Quorum))
 }
 
-// isHealthCheck reports whether the request is such a question. With a signature or a query, it is about an object of
+// isHealthCheck reports whether the request is a health check. With a signature or a query, it is about an object of
 // the bucket minio.
 func (q *request) isHealthCheck() bool {
 	r := q.http
@@ -69,7 +69,7 @@ func (q *request) checkHealth() error {
 			return refuse("ServiceUnavailable", "the cluster cannot do this now; `ashlar status` shows why")
 		}
 	}
-	q.answer.WriteHeader(http.StatusOK)
+	q.response.WriteHeader(http.StatusOK)
 	return nil
 }
 
@@ -89,7 +89,7 @@ type probe struct {
 // awaitStatus returns the status of the cluster, or fails after healthPatience. c is nil while there is no client.
 func (p *prober) awaitStatus(ctx context.Context, c *client.Client) (*pb.ClusterStatus, error) {
 	if c == nil {
-		return nil, protocol.Errorf(protocol.Unavailable, "the gateway waits for the cluster")
+		return nil, protocol.Errorf(protocol.Unavailable, "the gateway waits for the cluster; `ashlar status` shows why")
 	}
 	ctx, cancel := context.WithTimeout(ctx, healthPatience)
 	defer cancel()
@@ -101,7 +101,7 @@ func (p *prober) awaitStatus(ctx context.Context, c *client.Client) (*pb.Cluster
 		}
 		return shared.status, nil
 	case <-ctx.Done():
-		return nil, protocol.Errorf(protocol.Unavailable, "the metaservers have not answered within %s; `ashlar status` shows which of them run", healthPatience)
+		return nil, protocol.Errorf(protocol.Unavailable, "the metaservers have not responded within %s; `ashlar status` shows which of them run", healthPatience)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // slowRate is the throughput below which the transfer of a large body counts as slow, in bytes per second.
 const slowRate = 10 << 20
 
-// incident is what lines of the log have in common if they repeat each other.
+// incident is the key by which repeated log lines are recognized.
 type incident struct{ operation, what string }
 
 // isFault reports whether e is a fault of the cluster or the gateway.
@@ -29,7 +29,7 @@ func (q *request) logFailure(e *sigv4.Error, err error) {
 	case isFault(e):
 		level, message = slog.LevelWarn, "an S3 request failed"
 	case status == http.StatusNotModified, status == http.StatusNotFound && q.http.Method == http.MethodHead:
-		return // these are the answers that the client has asked for
+		return // these are the responses that the client has asked for
 	}
 	g := q.gateway
 	if g.repeats.Log(g.cfg.Logger, incident{q.operation.name, e.Code}, level, message,
@@ -43,7 +43,7 @@ func (q *request) logIfSlow(took time.Duration) {
 	if took < trace.Slow || q.streams {
 		return
 	}
-	size := q.body.count + q.answer.sent
+	size := q.body.count + q.response.sent
 	if took-q.trace.Spent(trace.Client) < trace.Slow+time.Duration(size/slowRate)*time.Second {
 		return
 	}

@@ -24,7 +24,7 @@ type memoryQueue struct {
 	patience time.Duration
 	// places keeps one client from filling the queue.
 	places *rpc.Share
-	// length spares most requests the lock.
+	// length lets most requests skip the lock.
 	length atomic.Int64
 
 	mu      sync.Mutex
@@ -42,7 +42,7 @@ func newMemoryQueue(maxMemory int64) *memoryQueue {
 	return &memoryQueue{patience: memoryPatience, places: rpc.NewShareWith("requests that wait for memory", places, fairness)}
 }
 
-// await takes c as soon as that is possible. It fails with Busy if the queue is full, or when ctx has ended.
+// await takes c as soon as that is possible. It fails with Busy if the queue is full, or when ctx is done.
 func (m *memoryQueue) await(ctx context.Context, c charge) error {
 	if err := m.places.Take(c.sender, 1); err != nil {
 		return err
@@ -63,7 +63,7 @@ func (m *memoryQueue) await(ctx context.Context, c charge) error {
 		return nil
 	}
 	if err := c.share.Take(c.sender, c.amount); err != nil {
-		return protocol.Errorf(protocol.Busy, "the request has waited for memory in vain: %s", protocol.AsError(err).Detail)
+		return protocol.Errorf(protocol.Busy, "the request has timed out while it waited for memory; retry later: %s", protocol.AsError(err).Detail)
 	}
 	return nil
 }

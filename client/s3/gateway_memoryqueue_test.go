@@ -72,7 +72,7 @@ func testWaitForMemory(t *testing.T, w *world) {
 		}
 		c.resume()
 		for range uploads {
-			w.answers(<-c.ended, 200, "")
+			w.responses(<-c.ended, 200, "")
 		}
 		if c.g.MemoryUsed() != 0 || c.g.Waiting() != 0 {
 			t.Errorf("%s: %d bytes and %d requests are left", bucket, c.g.MemoryUsed(), c.g.Waiting())
@@ -101,15 +101,15 @@ func testFullQueue(t *testing.T, w *world) {
 		t.Fatalf("%d requests of one client wait", waiting)
 	}
 	refused := <-c.ended
-	w.answers(refused, 503, "SlowDown")
+	w.responses(refused, 503, "SlowDown")
 	w.has(refused, "requests that wait for memory")
 	leave()
 	for range waiting {
-		w.answers(<-c.ended, 400, "RequestTimeout")
+		w.responses(<-c.ended, 400, "RequestTimeout")
 	}
 	c.resume()
 	for range running {
-		w.answers(<-c.ended, 200, "")
+		w.responses(<-c.ended, 200, "")
 	}
 	if c.g.MemoryUsed() != 0 || c.g.Waiting() != 0 {
 		t.Errorf("%d bytes and %d requests are left", c.g.MemoryUsed(), c.g.Waiting())

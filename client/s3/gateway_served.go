@@ -2,7 +2,7 @@ package s3
 
 import "time"
 
-// Served describes a request that the gateway has answered.
+// Served describes a request that the gateway has served.
 type Served struct {
 	At   time.Time
 	Took time.Duration
@@ -14,7 +14,7 @@ type Served struct {
 	Bucket string
 	// Code is the code of the error, such as NoSuchKey, or empty.
 	Code string
-	// Status is the HTTP status. If the answer ended early, it does not show the error, but Code does.
+	// Status is the HTTP status. If the response ended early, it does not show the error, but Code does.
 	Status int
 	// Cut says why the client has got only a part of the response. It is empty if that is complete.
 	Cut Cut
@@ -50,7 +50,7 @@ func clip(text string) string { return text[:min(len(text), maxText)] }
 // summarize returns what the gateway has done. err is how the request ended.
 func (q *request) summarize(began time.Time, took time.Duration, err error, cut Cut) Served {
 	s := Served{
-		At: began, Took: took, ID: q.id, Operation: q.operation.name, Bucket: clip(q.bucket), Status: q.answer.status, KeyID: q.keyID, Cut: cut, Received: q.body.count, Sent: q.answer.sent,
+		At: began, Took: took, ID: q.id, Operation: q.operation.name, Bucket: clip(q.bucket), Status: q.response.status, KeyID: q.keyID, Cut: cut, Received: q.body.count, Sent: q.response.sent,
 		Method: clip(q.http.Method), Path: clip(q.http.URL.Path), Remote: q.http.RemoteAddr, Agent: clip(q.http.UserAgent()),
 	}
 	if err != nil {

@@ -25,9 +25,9 @@ func testServed(t *testing.T, w *world) {
 		{"GET", "/served?lifecycle", "", s3.Served{Operation: "GetBucketLifecycleConfiguration", Status: 404, Code: "NoSuchLifecycleConfiguration"}},
 		{"PUT", "/served?new-feature", "", s3.Served{Status: 501, Code: "NotImplemented"}},
 	} {
-		answered := w.do(c.method, c.path, c.body, "User-Agent", strings.Repeat("a", 5000))
+		responded := w.do(c.method, c.path, c.body, "User-Agent", strings.Repeat("a", 5000))
 		got := <-served
-		if got.ID != answered.header.Get("X-Amz-Request-Id") || got.KeyID != w.key.ID || got.Method != c.method || len(got.Agent) != 2048 || got.Remote == "" || got.At.IsZero() {
+		if got.ID != responded.header.Get("X-Amz-Request-Id") || got.KeyID != w.key.ID || got.Method != c.method || len(got.Agent) != 2048 || got.Remote == "" || got.At.IsZero() {
 			t.Errorf("%s %s: %+v", c.method, c.path, got)
 		}
 		if got.Bucket != "served" {

@@ -18,11 +18,11 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// An import keeps no list of what it has done. It lists both sides, and brings what is missing. So one piece of code
+// An import keeps no list of what it has done. It lists both sides, and copies what is missing. So one piece of code
 // makes the first copy, resumes, catches up and verifies.
 
 const (
-	// DefaultImportParallel and MaxImportParallel are about Import.Parallel.
+	// DefaultImportParallel and MaxImportParallel are the default and the limit of Import.Parallel.
 	DefaultImportParallel = 16
 	MaxImportParallel     = 256
 )
@@ -35,9 +35,9 @@ type Import struct {
 	Source ImportSource
 	// Parallel is how many names are copied at the same time; 0 means DefaultImportParallel.
 	Parallel int
-	// Delete follows what was removed at the source: imported versions that are gone there, and legal holds.
+	// Delete also removes here what was removed at the source: imported versions that are gone there, and legal holds.
 	Delete bool
-	// Overwrite goes on where an object or a setting was written in this cluster.
+	// Overwrite replaces objects and settings that were written in this cluster.
 	Overwrite bool
 	// SkipFailed imports the newer versions of a name although an older one has failed. That one cannot be added later.
 	SkipFailed bool
@@ -48,7 +48,7 @@ type Import struct {
 	// Verify changes no object and no setting. It reads every version on both sides, and each difference is a problem,
 	// which `ashlar doctor` repeats. It checks the source's listing against two others, and against a request for each name.
 	Verify bool
-	// Progress gets the numbers of a bucket so far, and Problem everything that is not brought. Both may be nil.
+	// Progress gets the numbers of a bucket so far, and Problem everything that is not imported. Both may be nil.
 	// Their calls do not overlap.
 	Progress func(ImportProgress)
 	Problem  func(ImportProblem)
@@ -75,7 +75,7 @@ type ImportPlace struct {
 // ImportProgress counts object versions and delete markers of one bucket. In a dry run, it says what would happen.
 type ImportProgress struct {
 	Bucket string `json:"bucket"`
-	// Copied were brought by this run, with Bytes. Unchecked of them have no ETag or checksum that proves their content.
+	// Copied were copied by this run, with Bytes. Unchecked of them have no ETag or checksum that proves their content.
 	Copied    int64 `json:"copied"`
 	Bytes     int64 `json:"bytes"`
 	Unchecked int64 `json:"unchecked"`
@@ -101,7 +101,7 @@ type ImportProblem struct {
 }
 
 // Run imports these places, or all buckets of the source if there are none. What fails in one bucket is a problem, and
-// stops no other. Run returns an error only if it cannot begin, or if ctx ends.
+// stops no other. Run returns an error only if it cannot begin, or if ctx is done.
 func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	if m.Parallel = cmp.Or(m.Parallel, DefaultImportParallel); m.Parallel < 1 || m.Parallel > MaxImportParallel {
 		return protocol.Errorf(protocol.InvalidArgument, "an import copies 1 to %d names at the same time, not %d", MaxImportParallel, m.Parallel)
@@ -168,11 +168,11 @@ type bucketImport struct {
 	// These describe the source's bucket. They are set before the first object is copied.
 	versioning     client.Versioning
 	locks, hasACLs bool
-	// lacksBlock means that its public access block is not brought.
+	// lacksBlock means that its public access block is not imported.
 	lacksBlock bool
 	// before is the bucket here, as it was when the run began.
 	before client.Bucket
-	// cursor is the version of the cursor that keeps memory.
+	// cursor is the version of the cursor that stores the importMemory.
 	cursor client.Version
 	memory importMemory
 	// unfinished is the version of the cursor that `ashlar doctor` reads, and earlier is what it said before this run.
@@ -238,7 +238,7 @@ func (b *bucketImport) fail(v remote.Version, format string, args ...any) {
 	b.report(ImportProblem{Name: v.Name, VersionID: v.ID, What: fmt.Sprintf(format, args...)})
 }
 
-// warn says a warning about the bucket only once.
+// warn reports a warning about the bucket, only once.
 func (b *bucketImport) warn(v remote.Version, format string, args ...any) {
 	b.report(ImportProblem{Name: v.Name, VersionID: v.ID, What: fmt.Sprintf(format, args...), Warning: true})
 }

@@ -17,14 +17,14 @@ import (
 )
 
 // A listing can leave out names or versions, or have them in a wrong order. This file has the evidence that does not
-// come from it: requests for one name, the versions with other page borders, and the current objects folder by folder.
+// come from it: requests for one name, the versions with another page size, and the current objects folder by folder.
 
 // maxNotedNames bounds each set of names that an import keeps in memory.
 const maxNotedNames = 1 << 18
 
 const (
 	bringByName   = "name it as the prefix of an import"
-	hiddenByMinIO = "it lists no a/b while there is an object a; to bring such an object, " + bringByName
+	hiddenByMinIO = "it lists no a/b while there is an object a; to import such an object, " + bringByName
 )
 
 // hasFailed reports whether this run has reported a problem of the name.
@@ -49,7 +49,7 @@ func newestImported(ours []ownVersion) ownVersion {
 	return ownVersion{Version: remote.Version{Marker: true}}
 }
 
-// askCurrent is remote.Store.Current. known is false for a store that has no HEAD.
+// askCurrent calls remote.Store.Current. known is false for a store that has no HEAD.
 func (b *bucketImport) askCurrent(ctx context.Context, name string) (v remote.Version, found, known bool, err error) {
 	v, found, err = b.store.Current(ctx, b.place.Bucket, name)
 	if status := remote.StatusOf(err); status == http.StatusNotImplemented || status == http.StatusMethodNotAllowed {
@@ -123,7 +123,7 @@ func (b *bucketImport) bringUnlistedName(ctx context.Context, name string) error
 		return b.compareVersion(ctx, v, newest)
 	}
 	if v.Modified.IsZero() {
-		return errors.New("the source has it, but neither lists it nor tells its date; copy it by hand")
+		return errors.New("the source has it, but neither lists it nor reports its date; copy it by hand")
 	}
 	p := planName([]remote.Version{v}, ours)
 	if len(p.missing) == 0 {
@@ -167,7 +167,7 @@ func (b *bucketImport) crossCheckBorders(ctx context.Context) error {
 		}
 		p := planName(theirs, ours)
 		for _, v := range slices.Concat(p.late, p.missing) {
-			b.fail(v, "it is missing here, and the source lists it only with other page borders; "+bringByName)
+			b.fail(v, "it is missing here, and the source lists it only with another page size; "+bringByName)
 		}
 	})
 }

@@ -41,7 +41,7 @@ func (w *importWorld) runPrefix(prefix string) {
 func (w *importWorld) hideLines(text string, from func(*http.Request) bool) {
 	line := regexp.MustCompile(`<(Contents|Version|DeleteMarker)>.*?</(Contents|Version|DeleteMarker)>`)
 	w.setFault(func(out http.ResponseWriter, r *http.Request, ans *httptest.ResponseRecorder) bool {
-		return r.URL.Query().Has("prefix") && from(r) && answerWith(out, line.ReplaceAllStringFunc(ans.Body.String(), func(one string) string {
+		return r.URL.Query().Has("prefix") && from(r) && respondWith(out, line.ReplaceAllStringFunc(ans.Body.String(), func(one string) string {
 			if strings.Contains(one, text) {
 				return ""
 			}
@@ -63,7 +63,7 @@ func testImportOddHeaders(t *testing.T, w *importWorld) {
 			ans.Header().Set("X-Amz-Meta-Longer", strings.Repeat("x", 1600))
 		}
 		return strings.HasSuffix(r.URL.Path, "/odd") && r.URL.Query().Has("tagging") &&
-			answerWith(out, "<Tagging><TagSet><Tag><Key></Key></Tag><Tag><Key>good</Key><Value>tag</Value></Tag></TagSet></Tagging>")
+			respondWith(out, "<Tagging><TagSet><Tag><Key></Key></Tag><Tag><Key>good</Key><Value>tag</Value></Tag></TagSet></Tagging>")
 	})
 	const headers = "without Content-Type, Content-Disposition, Content-Language, X-Amz-Meta-Longer, X-Amz-Meta-Tab,"
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 2}, "without its tag", headers)
@@ -150,7 +150,7 @@ func testImportBlindListing(_ *testing.T, w *importWorld) {
 	w.put("history", "new")
 	w.hideLines(old, func(r *http.Request) bool { return !r.URL.Query().Has("max-keys") })
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 1})
-	w.run(s3.Import{Verify: true}, s3.ImportProgress{Present: 1}, "only with other page borders")
+	w.run(s3.Import{Verify: true}, s3.ImportProgress{Present: 1}, "only with another page size")
 	w.wantRecord(1, 0)
 	w.run(s3.Import{}, s3.ImportProgress{Present: 1}) // It is as blind as before.
 	w.wantRecord(1, 0)
@@ -216,7 +216,7 @@ func testImportQuota(t *testing.T, w *importWorld) {
 			if r.Method == "HEAD" && ans.Code == http.StatusNotFound {
 				ans.Header().Set("X-Minio-Error-Code", "NoSuchKey")
 			}
-			return r.URL.Path == "/minio/admin/v3/get-bucket-quota" && answerWith(out, fmt.Sprintf(`{"quota":%d,"quotatype":"hard"}`, bytes))
+			return r.URL.Path == "/minio/admin/v3/get-bucket-quota" && respondWith(out, fmt.Sprintf(`{"quota":%d,"quotatype":"hard"}`, bytes))
 		})
 	}
 	// The first is below what the bucket holds, and the second object fits only into the second.

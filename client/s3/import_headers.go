@@ -33,8 +33,8 @@ type importedHeaders struct {
 	leftOut []string
 }
 
-// readImportedHeaders leaves out each header that Ashlar cannot store. told has the tags and the lock that the source
-// has told on request.
+// readImportedHeaders leaves out each header that Ashlar cannot store. told has the tags and the lock that the source has
+// returned to separate requests.
 func readImportedHeaders(h http.Header, v remote.Version, told client.Object) (out importedHeaders, err error) {
 	out.leftOut = untoldProperties(h, told)
 	if out.contentType = h.Get("Content-Type"); protocol.CheckContentType(out.contentType) != nil {
@@ -74,7 +74,7 @@ func readImportedHeaders(h http.Header, v remote.Version, told client.Object) (o
 	return out, nil
 }
 
-// untoldProperties returns what the headers show, although the source has denied it when it was asked.
+// untoldProperties returns the properties that the headers show, but that the source did not return when it was asked for them.
 func untoldProperties(h http.Header, told client.Object) (names []string) {
 	for p, shown := range map[*carry.VersionProperty]bool{
 		carry.Tags:      cmp.Or(h.Get("X-Amz-Tagging-Count"), "0") != "0",
@@ -129,7 +129,7 @@ func (b *bucketImport) reportLeftOut(v remote.Version, leftOut string, has clien
 		return name == "" || slices.ContainsFunc(carry.VersionProperties, func(p *carry.VersionProperty) bool { return p.Name == name && p.Has(has) })
 	})
 	if len(names) > 0 {
-		b.fail(v, "it is copied without %s, which the source does not tell or Ashlar cannot store; if you need that, write the object again", strings.Join(names, ", "))
+		b.fail(v, "it is copied without %s, which the source does not report or Ashlar cannot store; if you need that, write the object again", strings.Join(names, ", "))
 	}
 }
 

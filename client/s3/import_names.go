@@ -17,7 +17,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// maxImportOutages is how many names in a row may fail because a side does not answer. Then the bucket is given up.
+// maxImportOutages is how many names in a row may fail because a side does not respond. Then the bucket is given up.
 const maxImportOutages = 32
 
 // ownVersion is a version or a delete marker in this cluster. Its ID is never empty.
@@ -33,7 +33,8 @@ func importedID(v remote.Version) string { return cmp.Or(v.ID, protocol.NullVers
 // importedDate returns the date that the cluster stores. It must be after 1970 began.
 func importedDate(v remote.Version) int64 { return max(v.Modified.UnixMilli(), 1) }
 
-// is accepts a date that was cut to whole seconds, as that of a version which was imported by its name.
+// is compares with a version of the source. It accepts a date that was cut to whole seconds, as that of a version which was imported by
+// its name.
 func (o ownVersion) is(v remote.Version) bool {
 	here, there := importedDate(o.Version), importedDate(v)
 	return o.Marker == v.Marker && o.Size == v.Size && (here == there || o.imported && here == there-there%1000) && (v.ETag == "" || o.ETag == v.ETag)
@@ -268,7 +269,7 @@ func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
 		}
 	}
 	for _, v := range p.late {
-		b.fail(v, "it is missing, and newer versions are here already; to bring it, delete those by their ids and import again")
+		b.fail(v, "it is missing, and newer versions are here already; to import it, delete those by their ids and import again")
 	}
 	if err := b.bringMissing(ctx, p); err != nil {
 		return err
@@ -286,7 +287,7 @@ func (b *bucketImport) bringName(ctx context.Context, p namePlan) error {
 	return nil
 }
 
-// makeCurrent mends a name that was imported in a wrong order. It moves only a delete marker, which has nothing to lose.
+// makeCurrent repairs a name that was imported in a wrong order. It moves only a delete marker, which has nothing to lose.
 func (b *bucketImport) makeCurrent(ctx context.Context, v remote.Version) error {
 	switch {
 	case !v.Marker:
@@ -322,7 +323,7 @@ func (b *bucketImport) bringMissing(ctx context.Context, p namePlan) error {
 			return err
 		}
 		if newer := p.missing[i+1:]; err != nil && !b.SkipFailed && len(newer) > 0 {
-			b.fail(newer[len(newer)-1], "it waits for an older version that has failed (%d versions wait); mend that, or import with --ignore-failed", len(newer))
+			b.fail(newer[len(newer)-1], "it waits for an older version that has failed (%d versions wait); fix that, or import with --ignore-failed", len(newer))
 			break
 		}
 	}

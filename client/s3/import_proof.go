@@ -54,7 +54,7 @@ func (b *bucketImport) readParts(ctx context.Context, v remote.Version) (*partTa
 
 // contentProof is a writer that compares content with what its source says about it.
 type contentProof struct {
-	// whole tells two reads apart.
+	// whole is the hash of all content, to compare two reads.
 	whole hash.Hash
 	// etag is empty if it cannot be an MD5, or if the sizes of its parts are not known.
 	etag string
@@ -119,5 +119,5 @@ func (p *contentProof) holds() bool {
 	return hex.EncodeToString(p.md5.Sum(nil)) == p.etag
 }
 
-// fails is not the opposite of holds: some content has nothing to compare it with.
+// fails reports a mismatch. It is not the opposite of holds: some content has neither a usable ETag nor a checksum.
 func (p *contentProof) fails() bool { return (p.sum != nil || p.etag != "") && !p.holds() }

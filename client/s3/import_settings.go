@@ -39,9 +39,9 @@ var settingReaders = map[*carry.BucketProperty]struct {
 	carry.Notifications:     {"notification", (*bucketImport).convertNotifications},
 }
 
-// followsObjects reports whether a setting is brought after the objects. Lifecycle rules must not meet half a history,
-// and the source has sent the events for these objects already. It may hold more than its quota allows, so only a quota
-// that gives more space goes first.
+// followsObjects reports whether a setting is brought after the objects. Lifecycle rules must not run on a partial version
+// history, and the source has sent the events for these objects already. It may hold more than its quota allows, so only a
+// quota that gives more space goes first.
 func (s importedSetting) followsObjects(here client.Bucket) bool {
 	if s.BucketProperty == carry.Quota {
 		return here.Quota.Bytes == 0 || s.quota != 0 && s.quota < here.Quota.Bytes
@@ -54,11 +54,11 @@ var leftBehind = []struct {
 	subresource, child, what string
 	isWarning                bool
 }{
-	{"replication", "Rule", "its replication rules are not brought; `ashlar replicate` keeps a second site", false},
-	{"website", "", "its website configuration is not brought", false},
-	{"logging", "LoggingEnabled", "its access logging is not brought", false},
+	{"replication", "Rule", "its replication rules are not imported; `ashlar replicate` keeps a second site", false},
+	{"website", "", "its website configuration is not imported", false},
+	{"logging", "LoggingEnabled", "its access logging is not imported", false},
 	{"encryption", "Rule", encryptedWarning, true},
-	{"uploads", "Upload", "it has unfinished multipart uploads, which are not brought", true},
+	{"uploads", "Upload", "it has unfinished multipart uploads, which are not imported", true},
 }
 
 const encryptedWarning = "the source encrypts objects at rest, and this cluster does not; encrypt its disks"
@@ -86,10 +86,10 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 		}
 	}
 	if versioning.MfaDelete == "Enabled" {
-		b.fail(remote.Version{}, "its MFA delete is not brought; object lock protects versions here")
+		b.fail(remote.Version{}, "its MFA delete is not imported; object lock protects versions here")
 	}
 	if versioning.Other != nil {
-		b.fail(remote.Version{}, "its exceptions from versioning are not brought, so every name gets versions here; a lifecycle rule can expire them")
+		b.fail(remote.Version{}, "its exceptions from versioning are not imported, so every name gets versions here; a lifecycle rule can expire them")
 	}
 	if b.versioning == client.VersioningEnabled {
 		if err := b.readDocument(ctx, whole, "object-lock", &lock); err != nil {
@@ -104,7 +104,7 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 		case isImportOutage(ctx, err):
 			return nil, err
 		case err != nil:
-			b.fail(remote.Version{}, "its %s: not brought: %s", p.Name, explainImport(err))
+			b.fail(remote.Version{}, "its %s: not imported: %s", p.Name, explainImport(err))
 			b.lacksBlock = b.lacksBlock || p == carry.PublicAccessBlock
 		case told:
 			b.hasACLs = b.hasACLs && (p != carry.Ownership || string(s.value) != protocol.BucketOwnerEnforced)
@@ -114,7 +114,7 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 	return settings, b.reportLeftBehind(ctx, whole)
 }
 
-// readSetting returns told as false if the property is not a setting to compare.
+// readSetting reads a setting from the source. told is false if the property is not a setting to compare.
 func (b *bucketImport) readSetting(ctx context.Context, p *carry.BucketProperty, lock lockConfiguration) (s importedSetting, told bool, err error) {
 	switch s.BucketProperty = p; p {
 	case carry.Versioning, carry.ObjectLock: // prepare brings these.
@@ -145,7 +145,7 @@ func (b *bucketImport) readSetting(ctx context.Context, p *carry.BucketProperty,
 	return s, true, err
 }
 
-// readDocument leaves out as it is if the source has no such document.
+// readDocument decodes a document into out. It does not change out if the source has no such document.
 func (b *bucketImport) readDocument(ctx context.Context, v remote.Version, subresource string, out any) error {
 	text, err := b.store.Document(ctx, v, subresource)
 	if text == nil {
@@ -187,7 +187,7 @@ func (b *bucketImport) reportACL(ctx context.Context, v remote.Version) error {
 		return nil
 	}
 	if slices.ContainsFunc(acl.Grants, func(g xmlGrant) bool { return g.Grantee.URI != "" || g.Grantee.ID != acl.Owner.ID }) {
-		b.fail(v, "its access control list is not brought, so it is private here; %s", carry.Import.Version[carry.ACL].Advice)
+		b.fail(v, "its access control list is not imported, so it is private here; %s", carry.Import.Version[carry.ACL].Advice)
 	}
 	return err
 }
@@ -231,9 +231,9 @@ func (b *bucketImport) convertLifecycle(text []byte) ([]byte, error) {
 		}
 		switch {
 		case len(rule.Children) < fields && err == nil:
-			b.fail(remote.Version{}, "the transitions of lifecycle rule %s are not brought: there are no storage classes here", protocol.Quote(r.ID))
+			b.fail(remote.Version{}, "the transitions of lifecycle rule %s are not imported: there are no storage classes here", protocol.Quote(r.ID))
 		case err != nil:
-			b.fail(remote.Version{}, "lifecycle rule %s is not brought: %s", protocol.Quote(r.ID), explainImport(err))
+			b.fail(remote.Version{}, "lifecycle rule %s is not imported: %s", protocol.Quote(r.ID), explainImport(err))
 			continue
 		}
 		kept.Rules = append(kept.Rules, r.Rule)
@@ -251,7 +251,7 @@ func (b *bucketImport) convertNotifications(text []byte) ([]byte, error) {
 		return nil, asInvalid(err)
 	}
 	for _, e := range document.Other {
-		b.fail(remote.Version{}, "its notification rule of the kind %s is not brought: only webhooks get events here", protocol.Quote(e.name()))
+		b.fail(remote.Version{}, "its notification rule of the kind %s is not imported: only webhooks get events here", protocol.Quote(e.name()))
 	}
 	var kept []client.NotificationRule
 	for _, queue := range document.Queues {
@@ -260,7 +260,7 @@ func (b *bucketImport) convertNotifications(text []byte) ([]byte, error) {
 			err = protocol.Errorf(protocol.Unsupported, "only webhooks get events here")
 		}
 		if err != nil {
-			b.fail(remote.Version{}, "its notification rule for %s is not brought: %s", protocol.Quote(queue.Queue), explainImport(asInvalid(err)))
+			b.fail(remote.Version{}, "its notification rule for %s is not imported: %s", protocol.Quote(queue.Queue), explainImport(asInvalid(err)))
 			continue
 		}
 		r.Events = slices.DeleteFunc(r.Events, func(event string) bool {
@@ -281,7 +281,7 @@ func (b *bucketImport) convertNotifications(text []byte) ([]byte, error) {
 			if strings.HasPrefix(r.ARN, "arn:minio:") {
 				format = " --format minio"
 			}
-			b.fail(remote.Version{}, "its notification rule is not brought yet; run `ashlar webhook set %s URL%s` before the last import", r.Webhook, format)
+			b.fail(remote.Version{}, "its notification rule is not imported yet; run `ashlar webhook set %s URL%s` before the last import", r.Webhook, format)
 		}
 	}
 	return client.NotificationSetting(kept).Value, nil
@@ -348,7 +348,7 @@ func (b *bucketImport) bringSettings(ctx context.Context, settings []importedSet
 		if err := b.bringSetting(ctx, s); isImportOutage(ctx, err) {
 			return err
 		} else if err != nil {
-			b.fail(remote.Version{}, "its %s: not brought: %s", s.Name, explainImport(err))
+			b.fail(remote.Version{}, "its %s: not imported: %s", s.Name, explainImport(err))
 		}
 	}
 	if !b.writes() {
@@ -357,7 +357,7 @@ func (b *bucketImport) bringSettings(ctx context.Context, settings []importedSet
 	return b.remember(ctx)
 }
 
-// bringSetting compares both sides with what the last run has brought, so a catch-up spares what was changed here.
+// bringSetting compares both sides with what the last run has brought, so a later run keeps what was changed here.
 func (b *bucketImport) bringSetting(ctx context.Context, s importedSetting) error {
 	value, err := b.readOwnSetting(ctx, s.BucketProperty)
 	if err != nil {

@@ -24,7 +24,7 @@ type importWorld struct {
 	from, to *world
 	bucket   string
 	source   *httptest.Server
-	// fault may change a response of the source, or answer by itself and return true.
+	// fault may change a response of the source, or respond by itself and return true.
 	fault atomic.Pointer[func(http.ResponseWriter, *http.Request, *httptest.ResponseRecorder) bool]
 }
 
@@ -297,14 +297,14 @@ func testImportShortListing(_ *testing.T, w *importWorld) {
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 1})
 	for listing, problems := range map[string][]string{"<ListBucketResult/>": {"that it does not list"}, "<html/>": {"in place of a listing"}} {
 		w.setFault(func(out http.ResponseWriter, r *http.Request, _ *httptest.ResponseRecorder) bool {
-			return r.URL.Query().Has("list-type") && answerWith(out, listing)
+			return r.URL.Query().Has("list-type") && respondWith(out, listing)
 		})
 		w.run(s3.Import{Delete: true}, s3.ImportProgress{}, problems...)
 		w.wantSame()
 	}
 }
 
-func answerWith(out http.ResponseWriter, document string) bool {
+func respondWith(out http.ResponseWriter, document string) bool {
 	_, _ = fmt.Fprint(out, document)
 	return true
 }
@@ -315,14 +315,14 @@ func testImportRules(t *testing.T, w *importWorld) {
 	w.setFault(func(out http.ResponseWriter, r *http.Request, _ *httptest.ResponseRecorder) bool {
 		switch r.URL.RawQuery {
 		case "lifecycle=":
-			return answerWith(out, "<LifecycleConfiguration>"+fmt.Sprintf(rule, "cold", "", "<Transition><Days>1</Days></Transition>")+
+			return respondWith(out, "<LifecycleConfiguration>"+fmt.Sprintf(rule, "cold", "", "<Transition><Days>1</Days></Transition>")+
 				fmt.Sprintf(rule, "strange", "<Suffix>.tmp</Suffix>", "")+"<ExpiryUpdatedAt>2025-01-01T00:00:00Z</ExpiryUpdatedAt></LifecycleConfiguration>")
 		case "notification=":
-			return answerWith(out, "<NotificationConfiguration><TopicConfiguration/><QueueConfiguration><Queue>arn:minio:sqs::1:kafka</Queue></QueueConfiguration></NotificationConfiguration>")
+			return respondWith(out, "<NotificationConfiguration><TopicConfiguration/><QueueConfiguration><Queue>arn:minio:sqs::1:kafka</Queue></QueueConfiguration></NotificationConfiguration>")
 		}
 		return false
 	})
-	w.run(s3.Import{}, s3.ImportProgress{}, "transitions of lifecycle rule", "Suffix", "TopicConfiguration", `kafka" is not brought: only webhooks`)
+	w.run(s3.Import{}, s3.ImportProgress{}, "transitions of lifecycle rule", "Suffix", "TopicConfiguration", `kafka" is not imported: only webhooks`)
 	if got := w.to.must(200, "GET", "/"+w.bucket+"?lifecycle", "").body; !strings.Contains(got, "cold") || strings.Contains(got, "strange") {
 		t.Errorf("the rules are %s", got)
 	}
@@ -343,7 +343,7 @@ func testImportPolicyOrder(_ *testing.T, w *importWorld) {
 func testImportNotifications(t *testing.T, w *importWorld) {
 	w.put("old", "content")
 	w.setFault(func(out http.ResponseWriter, r *http.Request, _ *httptest.ResponseRecorder) bool {
-		return r.URL.RawQuery == "notification=" && answerWith(out, "<NotificationConfiguration><QueueConfiguration><Id>rule</Id><Queue>arn:minio:sqs::_:webhook</Queue>"+
+		return r.URL.RawQuery == "notification=" && respondWith(out, "<NotificationConfiguration><QueueConfiguration><Id>rule</Id><Queue>arn:minio:sqs::_:webhook</Queue>"+
 			"<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectAccessed:*</Event></QueueConfiguration></NotificationConfiguration>")
 	})
 	w.run(s3.Import{}, s3.ImportProgress{Copied: 1}, "s3:ObjectAccessed:*", "ashlar webhook set _ URL --format minio")

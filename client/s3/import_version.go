@@ -163,8 +163,9 @@ func (b *bucketImport) readTags(ctx context.Context, v remote.Version) (client.T
 	return tags, nil
 }
 
-// readTagsAndLock asks for each by itself. In the headers of an object, S3 hides what the key may not read. A refusal
-// is an error, because a policy or a lifecycle rule may go by a tag, and a version must not be here without its lock.
+// readTagsAndLock sends a request for the tags and one for the lock. In the headers of an object, S3 hides what the key may
+// not read. A refusal is an error, because a policy or a lifecycle rule may go by a tag, and a version must not be here
+// without its lock.
 func (b *bucketImport) readTagsAndLock(ctx context.Context, v remote.Version) (told client.Object, err error) {
 	if told.Tags, err = b.readTags(ctx, v); err != nil {
 		return told, fmt.Errorf("reading its tags: %w", err)

@@ -19,7 +19,7 @@ const (
 	// transitionHeader has lifecycle.Config.TransitionMinimum.
 	transitionHeader = "X-Amz-Transition-Default-Minimum-Object-Size"
 
-	// maxRulesWait bounds how long an answer waits for the rules that its expirationHeader needs.
+	// maxRulesWait bounds how long a response waits for the rules that its expirationHeader needs.
 	maxRulesWait = 20 * time.Second
 )
 
@@ -71,13 +71,13 @@ func (q *request) putLifecycle() error {
 		return err
 	}
 	q.showTransitionMinimum(rules)
-	q.answer.WriteHeader(http.StatusOK)
+	q.response.WriteHeader(http.StatusOK)
 	return nil
 }
 
 func (q *request) showTransitionMinimum(rules lifecycle.Config) {
-	if q.answer.Header().Set(transitionHeader, rules.TransitionMinimum); rules.TransitionMinimum == "" {
-		q.answer.Header().Set(transitionHeader, lifecycle.DefaultTransitionMinimum)
+	if q.response.Header().Set(transitionHeader, rules.TransitionMinimum); rules.TransitionMinimum == "" {
+		q.response.Header().Set(transitionHeader, lifecycle.DefaultTransitionMinimum)
 	}
 }
 
@@ -87,8 +87,9 @@ type knownRules struct {
 	rules  lifecycle.Config
 }
 
-// recallRules returns the rules of the request's bucket, as old as its row. They only inform, so an error means none.
-// The gateway asks as itself: S3 tells the date to clients that may not read the rules.
+// recallRules returns the rules of the request's bucket, from a cache that is as fresh as its row. They only serve a
+// response header, so an error counts as no rules. The gateway asks as itself: S3 tells the date to clients that may not
+// read the rules.
 func (q *request) recallRules() lifecycle.Config {
 	g := q.gateway
 	known, fresh := g.rules.Find(q.bucket)
@@ -108,7 +109,7 @@ func (q *request) showExpiration(o client.Object) {
 		return
 	}
 	if date, id := q.recallRules().Expiration(q.name, o.Size, o.Tags.ToWire().GetTags(), o.Modified); id != "" {
-		q.answer.Header().Set(expirationHeader, fmt.Sprintf(`expiry-date="%s", rule-id="%s"`, date.Format(http.TimeFormat), url.PathEscape(id)))
+		q.response.Header().Set(expirationHeader, fmt.Sprintf(`expiry-date="%s", rule-id="%s"`, date.Format(http.TimeFormat), url.PathEscape(id)))
 	}
 }
 
@@ -120,7 +121,7 @@ func (q *request) showNewExpiration(o client.Object) {
 	}
 }
 
-// findUploadEnd returns when an upload ends if nobody completes it, and by which rule.
+// findUploadEnd returns when an upload expires if nobody completes it, and by which rule.
 func (q *request) findUploadEnd(begun time.Time) (end time.Time, rule string) {
 	end, rule = begun.Add(q.gateway.cfg.KeepUploads), "abandoned-uploads"
 	if !q.row.Lifecycle.IsZero() {

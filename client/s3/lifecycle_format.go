@@ -89,7 +89,7 @@ func toExpirationDocument(r lifecycle.Rule) *expirationDocument {
 	return &d
 }
 
-// toFilterDocument follows the rule's spelling as far as that can say what the rule means.
+// toFilterDocument writes a filter in the form in which it was sent, unless that form cannot express it.
 func toFilterDocument(r lifecycle.Rule) (prefix *string, filter *filterDocument) {
 	conditions, others := conditionsDocument{ObjectSizeGreaterThan: r.LargerThan, ObjectSizeLessThan: r.SmallerThan}, len(r.Tags)
 	for _, size := range []*int64{r.LargerThan, r.SmallerThan} {

@@ -88,7 +88,7 @@ func readJSON(d *json.Decoder, name string, depth int) (out []element, err error
 	return []element{e}, err
 }
 
-// readLifecycle leaves to lifecycle.Config.Check what does not depend on the form of the document.
+// readLifecycle checks only the form of the document. lifecycle.Config.Check checks the rules.
 func readLifecycle(root element) (c lifecycle.Config, err error) {
 	if root.name() != lifecycleRoot && root.name() != "BucketLifecycleConfiguration" {
 		return c, refuse("MalformedXML", "expected "+lifecycleRoot+", not "+protocol.Quote(root.name()))
@@ -149,7 +149,7 @@ func (r *ruleReader) readFields(parent element, fields ...field) {
 			}
 			r.fail("MalformedXML", parent.name(), "unknown field %s; the fields are %s", protocol.Quote(e.name()), strings.Join(known, ", "))
 		case !fields[at].repeats && slices.ContainsFunc(parent.Children[:i], func(other element) bool { return other.name() == e.name() }):
-			r.fail("MalformedXML", e.name(), "it is there twice")
+			r.fail("MalformedXML", e.name(), "it appears twice; remove one")
 		default:
 			fields[at].read(e)
 		}

@@ -90,7 +90,7 @@ func testRuleRefusals(t *testing.T, w *world) {
 		{"MalformedXML", "Filter: unknown field", "<Filter><Prefx>a</Prefx></Filter>" + afterOneDay},
 		{"MalformedXML", "Filter: expected fields", "<Filter>logs/</Filter>" + afterOneDay},
 		{"MalformedXML", "Filter: put several", "<Filter><Prefix>a</Prefix>" + taggedOld + "</Filter>" + afterOneDay},
-		{"MalformedXML", "Prefix: it is there twice", "<Prefix>a</Prefix><Prefix></Prefix>" + afterOneDay},
+		{"MalformedXML", "Prefix: it appears twice", "<Prefix>a</Prefix><Prefix></Prefix>" + afterOneDay},
 		{"MalformedXML", "Prefix: expected a value", "<Prefix><Value>a</Value></Prefix>" + afterOneDay},
 		{"MalformedXML", "Prefix: a rule with a Filter", "<Prefix>a</Prefix><Filter></Filter>" + afterOneDay},
 		{"MalformedXML", "Status", "<Status>enabled</Status>"},

@@ -29,7 +29,7 @@ type listedObject struct {
 
 type listedPrefix struct{ Prefix string }
 
-// objectList answers both versions of ListObjects. Clients rely on empty elements, so those of
+// objectList is the response to both versions of ListObjects. Clients rely on empty elements, so those of
 // the other version are nil instead.
 type objectList struct {
 	XMLName               xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListBucketResult"`
@@ -55,7 +55,7 @@ func formatToken(name string) string { return base64.URLEncoding.EncodeToString(
 func parseToken(token string) (string, error) {
 	name, err := base64.URLEncoding.DecodeString(token)
 	if err != nil {
-		return "", refuse("InvalidArgument", "the continuation token is not one of this gateway")
+		return "", refuse("InvalidArgument", "the continuation token is invalid; pass NextContinuationToken unchanged, or list from the start")
 	}
 	return string(name), nil
 }
@@ -64,7 +64,7 @@ func parseToken(token string) (string, error) {
 type listQuery struct {
 	prefix, delimiter string
 	limit             int
-	// show writes a name as the client wants it.
+	// show encodes a name as encoding-type asks.
 	show func(string) string
 }
 
@@ -72,12 +72,12 @@ type listQuery struct {
 func (q *request) readListQuery() (l listQuery, err error) {
 	l = listQuery{q.query.Get("prefix"), q.query.Get("delimiter"), protocol.MaxListPage, func(text string) string { return text }}
 	if !q.key.allows(List, q.bucket, l.prefix) {
-		return l, refuse("AccessDenied", "the key may not list this")
+		return l, refuse("AccessDenied", "the access key may not list this bucket or prefix; `ashlar key can` says why")
 	}
 	if text := q.query.Get("max-keys"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 {
-			return l, refuse("InvalidArgument", "max-keys is a number from 0 on")
+			return l, refuse("InvalidArgument", "max-keys must be a number, 0 or more")
 		}
 		l.limit = min(n, l.limit)
 	}
@@ -86,13 +86,13 @@ func (q *request) readListQuery() (l listQuery, err error) {
 	case "url":
 		l.show = func(text string) string { return sigv4.Escape(text, true) }
 	default:
-		return l, refuse("InvalidArgument", "the encoding type is url, or none")
+		return l, refuse("InvalidArgument", "encoding-type must be url, or be left out")
 	}
 	return l, nil
 }
 
-// listObjects answers one page. Where the next page begins is a name, so it does not matter
-// which gateway answers it, or whether the name still exists.
+// listObjects returns one page. Where the next page begins is a name, so it does not matter
+// which gateway responds to it, or whether the name still exists.
 func (q *request) listObjects() error {
 	l, err := q.readListQuery()
 	if err != nil {
@@ -140,7 +140,7 @@ func (q *request) listObjects() error {
 	return nil
 }
 
-// listStart returns the name after which the page begins, and repeats it in the answer.
+// listStart returns the name after which the page begins, and repeats it in the response.
 func (q *request) listStart(out *objectList, version2 bool, show func(string) string) (string, error) {
 	if !version2 {
 		marker := q.query.Get("marker")

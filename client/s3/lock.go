@@ -73,7 +73,7 @@ func (q *request) readBucketLock(change *client.BucketChange) error {
 
 func (q *request) getLockConfiguration() error {
 	if !q.row.ObjectLock {
-		return refuse("ObjectLockConfigurationNotFoundError", "the bucket has no object lock")
+		return refuse("ObjectLockConfigurationNotFoundError", "the bucket has no object lock; enable it with PutObjectLockConfiguration")
 	}
 	out := lockConfiguration{ObjectLockEnabled: "Enabled"}
 	if d := q.row.DefaultRetention; d.Mode != client.NoRetention {
@@ -106,7 +106,7 @@ func (q *request) putLockConfiguration() error {
 	if err := q.changeBucket(client.BucketChange{ObjectLock: true, DefaultRetention: &d}); err != nil {
 		return err
 	}
-	q.answer.WriteHeader(http.StatusOK)
+	q.response.WriteHeader(http.StatusOK)
 	return nil
 }
 
@@ -196,7 +196,7 @@ func (q *request) factsOfLock(change client.LockChange) access.Facts {
 	return retention.Facts(change.ToWire(), q.gateway.cfg.Now().UnixMilli())
 }
 
-// setLock needs no lookup first, because backup programs extend all their locks every day. The change itself is decided.
+// setLock needs no lookup first, because backup programs extend all their locks every day. The metaservers authorize the change itself.
 func (q *request) setLock(change client.LockChange) error {
 	if err := q.addFacts(q.factsOfLock(change)); err != nil {
 		return err
@@ -213,16 +213,16 @@ func (q *request) setLock(change client.LockChange) error {
 		return err
 	}
 	if q.versionID != "" {
-		q.answer.Header().Set(versionHeader, q.versionID)
+		q.response.Header().Set(versionHeader, q.versionID)
 	}
-	q.answer.WriteHeader(http.StatusOK)
+	q.response.WriteHeader(http.StatusOK)
 	return nil
 }
 
 // parseRetention refuses a wrong mode or date with code.
 func (q *request) parseRetention(wanted objectRetention, code string) (*client.Retention, error) {
 	until, err := time.Parse(time.RFC3339, wanted.RetainUntilDate)
-	// Only Signature Version 4 says when the client meant the date.
+	// Only Signature Version 4 gives the client's clock, from which the length of the retention follows.
 	r := &client.Retention{Mode: lockModes[wanted.Mode], Until: until, Asked: q.signature.SignedAt()}
 	if r.Asked.IsZero() {
 		r.Asked = q.gateway.cfg.Now()
@@ -277,7 +277,7 @@ func (q *request) decideEarly(action access.Action) error {
 	r.Action = action
 	switch {
 	case q.delegate == nil && !q.hasSpecialVerbs():
-		return refuse("AccessDenied", "the key may not lock objects here")
+		return refuse("AccessDenied", "the access key may not lock objects here; it needs the verb retain")
 	case q.delegate == nil:
 		return nil
 	case q.operation.name != "CreateMultipartUpload" && q.hasSpecialVerbs() && (q.ticket == nil || q.ticket.grants.Allows(r, &access.Bucket{})):
@@ -335,7 +335,7 @@ func (q *request) bypassOptions() []client.Option {
 	return []client.Option{client.BypassingGovernance()}
 }
 
-// deleteVersions is the SDK's, and tries those versions once more whose retention is in its last seconds.
+// deleteVersions calls Client.DeleteVersions, and retries the versions whose retention is about to expire.
 func (q *request) deleteVersions(ctx context.Context, deletions []client.Deletion) ([]client.Deleted, error) {
 	done, err := q.gateway.client.DeleteVersions(ctx, q.bucket, deletions, q.bypassOptions()...)
 	var (

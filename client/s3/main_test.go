@@ -125,7 +125,7 @@ func sign(r *http.Request, key s3.OneKey, at time.Time, payload string) {
 	r.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential="+key.ID+"/"+scope+", SignedHeaders="+signed+", Signature="+hex.EncodeToString(secret))
 }
 
-// reply is an answer of the gateway.
+// reply is a response of the gateway.
 type reply struct {
 	status int
 	header http.Header
@@ -188,7 +188,7 @@ func (w *world) do(method, path, body string, header ...string) reply {
 	return w.send(r)
 }
 
-// must sends a signed request and fails the test unless it is answered with status.
+// must sends a signed request and fails the test unless it is served with status.
 func (w *world) must(status int, method, path, body string, header ...string) reply {
 	w.t.Helper()
 	got := w.do(method, path, body, header...)

@@ -125,9 +125,9 @@ func (q *request) findUpload(ctx context.Context) (upload client.Object, id stri
 	return upload, id, err
 }
 
-// showRule says when the upload ends if nobody completes it.
+// showRule says when the upload expires if nobody completes it.
 func (q *request) showRule(begun time.Time) {
-	h := q.answer.Header()
+	h := q.response.Header()
 	end, rule := q.findUploadEnd(begun)
 	h.Set("X-Amz-Abort-Date", end.UTC().Format(http.TimeFormat))
 	h.Set("X-Amz-Abort-Rule-Id", rule)
@@ -148,14 +148,14 @@ func (q *request) createUpload() error {
 	if wanted := h.Get(checksumAlgorithm); wanted != "" {
 		a := checksumOf(checksumHeader + wanted)
 		if a == nil {
-			return refuse("InvalidRequest", "the gateway does not know the checksum "+protocol.Quote(wanted))
+			return refuse("InvalidRequest", "the gateway does not know the checksum algorithm "+protocol.Quote(wanted))
 		}
 		kind, err := a.checkType(h.Get(checksumType))
 		if err != nil {
 			return err
 		}
 		metadata[keyAlgorithm], metadata[keyType] = a.name, kind
-		h = q.answer.Header()
+		h = q.response.Header()
 		h.Set(checksumAlgorithm, a.name)
 		h.Set(checksumType, kind)
 	}
@@ -209,7 +209,7 @@ func (q *request) abortUpload() error {
 	if err := q.gateway.deleteParts(q.ctx(), id); err != nil {
 		return err
 	}
-	q.answer.WriteHeader(http.StatusNoContent)
+	q.response.WriteHeader(http.StatusNoContent)
 	return nil
 }
 

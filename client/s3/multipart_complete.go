@@ -21,7 +21,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3/internal/statebucket"
 )
 
-// maxCompletion bounds the time of a completion, which goes on without its client.
+// maxCompletion bounds the time of a completion, which continues without its client.
 const maxCompletion = 6 * time.Hour
 
 type completeResult struct {
@@ -33,7 +33,7 @@ type completeResult struct {
 	checksums
 }
 
-// completeUpload makes the object of the parts. A client that has missed the answer may ask again.
+// completeUpload makes the object of the parts. A client that has missed the response may ask again.
 func (q *request) completeUpload() error {
 	body, err := q.openBody()
 	if err != nil {
@@ -52,12 +52,12 @@ func (q *request) completeUpload() error {
 	if err != nil {
 		return err
 	}
-	// A client that times out asks again. If its request ended with it, each try would begin from nothing.
+	// A client that times out asks again. If its disconnect canceled the completion, each retry would start over.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(q.ctx()), maxCompletion)
 	defer cancel()
 	attached := q.http
 	q.http = attached.WithContext(ctx)
-	defer func() { q.http = attached }() // Only the client's own context says whether it got the answer.
+	defer func() { q.http = attached }() // Only the client's own context says whether it got the response.
 	upload, id, err := q.openUpload()
 	var o client.Object
 	if err == nil {
@@ -170,7 +170,7 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 		return o, q.explain(q.ctx(), condition, err)
 	}
 	if err := q.gateway.deleteListedParts(q.ctx(), stored); err != nil {
-		q.gateway.cfg.Logger.Debug("could not delete the parts of a completed upload; EndAbandonedUploads will", "upload", id, "err", err)
+		q.gateway.cfg.Logger.Debug("could not delete the parts of a completed upload; the hourly cleanup will", "upload", id, "err", err)
 	}
 	return o, nil
 }
@@ -183,14 +183,14 @@ func selectParts(stored []client.Object, wanted []wantedPart) ([]client.Object, 
 	}
 	inOrder := func(a, b wantedPart) int { return cmp.Compare(a.number, b.number) }
 	if !slices.IsSortedFunc(wanted, inOrder) {
-		return nil, refuse("InvalidPartOrder", "the parts are not in the order of their numbers")
+		return nil, refuse("InvalidPartOrder", "the parts are not in ascending order of their numbers")
 	}
 	out := make([]client.Object, len(wanted))
 	for i, w := range wanted {
 		p, found := known[w.number]
 		switch {
 		case i > 0 && w.number == wanted[i-1].number:
-			return nil, refuse("InvalidPartOrder", fmt.Sprintf("part %d is there twice", w.number))
+			return nil, refuse("InvalidPartOrder", fmt.Sprintf("part %d is there twice; list each part once", w.number))
 		case !found || !w.matches(p):
 			return nil, refuse("InvalidPart", fmt.Sprintf("part %d was not uploaded, or has another ETag or checksum", w.number))
 		case i < len(wanted)-1 && p.Size < minPartSize:

@@ -20,7 +20,7 @@ import (
 func (q *request) partNumber() (int, error) {
 	n, err := strconv.Atoi(q.query.Get("partNumber"))
 	if err != nil || n < 1 || n > maxParts {
-		return 0, refuse("InvalidArgument", fmt.Sprintf("the number of a part is from 1 to %d", maxParts))
+		return 0, refuse("InvalidArgument", fmt.Sprintf("partNumber must be from 1 to %d", maxParts))
 	}
 	return n, nil
 }
@@ -83,10 +83,10 @@ func (q *request) putPart() error {
 	if err != nil {
 		return err
 	}
-	q.answer.Header().Set("Etag", etagOf(o))
-	src.sum.write(q.answer.Header())
-	partChecksum(o, needed).write(q.answer.Header())
-	q.answer.WriteHeader(http.StatusOK)
+	q.response.Header().Set("Etag", etagOf(o))
+	src.sum.write(q.response.Header())
+	partChecksum(o, needed).write(q.response.Header())
+	q.response.WriteHeader(http.StatusOK)
 	return nil
 }
 
@@ -120,7 +120,7 @@ func (q *request) readCopyRange() (offset, length int64, err error) {
 
 func checkCopyRange(from client.Object, offset, length int64) error {
 	if offset+length > from.Size {
-		return refuse("InvalidRange", fmt.Sprintf("the copy source has %d bytes", from.Size))
+		return refuse("InvalidRange", fmt.Sprintf("the range is outside of the copy source, which has %d bytes", from.Size))
 	}
 	return nil
 }

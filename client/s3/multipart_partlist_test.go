@@ -36,7 +36,7 @@ func TestPartListMemory(t *testing.T) {
 	element := func(name string, size int) string {
 		return "<" + name + ">" + strings.Repeat("x", size) + "</" + name + ">"
 	}
-	complete := func(list string) (kept int64, answer string) {
+	complete := func(list string) (kept int64, response string) {
 		r := w.request("POST", "/memory/a?uploadId="+id, "")
 		sign(r, w.key, time.Now(), "")
 		body := &heapWatcher{src: strings.NewReader("<CompleteMultipartUpload>" + list + "</CompleteMultipartUpload>")}
@@ -57,13 +57,13 @@ func TestPartListMemory(t *testing.T) {
 		{"nested elements", strings.Repeat("<a>", 1_300_000), "MalformedXML"},
 		{"attributes", "<Part" + strings.Repeat(` a=""`, 780_000) + "/>", "MalformedXML"},
 	} {
-		kept, answer := complete(c.list)
+		kept, response := complete(c.list)
 		for try := 0; kept > limit && try < 3; try++ { // The cluster has the same heap, and may have grown meanwhile.
-			kept, answer = complete(c.list)
+			kept, response = complete(c.list)
 		}
 		t.Logf("%s: %d KiB", c.what, kept>>10)
-		if kept > limit || !strings.Contains(answer, "<Code>"+c.code+"<") {
-			t.Errorf("%s: the request keeps %d bytes, and gets %.300s", c.what, kept, answer)
+		if kept > limit || !strings.Contains(response, "<Code>"+c.code+"<") {
+			t.Errorf("%s: the request keeps %d bytes, and gets %.300s", c.what, kept, response)
 		}
 	}
 }

@@ -17,7 +17,7 @@ const (
 	maxPartsText = 100
 )
 
-// formatParts writes the sizes of parts for keyParts, or returns an empty text.
+// formatParts writes the sizes of parts for keyParts, or returns an empty string.
 func formatParts(sizes []int64) string {
 	var out []string
 	length := 0
@@ -98,7 +98,7 @@ func (q *request) findPart(o client.Object, r *byteRange) (*foundPart, error) {
 		p.count = len(t.parts)
 	}
 	if count := max(p.count, 1); r.part > int64(count) {
-		return nil, refuse("InvalidPartNumber", fmt.Sprintf("the object has %d parts", count))
+		return nil, refuse("InvalidPartNumber", fmt.Sprintf("the object has %d parts; request a lower partNumber", count))
 	}
 	if t != nil {
 		at := int(r.part - 1)
@@ -115,13 +115,13 @@ func (q *request) wantsChecksum() bool {
 	return strings.EqualFold(first(q.http.Header, "X-Amz-Checksum-Mode"), "ENABLED")
 }
 
-// describePart sets the headers of an answer with one part. It returns the status and the number of bytes that follow.
+// describePart sets the headers of a response with one part. It returns the status and the number of bytes that follow.
 func (q *request) describePart(o client.Object, r *byteRange) (status int, length int64, err error) {
 	p, err := q.findPart(o, r)
 	if err != nil {
 		return 0, 0, err
 	}
-	h := q.answer.Header()
+	h := q.response.Header()
 	if p.count > 0 {
 		h.Set("X-Amz-Mp-Parts-Count", strconv.Itoa(p.count))
 	}

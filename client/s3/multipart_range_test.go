@@ -230,7 +230,7 @@ func testOnePart(t *testing.T, w *world) {
 	}
 }
 
-// testCompleteAgain: only the request that has completed an upload gets its answer again.
+// testCompleteAgain: only the request that has completed an upload gets its response again.
 func testCompleteAgain(t *testing.T, w *world) {
 	const path = "/parts/again"
 	for _, number := range []int{1, 7} {

@@ -91,7 +91,7 @@ func testMultipart(t *testing.T, w *world) {
 	secure := httptest.NewTLSServer(other.server.Config.Handler)
 	defer secure.Close()
 	other.server = secure
-	for range 2 { // a client that misses the first answer asks again
+	for range 2 { // a client that misses the first response asks again
 		got := other.must(200, "POST", path+"?uploadId="+id, completion(etags...))
 		sum := md5Of(string(slices.Concat(md5Of(parts[0]), md5Of(parts[1]), md5Of(parts[2]))))
 		if want := hex.EncodeToString(sum) + "-3"; !strings.Contains(got.body, want) || !strings.Contains(got.body, "<Location>"+secure.URL+escapePath(path)+"</Location>") {

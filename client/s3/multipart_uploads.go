@@ -35,7 +35,7 @@ func (q *request) listOwnParts() error {
 	after := 0
 	if text := q.query.Get("part-number-marker"); text != "" {
 		if after, err = strconv.Atoi(text); err != nil || after < 0 {
-			return refuse("InvalidArgument", "part-number-marker is the number of a part")
+			return refuse("InvalidArgument", "part-number-marker must be a part number")
 		}
 	}
 	out := struct {
@@ -83,7 +83,7 @@ func (q *request) readLimit(parameter string) (int, error) {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 {
-		return 0, refuse("InvalidArgument", parameter+" is a number from 0 on")
+		return 0, refuse("InvalidArgument", parameter+" must be a number, 0 or more")
 	}
 	return min(n, protocol.MaxListPage), nil
 }
@@ -102,7 +102,7 @@ type listedUpload struct {
 // listUploads lists the uploads of a bucket that were neither completed nor aborted.
 func (q *request) listUploads() error {
 	if !q.key.allows(List, q.bucket, q.query.Get("prefix")) {
-		return refuse("AccessDenied", "the key may not list this")
+		return refuse("AccessDenied", "the access key may not list this bucket or prefix; `ashlar key can` says why")
 	}
 	limit, err := q.readLimit("max-uploads")
 	if err != nil {

@@ -85,10 +85,10 @@ func testSlowBucketDelete(t *testing.T, w *world) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, answer := httptest.NewRequest("DELETE", "/again", nil), httptest.NewRecorder()
+	r, response := httptest.NewRequest("DELETE", "/again", nil), httptest.NewRecorder()
 	sign(r, w.key, time.Now(), "")
-	if g.ServeHTTP(answer, r); answer.Code != 404 {
-		t.Errorf("status %d: %s", answer.Code, answer.Body)
+	if g.ServeHTTP(response, r); response.Code != 404 {
+		t.Errorf("status %d: %s", response.Code, response.Body)
 	}
 	w.must(200, "GET", "/again?tagging", "")
 	w.must(204, "DELETE", "/again/name?uploadId="+id, "")

@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// listAnnotations answers that an object has no annotations. Clients ask before they copy an object with
+// listAnnotations responds that an object has no annotations. Clients ask before they copy an object with
 // all its properties.
 func (q *request) listAnnotations() error {
 	if err := q.checkAnnotated(); err != nil {

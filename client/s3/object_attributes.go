@@ -108,7 +108,7 @@ func (q *request) readUploadAttributes(upload client.Object) (attributes, error)
 	return attributes{tags: o.Tags, acl: o.ACL, owner: o.Owner}, err
 }
 
-// withAttributes returns an object that was looked up with the tags, the ACL and the owner that hold.
+// withAttributes returns an object that was looked up with the tags, the ACL and the owner that apply to it.
 func (q *request) withAttributes(o client.Object) (client.Object, error) {
 	return q.withAttributesIn(q.ctx(), o)
 }

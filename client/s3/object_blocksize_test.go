@@ -46,9 +46,9 @@ func TestBlockSizeOfBucket(t *testing.T) {
 	r := w.request("PUT", "/films/whole", content)
 	sign(r, w.key, time.Now(), hashHex(content))
 	r.Body = watchedBody{strings.NewReader(content), func() { most = max(most, g.MemoryUsed()) }}
-	answer := httptest.NewRecorder()
-	if g.ServeHTTP(answer, r); answer.Code != http.StatusOK {
-		t.Fatalf("%d %s", answer.Code, answer.Body)
+	response := httptest.NewRecorder()
+	if g.ServeHTTP(response, r); response.Code != http.StatusOK {
+		t.Fatalf("%d %s", response.Code, response.Body)
 	}
 	wantBlock(content[:size])
 	if most < 2*size || g.MemoryUsed() != 0 {

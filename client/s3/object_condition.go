@@ -70,7 +70,7 @@ func onlyCondition(h http.Header) string {
 	return found[0]
 }
 
-// first returns the first value of a header, or an empty text. Unlike Get, it needs the name as net/http stores it,
+// first returns the first value of a header, or an empty string. Unlike Get, it needs the name as net/http stores it,
 // and takes a fifth of the time.
 func first(h http.Header, name string) string {
 	if values := h[name]; len(values) > 0 {
@@ -105,7 +105,7 @@ type writeCondition struct {
 func (q *request) readWriteCondition() (c writeCondition, err error) {
 	h := q.http.Header
 	if h.Get("If-Modified-Since") != "" || h.Get("If-Unmodified-Since") != "" {
-		return c, notImplemented("writes that depend on a time")
+		return c, notImplemented("conditional writes with a date; use If-Match or If-None-Match")
 	}
 	none := listIn(h, "If-None-Match")
 	c.etag = listIn(h, "If-Match")
@@ -123,7 +123,7 @@ func (q *request) readWriteCondition() (c writeCondition, err error) {
 		case err != nil:
 			return c, err
 		case matchesWeakly(none, etagOf(o)):
-			return c, refuse("PreconditionFailed", "the object has this ETag")
+			return c, refuse("PreconditionFailed", "the object has the ETag in If-None-Match")
 		default:
 			c.version, c.options = o.Version, []client.Option{client.IfVersion(o.Version)}
 		}
@@ -133,7 +133,7 @@ func (q *request) readWriteCondition() (c writeCondition, err error) {
 			return c, err
 		}
 		if !matchesETag(c.etag, etagOf(o)) {
-			return c, refuse("PreconditionFailed", "the object has another ETag")
+			return c, refuse("PreconditionFailed", "the object has another ETag than If-Match names")
 		}
 		c.version, c.options = o.Version, []client.Option{client.IfVersion(o.Version)}
 	}

@@ -18,7 +18,7 @@ import (
 // the client.
 type content struct {
 	body *sigv4.Body
-	md5  besideHash
+	md5  backgroundHash
 	// wantMD5 comes from Content-MD5; nil means that there was none.
 	wantMD5 []byte
 	// sum is the checksum of the client; its value is empty until the trailer has come.
@@ -37,17 +37,17 @@ func (q *request) openContent() (*content, error) {
 }
 
 func newContent(body *sigv4.Body, h http.Header) (*content, error) {
-	c := &content{body: body, md5: besideHash{hash: md5.New()}}
+	c := &content{body: body, md5: backgroundHash{hash: md5.New()}}
 	if _, sent := h["Content-Md5"]; sent {
 		text, err := h.Get("Content-Md5"), error(nil)
 		if c.wantMD5, err = base64.StdEncoding.DecodeString(text); err != nil || len(c.wantMD5) != md5.Size {
-			return nil, refuse("InvalidDigest", "Content-MD5 is 16 bytes in Base64")
+			return nil, refuse("InvalidDigest", "Content-MD5 must be 16 bytes in Base64")
 		}
 	}
 	for name, values := range h {
 		if a := checksumOf(name); a != nil {
 			if c.sum != nil || len(values) != 1 {
-				return nil, refuse("InvalidRequest", "an upload has one checksum only")
+				return nil, refuse("InvalidRequest", "an upload can have only one x-amz-checksum; send one")
 			}
 			c.sum = &checksum{a, values[0]}
 			if sum, err := base64.StdEncoding.DecodeString(values[0]); err != nil || len(sum) != a.start().Size() {
@@ -63,7 +63,7 @@ func newContent(body *sigv4.Body, h http.Header) (*content, error) {
 		case a == nil:
 			return nil, notImplemented("the trailer " + name)
 		case c.sum != nil:
-			return nil, refuse("InvalidRequest", "an upload has one checksum only")
+			return nil, refuse("InvalidRequest", "an upload can have only one x-amz-checksum; send one")
 		default:
 			c.sum = &checksum{algorithm: a}
 		}

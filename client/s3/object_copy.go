@@ -73,7 +73,7 @@ func (q *request) allowCopySource() (bucket, name string, err error) {
 		return "", "", err
 	}
 	if !q.key.allows(Read, bucket, name) {
-		return "", "", refuse("AccessDenied", "the key may not read the copy source")
+		return "", "", refuse("AccessDenied", "the access key may not read the copy source; `ashlar key can` says why")
 	}
 	if err := q.readSourceVersion(bucket, version); err != nil {
 		return "", "", err
@@ -84,7 +84,7 @@ func (q *request) allowCopySource() (bucket, name string, err error) {
 			return "", "", err
 		}
 		if wanted != ownerOfBucket(row) {
-			return "", "", refuse("AccessDenied", "the bucket of the copy source has another owner than the request expects")
+			return "", "", refuse("AccessDenied", "the owner of the copy source's bucket differs from x-amz-source-expected-bucket-owner")
 		}
 	}
 	return bucket, name, nameMissing(q.checkGrant(bucket, name, readObject), name)
@@ -103,7 +103,7 @@ func (q *request) checkCopySource(o client.Object) error {
 		return refuse("PreconditionFailed", "the copy source does not meet the condition of the request")
 	}
 	if o.VersionID != "" {
-		q.answer.Header().Set(sourceVersionHeader, o.VersionID)
+		q.response.Header().Set(sourceVersionHeader, o.VersionID)
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func (q *request) writeCopy(element string, o client.Object, sum *checksum) {
 	q.writeXML(http.StatusOK, out)
 }
 
-// timeOf returns the time of an object that was just stored, as later reads will show it. The commit does not tell it.
+// timeOf returns the time of an object that was just stored, as later reads will show it. The commit does not return it.
 func (q *request) timeOf(o client.Object) time.Time {
 	if stored, err := q.gateway.client.Stat(q.ctx(), o.Bucket, o.Name); err == nil && stored.Version == o.Version {
 		return stored.Modified

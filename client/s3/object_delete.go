@@ -53,7 +53,7 @@ func (q *request) beginDeletes(names []string) error {
 // checkPurge keeps a gateway that acts as itself from lending its verb purge, which no ACL and no Scope gives.
 func (q *request) checkPurge(versionID string) error {
 	if q.delegate == nil && versionID != "" && hasVersioning(q.row) && !q.hasSpecialVerbs() {
-		return refuse("AccessDenied", "the client may not delete a version by its id here")
+		return refuse("AccessDenied", "the client may not delete a version by its id here; its key needs the verb purge")
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func (q *request) deleteObject() error {
 		return cmp.Or(q.freshRow(), err)
 	}
 	if len(condition.options) > 0 && condition.version.IsZero() {
-		return refuse("InvalidArgument", "a delete cannot depend on the absence of its object")
+		return refuse("InvalidArgument", "a delete does not take If-None-Match")
 	}
 	done, err := q.deleteVersions(q.ctx(), []client.Deletion{{Name: q.name, VersionID: q.wantedID(), IfVersion: condition.version}})
 	if err != nil {
@@ -89,12 +89,12 @@ func (q *request) deleteObject() error {
 		return err
 	}
 	if id := cmp.Or(done[0].VersionID, q.wantedID()); id != "" {
-		q.answer.Header().Set(versionHeader, id)
+		q.response.Header().Set(versionHeader, id)
 	}
 	if done[0].DeleteMarker {
-		q.answer.Header().Set(markerHeader, "true")
+		q.response.Header().Set(markerHeader, "true")
 	}
-	q.answer.WriteHeader(http.StatusNoContent)
+	q.response.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
@@ -126,7 +126,7 @@ func (w *wantedObjects) UnmarshalXML(d *xml.Decoder, start xml.StartElement) err
 	return err
 }
 
-func refuseCount() error { return refuse("MalformedXML", "a request deletes 1 to 1000 objects") }
+func refuseCount() error { return refuse("MalformedXML", "a request must delete 1 to 1000 objects") }
 
 type deletedObject struct {
 	Key       string
@@ -157,7 +157,7 @@ type deleteResult struct {
 	logged bool
 }
 
-// addError answers that an object could not be deleted.
+// addError responds that an object could not be deleted.
 func (r *deleteResult) addError(q *request, o wantedObject, err error) {
 	e := asS3(err)
 	if !r.logged && isFault(e) {
@@ -190,7 +190,7 @@ func (q *request) deleteObjects() error {
 		case err != nil:
 			fail(o, err)
 		case !q.key.allows(Delete, q.bucket, o.Key):
-			fail(o, refuse("AccessDenied", "the key may not delete this"))
+			fail(o, refuse("AccessDenied", "the access key may not delete this object; `ashlar key can` says why"))
 		case o.LastModifiedTime+o.Size != "":
 			fail(o, notImplemented("deletes that depend on a time or a size; use the ETag"))
 		default:
@@ -234,7 +234,7 @@ func (q *request) deleteInBatches(objects []wantedObject) []client.Deleted {
 	for at := 0; at < len(deletions); at += size {
 		batch := deletions[at:min(at+size, len(deletions))]
 		group.Go(func() error {
-			// A failure keeps further batches from beginning. To cancel those that run would hide their outcomes.
+			// A failure stops further batches. Running ones are not canceled, because their outcomes would be lost.
 			var done []client.Deleted
 			err := context.Cause(failed)
 			if etag := objects[at].ETag; err == nil && etag != "" {
@@ -271,7 +271,7 @@ func (q *request) deleteIfMatch(d client.Deletion, etag string) ([]client.Delete
 		case err != nil:
 			return nil, err
 		case !matchesETag(etag, etagOf(o)):
-			return []client.Deleted{{Err: refuse("PreconditionFailed", "the object has another ETag")}}, nil
+			return []client.Deleted{{Err: refuse("PreconditionFailed", "the object has another ETag than If-Match names")}}, nil
 		}
 		d.IfVersion = o.Version
 		done, err := q.deleteVersions(ctx, []client.Deletion{d})

@@ -41,11 +41,11 @@ func (q *request) postForm() error {
 	if _, err := q.allowOrigin(q.bucket); err != nil {
 		return err
 	}
-	head := &formHead{&steadyBody{ReadCloser: q.http.Body, control: q.answer.control, patience: q.gateway.cfg.StallTimeout}, maxFormBytes}
+	head := &formHead{&steadyBody{ReadCloser: q.http.Body, control: q.response.control, patience: q.gateway.cfg.StallTimeout}, maxFormBytes}
 	q.http.Body = head
 	form, err := q.http.MultipartReader()
 	if err != nil {
-		return refuse("MalformedPOSTRequest", "the body is no form: "+err.Error())
+		return refuse("MalformedPOSTRequest", "the body is not a multipart form: "+err.Error())
 	}
 	fields, file, err := readFields(form)
 	if err != nil {
@@ -81,9 +81,9 @@ func (q *request) postForm() error {
 		return err
 	}
 	q.showNewExpiration(o)
-	sum.write(q.answer.Header())
+	sum.write(q.response.Header())
 	q.describeNewVersion(o)
-	return q.answerForm(fields, etagOf(o))
+	return q.respondToForm(fields, etagOf(o))
 }
 
 // formHead reads a form up to its file. It fails if that needs more than left bytes, so nobody without a key can
@@ -102,7 +102,7 @@ func (f *formHead) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// readFields reads the fields of a form up to its file. Their names get small letters.
+// readFields reads the fields of a form up to its file. Their names get lower case.
 func readFields(form *multipart.Reader) (map[string]string, *multipart.Part, error) {
 	fields := map[string]string{}
 	for len(fields) < maxFormFields {
@@ -126,7 +126,7 @@ func readFields(form *multipart.Reader) (map[string]string, *multipart.Part, err
 	return nil, nil, refuse("MaxPostPreDataLengthExceeded", "the form has too many fields before the file")
 }
 
-// explainForm returns the reason of the gateway why reading the form has failed, or else other.
+// explainForm returns the gateway's own error if that made reading the form fail, and otherwise other.
 func explainForm(err error, other *sigv4.Error) error {
 	var own *sigv4.Error
 	if errors.As(err, &own) {
@@ -220,9 +220,9 @@ func (f *limitedFile) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// answerForm answers as the form wishes: with a redirection, or with the status 200, 201 or 204.
-func (q *request) answerForm(fields map[string]string, etag string) error {
-	h := q.answer.Header()
+// respondToForm responds as the form wishes: with a redirection, or with the status 200, 201 or 204.
+func (q *request) respondToForm(fields map[string]string, etag string) error {
+	h := q.response.Header()
 	h.Set("Etag", etag)
 	location := q.endpoint() + strings.TrimSuffix(q.http.URL.EscapedPath(), "/") + "/" + sigv4.Escape(q.name, true)
 	h.Set("Location", location)
@@ -231,12 +231,12 @@ func (q *request) answerForm(fields map[string]string, etag string) error {
 		added := "bucket=" + q.bucket + "&key=" + url.QueryEscape(q.name) + "&etag=" + url.QueryEscape(etag)
 		to.RawQuery = strings.TrimPrefix(to.RawQuery+"&"+added, "&")
 		h.Set("Location", to.String())
-		q.answer.WriteHeader(http.StatusSeeOther)
+		q.response.WriteHeader(http.StatusSeeOther)
 		return nil
 	}
 	switch fields["success_action_status"] {
 	case "200":
-		q.answer.WriteHeader(http.StatusOK)
+		q.response.WriteHeader(http.StatusOK)
 	case "201":
 		q.writeXML(http.StatusCreated, struct {
 			XMLName  xml.Name `xml:"PostResponse"`
@@ -246,7 +246,7 @@ func (q *request) answerForm(fields map[string]string, etag string) error {
 			ETag     string
 		}{Location: location, Bucket: q.bucket, Key: q.name, ETag: etag})
 	default:
-		q.answer.WriteHeader(http.StatusNoContent)
+		q.response.WriteHeader(http.StatusNoContent)
 	}
 	return nil
 }

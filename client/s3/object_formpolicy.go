@@ -21,7 +21,7 @@ type formPolicy struct {
 // freeFields need no condition.
 var freeFields = map[string]bool{"policy": true, "signature": true, "x-amz-signature": true, "awsaccesskeyid": true}
 
-// checkFormPolicy reads the policy of a form and checks its fields, whose names are in small letters.
+// checkFormPolicy reads the policy of a form and checks its fields, whose names are in lower case.
 func checkFormPolicy(text string, fields map[string]string, now time.Time) (*formPolicy, error) {
 	invalid := func(why string) error { return refuse("InvalidPolicyDocument", "the policy of the form: "+why) }
 	raw, err := base64.StdEncoding.DecodeString(text)
@@ -36,7 +36,7 @@ func checkFormPolicy(text string, fields map[string]string, now time.Time) (*for
 		return nil, invalid("it needs an expiration, such as 2030-01-02T03:04:05Z, and a list of conditions")
 	}
 	if now.After(expiration) {
-		return nil, refuse("AccessDenied", "the policy of the form has expired")
+		return nil, refuse("AccessDenied", "the policy of the form has expired; sign a new one")
 	}
 	p := &formPolicy{maxSize: math.MaxInt64, covered: map[string]bool{}}
 	for _, condition := range conditions {
@@ -55,7 +55,7 @@ func checkFormPolicy(text string, fields map[string]string, now time.Time) (*for
 				low, isNumber := list[1].(float64)
 				high, areNumbers := list[2].(float64)
 				if !isNumber || !areNumbers || low < 0 || high < low {
-					return nil, invalid("content-length-range has two numbers from 0 on")
+					return nil, invalid("content-length-range must have two numbers, 0 or more")
 				}
 				p.minSize, p.maxSize = max(p.minSize, int64(min(low, 1<<62))), min(p.maxSize, int64(min(high, 1<<62)))
 				continue

@@ -86,7 +86,7 @@ func (q *request) readTarget() (*byteRange, error) {
 		return ranged, nil
 	}
 	if ranged != nil {
-		return nil, refuse("InvalidRequest", "a request has a range or a part number, not both")
+		return nil, refuse("InvalidRequest", "send Range or partNumber, not both")
 	}
 	part, err := q.partNumber()
 	return &byteRange{part: int64(part)}, err
@@ -122,7 +122,7 @@ func (q *request) headObject() error {
 	if err := q.writeTagCount(o); err != nil {
 		return err
 	}
-	q.answer.WriteHeader(status)
+	q.response.WriteHeader(status)
 	return nil
 }
 
@@ -133,13 +133,13 @@ func (q *request) getObject() error {
 	}
 	for again := 0; ; again++ {
 		err := q.sendObject(ranged)
-		if !errors.Is(err, client.ErrChanged) || q.answer.written || again == maxReopens {
+		if !errors.Is(err, client.ErrChanged) || q.response.written || again == maxReopens {
 			return err
 		}
 	}
 }
 
-// sendObject answers with the present version of the object. If that is replaced before its first block has
+// sendObject responds with the current version of the object. If that is replaced before its first block has
 // arrived, it returns ErrChanged and has sent nothing.
 func (q *request) sendObject(ranged *byteRange) error {
 	var status int
@@ -156,14 +156,14 @@ func (q *request) sendObject(ranged *byteRange) error {
 	if err := q.writeTagCount(r.Object()); err != nil {
 		return err
 	}
-	q.answer.setStatus(status)
+	q.response.setStatus(status)
 	if length == 0 {
-		q.answer.WriteHeader(status)
+		q.response.WriteHeader(status)
 		return nil
 	}
-	_, err = r.WriteTo(q.answer)
+	_, err = r.WriteTo(q.response)
 	if err != nil && q.ctx().Err() != nil {
-		return refuse("RequestTimeout", "the client has closed the connection, or has taken nothing for "+q.gateway.cfg.StallTimeout.String())
+		return refuse("RequestTimeout", "the client has closed the connection, or has read nothing for "+q.gateway.cfg.StallTimeout.String())
 	}
 	return err
 }
@@ -214,10 +214,10 @@ func (q *request) openObject(ranged *byteRange, accept client.Option) (*client.R
 	}
 }
 
-// describeRead checks the conditions of a read and sets the headers of its answer. It returns the
+// describeRead checks the conditions of a read and sets the headers of its response. It returns the
 // status and the number of bytes that follow.
 func (q *request) describeRead(o client.Object, ranged *byteRange) (status int, length int64, err error) {
-	h := q.answer.Header()
+	h := q.response.Header()
 	if err := q.checkAllowed(o); err != nil {
 		return 0, 0, err
 	}
@@ -264,9 +264,9 @@ func (q *request) overrideHeaders() error {
 			continue
 		}
 		if q.anonymous {
-			return refuse("InvalidRequest", "only a signed request can choose headers of the answer")
+			return refuse("InvalidRequest", "only a signed request can override response headers; sign it, or remove the response-* parameters")
 		}
-		q.answer.Header().Set(header, values[0])
+		q.response.Header().Set(header, values[0])
 	}
 	return nil
 }

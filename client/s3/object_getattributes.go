@@ -70,7 +70,7 @@ func (q *request) getAttributes() error {
 			return err
 		}
 	}
-	q.answer.Header().Set("Last-Modified", o.Modified.UTC().Format(http.TimeFormat))
+	q.response.Header().Set("Last-Modified", o.Modified.UTC().Format(http.TimeFormat))
 	q.writeXML(http.StatusOK, out)
 	return nil
 }
@@ -89,7 +89,7 @@ func (q *request) pageParts(o client.Object) (*objectParts, error) {
 		}
 		n, err := strconv.ParseInt(text, 10, 32)
 		if err != nil || n < 0 {
-			return nil, refuse("InvalidArgument", strings.ToLower(header)+" is a number from 0 on")
+			return nil, refuse("InvalidArgument", strings.ToLower(header)+" must be a number, 0 or more")
 		}
 		*field = n
 	}

@@ -55,7 +55,7 @@ func testLabelsInOneChange(t *testing.T, w *world) {
 	w.mustHaveSettings("labels", 0)
 }
 
-// testLabelsAndSDK: a renewed object keeps its present tags and access control list. No other object inherits them.
+// testLabelsAndSDK: a renewed object keeps its current tags and access control list. No other object inherits them.
 func testLabelsAndSDK(t *testing.T, w *world) {
 	w = w.openBucket("renewed")
 	ctx, content := t.Context(), text(5000)
@@ -167,7 +167,7 @@ func testUnnamedSettings(t *testing.T, w *world) {
 	w.mustHaveSettings(s3.StateBucket, 0)
 }
 
-// testLongSweep: the sweep goes on after a bucket that fails, and takes more settings than it checks at once.
+// testLongSweep: the sweep continues after a bucket that fails, and takes more settings than it checks at once.
 func testLongSweep(t *testing.T, w *world) {
 	ctx := t.Context()
 	store := func(bucket, name string) client.Object {

@@ -141,7 +141,7 @@ func writeMetadata(h http.Header, o client.Object) {
 			missing++ // The SDK takes keys that are no names of headers.
 			continue
 		}
-		// Many clients pass the name on as it is written, and S3 writes it in small letters.
+		// Many clients pass the name on as it is written, and S3 writes it in lower case.
 		h[strings.ToLower(metaHeader+name)] = []string{mime.BEncoding.Encode("UTF-8", o.UserMetadata[key])}
 	}
 	if missing > 0 {

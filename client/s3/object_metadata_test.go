@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// TestMetadataOfOneVersion: an object was replaced while a GET opened it. The answer describes only
+// TestMetadataOfOneVersion: an object was replaced while a GET opened it. The response describes only
 // the version whose content it has.
 func TestMetadataOfOneVersion(t *testing.T) {
 	r := httptest.NewRequest(http.MethodGet, "/bucket/name?partNumber=1", nil)
@@ -22,14 +22,14 @@ func TestMetadataOfOneVersion(t *testing.T) {
 		status      int
 	}{{parts, whole, http.StatusPartialContent}, {whole, parts, http.StatusPartialContent}} {
 		describe := func(versions ...client.Object) http.Header {
-			q := &request{http: r, answer: &answer{ResponseWriter: httptest.NewRecorder()}}
-			q.answer.Header().Set("Vary", "Origin")
+			q := &request{http: r, response: &response{ResponseWriter: httptest.NewRecorder()}}
+			q.response.Header().Set("Vary", "Origin")
 			for _, o := range versions {
 				if status, _, err := q.describeRead(o, &byteRange{part: 1}); err != nil || o.Size == c.now.Size && status != c.status {
 					t.Fatal(status, err)
 				}
 			}
-			return q.answer.Header()
+			return q.response.Header()
 		}
 		if got, want := describe(c.before, c.now), describe(c.now); !reflect.DeepEqual(got, want) {
 			t.Errorf("headers of both versions: %v; want %v", got, want)

@@ -11,11 +11,11 @@ func (q *request) putObject() error {
 	if err != nil {
 		return err
 	}
-	q.answer.Header().Set("Etag", etagOf(o))
+	q.response.Header().Set("Etag", etagOf(o))
 	q.describeNewVersion(o)
 	q.showNewExpiration(o)
-	sum.write(q.answer.Header())
-	q.answer.WriteHeader(http.StatusOK)
+	sum.write(q.response.Header())
+	q.response.WriteHeader(http.StatusOK)
 	return nil
 }
 

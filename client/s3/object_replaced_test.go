@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
-// TestReplacedBeforeItsFirstBlock: no blockserver answers, so a GET waits for its first block. Meanwhile the object is
+// TestReplacedBeforeItsFirstBlock: no blockserver responds, so a GET waits for its first block. Meanwhile the object is
 // replaced by one without blocks. The GET must return that one, because nothing was sent yet. That is so even
 // if it has waited long enough to hold the first version.
 func TestReplacedBeforeItsFirstBlock(t *testing.T) {

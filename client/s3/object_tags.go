@@ -98,7 +98,7 @@ func (q *request) replaceTags(tags client.Tags, status int) error {
 	if err := q.setAttributes(o, client.AttributeChange{ReplaceTags: true, Tags: tags}); err != nil {
 		return err
 	}
-	q.answer.WriteHeader(status)
+	q.response.WriteHeader(status)
 	return nil
 }
 
@@ -106,7 +106,7 @@ func (q *request) replaceTags(tags client.Tags, status int) error {
 func (q *request) writeTagCount(o client.Object) error {
 	n, err := q.countTags(o)
 	if n > 0 {
-		q.answer.Header().Set("X-Amz-Tagging-Count", strconv.Itoa(n))
+		q.response.Header().Set("X-Amz-Tagging-Count", strconv.Itoa(n))
 	}
 	return err
 }
@@ -119,7 +119,7 @@ func (q *request) copyTags(from client.Object, at *attributes) error {
 		return nil
 	case "COPY":
 		if from.TagsHidden {
-			return refuse("AccessDenied", "the key may not read the tags of the copy source; to copy without them, send x-amz-tagging-directive: REPLACE")
+			return refuse("AccessDenied", "the access key may not read the tags of the copy source; to copy without them, send x-amz-tagging-directive: REPLACE")
 		}
 		from, err := q.withAttributes(from)
 		if err == nil && len(from.Tags) > 0 {

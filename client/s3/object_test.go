@@ -286,7 +286,7 @@ func testCutOff(t *testing.T, w *world) {
 					t.Fatal(err)
 				}
 			}
-			// The answer comes when the gateway has decided.
+			// The response comes when the gateway has decided.
 			ans, err := http.ReadResponse(bufio.NewReader(conn), r)
 			stored := err == nil && ans.StatusCode == 200
 			if stored != (cut == wire.Len()) {
@@ -302,11 +302,11 @@ func testCutOff(t *testing.T, w *world) {
 }
 
 // testStall: a client that stops sending is told so, and nothing is stored. One whose request is
-// refused gets its answer although it never sends the body.
+// refused gets its response although it never sends the body.
 func testStall(t *testing.T, w *world) {
 	w.must(200, "PUT", "/stall", "")
 	for key, want := range map[s3.OneKey]int{w.key: 400, {ID: w.key.ID, Secret: "wrong"}: 403} {
-		// On a busy machine the time for the answer may end before it is sent.
+		// On a busy machine the time for the response may end before it is sent.
 		patience, got := 200*time.Millisecond, 0
 		for ; got == 0 && patience < time.Minute; patience *= 2 {
 			got = w.stall(key, patience)
@@ -320,7 +320,7 @@ func testStall(t *testing.T, w *world) {
 	}
 }
 
-// stall sends an upload without its last byte, and returns the status of the answer, or 0 if
+// stall sends an upload without its last byte, and returns the status of the response, or 0 if
 // there is none.
 func (w *world) stall(key s3.OneKey, patience time.Duration) int {
 	w.t.Helper()
@@ -363,7 +363,7 @@ func testIfNoneMatch(t *testing.T, w *world) {
 	}
 }
 
-// TestContinueWithoutBody: a client that asks before it sends an empty body gets an answer to that, too.
+// TestContinueWithoutBody: a client that asks before it sends an empty body gets a response to that, too.
 func TestContinueWithoutBody(t *testing.T) {
 	w := newWorld(t)
 	w.must(200, "PUT", "/bucket", "")
@@ -374,7 +374,7 @@ func TestContinueWithoutBody(t *testing.T) {
 	}})
 	r := w.request("PUT", "/bucket/empty", "", "Expect", "100-continue")
 	sign(r, w.key, time.Now(), hashHex(""))
-	if answer := w.send(r.WithContext(trace)); answer.status != 200 || !slices.Equal(codes, []int{100}) {
-		t.Errorf("answered %v, then %d", codes, answer.status)
+	if response := w.send(r.WithContext(trace)); response.status != 200 || !slices.Equal(codes, []int{100}) {
+		t.Errorf("answered %v, then %d", codes, response.status)
 	}
 }

@@ -45,7 +45,7 @@ func (w *world) lacks(got reply, parts ...string) {
 func testMessages(t *testing.T, g *granted) {
 	g.must(200, "PUT", "/messages", "", "X-Amz-Acl", "public-read")
 	g.has(g.must(404, "GET", "/messages/none", ""), "<Message>The specified key does not exist.</Message><Explanation>")
-	g.has(g.must(400, "GET", "/messages?max-keys=x", ""), "<Message>max-keys is a number from 0 on</Message><Resource>")
+	g.has(g.must(400, "GET", "/messages?max-keys=x", ""), "<Message>max-keys must be a number, 0 or more</Message><Resource>")
 
 	var log strings.Builder
 	closed := g.gateway(s3.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -102,7 +102,7 @@ func testMinIOCalls(t *testing.T, g *granted) {
 	r := g.request("PUT", "/minio/admin/v3/info", "x")
 	r.Host = "minio.localhost"
 	sign(r, g.key, time.Now(), "")
-	g.answers(g.send(r), 200, "")
+	g.responses(g.send(r), 200, "")
 }
 
 func testUsageCall(t *testing.T, g *granted) {
@@ -273,7 +273,7 @@ func testRacingDeletes(t *testing.T, g *granted) {
 	var racers sync.WaitGroup
 	racers.Go(func() { g.deleteIf("racing", objects...) })
 	for name, inBatch := range names {
-		racers.Go(func() { g.answers(g.do("PUT", "/racing/"+name, "new"), 200, "") })
+		racers.Go(func() { g.responses(g.do("PUT", "/racing/"+name, "new"), 200, "") })
 		if !inBatch {
 			racers.Go(func() { g.do("DELETE", "/racing/"+name, "", "If-Match", fmt.Sprintf("%x", md5Of("old"))) })
 		}

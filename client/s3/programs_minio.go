@@ -19,7 +19,7 @@ var (
 	minioMetrics = regexp.MustCompile(`^/minio/(v2/metrics|metrics/v3|prometheus/metrics)(/|$)`)
 )
 
-// minioAdvice says what does the job of a call. The first line counts that has a part of the call's name.
+// minioAdvice names Ashlar's replacement for a MinIO call. The first entry that matches a part of the call's name is used.
 var minioAdvice = []struct {
 	parts  []string
 	advice string
@@ -41,7 +41,7 @@ var minioAdvice = []struct {
 	{[]string{"info"}, "use `ashlar status`, `ashlar doctor` and `ashlar du`"},
 }
 
-// findMinIOCall returns the name of the call, such as admin/add-user, or an empty text for a request of S3.
+// findMinIOCall returns the name of the call, such as admin/add-user, or an empty string for a request of S3.
 func (q *request) findMinIOCall() string {
 	r := q.http
 	if !strings.HasPrefix(r.URL.Path, "/minio/") || q.gateway.bucketInHost(hostOf(r)) != "" {
@@ -58,9 +58,9 @@ func (q *request) findMinIOCall() string {
 	return ""
 }
 
-// serveMinIOCall answers a call that findMinIOCall has named.
+// serveMinIOCall responds to a call that findMinIOCall has named.
 func (q *request) serveMinIOCall(call string) error {
-	q.answersJSON = true
+	q.respondsInJSON = true
 	if call != "admin/datausageinfo" || q.http.Method != http.MethodGet {
 		return refuse("NotImplemented", "this is Ashlar, which does not have MinIO's call "+protocol.Quote(call)+": "+adviseOn(call))
 	}
@@ -131,13 +131,13 @@ func (q *request) reportUsage() error {
 func (q *request) writeJSON(status int, v any) {
 	text, err := json.Marshal(v)
 	if err != nil {
-		q.gateway.cfg.Logger.Error("a response has no JSON form", "err", err)
+		q.gateway.cfg.Logger.Error("cannot encode a response as JSON; please report this bug", "err", err)
 		status = http.StatusInternalServerError
 	}
-	q.answer.Header().Set("Content-Type", "application/json")
-	q.answer.Header().Set("Content-Length", strconv.Itoa(len(text)))
-	q.answer.WriteHeader(status)
-	_, _ = q.answer.Write(text)
+	q.response.Header().Set("Content-Type", "application/json")
+	q.response.Header().Set("Content-Length", strconv.Itoa(len(text)))
+	q.response.WriteHeader(status)
+	_, _ = q.response.Write(text)
 }
 
 // refuseSnowball refuses an archive that MinIO would unpack. Its client takes success to mean that the files are stored.

@@ -92,7 +92,7 @@ func testCutOffAtBorders(t *testing.T, w *world) {
 	w.mustLeaveNothing("part/" + id)
 }
 
-// sendCutOff sends the beginning of a request, and returns the status of the answer.
+// sendCutOff sends the beginning of a request, and returns the status of the response.
 func (w *world) sendCutOff(wire []byte) int {
 	w.t.Helper()
 	conn, err := net.Dial("tcp", w.server.Listener.Addr().String())

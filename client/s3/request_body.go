@@ -29,7 +29,7 @@ type countedBody struct {
 	io.ReadCloser
 	watch *trace.Stopwatch
 	count int64
-	// ended: the body is complete, or its client has stalled.
+	// ended means that the body is complete, or its client has stalled.
 	ended bool
 }
 
@@ -43,7 +43,7 @@ func (b *countedBody) Read(p []byte) (int, error) {
 
 // openBody returns the body without frames. Reading fails if the client stalls.
 func (q *request) openBody() (*sigv4.Body, error) {
-	q.http.Body = &steadyBody{ReadCloser: q.http.Body, control: q.answer.control, patience: q.gateway.cfg.StallTimeout}
+	q.http.Body = &steadyBody{ReadCloser: q.http.Body, control: q.response.control, patience: q.gateway.cfg.StallTimeout}
 	return q.signature.OpenBody(q.http)
 }
 
@@ -65,39 +65,39 @@ func (b *steadyBody) Read(p []byte) (int, error) {
 		return n, refuse("RequestTimeout", "the client has sent nothing for "+b.patience.String())
 	}
 	if err != nil {
-		// net/http goes on to watch the connection, which must not end the request.
+		// net/http continues to watch the connection, which must not end the request.
 		_ = b.control.SetReadDeadline(time.Time{})
 	}
 	return n, err
 }
 
-// limitUnreadBody bounds the wait for a body that was not read. net/http waits for it before it sends the answer, and
-// that must end before the time for the answer does.
+// limitUnreadBody bounds the wait for a body that was not read. net/http waits for it before it sends the response, and
+// that must end before the time for the response does.
 func (q *request) limitUnreadBody(r *http.Request) {
 	if r.ContentLength != 0 {
-		_ = q.answer.control.SetReadDeadline(time.Now().Add(q.gateway.cfg.StallTimeout / 2))
+		_ = q.response.control.SetReadDeadline(time.Now().Add(q.gateway.cfg.StallTimeout / 2))
 	}
 }
 
 // prepareDiscard is called before a refusal of r is written. If it returns true, discardBody must follow.
 func (q *request) prepareDiscard(r *http.Request) bool {
 	rest := r.ContentLength - q.body.count
-	if r.ContentLength == 0 || rest == 0 || q.body.ended || q.answer.written || r.ProtoMajor != 1 {
+	if r.ContentLength == 0 || rest == 0 || q.body.ended || q.response.written || r.ProtoMajor != 1 {
 		return false
 	}
 	if 0 < rest && rest <= smallRest && !r.Close && first(r.Header, "Expect") == "" {
 		return false
 	}
-	if q.answer.control.EnableFullDuplex() != nil {
+	if q.response.control.EnableFullDuplex() != nil {
 		return false
 	}
-	q.answer.last = true
+	q.response.last = true
 	return true
 }
 
 // discardBody sends the refusal, and reads until the client has stopped sending.
 func (q *request) discardBody() {
-	control := q.answer.control
+	control := q.response.control
 	if control.Flush() != nil {
 		return
 	}

@@ -22,11 +22,11 @@ type operation struct {
 	verb Verb
 	// need is the grant that lets others than the owner of the bucket do it. Without one, only the owner can.
 	need need
-	// headers are those that it serves among the promises, which are refused otherwise.
+	// headers are the promises (request_unsupported.go) that it supports. Others are refused.
 	headers []string
 	// takesVersion allows versionId in a PUT. An upload cannot have one.
 	takesVersion bool
-	// plain operations cost no request for the row of their bucket (findRow).
+	// plain operations may use the cached row of their bucket (findRow).
 	plain bool
 	run   func(*request) error
 }
@@ -125,7 +125,7 @@ var operations = []operation{
 	{name: "DeleteBucketOwnershipControls", at: route{http.MethodDelete, bucket, "ownershipControls"}, effects: changesSettings, verb: Write, run: bucketOwnership.delete},
 }
 
-// featuresOff answer as S3 does for a bucket in which the feature was never switched on.
+// featuresOff respond as S3 does for a bucket in which the feature was never switched on.
 var featuresOff = []operation{
 	{name: "ListObjectAnnotations", at: route{http.MethodGet, object, "annotation"}, effects: effects{Reveals: access.Metadata}, verb: Read, need: readObject, run: (*request).listAnnotations},
 	{

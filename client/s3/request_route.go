@@ -87,7 +87,7 @@ func checkOpenBucket(bucket string) error {
 		return refuse("InvalidBucketName", protocol.AsError(err).Detail)
 	}
 	if bucket == StateBucket || bucket == protocol.BackupBucket {
-		return refuse("AccessDenied", "the bucket "+bucket+" belongs to Ashlar")
+		return refuse("AccessDenied", "the bucket "+bucket+" belongs to Ashlar; use another bucket")
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func (g *Gateway) splitPath(r *http.Request) (bucket, name string) {
 	return bucket, name
 }
 
-// bucketInHost returns the bucket that a host name begins with, or an empty text if it names only the gateway.
+// bucketInHost returns the bucket that a host name begins with, or an empty string if it names only the gateway.
 func (g *Gateway) bucketInHost(host string) string {
 	if domain := strings.ToLower(g.cfg.Domain); domain != "" {
 		if bucket, found := strings.CutSuffix(host, "."+domain); found {
@@ -151,5 +151,5 @@ func (g *Gateway) bucketInHost(host string) string {
 	return labels
 }
 
-// hostOf returns the host name of a request, in small letters and without the port.
+// hostOf returns the host name of a request, in lower case and without the port.
 func hostOf(r *http.Request) string { return strings.ToLower(hostport.Host(r.Host)) }

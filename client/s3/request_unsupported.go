@@ -8,8 +8,9 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// The gateway refuses what would be a broken promise if it were ignored, and ignores what S3 ignores. This file
-// lists the promises. TestModel holds it against the list of everything that S3 has.
+// A promise is a header that asks for a guarantee, such as encryption. The gateway refuses one that it does not
+// support, because ignoring it would mislead the client. It ignores what S3 ignores. TestModel compares this file with
+// S3's API model.
 
 // Parameters with which S3 selects an operation. With one of them, a request is never taken for the plain operation of
 // its path, whether the gateway has the selected one or not.
@@ -80,7 +81,7 @@ var (
 	copyConditions  = []string{copySource + "-If-Match", copySource + "-If-None-Match", copySource + "-If-Modified-Since", copySource + "-If-Unmodified-Since"}
 )
 
-// refuseHeaders answers NotImplemented to a header that asks for a promise, unless the operation serves it.
+// refuseHeaders responds with NotImplemented to a header that asks for a promise, unless the operation serves it.
 func refuseHeaders(h http.Header, served []string) error {
 	for name := range h {
 		if !strings.HasPrefix(name, "X-Amz-") {

@@ -18,40 +18,40 @@ import (
 const (
 	// DefaultStallTimeout is how long a client may send or accept no byte of a body.
 	DefaultStallTimeout = time.Minute
-	// maxWrite is how much of a body is sent under one deadline. Smaller pieces need more processor time.
+	// maxWrite is how much of a body is sent under one deadline. Smaller pieces need more CPU time.
 	maxWrite = 256 << 10
 	// flushFrom is the length of a body above which the gateway waits until its end is sent, to learn whether that
 	// fails. A socket has room for a shorter one.
 	flushFrom = 4 << 10
 )
 
-// beginAnswer prepares the connection for a new request.
-func (g *Gateway) beginAnswer(w http.ResponseWriter, r *http.Request) *answer {
+// beginResponse prepares the connection for a new request.
+func (g *Gateway) beginResponse(w http.ResponseWriter, r *http.Request) *responseWriter {
 	control := http.NewResponseController(w)
 	expects := strings.EqualFold(r.Header.Get("Expect"), "100-continue")
 	if expects || r.ContentLength != 0 {
 		// The last request on this connection has left its own deadline, and net/http can ask for a body before
-		// there is an answer.
+		// there is a response.
 		_ = control.SetWriteDeadline(time.Time{})
 	}
 	if expects && r.ContentLength == 0 {
-		// net/http does not answer this without a body. aws and boto3 need it: otherwise they
-		// misread the next answer on the connection, and wait a minute for its end.
+		// net/http does not respond to this without a body. aws and boto3 need it: otherwise they
+		// misread the next response on the connection, and wait a minute for its end.
 		w.WriteHeader(http.StatusContinue)
 	}
-	return &answer{ResponseWriter: w, control: control, patience: g.cfg.StallTimeout, last: first(w.Header(), "Connection") == "close"}
+	return &responseWriter{ResponseWriter: w, control: control, patience: g.cfg.StallTimeout, last: first(w.Header(), "Connection") == "close"}
 }
 
-// answer is a ResponseWriter that remembers whether the status was sent, and that gives up
+// responseWriter is a ResponseWriter that remembers whether the status was sent, and that gives up
 // on clients that take nothing.
-type answer struct {
+type responseWriter struct {
 	http.ResponseWriter
 	control  *http.ResponseController
 	watch    *trace.Stopwatch
 	patience time.Duration
 	status   int
 	written  bool
-	// extended is when the client last got patience more.
+	// extended is when the write deadline was last extended.
 	extended time.Time
 	// sent counts the bytes of the body.
 	sent int64
@@ -62,9 +62,9 @@ type answer struct {
 }
 
 // setStatus sets the status for the first Write.
-func (a *answer) setStatus(status int) { a.status = status }
+func (a *responseWriter) setStatus(status int) { a.status = status }
 
-func (a *answer) WriteHeader(status int) {
+func (a *responseWriter) WriteHeader(status int) {
 	a.written, a.status = true, status
 	if a.last {
 		a.Header().Set("Connection", "close")
@@ -73,8 +73,8 @@ func (a *answer) WriteHeader(status int) {
 	a.ResponseWriter.WriteHeader(status)
 }
 
-// extendDeadline gives the client patience for what is written next, or a little less.
-func (a *answer) extendDeadline() {
+// extendDeadline sets the write deadline to about patience from now.
+func (a *responseWriter) extendDeadline() {
 	if now := time.Now(); now.Sub(a.extended) > a.patience/100 {
 		a.extended = now
 		_ = a.control.SetWriteDeadline(now.Add(a.patience))
@@ -82,7 +82,7 @@ func (a *answer) extendDeadline() {
 }
 
 // Write sends p in pieces, because a slow client may need longer than patience for a whole block.
-func (a *answer) Write(p []byte) (int, error) {
+func (a *responseWriter) Write(p []byte) (int, error) {
 	if !a.written {
 		a.WriteHeader(cmp.Or(a.status, http.StatusOK))
 	}
@@ -102,7 +102,7 @@ func (a *answer) Write(p []byte) (int, error) {
 }
 
 // isShort reports whether the body is shorter than the headers have said.
-func (a *answer) isShort(method string) bool {
+func (a *responseWriter) isShort(method string) bool {
 	if method == http.MethodHead || a.status == http.StatusNotModified {
 		return false
 	}
@@ -110,10 +110,10 @@ func (a *answer) isShort(method string) bool {
 	return err == nil && a.sent < declared
 }
 
-// finishAnswer returns what has cut the response short, and logs it. err is how the request has ended. abort
+// finishResponse returns what has cut the response short, and logs it. err is how the request has ended. abort
 // means that the connection will be closed.
-func (q *request) finishAnswer(err error, abort bool) Cut {
-	a := q.answer
+func (q *request) finishResponse(err error, abort bool) Cut {
+	a := q.response
 	if a.failed == nil && a.sent > flushFrom {
 		span := a.watch.Begin(trace.Client)
 		if err := a.control.Flush(); !errors.Is(err, http.ErrNotSupported) {
@@ -134,7 +134,7 @@ func (q *request) finishAnswer(err error, abort bool) Cut {
 	case errors.Is(a.failed, os.ErrDeadlineExceeded):
 		cut = CutByStall
 	case a.failed != nil || q.ctx().Err() != nil:
-		// Players do this whenever somebody seeks.
+		// Media players disconnect whenever somebody seeks.
 		cut, level = CutByClient, slog.LevelInfo
 	}
 	q.gateway.repeats.Log(q.gateway.cfg.Logger, incident{q.operation.name, string(cut)}, level, "a response was cut short", "request", q.id, "cause", string(cut), "operation", q.operation.name, "path", clip(q.http.URL.Path),

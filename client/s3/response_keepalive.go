@@ -11,23 +11,23 @@ import (
 	"github.com/ashlar/ashlar/client"
 )
 
-// A copy or a completion takes the longer, the larger its object is. So that no client times out, the gateway does what
+// A copy or a completion of a large object takes long. So that no client times out, the gateway does what
 // S3 does: it sends the status 200 before it knows the result, then white space, and at last the result or an error.
 // An error with its own status serves clients better, so small requests get this only when they turn out to be slow.
 const (
-	// longWork is the size of an object, in bytes, from which its answer begins at once.
+	// longWork is the size of an object, in bytes, from which its response begins at once.
 	longWork = 1 << 30
-	// maxSilence is when the answer for a smaller one begins. The shortest default timeouts of clients are 20 s.
+	// maxSilence is when the response for a smaller one begins. The shortest default timeouts of clients are 20 s.
 	maxSilence = 10 * time.Second
 	// spaceInterval is the time between two spaces.
 	spaceInterval = 250 * time.Millisecond
 )
 
-// keepAlive keeps the client waiting while the gateway works on size bytes. The caller must not touch the answer
-// until it has called stop. Then it ends the answer with writeXML or with an error.
+// keepAlive keeps the client waiting while the gateway works on size bytes. The caller must not touch the response
+// until it has called stop. Then it ends the response with writeXML or with an error.
 func (q *request) keepAlive(size int64) (stop func()) {
 	next := maxSilence
-	// The id of a new version is a header, which an early answer cannot have.
+	// The id of a new version is a header, which an early response cannot have.
 	if size >= longWork && q.row.Versioning != client.VersioningEnabled || q.keptAlive {
 		q.sendSpace()
 		next = spaceInterval
@@ -55,15 +55,15 @@ func (q *request) sendSpace() {
 	text := " "
 	if !q.keptAlive {
 		q.keptAlive, text = true, xml.Header // XML allows nothing before its declaration.
-		q.answer.Header().Set("Content-Type", "application/xml")
-		q.answer.Header().Set("X-Accel-Buffering", "no") // Otherwise nginx holds the spaces back.
-		q.answer.WriteHeader(http.StatusOK)
+		q.response.Header().Set("Content-Type", "application/xml")
+		q.response.Header().Set("X-Accel-Buffering", "no") // Otherwise nginx holds the spaces back.
+		q.response.WriteHeader(http.StatusOK)
 	}
-	_, _ = io.WriteString(q.answer, text)
-	_ = q.answer.control.Flush()
+	_, _ = io.WriteString(q.response, text)
+	_ = q.response.control.Flush()
 }
 
-// checkAbsentEarly tests If-None-Match: * before the answer for a large object begins, so that the usual refusal
+// checkAbsentEarly tests If-None-Match: * before the response for a large object begins, so that the usual refusal
 // has its status. The commit tests it again.
 func (q *request) checkAbsentEarly(size int64) error {
 	if size < longWork || q.http.Header.Get("If-None-Match") != "*" {

@@ -23,11 +23,11 @@ func TestKeepAlive(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			sent := httptest.NewRecorder()
-			q := &request{answer: &answer{ResponseWriter: sent, control: http.NewResponseController(sent)}}
+			q := &request{response: &response{ResponseWriter: sent, control: http.NewResponseController(sent)}}
 			stop := q.keepAlive(c.size)
 			time.Sleep(c.takes)
 			stop()
-			if got := sent.Body.String(); got != c.want || sent.Flushed != (got != "") || q.answer.written != (got != "") {
+			if got := sent.Body.String(); got != c.want || sent.Flushed != (got != "") || q.response.written != (got != "") {
 				t.Errorf("%d bytes in %s: %q, flushed %t", c.size, c.takes, got, sent.Flushed)
 			}
 		})

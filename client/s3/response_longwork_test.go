@@ -14,15 +14,15 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 )
 
-// watchedAnswer calls begun when the first bytes are on their way to the client.
-type watchedAnswer struct {
+// watchedResponse calls begun when the first bytes are on their way to the client.
+type watchedResponse struct {
 	*httptest.ResponseRecorder
 	begun func()
 }
 
-func (a watchedAnswer) Flush() { a.begun() }
+func (a watchedResponse) Flush() { a.begun() }
 
-// testLongWork: the answer for a large object begins before the work, and a completion goes on without its client.
+// testLongWork: the response for a large object begins before the work, and a completion continues without its client.
 func testLongWork(t *testing.T, w *world) {
 	const size = 1 << 30
 	w.check(w.c.Put(t.Context(), "parts", "large", strings.NewReader(strings.Repeat("x", size/32/32))))
@@ -38,7 +38,7 @@ func testLongWork(t *testing.T, w *world) {
 		r := w.request(method, path, body, header...).WithContext(ctx)
 		sign(r, w.key, time.Now(), "")
 		early := false
-		a := watchedAnswer{httptest.NewRecorder(), sync.OnceFunc(func() { early = true; begun(leave) })}
+		a := watchedResponse{httptest.NewRecorder(), sync.OnceFunc(func() { early = true; begun(leave) })}
 		if gateway.ServeHTTP(a, r); (cut != "") != (ctx.Err() != nil) {
 			t.Errorf("%s %s counts as cut by %q; the client's context: %v", method, path, cut, ctx.Err())
 		}

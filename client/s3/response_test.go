@@ -16,8 +16,8 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 )
 
-// TestAnswers compares details of answers with those of S3 and RFC 9110. Each part has a bucket of its own.
-func TestAnswers(t *testing.T) {
+// TestResponses compares details of responses with those of S3 and RFC 9110. Each part has a bucket of its own.
+func TestResponses(t *testing.T) {
 	shared := newWorld(t)
 	for _, part := range []struct {
 		bucket string
@@ -27,7 +27,7 @@ func TestAnswers(t *testing.T) {
 		{"times", testTimes},
 		{"caches", testNotModified},
 		{"weak", testWeakETags},
-		{"ranges", testRangeAnswers},
+		{"ranges", testRangeResponses},
 		{"missing", testErrorDetails},
 		{"spaces", testNamespaces},
 		{"pages", testCredentials},
@@ -126,7 +126,7 @@ func testWeakETags(t *testing.T, w *world) {
 	}
 }
 
-func testRangeAnswers(_ *testing.T, w *world) {
+func testRangeResponses(_ *testing.T, w *world) {
 	w.must(200, "PUT", "/ranges/empty", "")
 	w.must(200, "PUT", "/ranges/ten", "0123456789")
 	w.has(w.must(416, "GET", "/ranges/empty", "", "Range", "bytes=0-8388607"), "<RangeRequested>bytes=0-8388607<", "<ActualObjectSize>0<")
@@ -299,8 +299,8 @@ func testBusySource(t *testing.T, w *world) {
 	busy := *w
 	busy.c = w.cluster.Open(client.Config{}) // The SDK may hold a lock when it asks.
 	gateway := busy.serve(s3.Config{}).Config.Handler
-	busy.server = httptest.NewServer(http.HandlerFunc(func(answer http.ResponseWriter, r *http.Request) {
-		gateway.ServeHTTP(answer, r.WithContext(hookedContext{r.Context(), replace}))
+	busy.server = httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {
+		gateway.ServeHTTP(response, r.WithContext(hookedContext{r.Context(), replace}))
 	}))
 	defer busy.server.Close()
 	copied := busy.must(200, "PUT", "/busy/copy", "", "X-Amz-Copy-Source", "busy/source")

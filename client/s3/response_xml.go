@@ -9,23 +9,23 @@ import (
 	"time"
 )
 
-// namespace is that of all answers but errors.
+// namespace is that of all responses but errors.
 const namespace = "http://s3.amazonaws.com/doc/2006-03-01/"
 
 func (q *request) writeXML(status int, v any) {
 	text, err := xml.Marshal(v)
 	if err != nil {
-		q.gateway.cfg.Logger.Error("an answer has no XML form", "err", err)
+		q.gateway.cfg.Logger.Error("cannot encode a response as XML; please report this bug", "err", err)
 		status = http.StatusInternalServerError
 	}
 	if q.keptAlive {
-		_, _ = q.answer.Write(text)
+		_, _ = q.response.Write(text)
 		return
 	}
-	q.answer.Header().Set("Content-Type", "application/xml")
-	q.answer.Header().Set("Content-Length", strconv.Itoa(len(xml.Header)+len(text)))
-	q.answer.WriteHeader(status)
-	_, _ = io.WriteString(q.answer, xml.Header+string(text))
+	q.response.Header().Set("Content-Type", "application/xml")
+	q.response.Header().Set("Content-Length", strconv.Itoa(len(xml.Header)+len(text)))
+	q.response.WriteHeader(status)
+	_, _ = io.WriteString(q.response, xml.Header+string(text))
 }
 
 // inNamespace writes a value whose type has no namespace, because requests may leave it out.
@@ -44,7 +44,7 @@ func formatTime(t time.Time) string {
 	return t.UTC().Truncate(time.Second).Format("2006-01-02T15:04:05.000Z")
 }
 
-// fitsXML reports whether XML 1.0 can hold text. The encoder writes U+FFFD for other characters, so the answer can
+// fitsXML reports whether XML 1.0 can hold text. The encoder writes U+FFFD for other characters, so the response can
 // always be parsed.
 func fitsXML(text string) bool {
 	return !strings.ContainsFunc(text, func(c rune) bool { return c < ' ' && c != '\t' && c != '\n' && c != '\r' || c == 0xfffe || c == 0xffff })

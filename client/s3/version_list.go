@@ -41,7 +41,7 @@ type listedMarker struct {
 	Owner        *owner
 }
 
-// listVersions answers one page. Its marker names a position, so it does not matter whether that version still exists.
+// listVersions returns one page. Its marker names a position, so it does not matter whether that version still exists.
 func (q *request) listVersions() error {
 	l, err := q.readListQuery()
 	if err != nil {

@@ -56,7 +56,7 @@ func (q *request) putVersioning() error {
 	if err := q.changeBucket(change); err != nil {
 		return err
 	}
-	q.answer.WriteHeader(http.StatusOK)
+	q.response.WriteHeader(http.StatusOK)
 	return nil
 }
 
@@ -107,14 +107,14 @@ func (q *request) readSourceVersion(bucket, id string) error {
 // describeVersion names the version of an object that was read.
 func (q *request) describeVersion(o client.Object) {
 	if o.VersionID != "" || hasVersioning(q.row) {
-		q.answer.Header()[versionHeader] = []string{cmp.Or(o.VersionID, protocol.NullVersionID)}
+		q.response.Header()[versionHeader] = []string{cmp.Or(o.VersionID, protocol.NullVersionID)}
 	}
 }
 
 // describeNewVersion names the version of an object that was stored. S3 does not name a new null version.
 func (q *request) describeNewVersion(o client.Object) {
 	if o.VersionID != "" && o.VersionID != protocol.NullVersionID {
-		q.answer.Header()[versionHeader] = []string{o.VersionID}
+		q.response.Header()[versionHeader] = []string{o.VersionID}
 	}
 }
 

@@ -1,7 +1,7 @@
 package carry
 
 var (
-	notInS3     = leftOut("S3's API does not tell it", "set it with `ashlar bucket set`")
+	notInS3     = leftOut("the S3 API does not expose it", "set it with `ashlar bucket set`")
 	foreignACLs = leftOut("the ids of another store mean nothing here", "allow the same with a bucket policy")
 	ifValid     = carriedOnly("as far as Ashlar accepts it from a client", "write the object again if you need it")
 )
@@ -35,7 +35,7 @@ var Import = &Path{
 		ContentType: ifValid,
 		Metadata:    ifValid,
 		Checksums:   carried,
-		Parts:       carriedOnly("if the source tells it", "a read by partNumber gets the object as one part"),
+		Parts:       carriedOnly("if the source reports it", "a read by partNumber gets the object as one part"),
 		Tags:        ifValid,
 		ACL:         foreignACLs,
 		Owner:       foreignACLs,

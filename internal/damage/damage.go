@@ -2,7 +2,7 @@
 // counts them by bucket.
 //
 // A block is lost if the members of the cluster have neither a copy of it nor enough pieces of a stripe. It is
-// unreachable if only nodes and disks have that which do not answer. An object with a lost block is damaged.
+// unreachable if only nodes and disks have that which do not respond. An object with a lost block is damaged.
 package damage
 
 import (
@@ -16,7 +16,7 @@ import (
 
 // Asker sends a request to the metaservers, as an operator. The SDK's client is one.
 type Asker interface {
-	Ask(ctx context.Context, path string, q, answer rpc.Message) error
+	Ask(ctx context.Context, path string, q, response rpc.Message) error
 }
 
 // Query says which blocks count. The zero value means those that are lost.
@@ -46,13 +46,13 @@ func (p Pages) Objects() iter.Seq2[*pb.Holder, error] { return list(p, (*pb.Dama
 
 func (q Query) pages(ctx context.Context, c Asker, blocks bool) Pages {
 	return func(after []byte) (*pb.DamagedAnswer, error) {
-		answer := &pb.DamagedAnswer{}
+		response := &pb.DamagedAnswer{}
 		request := &pb.DamagedRequest{After: after, Blocks: blocks, Unreachable: q.Unreachable, Without: q.Without}
-		err := c.Ask(ctx, protocol.PathDamaged, request, answer)
-		if err == nil && !answer.GetKnowsOptions() && (blocks || q.Unreachable || len(q.Without) > 0) {
-			err = protocol.Errorf(protocol.Unsupported, "the metaservers are too old to tell which blocks cannot be read; upgrade them")
+		err := c.Ask(ctx, protocol.PathDamaged, request, response)
+		if err == nil && !response.GetKnowsOptions() && (blocks || q.Unreachable || len(q.Without) > 0) {
+			err = protocol.Errorf(protocol.Unsupported, "the metaservers are too old to report which blocks cannot be read; upgrade them")
 		}
-		return answer, err
+		return response, err
 	}
 }
 

@@ -15,7 +15,7 @@ func Bytes(n int) []byte {
 	return b
 }
 
-// ID returns an id that nobody else will draw.
+// ID returns a random id, which is unique in practice.
 func ID() protocol.ID { return protocol.ID(IDBytes()) }
 
 // IDBytes returns a new id as messages carry it.

@@ -1,5 +1,5 @@
-// Package hostport looks at addresses of the form HOST or HOST:PORT. It resolves no names, so its answers never
-// depend on DNS, and it does not check that an address is valid.
+// Package hostport looks at addresses of the form HOST or HOST:PORT. It resolves no names, so its results never depend
+// on DNS, and it does not check that an address is valid.
 package hostport
 
 import "net"

@@ -1,5 +1,5 @@
 // Package mount tells a folder on a mounted disk from the empty folder that is left when the
-// disk is not mounted. Servers must not begin anew in the second kind.
+// disk is not mounted. Servers must not initialize the second kind.
 package mount
 
 import (

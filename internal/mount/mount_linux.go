@@ -3,7 +3,7 @@ package mount
 import "golang.org/x/sys/unix"
 
 // isMountRoot reports whether dir is the root of a mount. Linux reports this since version
-// 5.8. On older versions, isOnOwnDevice gives the answer.
+// 5.8. On older versions, isOnOwnDevice decides.
 func isMountRoot(dir string) (bool, error) {
 	var st unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, dir, 0, 0, &st)

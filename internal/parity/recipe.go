@@ -12,7 +12,7 @@ func FromRecipe(r *pb.Recipe) (Stripe, error) {
 		return Stripe{}, err
 	}
 	if len(r.GetPieces()) != s.Code.Pieces() {
-		return Stripe{}, protocol.Errorf(protocol.InvalidArgument, "a recipe of the code %s has %d pieces, not %d", s.Code, s.Code.Pieces(), len(r.GetPieces()))
+		return Stripe{}, protocol.Errorf(protocol.InvalidArgument, "a recipe of the erasure code %s has %d pieces, not %d", s.Code, s.Code.Pieces(), len(r.GetPieces()))
 	}
 	for position, piece := range r.GetPieces() {
 		h, err := protocol.HashFromBytes(piece.GetHash())

@@ -23,7 +23,7 @@ func NewShortcut(s Stripe, position int, from []int) (*Shortcut, error) {
 		return nil, err
 	}
 	if len(from) != s.Code.Data() {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "the code %s computes a piece from %d others, not from %d", s.Code, s.Code.Data(), len(from))
+		return nil, protocol.Errorf(protocol.InvalidArgument, "the erasure code %s computes a piece from %d others, not from %d", s.Code, s.Code.Data(), len(from))
 	}
 	factors, err := findFactors(s.Code, position, from)
 	if err != nil {

@@ -53,7 +53,7 @@ func (s Stripe) Check() error {
 		return err
 	}
 	if s.ID == 0 || len(s.Data) != s.Code.Data() {
-		return protocol.Errorf(protocol.InvalidArgument, "a stripe of the code %s has an id and %d data blocks; this one has the id %x and %d", s.Code, s.Code.Data(), s.ID, len(s.Data))
+		return protocol.Errorf(protocol.InvalidArgument, "a stripe of the erasure code %s has an id and %d data blocks; this one has the id %x and %d", s.Code, s.Code.Data(), s.ID, len(s.Data))
 	}
 	for _, b := range s.Data {
 		if err := checkSize(b.Hash, b.Size); err != nil {
@@ -149,7 +149,7 @@ func ParseHeader(plain []byte) (s Stripe, position int, err error) {
 	}
 	position, s.ID, s.Data = int(plain[7]), binary.BigEndian.Uint64(plain[8:]), make([]Block, s.Code.Data())
 	if position < s.Code.Data() || position >= s.Code.Pieces() {
-		return Stripe{}, 0, protocol.Errorf(protocol.InvalidArgument, "the code %s has no parity at position %d", s.Code, position)
+		return Stripe{}, 0, protocol.Errorf(protocol.InvalidArgument, "the erasure code %s has no parity at position %d", s.Code, position)
 	}
 	if len(plain) < s.headerSize() {
 		return Stripe{}, 0, protocol.Errorf(protocol.InvalidArgument, "the header of this parity has %d bytes; %d are there", s.headerSize(), len(plain))

@@ -43,7 +43,7 @@ func (s *sums) clone() *sums {
 // checkOpen returns InvalidArgument unless the position is below end and was not added.
 func (s *sums) checkOpen(position, end int) error {
 	if position < 0 || position >= end || s.added[position] {
-		return protocol.Errorf(protocol.InvalidArgument, "position %d of the code %s is out of range, or was added already", position, s.code)
+		return protocol.Errorf(protocol.InvalidArgument, "position %d of the erasure code %s is out of range, or was added already", position, s.code)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ const (
 	created       = "s3:ObjectCreated:*"
 	minioTagged   = "s3:ObjectCreated:PutTagging"
 	minioUntagged = "s3:ObjectCreated:DeleteTagging"
-	// defaultContentType is what the gateway answers for an object without one.
+	// defaultContentType is what the gateway returns for an object without one.
 	defaultContentType = "binary/octet-stream"
 )
 
@@ -55,7 +55,7 @@ func NewMinIORecord(s Source, e *pb.FeedEvent) Record {
 	return r
 }
 
-// minioHeader spells a key of an event's metadata as MinIO does: the user's in mixed case, other headers in small letters.
+// minioHeader spells a key of an event's metadata as MinIO does: the user's in mixed case, other headers in lower case.
 func minioHeader(key string) string {
 	header, isOwn := strings.CutPrefix(key, protocol.S3KeyPrefix)
 	switch users, isEscaped := strings.CutPrefix(header, "meta:"); {

@@ -32,7 +32,7 @@ func CheckPatterns(patterns []string) error {
 	case AsksForReads(patterns) && !slices.ContainsFunc(patterns, IsKnown):
 		return protocol.Errorf(protocol.InvalidArgument, "reads are not reported, so this rule would send nothing; with mc, write --event put,delete")
 	case slices.Contains(patterns, posted) && !MatchesAny(patterns, put):
-		return protocol.Errorf(protocol.InvalidArgument, "posts of forms are reported as puts; add s3:ObjectCreated:Put to the rule")
+		return protocol.Errorf(protocol.InvalidArgument, "form uploads (POST) are reported as puts; add s3:ObjectCreated:Put to the rule")
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func TestWhatEndsASleep(t *testing.T) {
 }
 
 // A loop of sleeps must end with its context, also if the timer is always due.
-func TestAnEndedContextWins(t *testing.T) {
+func TestACanceledContextWins(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for range 100 {

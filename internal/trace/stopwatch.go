@@ -35,7 +35,7 @@ var phaseNames = [phases]string{"client", "queue", "metaservers", "blockservers"
 // phases may overlap. The zero Stopwatch is ready, and safe for concurrent use. A nil one measures nothing.
 type Stopwatch struct {
 	mu sync.Mutex
-	// open counts the running spans of each phase. While there are any, spent lacks the present time.
+	// open counts the running spans of each phase. While there are any, spent lacks the current time.
 	open  [phases]int32
 	spent [phases]time.Duration
 }

@@ -37,7 +37,7 @@ type Trace struct {
 	mu       sync.Mutex
 	requests uint64
 	servers  []server
-	// few spares most operations an allocation for servers.
+	// few is the first backing array of servers, which saves most operations an allocation.
 	few [4]server
 }
 
@@ -128,7 +128,7 @@ func (t *Trace) Servers() (addrs []string) {
 	return addrs
 }
 
-// Report tells all these servers that the operation has failed, so that they log its id. It waits for their answers.
+// Report tells all these servers that the operation has failed, so that they log its id. It waits for their responses.
 func (t *Trace) Report(code string) {
 	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout)
 	defer cancel()

@@ -4,8 +4,8 @@
 // Otherwise it runs at full speed.
 //
 // Invariants, by name:
-//   - Nobody starves: no wait and no rest is longer than MaxWait.
-//   - Clocks pace: times decide when work is done, never whether.
+//   - No starvation: no wait and no rest is longer than MaxWait.
+//   - Clocks only pace: times decide when work is done, never whether.
 package yield
 
 import (
@@ -21,7 +21,7 @@ const (
 	// BusyRequests is how many requests within a second make a server busy. Fewer, such as those of a health check,
 	// must not slow a repair down.
 	BusyRequests = 10
-	// staysBusy is for how long after that.
+	// staysBusy is how long a server counts as busy after that.
 	staysBusy = 2 * time.Second
 	// MaxWait bounds each wait for a turn, and each rest.
 	MaxWait = time.Second
@@ -60,7 +60,7 @@ func (g *Gate) NoteRequest() {
 	}
 }
 
-// IsBusy reports whether users have sent many requests lately.
+// IsBusy reports whether users have sent many requests recently.
 func (g *Gate) IsBusy() bool {
 	if g == nil {
 		return false

@@ -15,7 +15,7 @@
 // the lost ones.
 //
 // [FS.Crash] simulates a power cut, [FS.Restart] a killed process. After either, every call
-// on the old FS fails, so that a store under test cannot go on writing.
+// on the old FS fails, so that a store under test cannot continue writing.
 //
 // Invariants: the same seed and the same operations have the same outcome. The package uses
 // no clock, no other randomness and no goroutine.

@@ -60,7 +60,7 @@ func (f *FS) SetHook(hook func(Op) *Fault) {
 	f.hook = hook
 }
 
-// Hook returns the present hook, for the FS that a Crash returns.
+// Hook returns the current hook, for the FS that a Crash returns.
 func (f *FS) Hook() func(Op) *Fault {
 	f.mu.Lock()
 	defer f.mu.Unlock()

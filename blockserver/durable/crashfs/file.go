@@ -55,7 +55,7 @@ func (f *file) WriteAt(p []byte, off int64) (n int, err error) {
 	return n, err
 }
 
-// writeFitting writes as much of p as the disk has room for.
+// writeFitting writes as much of p as the disk has space for.
 func (f *file) writeFitting(p []byte, off int64) int {
 	room := f.fs.capacity - min(f.fs.used, f.fs.capacity)
 	if grow := int64(len(p)) + off - int64(len(f.node.data)); grow > 0 {
@@ -80,7 +80,7 @@ func (f *file) Size() (size int64, err error) {
 	return int64(len(f.node.data)), nil
 }
 
-// Allocate has nothing to do, because WriteAt takes the room at once.
+// Allocate has nothing to do, because WriteAt takes the space at once.
 func (f *file) Allocate(int64) error { return nil }
 
 // BeginWriting has nothing to do: at a crash, chance decides which written bytes are lost.

@@ -64,7 +64,8 @@ func (c computation) listOthers() (others []*wanted) {
 	return others
 }
 
-// takeShortcut relies on the first k pieces whose nodes have not been silent. Its errors prove nothing.
+// takeShortcut computes the block from the first k pieces on responsive nodes, without verifying them. After an error, the caller must
+// verify each piece.
 func (c computation) takeShortcut(ctx context.Context) (*Piece, error) {
 	chosen := slices.DeleteFunc(c.listOthers(), func(w *wanted) bool { return !slices.ContainsFunc(w.sources, c.mayAsk) })
 	chosen = chosen[:min(len(chosen), c.stripe.Code.Data())]

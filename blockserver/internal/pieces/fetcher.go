@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// avoidFor is how long the first round skips a node that has not answered.
+	// avoidFor is how long the first round skips a node that has not responded.
 	avoidFor = 15 * time.Second
 	// memoryWait bounds the wait for memory that the Fetcher's other work uses.
 	memoryWait = 2 * time.Second
-	// The second round asks a busy node again so often. The pause doubles each time.
+	// The second round retries a busy node this many times, with exponential backoff.
 	maxBusyRetries = 6
 	firstBusyPause = 20 * time.Millisecond
 	// One stripe has at most inFlightBytes on their way, but at least minInFlight pieces.
@@ -164,7 +164,7 @@ func (f *Fetcher) gatherOnce(ctx context.Context, all []*wanted, need, inFlight 
 	group.Wait()
 }
 
-// fetchNext fetches blocks from the line until one is taken. It returns false if none is left.
+// fetchNext fetches blocks from the queue until one is taken. It returns false if none is left.
 func (f *Fetcher) fetchNext(ctx context.Context, line <-chan *wanted, r round) bool {
 	for w := range line {
 		if f.fetch(ctx, w, r); w.taken {
@@ -207,7 +207,7 @@ func (f *Fetcher) read(ctx context.Context, source string, w *wanted, r round, t
 		return take(content, 0)
 	}
 	if r == hasty && !f.beginAsking(source) {
-		return protocol.Errorf(protocol.Unavailable, "the node has not answered lately")
+		return protocol.Errorf(protocol.Unavailable, "the node has not responded recently")
 	}
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
@@ -218,7 +218,7 @@ func (f *Fetcher) read(ctx context.Context, source string, w *wanted, r round, t
 	}
 	err := f.send(ctx, source, protocol.PathBlocks+"/"+w.hash.String(), req, resp, r)
 	if ctx.Err() == nil {
-		f.noteAnswer(source, err)
+		f.noteResponse(source, err)
 	}
 	if err != nil {
 		return err
@@ -270,7 +270,7 @@ func (f *Fetcher) mayAsk(source string) bool {
 	return time.Now().After(f.avoided[source])
 }
 
-// beginAsking is mayAsk for a request that is sent now. Only one request finds out whether a silent node is back.
+// beginAsking is mayAsk for a request that is sent now. Only one request at a time probes a silent node.
 func (f *Fetcher) beginAsking(source string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -284,7 +284,7 @@ func (f *Fetcher) beginAsking(source string) bool {
 	return true
 }
 
-func (f *Fetcher) noteAnswer(source string, err error) {
+func (f *Fetcher) noteResponse(source string, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch protocol.KindOf(err) {

@@ -39,7 +39,7 @@ func TestWorkWaitsForMemory(t *testing.T) {
 func TestOneRequestProbesASilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := New(Config{})
-		f.noteAnswer("node", protocol.Errorf(protocol.Unavailable, "silent"))
+		f.noteResponse("node", protocol.Errorf(protocol.Unavailable, "silent"))
 		if f.mayAsk("node") || f.beginAsking("node") || !f.beginAsking("other") {
 			t.Error("not only the silent node is avoided")
 		}
@@ -47,7 +47,7 @@ func TestOneRequestProbesASilentNode(t *testing.T) {
 		if !f.mayAsk("node") || !f.beginAsking("node") || f.beginAsking("node") {
 			t.Error("not exactly one request probes the node")
 		}
-		f.noteAnswer("node", protocol.Errorf(protocol.NotFound, "an answer"))
+		f.noteResponse("node", protocol.Errorf(protocol.NotFound, "an answer"))
 		if !f.beginAsking("node") || !f.mayAsk("node") {
 			t.Error("the node is avoided although it has answered")
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // Survey fetches and verifies the data blocks of a new stripe, and returns the recipe with their forms and with the
-// parity. A block has the form of its first source that answers. If no source gives a block, unreadable is its hash.
+// parity. A block has the form of its first source that responds. If no source gives a block, unreadable is its hash.
 // Errors: NotFound, Unavailable, Busy, InvalidArgument, and Internal if the parity fails its test.
 func (f *Fetcher) Survey(ctx context.Context, order *pb.Recipe) (surveyed *pb.Recipe, unreadable []byte, err error) {
 	code := protocol.Code(order.GetCode())
@@ -19,7 +19,7 @@ func (f *Fetcher) Survey(ctx context.Context, order *pb.Recipe) (surveyed *pb.Re
 		return nil, nil, err
 	}
 	if len(order.GetPieces()) != code.Data() {
-		return nil, nil, protocol.Errorf(protocol.InvalidArgument, "a survey for the code %s names %d blocks, not %d", code, code.Data(), len(order.GetPieces()))
+		return nil, nil, protocol.Errorf(protocol.InvalidArgument, "a survey for the erasure code %s names %d blocks, not %d", code, code.Data(), len(order.GetPieces()))
 	}
 	var adding sync.Mutex
 	var blocks []*wanted

@@ -119,7 +119,7 @@ func ParseHeader(in []byte) (Header, error) {
 		return Header{}, protocol.Errorf(protocol.Corrupt, "the header's checksum is wrong")
 	case binary.BigEndian.Uint16(b[12:]) != format || binary.BigEndian.Uint16(b[14:]) != 0 ||
 		binary.LittleEndian.Uint32(b[4:]) != HeaderSize-8:
-		return Header{}, protocol.Errorf(protocol.Unsupported, "block file format %d with flags %#x; this program reads format %d",
+		return Header{}, protocol.Errorf(protocol.Unsupported, "block file format %d with flags %#x; this program reads format %d, so use a later release",
 			binary.BigEndian.Uint16(b[12:]), binary.BigEndian.Uint16(b[14:]), format)
 	}
 	h := Header{
@@ -130,9 +130,9 @@ func ParseHeader(in []byte) (Header, error) {
 	}
 	switch {
 	case !h.slots[0].good && !h.slots[1].good:
-		return Header{}, protocol.Errorf(protocol.Corrupt, "neither version slot is readable")
+		return Header{}, protocol.Errorf(protocol.Corrupt, "the header is damaged: neither version slot is readable")
 	case h.PlainSize > protocol.MaxBlockSize || h.StoredSize > protocol.MaxStoredSize:
-		return Header{}, protocol.Errorf(protocol.Corrupt, "sizes %d and %d are above the limits", h.PlainSize, h.StoredSize)
+		return Header{}, protocol.Errorf(protocol.Corrupt, "the header is damaged: sizes %d and %d are above the limits", h.PlainSize, h.StoredSize)
 	}
 	return h, nil
 }

@@ -80,7 +80,7 @@ func (b *Bed) stop() {
 	}
 }
 
-// put stores plain at version counter and checks that the answer has version want.
+// put stores plain at version counter and checks that the response has version want.
 func (b *Bed) put(plain []byte, counter, want uint64) protocol.Hash {
 	b.t.Helper()
 	h := protocol.HashOf(plain)

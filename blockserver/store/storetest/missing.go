@@ -32,7 +32,7 @@ func (b *Bed) fillTwoDisks() (here, there []protocol.Hash) {
 }
 
 // missingDisk: a node runs with the disks that are here. If a block may be on the missing
-// disk, the node answers that it does not know, and never that the block is absent or
+// disk, the node responds that it does not know, and never that the block is absent or
 // deleted. It does not write to an empty folder in that disk's place. When the disk is
 // back, all blocks are there again.
 func missingDisk(t *testing.T, b *Bed) {
@@ -64,7 +64,7 @@ func missingDisk(t *testing.T, b *Bed) {
 		_, err = b.Verify(t.Context(), here[0])
 		b.wantKind(0, err)
 	}
-	// The block is removed from the disk that is here, but the answer is no
+	// The block is removed from the disk that is here, but the response is no
 	// acknowledgement, because the missing disk may have the block too.
 	_, err := b.Delete(t.Context(), here[0], version(3))
 	b.wantKind(protocol.Disk, err)
@@ -88,7 +88,7 @@ func missingDisk(t *testing.T, b *Bed) {
 	}
 }
 
-// forgottenDisk: after an operator has said that a disk will not return, the node answers
+// forgottenDisk: after an operator has said that a disk will not return, the node responds
 // that the disk's blocks are absent. If the disk is connected again after all, it works
 // like any other.
 func forgottenDisk(t *testing.T, b *Bed) {

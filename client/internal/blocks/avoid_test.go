@@ -71,7 +71,7 @@ func TestFullNodesRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 4)
 		full := w.nodes[0]
-		full.setPut(answerError(protocol.Full))
+		full.setPut(responseError(protocol.Full))
 		for i := range 10 {
 			if got := w.storeBlock(i); slices.Contains(got, 1) {
 				t.Fatalf("a full node took a block: %v", got)
@@ -85,7 +85,7 @@ func TestFullNodesRead(t *testing.T) {
 			t.Errorf("a full node is well %v, has room %v", r.isHealthy(1), r.hasRoom(1))
 		}
 		plain := []byte("the block")
-		full.setGet(answerWith(plain, false))
+		full.setGet(respondWith(plain, false))
 		if got, err := w.fleet.Fetch(t.Context(), Ref{Hash: protocol.HashOf(plain), Size: len(plain), Copies: []Copy{{1, true}}}); err != nil || !bytes.Equal(got, plain) {
 			t.Errorf("reading from a full node: %q, %v", got, err)
 		}
@@ -117,7 +117,7 @@ func TestStatesAreRenewed(t *testing.T) {
 		if l, err := w.fleet.currentLayout(t.Context(), false); err != nil || l != old || w.layoutRequests() != 1 {
 			t.Fatalf("a young layout was asked for %d times, %v", w.layoutRequests(), err)
 		}
-		aged := newLayout(old.answer, time.Now().Add(-troubledAge-time.Second))
+		aged := newLayout(old.response, time.Now().Add(-troubledAge-time.Second))
 		w.fleet.layouts.current.Store(aged)
 		if l, err := w.fleet.currentLayout(t.Context(), false); err != nil || l != aged {
 			t.Fatalf("an old layout is not used on: %v", err)
@@ -129,7 +129,7 @@ func TestStatesAreRenewed(t *testing.T) {
 	})
 }
 
-// silence makes nodes 2 and 3 of three look as if they had answered neither the leader nor this client.
+// silence makes nodes 2 and 3 of three look as if they had responded to neither the leader nor this client.
 func (w *world) silence() {
 	w.layout.LayoutVersion++
 	for i := range w.nodes[1:] {
@@ -140,7 +140,7 @@ func (w *world) silence() {
 	}
 }
 
-// TestSilentNodesAreNotAwaited: two of three nodes do not answer, and the leader knows that. A put does not try them
+// TestSilentNodesAreNotAwaited: two of three nodes do not respond, and the leader knows that. A put does not try them
 // in each round, because it would wait for them each time. This is also so if it has learnt that in line.
 func TestSilentNodesAreNotAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

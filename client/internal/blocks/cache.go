@@ -183,7 +183,7 @@ func (c *Cache) fetch(ctx context.Context, r Ref) (*Block, error) {
 	return b, nil
 }
 
-// await returns the result of another reader's fetch; nil if it has failed or ctx has ended.
+// await returns the result of another reader's fetch; nil if it has failed or ctx is done.
 func (c *Cache) await(ctx context.Context, key blockKey, f *sharedFetch) *Block {
 	select {
 	case <-f.done:
@@ -250,7 +250,7 @@ func (c *Cache) Used() int64 {
 	return c.used
 }
 
-// Close forgets all blocks. Readers can go on with those that they have.
+// Close forgets all blocks. Readers can continue with those that they have.
 func (c *Cache) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -20,7 +20,7 @@ import (
 type cacheWorld struct {
 	*world
 	cache *Cache
-	// wait holds up the answers of the blockserver, if it is set.
+	// wait holds up the responses of the blockserver, if it is set.
 	wait chan struct{}
 
 	mu     sync.Mutex
@@ -72,7 +72,7 @@ func (w *cacheWorld) read(r Ref) (fetched bool) {
 	return fetched
 }
 
-// setWait holds up all further answers until the channel is closed.
+// setWait holds up all further responses until the channel is closed.
 func (w *cacheWorld) setWait(wait chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 )
 
 // Codec compresses and decompresses whole blocks with pooled state. It is safe for
-// concurrent use; at most as many calls run at once as there are processors.
+// concurrent use; at most as many calls run at once as there are CPUs.
 type Codec struct {
 	encoder *zstd.Encoder
 	decoder *zstd.Decoder
@@ -44,7 +44,7 @@ func (c *Codec) Encode(dst, plain []byte) []byte {
 
 const (
 	// smallestSampled is the length from which on samples decide whether it is worth compressing
-	// a block. Otherwise much of a client's processor time would go into trying to compress
+	// a block. Otherwise much of a client's CPU time would go into trying to compress
 	// pictures, archives and encrypted data.
 	smallestSampled = 256 << 10
 	// sampleSize is the length of a sample, and sampleEvery the distance between two.

@@ -37,7 +37,7 @@ func (f *Fleet) putDirectly(l *layout, p *Parcel, u protocol.Version, warm bool,
 		if !f.isSound(p) {
 			return false, nil
 		}
-		b := direct.Block{Hash: p.Hash, Version: u, PlainSize: p.Plain, Frames: p.Body, Warm: warm, Pass: string(l.answer.GetPass())}
+		b := direct.Block{Hash: p.Hash, Version: u, PlainSize: p.Plain, Frames: p.Body, Warm: warm, Pass: string(l.response.GetPass())}
 		from := f.directCaller(ctx)
 		ack, done, err := awaitDirect(ctx, func() ([]byte, error) {
 			ack, err := node.Put(from, b)
@@ -70,7 +70,7 @@ func (f *Fleet) getDirectly(h protocol.Hash, resp *fasthttp.Response) shortcut {
 	}
 }
 
-// awaitDirect returns what call returns; done is false if that has failed. The only error is UnknownOutcome, if ctx ends
+// awaitDirect returns what call returns; done is false if that has failed. The only error is UnknownOutcome, if ctx is done
 // first. Then call still runs, and its buffer must never return to the pool.
 func awaitDirect(ctx context.Context, call func() ([]byte, error)) (body []byte, done bool, err error) {
 	var got []byte
@@ -84,7 +84,7 @@ func awaitDirect(ctx context.Context, call func() ([]byte, error)) (body []byte,
 	case failed := <-ended:
 		return got, failed == nil, nil
 	case <-ctx.Done():
-		return nil, false, protocol.Errorf(protocol.UnknownOutcome, "the disk has not answered: %w", ctx.Err())
+		return nil, false, protocol.Errorf(protocol.UnknownOutcome, "the disk has not responded: %w", ctx.Err())
 	}
 }
 

@@ -49,7 +49,7 @@ func newNearBed(t *testing.T) *nearBed {
 	b := &nearBed{world: newWorld(t, 1), plain: bytes.Repeat([]byte("block"), 1000)}
 	b.parcel, _ = b.newParcel(b.plain)
 	b.near = &nearNode{id: 1, frames: b.parcel.Body}
-	b.nodes[0].setGet(answerWith(b.plain, false))
+	b.nodes[0].setGet(respondWith(b.plain, false))
 	b.fleet.cfg.Direct = &direct.Table{}
 	b.fleet.cfg.Direct.Add(b.nodes[0].addr, b.near)
 	return b

@@ -40,7 +40,7 @@ type world struct {
 	reports  map[string]int
 	told     []*pb.ClaimsRequest
 	prepared []int
-	// wants are the prepare answers by bucket; failing makes prepare fail.
+	// wants are the prepare responses by bucket; failing makes prepare fail.
 	wants   map[string]*pb.PrepareAnswer
 	failing bool
 	live    map[protocol.Hash]bool
@@ -52,14 +52,14 @@ type world struct {
 	hold chan struct{}
 }
 
-// node is a blockserver that answers with the test's functions.
+// node is a blockserver that responds with the test's functions.
 type node struct {
 	id   protocol.NodeID
 	addr string
 	port *port
 
 	mu sync.Mutex
-	// get answers a GET, put an upload; nil answers correctly.
+	// get responds to a GET, put an upload; nil responds correctly.
 	get  func(ctx *fasthttp.RequestCtx) error
 	put  func(ctx *fasthttp.RequestCtx) error
 	hits int
@@ -186,8 +186,8 @@ func (n *node) storeAndAck(ctx *fasthttp.RequestCtx) error {
 	return rpc.Reply(ctx, 201, a)
 }
 
-// answerWith answers with body, marked as zstd if asked.
-func answerWith(body []byte, zstd bool) func(*fasthttp.RequestCtx) error {
+// respondWith responds with body, marked as zstd if asked.
+func respondWith(body []byte, zstd bool) func(*fasthttp.RequestCtx) error {
 	return func(ctx *fasthttp.RequestCtx) error {
 		if zstd {
 			ctx.Response.Header.Set(fasthttp.HeaderContentEncoding, "zstd")
@@ -197,7 +197,7 @@ func answerWith(body []byte, zstd bool) func(*fasthttp.RequestCtx) error {
 	}
 }
 
-func answerError(k protocol.Kind) func(*fasthttp.RequestCtx) error {
+func responseError(k protocol.Kind) func(*fasthttp.RequestCtx) error {
 	return func(*fasthttp.RequestCtx) error { return protocol.Errorf(k, "says the fake") }
 }
 

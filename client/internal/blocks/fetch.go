@@ -47,7 +47,7 @@ func (f *Fleet) Fetch(ctx context.Context, r Ref) (plain []byte, err error) {
 	}
 	line := f.rankCopies(l, r)
 	if len(line) == 0 {
-		return nil, protocol.Errorf(protocol.DataLost, "block %s: the metaservers know no copy", r.Hash)
+		return nil, protocol.Errorf(protocol.DataLost, "block %s: the metaservers know no copy; `ashlar doctor` says what helps", r.Hash)
 	}
 	size := max(r.Size, 0)
 	if !f.down.acquire(ctx, size) {
@@ -149,7 +149,7 @@ func (r leadRequest) end() {
 
 // finishLosers recycles the buffers of the requests that end after the first success. A lost race
 // does not show whether a node was only slow or hangs. So if the first request is still open, it
-// goes on until it is answered or times out, and reads prefer other nodes meanwhile. One such
+// continues until it is served or times out, and reads prefer other nodes meanwhile. One such
 // request for each node is enough.
 func (f *Fleet) finishLosers(first leadRequest, results chan fetchResult, pending int) {
 	if pending == 0 {
@@ -191,7 +191,7 @@ type rankedCopy struct {
 }
 
 // rankCopies sorts r's nodes, best first: healthy nodes, trusted copies, nodes that are not slow, this host, this
-// zone, nodes that are not about to be removed, then the fastest expected answer, with a bonus for the warm copy.
+// zone, nodes that are not about to be removed, then the fastest expected response, with a bonus for the warm copy.
 func (f *Fleet) rankCopies(l *layout, r Ref) []protocol.NodeID {
 	list, slow := make([]rankedCopy, 0, len(r.Copies)), f.slowAbove(r.Copies)
 	warm := f.findWarm(l, r)
@@ -245,7 +245,7 @@ func (f *Fleet) getBlock(ctx context.Context, l *layout, n protocol.NodeID, r Re
 	if r.Pass != "" {
 		setPass(req, []byte(r.Pass))
 	} else {
-		setPass(req, l.answer.GetPass())
+		setPass(req, l.response.GetPass())
 	}
 	size := r.Size
 	if size < 0 {

@@ -46,29 +46,29 @@ func TestLyingNodes(t *testing.T) {
 		// reported is the cause in the report to the leader, if there is one.
 		reported protocol.Kind
 	}{
-		{"other bytes", answerWith(zstd(bytes.ToUpper(plain)), true), protocol.HashMismatch},
-		{"other plain bytes", answerWith(bytes.ToUpper(plain), false), protocol.HashMismatch},
-		{"nothing with a success", answerWith(nil, false), protocol.ShortBody},
-		{"nothing called zstd", answerWith(nil, true), protocol.ShortBody},
-		{"half of it", answerWith(plain[:len(plain)/2], false), protocol.ShortBody},
-		{"half of a frame", answerWith(good[:len(good)/2], true), protocol.Corrupt},
-		{"a flipped bit", answerWith(flipped, true), flippedKind},
-		{"too much", answerWith(append(bytes.Clone(plain), "more"...), false), protocol.SizeExceeded},
-		{"two frames", answerWith(append(bytes.Clone(good), good...), true), protocol.SizeExceeded},
-		{"a bomb", answerWith(bomb, true), protocol.SizeExceeded},
-		{"plain called zstd", answerWith(plain, true), protocol.Corrupt},
-		{"zstd called plain", answerWith(good, false), protocol.ShortBody},
-		{"not found", answerError(protocol.NotFound), protocol.NotFound},
-		{"quarantined", answerError(protocol.Quarantined), protocol.Quarantined},
-		{"busy", answerError(protocol.Busy), 0},
-		{"internal", answerError(protocol.Internal), 0},
+		{"other bytes", respondWith(zstd(bytes.ToUpper(plain)), true), protocol.HashMismatch},
+		{"other plain bytes", respondWith(bytes.ToUpper(plain), false), protocol.HashMismatch},
+		{"nothing with a success", respondWith(nil, false), protocol.ShortBody},
+		{"nothing called zstd", respondWith(nil, true), protocol.ShortBody},
+		{"half of it", respondWith(plain[:len(plain)/2], false), protocol.ShortBody},
+		{"half of a frame", respondWith(good[:len(good)/2], true), protocol.Corrupt},
+		{"a flipped bit", respondWith(flipped, true), flippedKind},
+		{"too much", respondWith(append(bytes.Clone(plain), "more"...), false), protocol.SizeExceeded},
+		{"two frames", respondWith(append(bytes.Clone(good), good...), true), protocol.SizeExceeded},
+		{"a bomb", respondWith(bomb, true), protocol.SizeExceeded},
+		{"plain called zstd", respondWith(plain, true), protocol.Corrupt},
+		{"zstd called plain", respondWith(good, false), protocol.ShortBody},
+		{"not found", responseError(protocol.NotFound), protocol.NotFound},
+		{"quarantined", responseError(protocol.Quarantined), protocol.Quarantined},
+		{"busy", responseError(protocol.Busy), 0},
+		{"internal", responseError(protocol.Internal), 0},
 	} {
 		t.Run(lie.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, 2)
 				liar, honest := w.nodes[0], w.nodes[1]
 				liar.setGet(lie.get)
-				honest.setGet(answerWith(good, true))
+				honest.setGet(respondWith(good, true))
 				wait.Until(t, "the liar is asked", func() bool {
 					got, err := w.fleet.Fetch(t.Context(), w.refTo(plain))
 					if err != nil || !bytes.Equal(got, plain) {
@@ -96,7 +96,7 @@ func TestLyingNodes(t *testing.T) {
 	}
 }
 
-// TestHedge: if one node does not answer, the block is also requested from a second node.
+// TestHedge: if one node does not respond, the block is also requested from a second node.
 func TestHedge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
@@ -108,7 +108,7 @@ func TestHedge(t *testing.T) {
 				if first {
 					<-hold
 				}
-				return answerWith(plain, false)(ctx)
+				return respondWith(plain, false)(ctx)
 			})
 		}
 		got, err := w.fleet.Fetch(t.Context(), w.refTo(plain))
@@ -120,7 +120,7 @@ func TestHedge(t *testing.T) {
 }
 
 // TestLosersOfARace: a node that loses a race, or whose caller gives up, does not count as failing.
-// One that was overtaken is asked last until it answers. It fails if it never does.
+// One that was overtaken is asked last until it responds. It fails if it never does.
 func TestLosersOfARace(t *testing.T) {
 	const never = 2 * DefaultExchangeTimeout
 	for _, c := range []struct {
@@ -139,7 +139,7 @@ func TestLosersOfARace(t *testing.T) {
 				for i, takes := range []time.Duration{c.first, c.second} {
 					w.nodes[i].setGet(func(ctx *fasthttp.RequestCtx) error {
 						time.Sleep(takes)
-						return answerWith(plain, false)(ctx)
+						return respondWith(plain, false)(ctx)
 					})
 				}
 				ref := w.refTo(plain)
@@ -242,7 +242,7 @@ func TestOrder(t *testing.T) {
 	})
 }
 
-// FuzzDecode tests the decoder with arbitrary answers of a node.
+// FuzzDecode tests the decoder with arbitrary responses of a node.
 func FuzzDecode(f *testing.F) {
 	codec, err := NewCodec()
 	if err != nil {

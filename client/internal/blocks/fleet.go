@@ -27,12 +27,12 @@ const (
 	// maxRounds bounds how often Store goes through all candidate nodes, with a pause
 	// between two rounds.
 	maxRounds = 8
-	// maxAnswer bounds the bytes of an answer that carries no block.
-	maxAnswer = 64 << 10
+	// maxResponse bounds the bytes of a response that carries no block.
+	maxResponse = 64 << 10
 )
 
 // Doer sends one request to one server; *rpc.Client implements it. Its errors are
-// *protocol.Error. An answer with a status outside 2xx is an error too.
+// *protocol.Error. A response with a status outside 2xx is an error too.
 type Doer interface {
 	Do(ctx context.Context, addr, path string, req *fasthttp.Request, resp *fasthttp.Response) error
 }
@@ -74,7 +74,7 @@ type Fleet struct {
 	needs    needs
 	notifier *notifier
 
-	// ctx ends when Close no longer waits for the background goroutines. work counts these
+	// ctx is done when Close no longer waits for the background goroutines. work counts these
 	// goroutines.
 	ctx  context.Context
 	stop context.CancelFunc
@@ -103,7 +103,7 @@ func NewFleet(cfg Config) *Fleet {
 	return f
 }
 
-// Close waits until background uploads and reports are done or ctx ends, and then cancels
+// Close waits until background uploads and reports are done or ctx is done, and then cancels
 // those that still run. No other call may be running or follow.
 func (f *Fleet) Close(ctx context.Context) {
 	f.stragglers.closeAndWait(ctx)
@@ -123,13 +123,13 @@ func setPass(req *fasthttp.Request, pass []byte) {
 // every object.
 func (f *Fleet) NeedsPasses() bool {
 	l := f.layouts.current.Load()
-	return l != nil && access.IsLimited(string(l.answer.GetPass()))
+	return l != nil && access.IsLimited(string(l.response.GetPass()))
 }
 
 // RenewPass asks for the client's pass again. A new policy or owner of a bucket may have limited the client since it got its
-// pass to all blocks. Errors are ignored, because the old pass may do.
+// pass to all blocks. Errors are ignored, because the old pass may be enough.
 func (f *Fleet) RenewPass(ctx context.Context) {
-	if l := f.layouts.current.Load(); l == nil || len(l.answer.GetPass()) == 0 || f.NeedsPasses() {
+	if l := f.layouts.current.Load(); l == nil || len(l.response.GetPass()) == 0 || f.NeedsPasses() {
 		return
 	}
 	select {
@@ -154,7 +154,7 @@ func (f *Fleet) sendWithShortcut(ctx context.Context, l *layout, n protocol.Node
 	if !ok {
 		return protocol.Errorf(protocol.Unavailable, "node %d is not in the layout", n)
 	}
-	if !req.Header.IsPut() { // Store counts only the time until a quorum has answered
+	if !req.Header.IsPut() { // Store counts only the time until a quorum has responded
 		defer trace.Begin(ctx, trace.Blockservers).End()
 	}
 	size = max(size, 0)
@@ -171,7 +171,7 @@ func (f *Fleet) sendWithShortcut(ctx context.Context, l *layout, n protocol.Node
 	}
 	took := time.Since(begun)
 	if err != nil && ctx.Err() == nil && timed.Err() != nil {
-		err = protocol.Errorf(protocol.Unavailable, "node %d did not answer within %v: %v", n, took.Round(time.Millisecond), err)
+		err = protocol.Errorf(protocol.Unavailable, "node %d did not respond within %v: %v", n, took.Round(time.Millisecond), err)
 	}
 	// A request that the caller cuts off has an unknown outcome, but that is no fault of the node,
 	// unless it has used up a long time limit.

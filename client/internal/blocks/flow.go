@@ -43,7 +43,7 @@ type waiter struct {
 }
 
 // acquire waits, in order, until the bytes in flight are below the limit, and adds size.
-// It returns false if ctx ended first; after true, the caller must call release.
+// It returns false if ctx was done first; after true, the caller must call release.
 func (w *flow) acquire(ctx context.Context, size int) bool {
 	e := &waiter{size, make(chan struct{})}
 	w.mu.Lock()

@@ -32,7 +32,7 @@ func TestSlowLink(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				return answerWith(n.kept[string(h[:])], true)(ctx)
+				return respondWith(n.kept[string(h[:])], true)(ctx)
 			})
 		}
 		rng := rand.NewChaCha8([32]byte{})
@@ -95,7 +95,7 @@ func TestFlow(t *testing.T) {
 	}
 }
 
-// TestHangingNode: a node that accepts a block and never answers fails after the request
+// TestHangingNode: a node that accepts a block and never responds fails after the request
 // timeout, without the extra time for the bytes.
 func TestHangingNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -26,11 +26,11 @@ const (
 	troubledAge = 3 * time.Second
 )
 
-// layout is a metaserver's answer about which nodes store which blocks. It never changes.
+// layout is a metaserver's response about which nodes store which blocks. It never changes.
 type layout struct {
-	answer  *pb.Layout
-	nodes   map[protocol.NodeID]*pb.BlockNode
-	fetched time.Time
+	response *pb.Layout
+	nodes    map[protocol.NodeID]*pb.BlockNode
+	fetched  time.Time
 	// refreshing: a newer layout is being requested in the background.
 	refreshing atomic.Bool
 	// refused: a node has refused the client's pass, so a new one is needed.
@@ -38,7 +38,7 @@ type layout struct {
 }
 
 func newLayout(a *pb.Layout, now time.Time) *layout {
-	l := &layout{answer: a, nodes: make(map[protocol.NodeID]*pb.BlockNode, len(a.GetNodes())), fetched: now}
+	l := &layout{response: a, nodes: make(map[protocol.NodeID]*pb.BlockNode, len(a.GetNodes())), fetched: now}
 	for _, n := range a.GetNodes() {
 		l.nodes[protocol.NodeID(n.GetNode())] = n
 	}
@@ -50,7 +50,7 @@ func partition(h protocol.Hash) int { return int(h[0])<<4 | int(h[1])>>4 }
 
 // maxAge returns how long l may be used before a refresh.
 func (l *layout) maxAge() time.Duration {
-	for _, n := range l.answer.GetNodes() {
+	for _, n := range l.response.GetNodes() {
 		if !takesNewBlocks(n.GetState()) {
 			return troubledAge
 		}
@@ -62,12 +62,12 @@ func (l *layout) maxAge() time.Duration {
 // cluster's default. If the layout has no such table, because it is older than the
 // bucket's setting, it returns the cluster's table and found is false.
 func (l *layout) tableFor(redundancy int) (table []uint32, width int, found bool) {
-	for _, own := range l.answer.GetOwn() {
+	for _, own := range l.response.GetOwn() {
 		if int(own.GetRedundancy()) == redundancy {
 			return own.GetTable(), int(own.GetWidth()), true
 		}
 	}
-	return l.answer.GetTable(), int(l.answer.GetWidth()), redundancy == 0 || redundancy == int(l.answer.GetRedundancy())
+	return l.response.GetTable(), int(l.response.GetWidth()), redundancy == 0 || redundancy == int(l.response.GetRedundancy())
 }
 
 // preferredNodes returns the nodes where h belongs, best first, including spares.
@@ -90,7 +90,7 @@ func (l *layout) preferredNodes(h protocol.Hash, redundancy int) []protocol.Node
 // that the load of a failed node spreads over all of them.
 func (l *layout) otherNodes(h protocol.Hash, preferred []protocol.NodeID) []protocol.NodeID {
 	var out []protocol.NodeID
-	for _, n := range l.answer.GetNodes() {
+	for _, n := range l.response.GetNodes() {
 		id := protocol.NodeID(n.GetNode())
 		if n.GetState() != pb.NodeState_NODE_STATE_REMOVED && !slices.Contains(preferred, id) {
 			out = append(out, id)
@@ -129,13 +129,13 @@ func rankNode(h protocol.Hash, n protocol.NodeID) uint64 {
 // layouts holds the newest layout.
 type layouts struct {
 	current atomic.Pointer[layout]
-	// atLeast is the highest layout version mentioned in any answer.
+	// atLeast is the highest layout version mentioned in any response.
 	atLeast atomic.Uint64
 	// asking is a lock; its holder is requesting a layout.
 	asking chan struct{}
-	// revokedMark is that of the last answer. The holder of asking uses it.
+	// revokedMark is that of the last response. The holder of asking uses it.
 	revokedMark uint64
-	// outage is the last request for a layout that no metaserver has answered.
+	// outage is the last request for a layout that got no response.
 	outage atomic.Pointer[outage]
 }
 
@@ -144,7 +144,7 @@ type outage struct {
 	ended time.Time
 }
 
-// failedSince returns the error of a request that has waited in vain until after t; nil if a later one has succeeded.
+// failedSince returns the error of a request that has waited for nothing until after t; nil if a later one has succeeded.
 func (c *layouts) failedSince(t time.Time) error {
 	o, l := c.outage.Load(), c.current.Load()
 	if o == nil || !o.ended.After(t) || l != nil && l.fetched.After(o.ended) {
@@ -156,11 +156,11 @@ func (c *layouts) failedSince(t time.Time) error {
 // usable returns the current layout, or nil if it must be requested again.
 func (c *layouts) usable(refresh bool) *layout {
 	l := c.current.Load()
-	if l == nil || l.answer.GetLayoutVersion() < c.atLeast.Load() {
+	if l == nil || l.response.GetLayoutVersion() < c.atLeast.Load() {
 		return nil
 	}
 	age := time.Since(l.fetched)
-	if (refresh || l.refused.Load()) && age > layoutAge || len(l.answer.GetPass()) > 0 && age > access.PassLifetime/2 {
+	if (refresh || l.refused.Load()) && age > layoutAge || len(l.response.GetPass()) > 0 && age > access.PassLifetime/2 {
 		return nil
 	}
 	return l
@@ -168,7 +168,7 @@ func (c *layouts) usable(refresh bool) *layout {
 
 // currentLayout returns the layout to use. It requests a new one if there is none, if a
 // newer version exists, or if refresh is set and the layout is older than layoutAge. If
-// no server answers, it returns the old one.
+// no server responds, it returns the old one.
 func (f *Fleet) currentLayout(ctx context.Context, refresh bool) (*layout, error) {
 	c := &f.layouts
 	if l := c.usable(refresh); l != nil {
@@ -205,7 +205,7 @@ func (f *Fleet) currentLayout(ctx context.Context, refresh bool) (*layout, error
 }
 
 // layoutFor returns the layout for blocks with need n. If the current layout has no table
-// for n's number of copies, it requests a new one, unless the layout is younger than
+// for n's replication factor, it requests a new one, unless the layout is younger than
 // layoutAge.
 func (f *Fleet) layoutFor(ctx context.Context, refresh bool, n Need) (*layout, error) {
 	l, err := f.currentLayout(ctx, refresh)
@@ -235,9 +235,9 @@ func (f *Fleet) fetchLayout(ctx context.Context) (*layout, error) {
 	}
 	l := newLayout(&a, time.Now())
 	f.layouts.current.Store(l)
-	// If a lagging replica answered, this layout may be old. It is used until another
-	// answer mentions a newer version.
-	f.layouts.atLeast.Store(l.answer.GetLayoutVersion())
+	// If a lagging replica responded, this layout may be old. It is used until another
+	// response mentions a newer version.
+	f.layouts.atLeast.Store(l.response.GetLayoutVersion())
 	return l, nil
 }
 

@@ -25,18 +25,18 @@ func (f *Fleet) sendLiveBatch(ctx context.Context, bucket string, batch []*query
 	}
 	live, err := f.askPrepare(ctx, bucket, packed)
 	for i, q := range batch {
-		q.answer = err == nil && len(live) == len(batch) && live[i]
+		q.response = err == nil && len(live) == len(batch) && live[i]
 	}
 }
 
 // askPrepare asks which of the packed hashes are live for bucket. It also records the
-// layout version and the bucket's need from the answer.
+// layout version and the bucket's need from the response.
 func (f *Fleet) askPrepare(ctx context.Context, bucket string, packed []byte) ([]bool, error) {
 	var a pb.PrepareAnswer
 	if err := f.meta.Read(ctx, protocol.PathPrepare, &pb.PrepareRequest{Hashes: packed, Bucket: bucket}, &a); err != nil {
 		return nil, err
 	}
 	f.layouts.noteVersion(a.GetLayoutVersion())
-	f.needs.noteAnswer(bucket, &a)
+	f.needs.noteResponse(bucket, &a)
 	return a.GetLive(), nil
 }

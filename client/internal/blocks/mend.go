@@ -22,7 +22,7 @@ func (f *Fleet) FetchFrames(ctx context.Context, h protocol.Hash, n protocol.Nod
 	req.Header.SetMethod(fasthttp.MethodGet)
 	req.Header.Set(fasthttp.HeaderAcceptEncoding, "zstd")
 	req.Header.Set(protocol.HeaderOwnFile, "1")
-	setPass(req, l.answer.GetPass())
+	setPass(req, l.response.GetPass())
 	if err := f.sendRequest(ctx, l, n, blockPath(h), protocol.MaxBlockSize, req, resp); err != nil {
 		return nil, err
 	}

@@ -21,22 +21,22 @@ type Need struct{ Redundancy, Quorum int }
 // the quorum.
 func (n Need) withDefaults(l *layout) Need {
 	if n.Quorum <= 0 {
-		n.Quorum = max(1, int(l.answer.GetQuorum()))
+		n.Quorum = max(1, int(l.response.GetQuorum()))
 	}
 	if n.Redundancy <= 0 {
-		n.Redundancy = int(l.answer.GetRedundancy())
+		n.Redundancy = int(l.response.GetRedundancy())
 	}
 	n.Redundancy = max(n.Redundancy, n.Quorum)
 	return n
 }
 
-// needs remembers the need of each bucket, as the last prepare answer stated it.
+// needs remembers the need of each bucket, as the last prepare response stated it.
 type needs struct {
 	mu    sync.Mutex
 	known map[string]knownNeed
 }
 
-// knownNeed is a need and the version of the answer that stated it.
+// knownNeed is a need and the version of the response that stated it.
 type knownNeed struct {
 	need      Need
 	hasQuota  bool
@@ -44,9 +44,9 @@ type knownNeed struct {
 	version   protocol.Version
 }
 
-// noteAnswer stores the need of bucket from a, unless a later answer is known. If MaxNeeds
+// noteResponse stores the need of bucket from a, unless a later response is known. If MaxNeeds
 // buckets are stored, it removes an arbitrary one.
-func (k *needs) noteAnswer(bucket string, a *pb.PrepareAnswer) {
+func (k *needs) noteResponse(bucket string, a *pb.PrepareAnswer) {
 	n := Need{int(min(a.GetRedundancy(), protocol.MaxRedundancy)), int(min(a.GetQuorum(), protocol.MaxRedundancy))}
 	if bucket == "" || n.Redundancy == 0 || n.Quorum == 0 {
 		return
@@ -83,8 +83,8 @@ func (k *needs) forget(bucket string) {
 }
 
 // Need returns how many copies the blocks of a bucket should have. It uses the last
-// prepare answer, or requests one if there is none. The result is only a hint. It is zero
-// if no server answers.
+// prepare response, or requests one if there is none. The result is only a hint. It is zero
+// if no server responds.
 func (f *Fleet) Need(ctx context.Context, bucket string) Need {
 	if n, ok := f.needs.get(bucket); ok || bucket == "" {
 		return n
@@ -93,20 +93,20 @@ func (f *Fleet) Need(ctx context.Context, bucket string) Need {
 	defer cancel()
 	_, err := f.askPrepare(ctx, bucket, nil)
 	if err != nil {
-		f.cfg.Logger.Debug("could not ask how many copies a bucket wants", "bucket", bucket, "err", err)
+		f.cfg.Logger.Debug("could not get the replication factor of a bucket", "bucket", bucket, "err", err)
 	}
 	n, _ := f.needs.get(bucket)
 	return n
 }
 
-// HasQuota reports whether the last prepare answer said that the bucket has a quota. It sends no request.
+// HasQuota reports whether the last prepare response said that the bucket has a quota. It sends no request.
 func (f *Fleet) HasQuota(bucket string) bool {
 	f.needs.mu.Lock()
 	defer f.needs.mu.Unlock()
 	return f.needs.known[bucket].hasQuota
 }
 
-// BlockSize returns the size that the last prepare answer named for the bucket's blocks, or 0. It sends no request.
+// BlockSize returns the size that the last prepare response named for the bucket's blocks, or 0. It sends no request.
 func (f *Fleet) BlockSize(bucket string) int {
 	f.needs.mu.Lock()
 	defer f.needs.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// prepareAnswer is an answer with this redundancy, quorum and version.
-func prepareAnswer(redundancy, quorum uint32, counter uint64) *pb.PrepareAnswer {
+// prepareResponse is a response with this redundancy, quorum and version.
+func prepareResponse(redundancy, quorum uint32, counter uint64) *pb.PrepareAnswer {
 	return &pb.PrepareAnswer{Redundancy: redundancy, Quorum: quorum, Version: &pb.Version{Generation: 1, Counter: counter}}
 }
 
@@ -53,12 +53,12 @@ func TestStoreByNeed(t *testing.T) {
 	})
 }
 
-// TestNeed: the need of a bucket is requested once, updated by every newer answer,
-// requested again after ForgetNeed, and zero if no server answers.
+// TestNeed: the need of a bucket is requested once, updated by every newer response,
+// requested again after ForgetNeed, and zero if no server responds.
 func TestNeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
-		w.wants = map[string]*pb.PrepareAnswer{"one": prepareAnswer(1, 1, 5), "five": prepareAnswer(5, 2, 5)}
+		w.wants = map[string]*pb.PrepareAnswer{"one": prepareResponse(1, 1, 5), "five": prepareResponse(5, 2, 5)}
 		need := func(bucket string, want Need, asked int) {
 			t.Helper()
 			if got := w.fleet.Need(t.Context(), bucket); got != want || len(w.prepared) != asked {
@@ -69,13 +69,13 @@ func TestNeed(t *testing.T) {
 		need("one", Need{1, 1}, 1)
 		need("five", Need{5, 2}, 2)
 		need("", Need{}, 2)
-		w.wants["one"] = prepareAnswer(3, 2, 4)
+		w.wants["one"] = prepareResponse(3, 2, 4)
 		w.fleet.IsLive(t.Context(), "one", protocol.HashOf(nil))
 		need("one", Need{1, 1}, 3)
-		w.wants["one"] = prepareAnswer(3, 2, 6)
+		w.wants["one"] = prepareResponse(3, 2, 6)
 		w.fleet.IsLive(t.Context(), "one", protocol.HashOf(nil))
 		need("one", Need{3, 2}, 4)
-		w.wants["one"] = prepareAnswer(2, 2, 6)
+		w.wants["one"] = prepareResponse(2, 2, 6)
 		w.fleet.ForgetNeed("one")
 		need("one", Need{2, 2}, 5)
 		w.wants["one"] = &pb.PrepareAnswer{}
@@ -99,12 +99,12 @@ func TestNeedsAreBounded(t *testing.T) {
 	var k needs
 	for i := range 2 * MaxNeeds {
 		bucket := fmt.Sprint("bucket-", i)
-		k.noteAnswer(bucket, prepareAnswer(1, 1, 1))
+		k.noteResponse(bucket, prepareResponse(1, 1, 1))
 		if n, ok := k.get(bucket); !ok || n != (Need{1, 1}) || len(k.known) != min(i+1, MaxNeeds) {
 			t.Fatalf("bucket %d: %+v, %v, %d buckets", i, n, ok, len(k.known))
 		}
 	}
-	k.noteAnswer("bucket", prepareAnswer(1<<31, 1<<31, 1))
+	k.noteResponse("bucket", prepareResponse(1<<31, 1<<31, 1))
 	if n, _ := k.get("bucket"); n != (Need{protocol.MaxRedundancy, protocol.MaxRedundancy}) {
 		t.Errorf("what is far too much is taken as %+v", n)
 	}

@@ -170,13 +170,13 @@ func (t *notifier) send(ctx context.Context, path string, req, ans rpc.Message) 
 	defer cancel()
 	err := t.meta.Read(timed, path, req, ans)
 	if err != nil {
-		t.logger.Warn("could not tell the metaservers about late claims or bad copies", "path", path, "err", err)
+		t.logger.Warn("could not report new or bad copies of blocks to the metaservers; their next inventory finds them", "path", path, "err", err)
 	}
 	return err == nil
 }
 
 // drain sends the queued claims and reports without pauses. It returns when all are sent
-// or ctx has ended.
+// or ctx is done.
 func (t *notifier) drain(ctx context.Context) {
 	t.mu.Lock()
 	t.hurried = true

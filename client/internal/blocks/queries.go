@@ -26,15 +26,15 @@ type queries[A any] struct {
 type query[A any] struct {
 	hash protocol.Hash
 	// version is the least that a touch gives the block.
-	version protocol.Version
-	answer  A
-	done    chan struct{}
+	version  protocol.Version
+	response A
+	done     chan struct{}
 }
 
-// sendBatch sets the answers that it gets.
+// sendBatch sets the responses that it gets.
 type sendBatch[A any] func(f *Fleet, ctx context.Context, bucket string, batch []*query[A])
 
-// ask returns the zero answer if ctx ends first.
+// ask returns the zero response if ctx is done first.
 func (s *queries[A]) ask(ctx context.Context, f *Fleet, bucket string, q *query[A], send sendBatch[A]) (none A) {
 	q.done = make(chan struct{})
 	s.mu.Lock()
@@ -49,7 +49,7 @@ func (s *queries[A]) ask(ctx context.Context, f *Fleet, bucket string, q *query[
 	}
 	select {
 	case <-q.done:
-		return q.answer
+		return q.response
 	case <-ctx.Done():
 		return none
 	}

@@ -14,7 +14,7 @@ func (l *layout) isQuorum(nodes []protocol.NodeID, quorum int) bool {
 
 // quorumZones returns in how many zones a quorum of this size must lie; 0 if zones do not count.
 func (l *layout) quorumZones(quorum int) int {
-	return min(int(min(l.answer.GetQuorumZones(), protocol.MaxRedundancy)), quorum)
+	return min(int(min(l.response.GetQuorumZones(), protocol.MaxRedundancy)), quorum)
 }
 
 // spansZones reports whether the nodes lie in at least this many zones.

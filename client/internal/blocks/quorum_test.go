@@ -26,7 +26,7 @@ func newZonedWorld(t *testing.T, zones ...string) *world {
 
 func refuseAsFull(*fasthttp.RequestCtx) error { return protocol.Errorf(protocol.Full, "no space") }
 
-// TestQuorumWaitsForAnotherZone: a spare on the first machine answers sooner than the slow second one.
+// TestQuorumWaitsForAnotherZone: a spare on the first machine responds sooner than the slow second one.
 func TestQuorumWaitsForAnotherZone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newZonedWorld(t, "a", "b", "c", "a")

@@ -13,7 +13,7 @@ const (
 	// others.
 	minPenalty = 500 * time.Millisecond
 	maxPenalty = 30 * time.Second
-	// longFailure is how long a failed request takes if the node does not answer at all. Other failures take a moment.
+	// longFailure is how long a failed request takes if the node does not respond at all. Other failures take a moment.
 	longFailure = time.Second
 	// ewmaWeight is the share of the newest sample in a node's latency.
 	ewmaWeight = 0.2
@@ -24,16 +24,16 @@ const (
 type health struct {
 	failures int
 	until    time.Time
-	// hungUntil is set by a request that got no answer.
+	// hungUntil is set by a request that got no response.
 	hungUntil time.Time
 	latency   time.Duration
-	// recent are the last samples of the latency, newest first. answered is the time of the newest.
-	recent   [slowInARow]time.Duration
-	answered time.Time
-	inflight int
+	// recent are the last samples of the latency, newest first. responded is the time of the newest.
+	recent    [slowInARow]time.Duration
+	responded time.Time
+	inflight  int
 	// lagsUntil is set by a put that had to wait long for this node alone.
 	lagsUntil time.Time
-	// overtaken is set while a read goes on that another node has answered first.
+	// overtaken is set while a read continues that another node has already served.
 	overtaken bool
 	// full counts refusals for lack of space since the last block that the node stored.
 	// Until fullUntil, new blocks go to other nodes first. Reads are not affected.
@@ -77,7 +77,7 @@ func (r *roster) endExchange(n protocol.NodeID, took time.Duration, err error) {
 			h.latency = took
 		}
 		copy(h.recent[1:], h.recent[:])
-		h.recent[0], h.answered = took, time.Now()
+		h.recent[0], h.responded = took, time.Now()
 		h.latency += time.Duration(ewmaWeight * float64(took-h.latency))
 	case protocol.KindOf(err) == protocol.Full:
 		h.full++
@@ -132,7 +132,7 @@ func (r *roster) isHealthy(n protocol.NodeID) bool {
 	return h == nil || h.until.IsZero() || h.inflight == 0 && time.Now().After(h.until)
 }
 
-// setOvertaken records whether a read at n goes on that another node has answered first. It
+// setOvertaken records whether a read at n continues that another node has already served. It
 // reports whether that is a change.
 func (r *roster) setOvertaken(n protocol.NodeID, to bool) (changed bool) {
 	r.mu.Lock()

@@ -26,7 +26,7 @@ const (
 	troubles
 )
 
-// troubleTexts has the words for each trouble, of one node and of several. lasting troubles do not pass by themselves.
+// troubleTexts has the words for each trouble, of one node and of several. lasting troubles need an operator.
 var troubleTexts = [troubles]struct {
 	one, several, next string
 	lasting            bool
@@ -34,9 +34,9 @@ var troubleTexts = [troubles]struct {
 	isFull:          {"is full", "are full", "add a disk, or delete objects and run `ashlar gc run`; `ashlar status` shows the free space", true},
 	hasBrokenDisk:   {"has a failed disk", "have failed disks", "replace the disk; `ashlar disk list` shows which", true},
 	isDown:          {"is down", "are down", "start what is down, or replace its disk; `ashlar doctor` says what helps", true},
-	isDrained:       {"is drained and does not answer", "are drained and do not answer", "add a blockserver or a disk, or start the drained one again", true},
+	isDrained:       {"is drained and does not respond", "are drained and do not respond", "add a blockserver or a disk, or start the drained one again", true},
 	isInMaintenance: {"is in maintenance", "are in maintenance", "start it again, and end the maintenance with `ashlar node maintenance N --end`", false},
-	isSilent:        {"does not answer", "do not answer", "start the servers that do not answer; `ashlar doctor` names them", false},
+	isSilent:        {"does not respond", "do not respond", "start the servers that do not respond; `ashlar doctor` names them", false},
 	refuses:         {"refuses the block", "refuse the block", "try again; if this lasts, the log of that blockserver says why", false},
 }
 
@@ -51,11 +51,11 @@ type shortage struct {
 	settled bool
 }
 
-// findShortage sorts the nodes by their last answers. A node that was not asked has a trouble only if it is down.
+// findShortage sorts the nodes by their last responses. A node that was not asked has a trouble only if it is down.
 func (d *delivery) findShortage() shortage {
 	l := d.layout
-	s := shortage{layout: l, quorum: d.need.withDefaults(l).Quorum, settled: l.answer.GetSettled()}
-	for _, node := range l.answer.GetNodes() {
+	s := shortage{layout: l, quorum: d.need.withDefaults(l).Quorum, settled: l.response.GetSettled()}
+	for _, node := range l.response.GetNodes() {
 		if node.GetState() == pb.NodeState_NODE_STATE_REMOVED {
 			continue
 		}
@@ -70,7 +70,7 @@ func (d *delivery) findShortage() shortage {
 	return s
 }
 
-// troubleOf judges a node by its state and its last answer, which is nil if it was not asked.
+// troubleOf judges a node by its state and its last response, which is nil if it was not asked.
 func troubleOf(state pb.NodeState, err error) trouble {
 	switch protocol.KindOf(err) {
 	case protocol.Full:
@@ -123,7 +123,7 @@ func (s *shortage) explain() *protocol.Obstacle {
 		o.Next = "start blockservers, or wait until they have registered; `ashlar status` shows them"
 	case registered < s.quorum:
 		o.Why += fmt.Sprintf(" (the write quorum), and the cluster has only %d", registered)
-		o.Next = fmt.Sprintf("add blockservers or disks, or keep fewer copies: `ashlar cluster set --copies %[1]d --quorum %[1]d`", registered)
+		o.Next = fmt.Sprintf("add blockservers or disks, or lower the replication factor: `ashlar cluster set --copies %[1]d --quorum %[1]d`", registered)
 	default:
 		o.Why += fmt.Sprintf(" of the cluster's %d", registered)
 	}

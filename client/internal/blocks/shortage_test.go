@@ -23,8 +23,8 @@ func TestShortage(t *testing.T) {
 		silent, full         = protocol.Unavailable, protocol.Full
 	)
 	type node struct {
-		state  pb.NodeState
-		answer protocol.Kind
+		state    pb.NodeState
+		response protocol.Kind
 	}
 	well := node{up, 0}
 	for _, c := range []struct {
@@ -37,11 +37,11 @@ func TestShortage(t *testing.T) {
 		{nodes: []node{well}, lasting: true, kind: protocol.LayoutUnready, why: "needs 2 blockservers (the write quorum), and the cluster has only 1", next: "--copies 1 --quorum 1"},
 		{nodes: []node{well}, starting: true, waits: true, kind: protocol.LayoutUnready, why: "has only 1", next: "add blockservers"},
 		{nodes: []node{well, {up, full}, {up, full}}, lasting: true, kind: full, why: "blockservers 2, 3 are full", next: "ashlar gc run"},
-		{nodes: []node{well, {up, full}, {up, silent}}, waits: true, kind: full, why: "blockserver 2 is full; blockserver 3 does not answer", next: "add a disk"},
+		{nodes: []node{well, {up, full}, {up, silent}}, waits: true, kind: full, why: "blockserver 2 is full; blockserver 3 does not respond", next: "add a disk"},
 		{nodes: []node{well, {up, protocol.Disk}}, lasting: true, waits: true, kind: silent, why: "blockserver 2 has a failed disk", next: "ashlar disk list"},
 		{nodes: []node{well, {down, silent}, {down, silent}}, lasting: true, waits: true, kind: silent, why: "blockservers 2, 3 are down", next: "ashlar doctor"},
 		{nodes: []node{well, {down, silent}, {down, silent}}, starting: true, waits: true, kind: silent, why: "are down", next: "ashlar doctor"},
-		{nodes: []node{well, {down, silent}, {up, silent}}, waits: true, kind: silent, why: "2 is down; blockserver 3 does not answer", next: "ashlar doctor"},
+		{nodes: []node{well, {down, silent}, {up, silent}}, waits: true, kind: silent, why: "2 is down; blockserver 3 does not respond", next: "ashlar doctor"},
 		{nodes: []node{well, {maintenance, silent}}, waits: true, kind: silent, why: "blockserver 2 is in maintenance", next: "--end"},
 		{nodes: []node{well, {drained, silent}}, lasting: true, waits: true, kind: silent, why: "blockserver 2 is drained", next: "add a blockserver"},
 	} {
@@ -49,8 +49,8 @@ func TestShortage(t *testing.T) {
 			w := newWorld(t, len(c.nodes))
 			w.layout.Settled = !c.starting
 			for i, n := range c.nodes {
-				if w.layout.Nodes[i].State = n.state; n.answer != 0 {
-					w.nodes[i].setPut(answerError(n.answer))
+				if w.layout.Nodes[i].State = n.state; n.response != 0 {
+					w.nodes[i].setPut(responseError(n.response))
 				}
 			}
 			if _, err := w.fleet.currentLayout(t.Context(), false); err != nil { // only a newer one counts
@@ -88,14 +88,14 @@ func TestRestartIsWaitedOut(t *testing.T) {
 	})
 }
 
-// TestOutageIsAwaitedOnce: no server answers. The blocks of a put wait for the metaservers together and once, not each
+// TestOutageIsAwaitedOnce: no server responds. The blocks of a put wait for the metaservers together and once, not each
 // in each round.
 func TestOutageIsAwaitedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.storeBlock(0)
 		for _, n := range w.nodes {
-			n.setPut(answerError(protocol.Unavailable))
+			n.setPut(responseError(protocol.Unavailable))
 		}
 		group, err := meta.NewGroup(meta.Config{Caller: w, Endpoints: []string{"meta"}}) // with real pauses
 		if err != nil {

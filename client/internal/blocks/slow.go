@@ -14,7 +14,7 @@ const (
 	slowFactor = 4
 	// slowRead comes on top for reads. It is more than a read from a nearby zone costs.
 	slowRead = 25 * time.Millisecond
-	// slowInARow is how many requests in a row a node must answer slowly. One stall must not send reads to other zones.
+	// slowInARow is how many requests in a row a node must respond slowly. One stall must not send reads to other zones.
 	slowInARow = 3
 	// retrySlow is after how long one read finds out whether the node is still slow.
 	retrySlow = 5 * time.Second
@@ -35,7 +35,7 @@ func (f *Fleet) slowAbove(copies []Copy) time.Duration {
 	return slowFactor*best + slowRead
 }
 
-// latencyOf returns the mean latency of n. A node that has never answered counts as fast, but only for one request at a time.
+// latencyOf returns the mean latency of n. A node that has never responded counts as fast, but only for one request at a time.
 func (r *roster) latencyOf(n protocol.NodeID) (latency time.Duration, counts bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -43,12 +43,12 @@ func (r *roster) latencyOf(n protocol.NodeID) (latency time.Duration, counts boo
 	return h.latency, h.latency > 0 || h.inflight == 0
 }
 
-// isSlow reports whether n has lately taken longer than limit each time. After retrySlow, it gets one request at a time.
+// isSlow reports whether n has recently taken longer than limit each time. After retrySlow, it gets one request at a time.
 func (r *roster) isSlow(n protocol.NodeID, limit time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	h := r.healthOf(n)
-	return slices.Min(h.recent[:]) > limit && (h.inflight > 0 || time.Since(h.answered) < retrySlow)
+	return slices.Min(h.recent[:]) > limit && (h.inflight > 0 || time.Since(h.responded) < retrySlow)
 }
 
 // awaitLast waits for the uploads that are left after a quorum, which has taken toQuorum. A node that takes much longer

@@ -14,10 +14,10 @@ func TestSlowDiskOfOwnZone(t *testing.T) {
 		w := newWorld(t, 3)
 		w.fleet.cfg.Zone, w.layout.Nodes[0].Zone = "here", "here"
 		plain, near := []byte("a block"), w.nodes[0]
-		answerAfter := func(n *node, took time.Duration) {
+		respondAfter := func(n *node, took time.Duration) {
 			n.setGet(func(ctx *fasthttp.RequestCtx) error {
 				time.Sleep(took)
-				return answerWith(plain, false)(ctx)
+				return respondWith(plain, false)(ctx)
 			})
 		}
 		check := func(what string, wantNear int) {
@@ -34,12 +34,12 @@ func TestSlowDiskOfOwnZone(t *testing.T) {
 			time.Sleep(2 * retrySlow)
 		}
 		for _, n := range w.nodes {
-			answerAfter(n, 2*time.Millisecond)
+			respondAfter(n, 2*time.Millisecond)
 		}
-		answerAfter(near, 100*time.Millisecond)
+		respondAfter(near, 100*time.Millisecond)
 		check("slow", slowInARow)
 		check("still slow", 1)
-		answerAfter(near, 3*time.Millisecond)
+		respondAfter(near, 3*time.Millisecond)
 		check("well again", 50)
 		w.fleet.roster.beginExchange(1)
 		w.fleet.roster.endExchange(1, time.Second, nil)

@@ -82,7 +82,7 @@ type delivery struct {
 	causes  []error
 	// failures has the last error of each node.
 	failures map[protocol.NodeID]error
-	// outage says that the metaservers do not answer either. Then the layout may be wrong, and no commit is possible.
+	// outage says that the metaservers do not respond either. Then the layout may be wrong, and no commit is possible.
 	outage error
 }
 
@@ -105,7 +105,7 @@ func (f *Fleet) Store(ctx context.Context, p *Parcel, u protocol.Version, need N
 		before := len(d.causes)
 		done, err := d.runRound(ctx, round > 0)
 		if done {
-			// The remaining uploads continue even if the caller's context ends.
+			// The remaining uploads continue even if the caller's context is done.
 			unlink()
 			return d.takeClaims(late, time.Since(begun)), nil
 		}
@@ -193,8 +193,8 @@ func (d *delivery) runRound(ctx context.Context, refresh bool) (done bool, err e
 
 // candidates returns the nodes to try, the preferred ones first. healthy nodes are up,
 // without recent failures and not full. others holds first those that failed
-// recently, then those that should get no new blocks. Nodes that answer neither the leader
-// nor this client are left out. To try them would take a timeout each time, also for everybody in line.
+// recently, then those that should get no new blocks. Nodes that respond to neither the leader nor this client
+// are left out. Trying them would cost a timeout each time, also for the uploads that wait.
 func (d *delivery) candidates() (healthy, others []protocol.NodeID) {
 	var unplaced []protocol.NodeID
 	preferred := d.layout.preferredNodes(d.parcel.Hash, d.need.Redundancy)
@@ -362,11 +362,11 @@ func (f *Fleet) putBlock(ctx context.Context, l *layout, n protocol.NodeID, p *P
 	if warm {
 		req.Header.Set(protocol.HeaderWarm, "1")
 	}
-	setPass(req, l.answer.GetPass())
+	setPass(req, l.response.GetPass())
 	req.SetBodyRaw(p.Body)
 	err := f.sendWithShortcut(ctx, l, n, blockPath(p.Hash), len(p.Body), req, resp, f.putDirectly(l, p, u, warm, resp))
 	var ack pb.Ack
-	if err == nil && len(resp.Body()) <= maxAnswer {
+	if err == nil && len(resp.Body()) <= maxResponse {
 		err = ack.UnmarshalVT(resp.Body())
 	}
 	fasthttp.ReleaseRequest(req)

@@ -163,8 +163,8 @@ func TestRefusedPass(t *testing.T) {
 func TestFallback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 5)
-		w.nodes[0].setPut(answerError(protocol.Full))
-		w.nodes[1].setPut(answerError(protocol.Disk))
+		w.nodes[0].setPut(responseError(protocol.Full))
+		w.nodes[1].setPut(responseError(protocol.Disk))
 		for i := range 5 {
 			p, _ := w.newParcel([]byte{byte(i)})
 			claims, err := w.fleet.Store(t.Context(), p, testVersion, Need{}, nil)
@@ -180,7 +180,7 @@ func TestFallback(t *testing.T) {
 	})
 }
 
-// TestBadAcknowledgements: an answer that does not name the right block and node does not
+// TestBadAcknowledgements: a response that does not name the right block and node does not
 // count.
 func TestBadAcknowledgements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -212,7 +212,7 @@ func TestTooFewNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		for _, n := range w.nodes[1:] {
-			n.setPut(answerError(protocol.Full))
+			n.setPut(responseError(protocol.Full))
 		}
 		p, freed := w.newParcel([]byte("block"))
 		ctx, cancel := context.WithCancel(t.Context())

@@ -26,16 +26,16 @@ func (f *Fleet) sendTouchBatch(ctx context.Context, bucket string, batch []*quer
 		hashes[i], u = q.hash, u.Max(q.version)
 	}
 	slices.SortFunc(hashes, protocol.Hash.Compare)
-	answering := func(h protocol.Hash) []protocol.NodeID {
+	responding := func(h protocol.Hash) []protocol.NodeID {
 		return slices.DeleteFunc(l.preferredNodes(h, need.Redundancy), func(n protocol.NodeID) bool {
 			return f.roster.hangs(n) || l.nodeState(n) == pb.NodeState_NODE_STATE_DOWN
 		})
 	}
 	claims := map[protocol.Hash][]protocol.Claim{}
-	f.touchAt(ctx, l, answering, slices.Compact(hashes), u, claims)
+	f.touchAt(ctx, l, responding, slices.Compact(hashes), u, claims)
 	for _, q := range batch {
 		if found := claims[q.hash]; len(found) > 0 && l.isQuorum(claimants(found), need.Quorum) {
-			q.answer = slices.Clone(found)
+			q.response = slices.Clone(found)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func (s *stragglers) remove(n int64) {
 	}
 }
 
-// closeAndWait accepts no more uploads and returns when none is left or ctx has ended.
+// closeAndWait accepts no more uploads and returns when none is left or ctx is done.
 func (s *stragglers) closeAndWait(ctx context.Context) {
 	s.mu.Lock()
 	s.closed = true

@@ -13,7 +13,7 @@ import (
 
 // Touch asks the nodes that may have the blocks to verify their copies and raise them to
 // version u. It returns their claims. It asks the preferred nodes first, and then all
-// others for blocks whose claims are no quorum. A node that does not answer adds no
+// others for blocks whose claims are no quorum. A node that does not respond adds no
 // claim.
 func (f *Fleet) Touch(ctx context.Context, hashes []protocol.Hash, u protocol.Version, need Need) (map[protocol.Hash][]protocol.Claim, error) {
 	l, err := f.currentLayout(ctx, true)
@@ -81,7 +81,7 @@ func (f *Fleet) touchAt(ctx context.Context, l *layout, where func(protocol.Hash
 }
 
 func (f *Fleet) touchOne(ctx context.Context, l *layout, n protocol.NodeID, batch []protocol.Hash, u protocol.Version) ([]protocol.Claim, error) {
-	q := &pb.TouchRequest{Version: &pb.Version{Generation: u.Generation, Counter: u.Counter}, Pass: l.answer.GetPass()}
+	q := &pb.TouchRequest{Version: &pb.Version{Generation: u.Generation, Counter: u.Counter}, Pass: l.response.GetPass()}
 	for _, h := range batch {
 		q.Hashes = append(q.Hashes, h[:]...)
 	}
@@ -102,7 +102,7 @@ func (f *Fleet) touchOne(ctx context.Context, l *layout, n protocol.NodeID, batc
 	}
 	var a pb.TouchAnswer
 	if err := a.UnmarshalVT(resp.Body()); err != nil {
-		return nil, protocol.Errorf(protocol.Internal, "node %d sent an answer to a touch that cannot be decoded: %w", n, err)
+		return nil, protocol.Errorf(protocol.Internal, "node %d sent a response to a touch that cannot be decoded: %w", n, err)
 	}
 	return touchClaims(&a, n, batch)
 }

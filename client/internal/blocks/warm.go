@@ -14,8 +14,8 @@ const (
 	// maxWithoutWarm is the size of the largest block without a warm copy, in bytes. All copies of such a block stay in the
 	// page cache, because nodes sync them through their journal.
 	maxWithoutWarm = 64 << 10
-	// warmBonus is how many times as long as another node that of the warm copy may be expected to take. Beyond that, the
-	// reads of a popular block spread over its copies.
+	// warmBonus is how many times slower than another node the one with the warm copy may be, and still be preferred. Beyond
+	// that, the reads of a popular block spread over its copies.
 	warmBonus = 4
 )
 

@@ -30,7 +30,7 @@ type Source struct {
 	whole, left int64
 }
 
-// NewSource reads r from its present position.
+// NewSource reads r from its current position.
 func NewSource(r io.Reader) *Source {
 	if s, ok := r.(*Source); ok {
 		return s

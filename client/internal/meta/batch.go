@@ -35,8 +35,7 @@ const (
 // server and path. For a small request, the HTTP exchange costs more than the work itself.
 //
 // No request waits for a batch to fill: a batch takes the requests of the goroutines that
-// are ready to run, and lookups that had to wait (maxExchanges). A request that has no
-// company goes to next as it is.
+// are ready to run, and lookups that had to wait (maxExchanges). A single request goes to next as it is.
 type batcher struct {
 	next Caller
 	// longestWait is the constant, except in tests.
@@ -115,8 +114,8 @@ func (b *batcher) call(ctx context.Context, to target, req, ans rpc.Message) err
 	case err != nil:
 		return err
 	}
-	if err := decodeOwn(mine.answer, ans); err != nil {
-		return protocol.Errorf(protocol.UnknownOutcome, "the answer cannot be decoded: %w", err)
+	if err := decodeOwn(mine.response, ans); err != nil {
+		return protocol.Errorf(protocol.UnknownOutcome, "the response cannot be decoded: %w", err)
 	}
 	return nil
 }
@@ -148,7 +147,7 @@ func decodeOwn(data []byte, ans rpc.Message) error {
 	return err
 }
 
-// mayBatch reports whether req is answered at once or waits only for what all others wait
+// mayBatch reports whether req is served at once or waits only for what all others wait
 // for.
 func mayBatch(path string, req rpc.Message) bool {
 	switch q := req.(type) {
@@ -170,7 +169,7 @@ const (
 	awaitOutcome added = iota
 	// sendAlone: the server takes no batches.
 	sendAlone
-	// sendFirst: the request has no company. It counts as an exchange.
+	// sendFirst: no other request waits. It counts as an exchange.
 	sendFirst
 )
 
@@ -280,7 +279,7 @@ func (b *batcher) exchange(e *batch) {
 		b.mu.Unlock()
 		err = errAlone
 	case err == nil && len(ans.GetOutcomes()) != len(e.members):
-		err = protocol.Errorf(protocol.UnknownOutcome, "a batch of %d requests got %d answers", len(e.members), len(ans.GetOutcomes()))
+		err = protocol.Errorf(protocol.UnknownOutcome, "a batch of %d requests got %d responses", len(e.members), len(ans.GetOutcomes()))
 	}
 	for i, r := range e.members {
 		if err != nil {
@@ -327,10 +326,10 @@ type batched struct {
 	req rpc.Message
 	// traced: it is part of a trace.Trace.
 	traced bool
-	// done is closed when answer and err are set.
-	done   chan struct{}
-	answer []byte
-	err    error
+	// done is closed when response and err are set.
+	done     chan struct{}
+	response []byte
+	err      error
 
 	// mu guards req against a caller that leaves while it is being encoded.
 	mu   sync.Mutex
@@ -339,8 +338,8 @@ type batched struct {
 	batch *batch
 }
 
-func (r *batched) finish(answer []byte, err error) {
-	r.answer, r.err = answer, err
+func (r *batched) finish(response []byte, err error) {
+	r.response, r.err = response, err
 	close(r.done)
 }
 
@@ -366,7 +365,7 @@ func (r *batched) encodeInto(e *batch) (fits bool) {
 	return true
 }
 
-// awaitOutcome returns when the outcome is there, or when ctx ends.
+// awaitOutcome returns when the outcome is there, or when ctx is done.
 func (r *batched) awaitOutcome(ctx context.Context) error {
 	select {
 	case <-r.done:
@@ -380,5 +379,5 @@ func (r *batched) awaitOutcome(ctx context.Context) error {
 		return protocol.Errorf(protocol.Canceled, "nothing was sent: %w", ctx.Err())
 	}
 	r.batch.stopWaiting()
-	return protocol.Errorf(protocol.UnknownOutcome, "the caller canceled before the answer came: %w", ctx.Err())
+	return protocol.Errorf(protocol.UnknownOutcome, "the caller canceled before the response came: %w", ctx.Err())
 }

@@ -17,12 +17,12 @@ import (
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
-// leader answers lookups with their own name, alone and in batches.
+// leader responds to lookups with their own name, alone and in batches.
 type leader struct {
 	mu             sync.Mutex
 	alone, batches int
 	// fails, if set, is the error of every batch. If arrived is set, a batch calls it and gets no
-	// answer; left is closed when the exchange has ended.
+	// response; left is closed when the exchange has ended.
 	fails   error
 	arrived func()
 	left    chan struct{}
@@ -51,11 +51,11 @@ func (l *leader) Call(ctx context.Context, _, path string, req, ans rpc.Message)
 		if err := q.UnmarshalVT(body); err != nil {
 			return err
 		}
-		answer, err := (&pb.LookupAnswer{Inline: []byte(q.GetName())}).MarshalVT()
+		response, err := (&pb.LookupAnswer{Inline: []byte(q.GetName())}).MarshalVT()
 		if err != nil {
 			return err
 		}
-		o := &pb.BatchOutcome{Answer: answer}
+		o := &pb.BatchOutcome{Answer: response}
 		if q.GetName() == "1" {
 			o = &pb.BatchOutcome{Kind: uint32(protocol.NotFound), Detail: "no object"}
 		}
@@ -233,7 +233,7 @@ func waitForHeld(b *batcher, to target, n int) {
 	}
 }
 
-// TestDecodeOwn: an answer of a batch means the same as one that came alone, though its content stays where it is.
+// TestDecodeOwn: a response of a batch means the same as one that came alone, though its content stays where it is.
 func TestDecodeOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		content := []byte(strings.Repeat("0123456789", 400))

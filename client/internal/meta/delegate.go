@@ -36,7 +36,7 @@ func delegated(ctx context.Context, req rpc.Message) rpc.Message {
 }
 
 // renewTicket returns nil if the request that has met refusal can be sent again, and else Unauthorized or why the
-// cluster did not answer.
+// cluster did not respond.
 func renewTicket(ctx context.Context, refusal error, renewals int) error {
 	d, ok := ctx.Value(delegateKey{}).(Delegate)
 	if !ok || renewals >= maxRenewals {
@@ -45,11 +45,11 @@ func renewTicket(ctx context.Context, refusal error, renewals int) error {
 	return d.RenewTicket(ForDelegate(ctx, nil))
 }
 
-// refusalAfter keeps a failed renewal from passing for a request that was never executed. mutate does that for
+// refusalAfter turns a failed renewal into UnknownOutcome if an earlier attempt may have run. mutate does that for
 // Unauthorized.
 func refusalAfter(err error, unknown bool) error {
 	if unknown && protocol.KindOf(err) != protocol.Unauthorized {
-		return protocol.Errorf(protocol.UnknownOutcome, "no answer, and no ticket for the next attempt: %w", err)
+		return protocol.Errorf(protocol.UnknownOutcome, "no response, and the client's credentials could not be renewed for a retry: %w", err)
 	}
 	return err
 }

@@ -1,9 +1,9 @@
 // Package meta sends the SDK's requests to the metaservers.
 //
-// A [Group] knows some addresses. It sends each request to the server that answered last,
-// follows not-leader answers, and retries with exponential backoff and jitter until the
+// A [Group] knows some addresses. It sends each request to the server that responded last,
+// follows not-leader responses, and retries with exponential backoff and jitter until the
 // caller's context or a named time limit ends ([DefaultPatience]). A server that let an
-// attempt time out is tried last until it answers again.
+// attempt time out is tried last until it responds again.
 //
 // Commits and lookups that are made at the same moment travel as one request (Config.Batch).
 //
@@ -17,11 +17,11 @@
 //     Only a change that certainly never ran (every attempt was refused or never left
 //     this process) moves on to a new session.
 //   - Window. A session has at most protocol.SessionWindow sequence numbers between the
-//     lowest unanswered one and the next. A group has at most MaxSessions sessions.
+//     lowest pending one and the next. A group has at most MaxSessions sessions.
 //     Further callers wait.
 //   - Idle. A session whose last request reported a running upload is closed soon after
 //     the last upload ends. So an idle client never delays Reap, the deletion of old block
 //     records.
-//   - Seen. The highest version in any answer is remembered and never decreases. Uploads
+//   - Seen. The highest version in any response is remembered and never decreases. Uploads
 //     use it as their version u, and session reads as their lower bound.
 package meta

@@ -18,24 +18,23 @@ import (
 // listens.
 const maxFinds = 18
 
-// otherAnswersWait is how long ReadFromAny waits for the other endpoints after the first answer,
-// or ten times as long as the first answer took, if that is more (a slow network). It
+// otherResponsesWait is how long ReadFromAny waits for the other endpoints after the first response,
+// or ten times as long as the first response took, if that is more (a slow network). It
 // bounds the delay that a hanging server causes.
-const otherAnswersWait = 500 * time.Millisecond
+const otherResponsesWait = 500 * time.Millisecond
 
-// found is the answer of one endpoint.
+// found is the response of one endpoint.
 type found[PA any] struct {
 	addr string
 	ans  PA
 	err  error
 }
 
-// ReadFromAny asks every endpoint at once and returns the first answer. It is for reads that any
-// server can answer. It waits a little for the other answers (otherAnswersWait): if the
-// endpoints belong to several clusters and none was pinned, it fails with WrongCluster
-// and names them. It fails with InvalidArgument for an address that is not a
-// metaserver's, and otherwise like Read. If nobody answers, the error says why, for each
-// endpoint.
+// ReadFromAny asks every endpoint at once and returns the first response. It is for reads that any server
+// can serve. It waits a little for the other responses (otherResponsesWait): if the endpoints belong to
+// several clusters and none was pinned, it fails with WrongCluster and names them. It fails with
+// InvalidArgument for an address that is not a metaserver's, and otherwise like Read. If nobody responds,
+// the error says why, for each endpoint.
 func ReadFromAny[A any, PA interface {
 	*A
 	rpc.Message
@@ -57,14 +56,14 @@ func ReadFromAny[A any, PA interface {
 	return nil, protocol.Errorf(protocol.Unavailable, "%s", g.describeSilence(why))
 }
 
-// describeSilence says why no endpoint answered. If the client knows only one, it says so,
-// because other metaservers may still answer.
+// describeSilence says why no endpoint responded. If the client knows only one, it says so,
+// because other metaservers may still respond.
 func (g *Group) describeSilence(why map[string]error) string {
 	var parts []string
 	for _, addr := range slices.Sorted(maps.Keys(why)) {
 		parts = append(parts, addr+" ("+shortReason(why[addr])+")")
 	}
-	text := "no metaserver answered"
+	text := "no metaserver responded"
 	if len(parts) > 0 {
 		text += ": " + strings.Join(parts, ", ")
 	}
@@ -83,7 +82,7 @@ func shortReason(err error) string {
 	case errors.As(err, &name):
 		return "the name of the host is not known"
 	case errors.As(err, &network) && network.Timeout():
-		return "no answer in time"
+		return "no response in time"
 	case errors.As(err, &system):
 		return system.Error()
 	}
@@ -120,7 +119,7 @@ func findOnce[A any, PA interface {
 		}
 		r.err = explainWrongServer(r.addr, r.err)
 		// An attempt that the caller's deadline has cut short says less than the one before.
-		if r.err != nil && (why[r.addr] == nil || !hasEnded(ctx)) {
+		if r.err != nil && (why[r.addr] == nil || !isDone(ctx)) {
 			why[r.addr] = clearerError(why[r.addr], r.err)
 		}
 		switch kind := protocol.KindOf(r.err); {
@@ -136,8 +135,8 @@ func findOnce[A any, PA interface {
 		switch {
 		case winner == nil && r.err == nil:
 			winner = r.ans
-			g.noteAnswer(r.addr, r.ans)
-			wait := time.NewTimer(max(otherAnswersWait, 10*time.Since(begun)))
+			g.noteResponse(r.addr, r.ans)
+			wait := time.NewTimer(max(otherResponsesWait, 10*time.Since(begun)))
 			defer wait.Stop()
 			late = wait.C
 		case last == nil || !mayRetry(r.err):
@@ -150,13 +149,13 @@ func findOnce[A any, PA interface {
 	return nil, last
 }
 
-// hasEnded also looks at the deadline, because a connection may notice it before ctx does.
-func hasEnded(ctx context.Context) bool {
+// isDone also looks at the deadline, because a connection may notice it before ctx does.
+func isDone(ctx context.Context) bool {
 	deadline, has := ctx.Deadline()
 	return ctx.Err() != nil || has && !time.Now().Before(deadline)
 }
 
-// checkOneCluster refuses answers from several clusters, unless one was pinned. A
+// checkOneCluster refuses responses from several clusters, unless one was pinned. A
 // metaserver that lost its folder and started a cluster of its own would accept writes
 // that the others never see.
 func (g *Group) checkOneCluster(clusters map[protocol.ID][]string) error {
@@ -173,7 +172,7 @@ func (g *Group) checkOneCluster(clusters map[protocol.ID][]string) error {
 	return protocol.Errorf(protocol.WrongCluster, "the endpoints belong to %d clusters: %s. Use endpoints of one cluster only, or give the id of the cluster you mean", len(parts), strings.Join(parts, " and "))
 }
 
-// explainWrongServer recognizes Ashlar's other ports by their answer to the status
+// explainWrongServer recognizes Ashlar's other ports by their response to the status
 // request: a blockserver knows the path only for another method, an admin port does not
 // know it.
 func explainWrongServer(addr string, err error) error {

@@ -22,11 +22,11 @@ import (
 
 // Limits of a group.
 const (
-	// DefaultPatience bounds how long one request is retried, unless its context ends
+	// DefaultPatience bounds how long one request is retried, unless its context is done
 	// earlier. It is longer than several elections. The pauses (backoff) and MaxHops
 	// bound the number of attempts.
 	DefaultPatience = 30 * time.Second
-	// MaxHops bounds how many not-leader answers are followed in a row without a pause.
+	// MaxHops bounds how many not-leader responses are followed in a row without a pause.
 	MaxHops = 3
 	// MaxEndpoints bounds the known addresses, including learned ones.
 	MaxEndpoints = 4 * protocol.MaxMetaservers
@@ -48,7 +48,7 @@ const (
 	maxBackoff = time.Second
 )
 
-// Caller sends one request and decodes one answer; *rpc.Client implements it. Its errors
+// Caller sends one request and decodes one response; *rpc.Client implements it. Its errors
 // are *protocol.Error. Unavailable means that the request was certainly not executed;
 // after UnknownOutcome or Canceled it may have been.
 type Caller interface {
@@ -72,13 +72,13 @@ type Config struct {
 	// Waiting, if set, is called once, when a request has been retried for
 	// WaitingNotice. why is its last error.
 	Waiting func(why error)
-	// Pause waits for d or until ctx ends; nil uses a timer. Tests pass one that does not
+	// Pause waits for d or until ctx is done; nil uses a timer. Tests pass one that does not
 	// wait.
 	Pause func(ctx context.Context, d time.Duration)
 	// VersionAge bounds the age of the version at which new uploads begin. 0 means that they begin
 	// at the highest version seen.
 	VersionAge time.Duration
-	// Quiet waits until a client without uploads counts as idle, or until ctx ends; nil
+	// Quiet waits until a client without uploads counts as idle, or until ctx is done; nil
 	// uses a timer.
 	Quiet func(ctx context.Context)
 	// DrawID returns the id of a new session; nil draws it at random.
@@ -102,10 +102,10 @@ type Group struct {
 	mu        sync.Mutex
 	endpoints []string
 	preferred string
-	// silent holds the endpoints that let an attempt time out and have not answered since
+	// silent holds the endpoints that let an attempt time out and have not responded since
 	// (walk.go).
 	silent map[string]struct{}
-	// roundTrip estimates that to the metaservers. It is 0 until a follower has answered.
+	// roundTrip estimates the round-trip time to the metaservers. It is 0 until a follower has responded.
 	roundTrip time.Duration
 	seen      protocol.Version
 	// fresh is the version for new uploads: the highest one seen at the time freshAt.
@@ -198,33 +198,33 @@ func (g *Group) Endpoints() []string {
 	return slices.Clone(g.endpoints)
 }
 
-// HighestSeen returns the highest version in any answer so far.
+// HighestSeen returns the highest version in any response so far.
 func (g *Group) HighestSeen() protocol.Version {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.seen
 }
 
-// NoteVersion records a version from an answer, if it is the highest so far.
+// NoteVersion records a version from a response, if it is the highest so far.
 func (g *Group) NoteVersion(v protocol.Version) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.seen = g.seen.Max(v)
 }
 
-// Read sends a request that is safe to repeat. The error has the kind that a server
-// answered, Unavailable if no server answered, or Canceled.
+// Read sends a request that is safe to repeat. The error has the kind that a server returned, Unavailable if
+// no server responded, or Canceled.
 func (g *Group) Read(ctx context.Context, path string, req, ans rpc.Message) error {
-	err, _ := g.callUntilAnswered(ctx, path, req, ans)
+	err, _ := g.callWithRetries(ctx, path, req, ans)
 	if protocol.KindOf(err) == protocol.UnknownOutcome {
-		return protocol.Errorf(protocol.Unavailable, "%s: no answer: %w", path, err)
+		return protocol.Errorf(protocol.Unavailable, "%s: no response: %w", path, err)
 	}
 	return err
 }
 
-// callUntilAnswered sends req until a server answers it. With an error, unknown reports
+// callWithRetries sends req until a server responds to it. With an error, unknown reports
 // that some attempt may have been executed or may still be.
-func (g *Group) callUntilAnswered(ctx context.Context, path string, req, ans rpc.Message) (err error, unknown bool) {
+func (g *Group) callWithRetries(ctx context.Context, path string, req, ans rpc.Message) (err error, unknown bool) {
 	defer trace.Begin(ctx, trace.Metaservers).End()
 	w := g.newWalk()
 	p := g.newPatience()
@@ -237,12 +237,12 @@ func (g *Group) callUntilAnswered(ctx context.Context, path string, req, ans rpc
 		case p.isUsedUp():
 			return p.timeoutError(last, unknown), unknown
 		case p.attempts > 0:
-			// An answer that failed to decode may have set some fields.
+			// A response that failed to decode may have set some fields.
 			proto.Reset(ans)
 		}
 		err := g.callOnce(ctx, w.timeout(p.attempts), w.addr, path, delegated(ctx, req), ans)
 		if err == nil {
-			g.noteAnswer(w.addr, ans)
+			g.noteResponse(w.addr, ans)
 			return nil, false
 		}
 		if protocol.KindOf(err) == protocol.WrongCluster {
@@ -290,7 +290,7 @@ func clearerError(before, now error) error {
 	return now
 }
 
-// callOnce sends one request to addr and remembers whether the server answered in time.
+// callOnce sends one request to addr and remembers whether the server responded in time.
 func (g *Group) callOnce(ctx context.Context, timeout time.Duration, addr, path string, req, ans rpc.Message) error {
 	to, begun := target{addr, path, timeout}, time.Now()
 	var err error
@@ -304,7 +304,7 @@ func (g *Group) callOnce(ctx context.Context, timeout time.Duration, addr, path 
 	}
 	switch kind, took := protocol.KindOf(err), time.Since(begun); {
 	case err == nil || kind != protocol.Unavailable && !mayHaveRun(err):
-		g.markAnswering(addr, took, kind == protocol.NotLeader)
+		g.markResponsive(addr, took, kind == protocol.NotLeader)
 	case took >= timeout || errors.Is(ctx.Err(), context.DeadlineExceeded):
 		g.markSilent(addr)
 	}
@@ -334,10 +334,10 @@ func contextError(ctx context.Context, path string, last error, unknown bool) er
 	if last == nil {
 		return protocol.Errorf(kind, "%s: %w", path, context.Cause(ctx))
 	}
-	return protocol.Errorf(kind, "%s: %w (last answer: %v)", path, context.Cause(ctx), last)
+	return protocol.Errorf(kind, "%s: %w (last error: %v)", path, context.Cause(ctx), last)
 }
 
-func (g *Group) noteAnswer(addr string, ans rpc.Message) {
+func (g *Group) noteResponse(addr string, ans rpc.Message) {
 	if v, ok := ans.(interface{ GetVersion() *pb.Version }); ok && v.GetVersion() != nil {
 		g.NoteVersion(protocol.Version{Generation: v.GetVersion().GetGeneration(), Counter: v.GetVersion().GetCounter()})
 	}
@@ -351,7 +351,7 @@ func (g *Group) setPreferred(addr string) {
 	g.preferred = addr
 }
 
-// preferredEndpoint is the one that answered last.
+// preferredEndpoint is the one that responded last.
 func (g *Group) preferredEndpoint() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -20,19 +20,19 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// script is a Caller with a fixed answer for each call.
+// script is a Caller with a fixed response for each call.
 type script struct {
 	t *testing.T
 
 	mu sync.Mutex
-	// lines are the answers, as "addr kind" or "addr kind leader"; the kind "ok" is a
+	// lines are the responses, as "addr kind" or "addr kind leader"; the kind "ok" is a
 	// success.
 	lines []string
 	calls []*pb.Call
 	opens int
 	// closed are the ids of closed sessions.
 	closed []string
-	// always, if set, answers instead of lines.
+	// always, if set, responds instead of lines.
 	always func(addr string, req rpc.Message) error
 }
 
@@ -204,7 +204,7 @@ func TestCanceledCalls(t *testing.T) {
 	}
 }
 
-// TestWindow: sequence numbers stay within the window above the lowest unanswered one,
+// TestWindow: sequence numbers stay within the window above the lowest pending one,
 // and further callers wait.
 func TestWindow(t *testing.T) {
 	const sessions = 2
@@ -297,7 +297,7 @@ func TestPinned(t *testing.T) {
 	}
 }
 
-// TestFind: one server that answers is enough, and a hanging server delays the answer
+// TestFind: one server that responds is enough, and a hanging server delays the response
 // only a little.
 func TestFind(t *testing.T) {
 	hang := make(chan struct{})
@@ -334,14 +334,14 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// TestNobodyAnswers: the error says for each endpoint why it did not answer, and whether the client
+// TestNobodyResponds: the error says for each endpoint why it did not respond, and whether the client
 // knows no other one.
-func TestNobodyAnswers(t *testing.T) {
+func TestNobodyResponds(t *testing.T) {
 	refused := &protocol.Error{Kind: protocol.Unavailable, Detail: "nothing was sent: dial", Err: syscall.ECONNREFUSED}
 	timeout := &protocol.Error{Kind: protocol.UnknownOutcome, Detail: "no answer came", Err: context.DeadlineExceeded}
 	for endpoints, text := range map[string]string{
-		"a":   "no metaserver answered: a (connection refused); no other endpoint is known",
-		"a,b": "no metaserver answered: a (connection refused), b (no answer in time)",
+		"a":   "no metaserver responded: a (connection refused); no other endpoint is known",
+		"a,b": "no metaserver responded: a (connection refused), b (no response in time)",
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		for _, kind := range []protocol.Kind{protocol.Unavailable, protocol.Canceled} {

@@ -8,7 +8,7 @@ import (
 )
 
 // quietMoment is how long a client must be without uploads before idle sessions are
-// closed. It spares a client that uploads in bursts from opening sessions again and
+// closed. It keeps a client that uploads in bursts from opening sessions again and
 // again.
 const quietMoment = time.Second
 

@@ -85,8 +85,8 @@ func TestIdleSessionOwesNothing(t *testing.T) {
 	}
 }
 
-// TestIdleSessionDuringAnOutage: no metaserver answers for a while when an idle session is closed. It is closed all the
-// same, because it would delay the deletion of old records until it expires.
+// TestIdleSessionDuringAnOutage: no metaserver responds for a while when an idle session is closed. It is closed anyway,
+// because it would delay the deletion of old records until it expires.
 func TestIdleSessionDuringAnOutage(t *testing.T) {
 	m := newQuietTest(t)
 	var asked atomic.Int32
@@ -152,16 +152,16 @@ func TestMomentIsNotQuiet(t *testing.T) {
 	}
 }
 
-// TestRequestsUnderWayKeepTheSession: a request without an answer may be sent again, so
+// TestRequestsUnderWayKeepTheSession: a request without a response may be sent again, so
 // its session stays open.
 func TestRequestsUnderWayKeepTheSession(t *testing.T) {
 	m := newQuietTest(t)
-	asked, answer := make(chan struct{}), make(chan struct{})
+	asked, response := make(chan struct{}), make(chan struct{})
 	script := m.g.cfg.Caller
 	m.g.cfg.Caller = callerFunc(func(ctx context.Context, addr, path string, req, ans rpc.Message) error {
 		if path == protocol.PathBucketSet {
 			asked <- struct{}{}
-			<-answer
+			<-response
 		}
 		return script.Call(ctx, addr, path, req, ans)
 	})
@@ -178,7 +178,7 @@ func TestRequestsUnderWayKeepTheSession(t *testing.T) {
 		t.Errorf("closed with a request under way: %v", m.closed)
 	}
 	m.mu.Unlock()
-	close(answer)
+	close(response)
 	wg.Wait()
 	<-m.passes
 	wait.Until(t, "no session is being closed", func() bool { return !m.isClosingIdle() })
@@ -194,7 +194,7 @@ func (m *quietTest) isClosingIdle() bool {
 }
 
 // TestOneSessionForAllRetries: all attempts to open a session use the same id until one
-// is answered, whichever changes make them.
+// is served, whichever changes make them.
 func TestOneSessionForAllRetries(t *testing.T) {
 	s, g := newScript(t)
 	s.always = func(string, rpc.Message) error { return nil }

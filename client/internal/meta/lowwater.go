@@ -31,7 +31,7 @@ func (g *Group) uploadVersion() protocol.Version {
 	return g.fresh
 }
 
-// BeginUpload registers an upload whose blocks are stored at the present UploadVersion
+// BeginUpload registers an upload whose blocks are stored at the current UploadVersion
 // or later, until end is called. Every change reports the lowest such version as the
 // low-water mark of its session (docs/internals/reclamation.md, Lag of W). The metaservers
 // then keep their records of blocks that were condemned above the mark, so that the final

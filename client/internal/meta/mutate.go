@@ -11,7 +11,7 @@ import (
 // Mutate sends a change and retries until the outcome is certain or its time is used up.
 // The change runs at most once. build makes the request from a call (session and sequence
 // number), and every retry repeats that call. If pinned is nil, Mutate chooses the
-// session. The error has the kind that a server answered; UnknownOutcome if the change
+// session. The error has the kind that a server returned; UnknownOutcome if the change
 // may have happened or may still happen; Unavailable or Canceled if it certainly did not.
 func (g *Group) Mutate(ctx context.Context, pinned *Session, path string, build func(*pb.Call) rpc.Message, ans rpc.Message) error {
 	if path == protocol.PathCommit || path == protocol.PathUploadAbort {
@@ -50,19 +50,19 @@ func (g *Group) mutate(ctx context.Context, pinned *Session, path string, build 
 		if !low.IsZero() {
 			call.OldestUpload = &pb.Version{Generation: low.Generation, Counter: low.Counter}
 		}
-		err, unknown := g.callUntilAnswered(ctx, path, build(call), ans)
+		err, unknown := g.callWithRetries(ctx, path, build(call), ans)
 		g.sessions.finishCall(s, call.GetSequence(), call.NoneUploading && !unknown)
 		g.closeIdleSoon()
 		kind := protocol.KindOf(err)
 		if kind == protocol.Unauthorized && unknown { // the key ended after an earlier attempt
-			return protocol.Errorf(protocol.UnknownOutcome, "%s: no answer, and the next attempt was refused: %w", path, err)
+			return protocol.Errorf(protocol.UnknownOutcome, "%s: no response, and the next attempt was refused: %w", path, err)
 		}
 		if kind != protocol.SessionExpired && kind != protocol.StaleRequest {
 			return err
 		}
 		g.sessions.forgetSession(s)
 		if unknown {
-			return protocol.Errorf(protocol.UnknownOutcome, "%s: the session ended before the outcome was known: %w", path, err)
+			return protocol.Errorf(protocol.UnknownOutcome, "%s: the session expired before the outcome was known: %w", path, err)
 		}
 		if pinned != nil {
 			return err

@@ -62,7 +62,7 @@ func (p *patience) timeoutError(last error, unknown bool) error {
 	}
 }
 
-// explainWait puts into words why a request has got no answer. last is the clearest error of its attempts.
+// explainWait puts into words why a request has got no response. last is the clearest error of its attempts.
 func explainWait(last error) error {
 	var network *net.OpError
 	switch {
@@ -72,7 +72,7 @@ func explainWait(last error) error {
 			Next: "start the metaservers that do not run; `ashlar doctor` names them", Err: last,
 		}
 	case errors.As(last, &network):
-		return &protocol.Obstacle{Why: "no leading metaserver answers", Next: "start the servers that do not answer; `ashlar doctor` names them", Err: last}
+		return &protocol.Obstacle{Why: "no metaserver leader responds", Next: "start the servers that do not respond; `ashlar doctor` names them", Err: last}
 	}
 	return last
 }

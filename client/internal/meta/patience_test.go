@@ -20,13 +20,13 @@ func (c failingCaller) Call(context.Context, string, string, rpc.Message, rpc.Me
 	return c.err
 }
 
-// TestWaitIsExplained: a request that has waited in vain names the obstacle. An election may end it at any time.
+// TestWaitIsExplained: a request that has waited for nothing names the obstacle. An election may end it at any time.
 func TestWaitIsExplained(t *testing.T) {
-	for want, answer := range map[string]error{
+	for want, response := range map[string]error{
 		"have no leader":        protocol.Errorf(protocol.NotLeader, "no leader is known"),
 		"no leading metaserver": protocol.Errorf(protocol.Unavailable, "nothing was sent: %w", &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}),
 	} {
-		g, err := NewGroup(Config{Caller: failingCaller{answer}, Endpoints: []string{"meta"}, Pause: func(context.Context, time.Duration) {}})
+		g, err := NewGroup(Config{Caller: failingCaller{response}, Endpoints: []string{"meta"}, Pause: func(context.Context, time.Duration) {}})
 		if err != nil {
 			t.Fatal(err)
 		}

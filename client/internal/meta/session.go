@@ -25,8 +25,8 @@ type Session struct {
 	opened *pb.Version
 
 	// pool.mu protects these fields. next is the next sequence number. lowest is the lowest
-	// number that was neither answered nor given up. done has the higher numbers that were
-	// answered or given up.
+	// number that was neither completed nor given up. done has the higher numbers that were completed or
+	// given up.
 	next, lowest uint64
 	done         map[uint64]struct{}
 	dead         bool
@@ -39,7 +39,7 @@ func (s *Session) hasRoom() bool {
 	return !s.dead && s.next-s.lowest < protocol.SessionWindow
 }
 
-// isIdle reports whether every request of the session was answered or given up.
+// isIdle reports whether every request of the session was completed or given up.
 func (s *Session) isIdle() bool { return s.next == s.lowest }
 
 // pool hands out sequence numbers of open sessions.
@@ -73,7 +73,7 @@ func (p *pool) takeCall(ctx context.Context, pinned *Session) (*Session, *pb.Cal
 		}
 		if pinned != nil && pinned.dead {
 			p.mu.Unlock()
-			return nil, nil, protocol.Errorf(protocol.SessionExpired, "the session of this upload expired")
+			return nil, nil, protocol.Errorf(protocol.SessionExpired, "the session of this upload expired; put the object again")
 		}
 		if s := p.pickSession(pinned); s != nil {
 			call := &pb.Call{Session: s.id, Opened: s.opened, Sequence: s.next, LowestUnacked: s.lowest}
@@ -131,9 +131,9 @@ func (p *pool) openSession(ctx context.Context) error {
 	return err
 }
 
-// finishCall marks a sequence number as answered or given up. noUpload reports that the
-// answered request said that no upload is running. This counts only for the session's
-// sole open request; with several, nobody knows which one the metaservers received last.
+// finishCall marks a sequence number as completed or given up. noUpload reports that the completed request
+// said that no upload is running. This counts only for the session's sole open request; with several, nobody
+// knows which one the metaservers received last.
 func (p *pool) finishCall(s *Session, sequence uint64, noUpload bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -192,7 +192,7 @@ func (g *Group) openSession(ctx context.Context) (*Session, error) {
 		id = drawn[:]
 	}
 	var ans pb.SessionOpenAnswer
-	err, unknown := g.callUntilAnswered(ctx, protocol.PathSessionOpen, &pb.SessionOpenRequest{Session: id}, &ans)
+	err, unknown := g.callWithRetries(ctx, protocol.PathSessionOpen, &pb.SessionOpenRequest{Session: id}, &ans)
 	if err == nil {
 		return &Session{id: ans.GetSession(), opened: ans.GetVersion()}, nil
 	}
@@ -230,7 +230,7 @@ func (g *Group) PinSession(ctx context.Context) (*Session, error) {
 	return s, nil
 }
 
-// Close closes the sessions until ctx ends; the others expire.
+// Close closes the sessions until ctx is done; the others expire.
 func (g *Group) Close(ctx context.Context) error {
 	open := g.sessions.close()
 	g.end()
@@ -242,14 +242,14 @@ func (g *Group) Close(ctx context.Context) error {
 }
 
 // closeSessions closes sessions that no request uses any more. It tries again while no metaserver
-// answers, for example because they are being restarted.
+// responds, for example because they are being restarted.
 func (g *Group) closeSessions(ctx context.Context, sessions []*Session, tries int) {
 	var wg sync.WaitGroup
 	for _, s := range sessions {
 		wg.Go(func() {
 			var err error
 			for range tries {
-				err, _ = g.callUntilAnswered(ctx, protocol.PathSessionClose, &pb.SessionCloseRequest{Session: s.id}, &pb.SessionCloseAnswer{})
+				err, _ = g.callWithRetries(ctx, protocol.PathSessionClose, &pb.SessionCloseRequest{Session: s.id}, &pb.SessionCloseAnswer{})
 				if err == nil || ctx.Err() != nil || !mayRetry(err) {
 					break
 				}

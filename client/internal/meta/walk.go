@@ -20,7 +20,7 @@ type walk struct {
 	probes int
 }
 
-// newWalk starts with the endpoint that answered last, unless it is silent.
+// newWalk starts with the endpoint that responded last, unless it is silent.
 func (g *Group) newWalk() *walk {
 	w := &walk{group: g}
 	first := g.preferredEndpoint()
@@ -118,7 +118,7 @@ const (
 	probeTimeout = 250 * time.Millisecond
 	// maxProbeDoublings keeps the doubling within the range of a Duration.
 	maxProbeDoublings = 10
-	// roundTripsOfAttempt is how many round trips a healthy leader may need for an answer: that of the request, its own
+	// roundTripsOfAttempt is how many round trips a healthy leader may need for a response: that of the request, its own
 	// to a follower, and the wait for one before it.
 	roundTripsOfAttempt = 4
 )
@@ -140,9 +140,9 @@ func (g *Group) markSilent(addr string) {
 // briefly: its machine may be gone too. It stays known, because the news may come from a member that lags.
 func (g *Group) NoteDeparture(addr string) { g.markSilent(addr) }
 
-// markAnswering records that addr answered after took, even with an error. A follower refuses at once, so its
-// answer measures the link. Any other answer can only show that the link has become shorter.
-func (g *Group) markAnswering(addr string, took time.Duration, isFollower bool) {
+// markResponsive records that addr responded after took, even with an error. A follower refuses at once, so its
+// response measures the link. Any other response can only show that the link has become shorter.
+func (g *Group) markResponsive(addr string, took time.Duration, isFollower bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.silent, addr)

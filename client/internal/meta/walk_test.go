@@ -15,7 +15,7 @@ import (
 )
 
 // servers is a Caller with fake metaservers: silent ones let every attempt time out, the
-// leader answers, and the others name the leader that they know.
+// leader responds, and the others name the leader that they know.
 type servers struct {
 	mu     sync.Mutex
 	leader string
@@ -25,7 +25,7 @@ type servers struct {
 	calls  []*pb.Call
 	// each, if set, is called with the number of each attempt.
 	each func(n int)
-	// travel, if set, takes the time of a request and its answer.
+	// travel, if set, takes the time of a request and its response.
 	travel func(ctx context.Context, toLeader bool)
 }
 
@@ -82,7 +82,7 @@ func newServers(t *testing.T) (*servers, *Group) {
 }
 
 // TestSilentLeader: a leader that lets an attempt time out is tried again only after the
-// servers that answer, even if they name it. The next request does not start with it.
+// servers that respond, even if they name it. The next request does not start with it.
 func TestSilentLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, g := newServers(t)
@@ -115,7 +115,7 @@ func TestSilentLeader(t *testing.T) {
 }
 
 // TestSilentLeaderSpeaksAgain: a leader that was only slow is tried again when no other
-// server can help, and is the first choice after it has answered.
+// server can help, and is the first choice after it has responded.
 func TestSilentLeaderSpeaksAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, g := newServers(t)
@@ -148,7 +148,7 @@ func TestCancelIsNotSilence(t *testing.T) {
 	})
 }
 
-// TestFirstAttempt: it ends early only if another server could answer instead.
+// TestFirstAttempt: it ends early only if another server could respond instead.
 func TestFirstAttempt(t *testing.T) {
 	g, err := NewGroup(Config{Caller: &servers{}, Endpoints: []string{"a"}, AttemptTimeout: time.Minute})
 	if err != nil {

@@ -1,5 +1,5 @@
 // Package s3test is a small S3 client for tests and measurements. It signs its requests, and never repeats one: a test
-// wants to see every answer.
+// wants to see every response.
 package s3test
 
 import (
@@ -43,7 +43,7 @@ type Request struct {
 	CutAfter int
 }
 
-// Answer is the whole answer to a request.
+// Answer is the whole response to a request.
 type Answer struct {
 	Status int
 	Header http.Header
@@ -57,7 +57,7 @@ func (a *Answer) Code() string {
 	return e.Code
 }
 
-// Send sends a request. The caller closes the body of the answer.
+// Send sends a request. The caller closes the body of the response.
 func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 	var body io.Reader = bytes.NewReader(q.Body)
 	if q.CutAfter > 0 {
@@ -85,7 +85,7 @@ func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 	return client.Do(r)
 }
 
-// Do sends a request and reads the answer.
+// Do sends a request and reads the response.
 func (c *Client) Do(ctx context.Context, q Request) (*Answer, error) {
 	r, err := c.Send(ctx, q)
 	if err != nil {

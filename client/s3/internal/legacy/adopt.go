@@ -16,7 +16,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// An adoption keeps nothing but what the bucket's row says, so anybody can go on with it, also at the same time. The
+// An adoption keeps nothing but what the bucket's row says, so anybody can continue with it, also at the same time. The
 // metaservers check that no setting is left out (metaserver/state/bucket_adopt.go).
 
 const (
@@ -80,7 +80,7 @@ func (a *adoption) run(ctx context.Context, b client.Bucket) (_ client.Bucket, e
 		_, _ = a.send(ctx, pb.BucketAdoptRequest_THAW)
 	}
 	if err == nil && b.State != client.BucketCreated {
-		err = protocol.Errorf(protocol.Changed, "the adoption of bucket %s was taken back; begin again", a.bucket)
+		err = protocol.Errorf(protocol.Changed, "the adoption of bucket %s was rolled back; run it again", a.bucket)
 	}
 	return b, err
 }
@@ -190,7 +190,7 @@ func toWire(v client.Version) *pb.Version {
 	return &pb.Version{Generation: v.Generation, Counter: v.Counter}
 }
 
-// translateOfBucket returns nil for a setting that does not hold. One that cannot become a row stops the adoption:
+// translateOfBucket returns nil for a setting that does not apply. One that cannot become a row stops the adoption:
 // it may be all that keeps the bucket private.
 func (s *Store) translateOfBucket(ctx context.Context, b client.Bucket, setting client.Object) (*pb.BucketSetting, error) {
 	i := slices.IndexFunc(forms, func(f form) bool { return bucketSettings(b.Name)+f.name == setting.Name })
@@ -216,7 +216,7 @@ func (s *Store) translateOfBucket(ctx context.Context, b client.Bucket, setting 
 }
 
 // translateOfObject fills in what a setting changes. One that cannot become a row leaves its object private, or without
-// tags: to leave it out would let the labels hold again.
+// tags: if it were skipped, the labels would apply again.
 func (a *adoption) translateOfObject(ctx context.Context, setting client.Object, item *pb.AdoptItem) error {
 	root, kind := path.Split(setting.Name)
 	name := cmp.Or(statebucket.StoredName(setting, statebucket.KeyName), a.names[root])

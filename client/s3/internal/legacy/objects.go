@@ -35,7 +35,7 @@ func RemoveOwner(metadata map[string]string) { delete(metadata, keyOwner) }
 // OwnerOf returns the owner of an object or an upload; empty means that of the bucket.
 func OwnerOf(o client.Object) string { return cmp.Or(o.Owner, o.UserMetadata[keyOwner]) }
 
-// WithAttributes returns o with the tags, the ACL and the owner that hold.
+// WithAttributes returns o with the tags, the ACL and the owner that apply to it.
 func (s *Store) WithAttributes(ctx context.Context, o client.Object) (client.Object, error) {
 	of := subjectOf(o)
 	if o.Bucket == home {

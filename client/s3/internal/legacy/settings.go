@@ -45,7 +45,7 @@ func subjectOfBucket(b client.Bucket) subject {
 	return subject{bucket: b.Name, root: bucketSettings(b.Name), version: b.Created}
 }
 
-// findLabel returns the setting that came with the object, or nil. Labels that no gateway has written say nothing.
+// findLabel returns the setting that was stored with the object, or nil. Labels that no gateway has written are ignored.
 func (s subject) findLabel(kind string) json.RawMessage {
 	if s.labels == "" {
 		return nil
@@ -55,7 +55,7 @@ func (s subject) findLabel(kind string) json.RawMessage {
 	return kinds[kind]
 }
 
-// stored is the content of a setting. The value null records a deletion, without which a label would hold again.
+// stored is the content of a setting. The value null records a deletion, without which a label would apply again.
 type stored struct {
 	Version client.Version
 	Value   json.RawMessage
@@ -68,7 +68,7 @@ func withoutNull(value json.RawMessage) json.RawMessage {
 	return value
 }
 
-var errDamaged = errors.New("no gateway has written this setting")
+var errDamaged = errors.New("the stored setting is not in the format of any gateway")
 
 // read returns a setting, and the version of the object that holds it.
 func (s *Store) read(ctx context.Context, name string, opts ...client.Option) (setting stored, at client.Version, err error) {
@@ -84,7 +84,7 @@ func (s *Store) read(ctx context.Context, name string, opts ...client.Option) (s
 	return setting, r.Object().Version, err
 }
 
-// readValue returns the value that holds for a subject, or nil. known is false if neither a setting nor a label says
+// readValue returns the value that applies to a subject, or nil. known is false if neither a setting nor a label says
 // anything.
 func (s *Store) readValue(ctx context.Context, of subject, kind string) (value json.RawMessage, known bool, err error) {
 	setting, _, err := s.read(ctx, of.root+kind)

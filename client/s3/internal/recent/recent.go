@@ -1,4 +1,4 @@
-// Package recent remembers what a gateway has lately seen of buckets, to save requests. A value may be out of date, so
+// Package recent remembers what a gateway has recently seen of buckets, to save requests. A value may be out of date, so
 // whatever depends on it is checked again by the metaservers, or does not matter.
 package recent
 

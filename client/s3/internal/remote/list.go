@@ -53,14 +53,14 @@ func (s *Store) Buckets(ctx context.Context) ([]string, error) {
 			return nil, err
 		}
 		if err := xml.Unmarshal(text, &page); err != nil {
-			return nil, fmt.Errorf("the source does not answer as S3 does; is this the port of its web console? %w", err)
+			return nil, fmt.Errorf("the source does not respond as S3 does; is this the port of its web console? %w", err)
 		}
 		if names = append(names, page.Names...); page.ContinuationToken == "" {
 			slices.Sort(names)
 			return slices.Compact(names), nil
 		}
 		if tokens[page.ContinuationToken] || len(tokens) == maxIdlePages {
-			return nil, fmt.Errorf("the source's list of buckets does not go on after %d names", len(names))
+			return nil, fmt.Errorf("the source's list of buckets does not continue after %d names", len(names))
 		}
 		query, tokens[page.ContinuationToken] = []string{"continuation-token", page.ContinuationToken}, true
 	}

@@ -55,7 +55,7 @@ func (s *Store) Quota(ctx context.Context, bucket string) (bytes int64, told boo
 		QuotaType string
 	}
 	if err := json.Unmarshal(text, &limit); err != nil || limit.Size < 0 || limit.Quota < 0 {
-		return 0, false, fmt.Errorf("the source's response is no quota: %.80q", text)
+		return 0, false, fmt.Errorf("the source's response is not a quota: %.80q", text)
 	}
 	if limit.QuotaType == "fifo" {
 		return 0, true, nil

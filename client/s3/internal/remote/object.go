@@ -85,7 +85,7 @@ func (s *Store) Parts(ctx context.Context, v Version, count int) (parts []Part, 
 	return parts, nil
 }
 
-// Content reads an object version. After a broken connection, it goes on where it was. It returns io.EOF only when
+// Content reads an object version. After a broken connection, it continues where it was. It returns io.EOF only when
 // the listed number of bytes have come.
 type Content struct {
 	// Header is that of the first response.
@@ -180,7 +180,7 @@ func (c *Content) connect() error {
 	return nil
 }
 
-// Read implements io.Reader. Bytes that arrive give it all attempts again.
+// Read implements io.Reader. Any progress resets the count of attempts.
 func (c *Content) Read(p []byte) (n int, err error) {
 	if c.done == c.version.Size {
 		if c.unsized && c.body != nil {

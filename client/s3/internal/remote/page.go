@@ -39,9 +39,9 @@ type page struct {
 func parsePage(text []byte, bucket string, versions bool) (*page, error) {
 	p := &page{}
 	if err := xml.Unmarshal(text, p); err != nil {
-		return nil, fmt.Errorf("the source's listing is no XML: %w", err)
+		return nil, fmt.Errorf("the source's listing is not XML: %w", err)
 	}
-	// Anything else must not pass for an empty bucket.
+	// Any other document must not be mistaken for an empty bucket.
 	if root := p.XMLName.Local; versions && root != "ListVersionsResult" || !versions && root != "ListBucketResult" {
 		return nil, fmt.Errorf("the source sends %s in place of a listing", protocol.Quote(root))
 	}
@@ -66,7 +66,7 @@ func parsePage(text []byte, bucket string, versions bool) (*page, error) {
 		p.lines = append(p.lines, v)
 	}
 	if p.IsTruncated && len(p.lines) == 0 && p.NextContinuationToken+p.NextKeyMarker+p.NextMarker == "" {
-		return nil, fmt.Errorf("the source's listing is truncated, and does not say where it goes on")
+		return nil, fmt.Errorf("the source's listing is truncated, and does not say where it continues")
 	}
 	return p, nil
 }

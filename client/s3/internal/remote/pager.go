@@ -183,13 +183,13 @@ func (p *pager) fetchNext(ctx context.Context, before *page) (*page, error) {
 	from := p.markerOf(before)
 	key := strings.Join(from, "\x00")
 	if p.followed[key] {
-		return nil, fmt.Errorf("the source's listing stands still or goes in a circle at %q", from)
+		return nil, fmt.Errorf("the source's listing does not advance, or loops, at %q", from)
 	}
 	p.followed[key] = true
 	return p.fetch(ctx, from...)
 }
 
-// fetchOverlap asks for a page that has the end of the one before again. It returns nil if it gets none that goes on.
+// fetchOverlap asks for a page that has the end of the one before again. It returns nil if it gets none that continues.
 func (p *pager) fetchOverlap(ctx context.Context, before *page) (*page, error) {
 	name, names := p.open[0].Name, before.names()
 	at := slices.Index(names, name)
@@ -228,14 +228,14 @@ func (p *pager) fetchOverlapInName(ctx context.Context, before *page) (*page, er
 	case err != nil:
 		return nil, err
 	case !slices.ContainsFunc(got.lines, func(v Version) bool { return v.Name == from.Name }):
-		return nil, fmt.Errorf("the source's listing does not go on within the versions of %s; import again, or expire some at the source", protocol.Quote(from.Name))
+		return nil, fmt.Errorf("the source's listing does not advance within the versions of %s; import again, or expire some at the source", protocol.Quote(from.Name))
 	case got.IsTruncated && !p.hasNews(got):
 		return nil, nil
 	}
 	return got, nil
 }
 
-// lastID returns the version with which a page ends. Some stores do not say it, and would go on with the next name.
+// lastID returns the version with which a page ends. Some stores do not say it, and would continue with the next name.
 func (p *pager) lastID(before *page) string {
 	if before.NextVersionID != "" || len(p.open) == 0 {
 		return before.NextVersionID
@@ -243,7 +243,7 @@ func (p *pager) lastID(before *page) string {
 	return p.open[len(p.open)-1].ID
 }
 
-// markerOf returns the query with which the store says that its listing goes on.
+// markerOf returns the query with which the store says that its listing continues.
 func (p *pager) markerOf(before *page) []string {
 	if !p.Versions && before.NextContinuationToken != "" {
 		return []string{"continuation-token", before.NextContinuationToken}
@@ -261,7 +261,7 @@ func (p *pager) markerOf(before *page) []string {
 	return p.after(marker)
 }
 
-// fetchBehindEnd returns nil unless the store has cut its listing without saying so.
+// fetchBehindEnd requests a page after the last one. It returns nil unless the store has truncated its listing without saying so.
 func (p *pager) fetchBehindEnd(ctx context.Context) (*page, error) {
 	if p.highest == "" || p.OtherBorders {
 		return nil, nil

@@ -215,8 +215,8 @@ func TestPagingThatCannotGoOn(t *testing.T) {
 		odd.lines = append(odd.lines, Version{Name: name, ID: fmt.Sprint("v", i), Modified: time.Unix(1e9, 0)})
 	}
 	for want, spoil := range map[string]func(url.Values){
-		"does not go on within the versions": func(q url.Values) { q.Del("version-id-marker") },
-		"goes in a circle": func(q url.Values) {
+		"does not advance within the versions": func(q url.Values) { q.Del("version-id-marker") },
+		"or loops": func(q url.Values) {
 			if q.Get("key-marker") > "a" {
 				q.Del("key-marker")
 			}

@@ -1,5 +1,5 @@
 // Package remote reads another S3 store, for an import. It sends only GET and HEAD, and only to the endpoint that it
-// was given. It passes on names, ids, headers and documents as the store sends them, and retries what may pass.
+// was given. It passes on names, ids, headers and documents as the store sends them, and retries temporary errors.
 package remote
 
 import (
@@ -86,7 +86,7 @@ func (s *Store) Host() string { return s.endpoint.Host }
 // IsMinIO reports whether a response has said that it comes from MinIO.
 func (s *Store) IsMinIO() bool { return s.isMinIO.Load() }
 
-// Refusal is a response of the store that says no.
+// Refusal is an error response of the store.
 type Refusal struct {
 	Status                int `xml:"-"`
 	Code, Message, Region string
@@ -96,7 +96,7 @@ type Refusal struct {
 
 // Error shows what the store has said.
 func (r *Refusal) Error() string {
-	text := fmt.Sprintf("the source answers %d %s", r.Status, cmp.Or(r.Code, http.StatusText(r.Status)))
+	text := fmt.Sprintf("the source responds with %d %s", r.Status, cmp.Or(r.Code, http.StatusText(r.Status)))
 	if message := cmp.Or(r.Explanation, r.Message); message != "" {
 		text += ": " + strings.TrimSuffix(message, ".")
 	}
@@ -114,10 +114,10 @@ func StatusOf(err error) int {
 	return 0
 }
 
-// IsRefusal reports whether the store has said no, and would say it again.
+// IsRefusal reports whether err is an error response that a retry would get again.
 func IsRefusal(err error) bool { return StatusOf(err) != 0 && !mayPass(err) }
 
-// lasting is an error that a retry cannot mend.
+// lasting is an error that a retry cannot fix.
 type lasting struct{ error }
 
 func (e lasting) Unwrap() error { return e.error }
@@ -140,7 +140,7 @@ type call struct {
 	acceptsGzip bool
 }
 
-// retry runs try until it succeeds or fails for good. If only passing errors came, it returns Unavailable.
+// retry runs try until it succeeds or fails permanently. If all errors were temporary, it returns Unavailable.
 func (s *Store) retry(ctx context.Context, try func() error) error {
 	pause := cmp.Or(s.cfg.Backoff, defaultBackoff)
 	for attempt := 1; ; attempt, pause = attempt+1, 2*pause {

@@ -40,7 +40,7 @@ type Signature struct {
 	// MAC is the HMAC-SHA1 that the client has sent. It is nil if that has the wrong form.
 	MAC []byte
 
-	// signed is the time of a signature in a header, and expires the end of a presigned URL.
+	// signed is the time of a signature in a header, and expires the expiry of a presigned URL.
 	signed, expires time.Time
 }
 
@@ -77,7 +77,7 @@ func Parse(r *http.Request, to Target) (*Signature, error) {
 	case len(headers) == 0:
 		date, err = s.readQuery(query)
 	case len(headers) > 1 || query.Has(keyParameter) || query.Has("X-Amz-Signature"):
-		err = refuse("InvalidArgument", "a request has only one signature")
+		err = refuse("InvalidArgument", "a request must have only one signature; send it in the header or in the query, not in both")
 	default:
 		date, err = s.readHeader(r.Header)
 	}
@@ -123,7 +123,7 @@ func (s *Signature) readQuery(query sigv4.Parameters) (date string, err error) {
 }
 
 // ParseForm returns the signature in the fields of an HTML form, or nil if they have none of version 2. It covers
-// the policy, which says what the other fields may be. The names of fields are in small letters.
+// the policy, which says what the other fields may be. The names of fields are in lower case.
 func ParseForm(fields map[string]string) (*Signature, error) {
 	keyID, policy, signature := fields["awsaccesskeyid"], fields["policy"], fields["signature"]
 	if keyID == "" && signature == "" || fields["x-amz-credential"] != "" {
@@ -135,7 +135,7 @@ func ParseForm(fields map[string]string) (*Signature, error) {
 	return &Signature{KeyID: keyID, Texts: [][]byte{[]byte(policy)}, MAC: decodeMAC(signature)}, nil
 }
 
-// CheckTime fails unless a signature from Parse is valid now. That of a form ends with its policy.
+// CheckTime fails unless a signature from Parse is valid now. That of a form expires with its policy.
 func (s *Signature) CheckTime(now time.Time) error {
 	if s.signed.IsZero() {
 		return sigv4.CheckExpiry(s.expires, now)

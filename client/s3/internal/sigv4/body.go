@@ -110,7 +110,7 @@ type chunkReader struct {
 	// signature is nil if the chunks are not signed.
 	signature *Signature
 	previous  string
-	// hash and claimed are of the present chunk. left is what is still to come of it.
+	// hash and claimed are of the current chunk. left is what is still to come of it.
 	hash    hash.Hash
 	claimed string
 	left    int64
@@ -169,7 +169,7 @@ func asCutOff(err error) error {
 	return err
 }
 
-// next ends the present chunk and begins another. After the last one it returns io.EOF.
+// next ends the current chunk and begins another. After the last one it returns io.EOF.
 func (c *chunkReader) next() error {
 	if c.begun {
 		line, err := c.readLine()
@@ -177,7 +177,7 @@ func (c *chunkReader) next() error {
 			return asCutOff(err)
 		}
 		if line != "" {
-			return refuse("IncompleteBody", "a chunk is longer than it says")
+			return refuse("IncompleteBody", "a chunk is longer than its declared size")
 		}
 		if err := c.verifyChunk(); err != nil {
 			return err

@@ -16,7 +16,7 @@ type FormSignature struct {
 	policy, signature string
 }
 
-// ParseForm returns the signature of a form, or nil if it has none. The names of fields are in small letters.
+// ParseForm returns the signature of a form, or nil if it has none. The names of fields are in lower case.
 func ParseForm(fields map[string]string) (*FormSignature, error) {
 	f := &FormSignature{policy: fields["policy"]}
 	if credential := fields["x-amz-credential"]; credential != "" {

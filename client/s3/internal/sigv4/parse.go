@@ -59,7 +59,7 @@ func Parse(r *http.Request) (*Signature, error) {
 	presigned := query.Has("X-Amz-Signature") || query.Has("X-Amz-Credential") || query.Has("X-Amz-Algorithm")
 	switch {
 	case len(headers) > 1 || len(headers) == 1 && presigned:
-		return nil, refuse("InvalidArgument", "a request has only one signature")
+		return nil, refuse("InvalidArgument", "a request must have only one signature; send it in the header or in the query, not in both")
 	case presigned:
 		return parsePresigned(r, query)
 	case len(headers) == 1:

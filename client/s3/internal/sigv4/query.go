@@ -38,7 +38,7 @@ func (p Parameters) index(name string) int {
 // Has reports whether there is a parameter with this name.
 func (p Parameters) Has(name string) bool { return p.index(name) >= 0 }
 
-// Get returns the first value of a parameter, or an empty text.
+// Get returns the first value of a parameter, or an empty string.
 func (p Parameters) Get(name string) string {
 	if at := p.index(name); at >= 0 {
 		return p[at].Value
@@ -58,7 +58,8 @@ const (
 	firstValue
 )
 
-// canonicalQuery returns the signed parameters, escaped and in order. repeated means that how has mattered.
+// canonicalQuery returns the signed parameters, escaped and in order. repeated means that a parameter has several values, so the result
+// depends on how.
 func (s *Signature) canonicalQuery(how repeats) (pairs Parameters, repeated bool) {
 	for _, p := range s.query {
 		if !s.presigned || p.Name != "X-Amz-Signature" {

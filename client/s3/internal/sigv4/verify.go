@@ -61,7 +61,7 @@ func (s *Signature) checkTime(now time.Time) error {
 	return CheckSkew(s.signed, now)
 }
 
-// CheckExpiry refuses a presigned URL after its end.
+// CheckExpiry refuses a presigned URL that has expired.
 func CheckExpiry(end, now time.Time) error {
 	if now.After(end) {
 		return refuse("AccessDenied", "Request has expired: the URL was valid until %s; the server's time is %s", end.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
@@ -97,7 +97,7 @@ func (s *Signature) checkSignedHeaders(h http.Header) error {
 	return nil
 }
 
-// signs reports whether the client has signed a header. Names are signed in small letters.
+// signs reports whether the client has signed a header. Names are signed in lower case.
 func (s *Signature) signs(header string) bool {
 	for name := range strings.SplitSeq(s.signedHeaders, ";") {
 		if strings.EqualFold(name, header) && !strings.ContainsFunc(name, isCapital) {
@@ -135,7 +135,7 @@ func (s *Signature) appendCanonical(b []byte, r *http.Request, query Parameters)
 	return append(append(b, '\n'), s.payload...)
 }
 
-// storedNames says how net/http writes the headers that most requests sign. It spares them the conversion.
+// storedNames says how net/http writes the headers that most requests sign. It saves their conversion.
 var storedNames = map[string]string{"host": "Host", "x-amz-date": "X-Amz-Date", "x-amz-content-sha256": "X-Amz-Content-Sha256"}
 
 // canonicalValue returns a header as it is signed. net/http keeps some headers elsewhere.
@@ -153,7 +153,7 @@ func canonicalValue(r *http.Request, name string) string {
 	case name == "transfer-encoding" && len(values) == 0:
 		values = r.TransferEncoding
 	case name == "expect" && len(values) == 0:
-		// A proxy such as nginx answers this header itself and removes it. It has only one value.
+		// A proxy such as nginx handles this header itself and removes it. It has only one value.
 		return "100-continue"
 	}
 	if len(values) == 1 && !strings.ContainsAny(values[0], " \t") {

@@ -27,7 +27,7 @@ func StoreName(metadata map[string]string, key, name string) {
 	metadata[key] = value
 }
 
-// StoredName is the reverse of StoreName. It returns an empty text if there is no such name.
+// StoredName is the reverse of StoreName. It returns an empty string if there is no such name.
 func StoredName(o client.Object, key string) string {
 	if name, err := base64.StdEncoding.DecodeString(o.UserMetadata[key+EncodedName]); err == nil && len(name) > 0 {
 		return string(name)

@@ -142,7 +142,7 @@ func testPlainSettings(s site) {
 
 func testCode(s site) {
 	s.Post(s.url("/code"), "value", "6").Expect(400, "data blocks")
-	s.Post(s.url("/code"), "value", "off", "accept-zone-loss", "on").Expect(400, "together with a code")
+	s.Post(s.url("/code"), "value", "off", "accept-zone-loss", "on").Expect(400, "together with an erasure code")
 	s.Post(s.url("/code"), "value", "2+1").Expect(200, "2+1: 1.5 times the size").ExpectNo("/settings/copies")
 	s.Post(s.url("/copies"), "value", "default").Expect(400, "turn it off first")
 	s.Post(s.url("/trash"), "value", "7d").Expect(200)
