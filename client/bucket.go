@@ -215,7 +215,7 @@ func (ch BucketChange) split(bucket string) (*pb.BucketSetRequest, *pb.BucketCha
 
 func (c *Client) sendBucketSet(ctx context.Context, q *pb.BucketSetRequest) (Bucket, error) {
 	if asksForCode(q) { // Older metaservers would ignore the field.
-		if err := c.requireLevel(ctx, 3, "codes"); err != nil {
+		if err := c.requireLevel(ctx, 3, "erasure codes"); err != nil {
 			return Bucket{}, err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // nothing else.
 func IsAbsent(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
-// IsFull reports whether err says that there is no space: no space, no quota.
+// IsFull reports whether err says that the disk is full or the quota is used up.
 func IsFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }

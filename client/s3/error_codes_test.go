@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// TestStatusOfKinds: clients repeat a request after a status from 500 on. So a refusal permanently has a
+// TestStatusOfKinds: clients repeat a request after a status from 500 on. So a permanent refusal has a
 // lower one.
 func TestStatusOfKinds(t *testing.T) {
 	for kind, want := range map[protocol.Kind]int{

@@ -67,7 +67,7 @@ func TestSlow(t *testing.T) {
 			t.Errorf("after the body, reads still end at %v", conn.reading)
 		}
 		content := strings.Repeat("0123456789", maxWrite/2)
-		ans := &response{ResponseWriter: conn, control: control, patience: slowPatience}
+		ans := &responseWriter{ResponseWriter: conn, control: control, patience: slowPatience}
 		if n, err := io.WriteString(ans, content); n != len(content) || err != nil || conn.Body.String() != content {
 			t.Errorf("wrote %d bytes of %d, %v", n, len(content), err)
 		}

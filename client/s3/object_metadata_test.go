@@ -22,7 +22,7 @@ func TestMetadataOfOneVersion(t *testing.T) {
 		status      int
 	}{{parts, whole, http.StatusPartialContent}, {whole, parts, http.StatusPartialContent}} {
 		describe := func(versions ...client.Object) http.Header {
-			q := &request{http: r, response: &response{ResponseWriter: httptest.NewRecorder()}}
+			q := &request{http: r, response: &responseWriter{ResponseWriter: httptest.NewRecorder()}}
 			q.response.Header().Set("Vary", "Origin")
 			for _, o := range versions {
 				if status, _, err := q.describeRead(o, &byteRange{part: 1}); err != nil || o.Size == c.now.Size && status != c.status {

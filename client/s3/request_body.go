@@ -65,7 +65,7 @@ func (b *steadyBody) Read(p []byte) (int, error) {
 		return n, refuse("RequestTimeout", "the client has sent nothing for "+b.patience.String())
 	}
 	if err != nil {
-		// net/http continues to watch the connection, which must not end the request.
+		// net/http keeps watching the connection, which must not end the request.
 		_ = b.control.SetReadDeadline(time.Time{})
 	}
 	return n, err

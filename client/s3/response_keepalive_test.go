@@ -23,7 +23,7 @@ func TestKeepAlive(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			sent := httptest.NewRecorder()
-			q := &request{response: &response{ResponseWriter: sent, control: http.NewResponseController(sent)}}
+			q := &request{response: &responseWriter{ResponseWriter: sent, control: http.NewResponseController(sent)}}
 			stop := q.keepAlive(c.size)
 			time.Sleep(c.takes)
 			stop()
