@@ -189,7 +189,7 @@ func (c copier) testWaitingJob() {
 		c.t.Errorf("the command did not say how far it got: %s", said)
 	}
 	id, said := signalWaiting("mv", syscall.SIGHUP)
-	if !strings.Contains(said, "move-"+id.String()+" goes on") {
+	if !strings.Contains(said, "move-"+id.String()+" continues") {
 		c.t.Errorf("the command did not name its job: %s", said)
 	}
 	if text, err := c.cluster.Command(c.ctx, "job", "cancel", "delete-"+id.String()).CombinedOutput(); err == nil {

@@ -64,7 +64,7 @@ func TestRecoveryKey(t *testing.T) {
 	const importedSecret = "wJalrXUtnFEMI/K7MDENG"
 	o.must("umask 077; echo an.imported.key.with.a.long.id:" + importedSecret + " >imported.key && ashlar key import imported.key --allow all:docs")
 	o.must("ashlar certificate replace-authority")
-	if out := o.must("ashlar cluster backup before 2>&1"); !strings.Contains(out, "sealed for the recovery key that ends in "+first[30:]) {
+	if out := o.must("ashlar cluster backup before 2>&1"); !strings.Contains(out, "encrypted for the recovery key that ends in "+first[30:]) {
 		t.Errorf("the backup: %s", out)
 	}
 	if strings.Contains(o.must("cat before"), "PRIVATE KEY") {

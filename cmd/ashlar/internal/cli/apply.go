@@ -17,7 +17,7 @@ func applyCommand(a *app.App) *cobra.Command {
 	var dryRun, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "apply FILE",
-		Short: "Make buckets, settings and keys what a YAML file says",
+		Short: "Create and update buckets, settings and keys from a YAML file",
 		Long: "apply creates the buckets and keys of a YAML file, gives them its settings, and prints each change with\n" +
 			"the old and the new value. FILE - is standard input. A second run changes nothing.\n\n" +
 			"What the file does not name stays as it is, and nothing is deleted. apply checks the whole file first.\n" +
@@ -72,13 +72,13 @@ func applySetup(ctx context.Context, a *app.App, c *client.Client, wanted *apply
 	out := applied{Changes: plan.Changes(), Warnings: plan.Warnings}
 	switch {
 	case plan.Check() != nil:
-		err = protocol.Errorf(protocol.PreconditionFailed, "nothing was changed; the plan says why a change is refused, and what to do")
+		err = protocol.Errorf(protocol.PreconditionFailed, "nothing was changed, because the plan has a refused change; its line says why, and what to do")
 	case !dryRun:
 		var done apply.Result
 		done, err = wanted.Apply(ctx, c)
 		out = applied{true, done.Changes, done.Warnings, done.Secrets}
 		if len(done.Changes) > 0 {
-			err = app.WithHint(err, "the changes that were printed are made; the same command again makes the rest")
+			err = app.WithHint(err, "the printed changes were applied; run the command again to apply the rest")
 		}
 	}
 	// Also after an error, because a secret cannot be read again.

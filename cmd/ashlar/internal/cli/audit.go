@@ -33,12 +33,12 @@ func auditCommand(a *app.App) *cobra.Command {
 			"With TLS, a row also names the client's certificate, key and address. If the request came through\n" +
 			"`ashlar s3`, they are those of the gateway, and `for the key` names the key of the S3 client. With\n" +
 			"-o json, rows have the address without TLS, too.\n\n" +
-			"Kind unreference means that the last reference to a block ended. After `by`, such a row names the\n" +
+			"Kind unreference means that the last reference to a block was removed. After `by`, such a row names the\n" +
 			"version at which the object was deleted; --since with that version shows the object.\n\n" +
 			"The cluster keeps a limited number of rows (`ashlar gc set --audit-rows`). To keep rows for\n" +
 			"longer, save the output of -o json, which is one JSON document per line.\n\n" +
 			"Kinds: " + strings.Join(report.AuditKinds(), ", ") + ".",
-		Example: "  ashlar audit --object docs/notes.txt\n  ashlar audit --hash 7dbfe26f845c4ebe9a10f5a25b067e4882b95a375630390c39df7e8012ba2364\n" +
+		Example: "  ashlar audit --object docs/notes.txt\n  ashlar audit --hash 7dbfe26f845c\n" +
 			"  ashlar audit --kind remove-node,lost\n  ashlar audit --since 1.4711 -o json >>audit.jsonl",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -62,7 +62,7 @@ func auditCommand(a *app.App) *cobra.Command {
 			return printAudit(cmd, a, c, filter)
 		},
 	}
-	cmd.Flags().StringVar(&f.hash, "hash", "", "only rows about the block with this `hash`")
+	cmd.Flags().StringVar(&f.hash, "hash", "", "only rows about the block with this `hash`, or at least its first 12 digits")
 	cmd.Flags().StringVar(&f.object, "object", "", "only rows about this object, `BUCKET/KEY`, or this bucket")
 	cmd.Flags().StringSliceVar(&f.kinds, "kind", nil, "only rows of these `kinds`")
 	cmd.Flags().StringVar(&f.since, "since", "", "only rows of this `version` or later")
@@ -119,7 +119,7 @@ func printAudit(cmd *cobra.Command, a *app.App, c *client.Client, filter client.
 		rows.Print(r.Version, at, r.Kind, text.SafeName(r.Request), r.Subject())
 	}
 	if rows == nil && !a.Screen.JSON {
-		a.Screen.Notef("the audit has no such rows")
+		a.Screen.Notef("no row of the audit log matches")
 	}
 	return nil
 }

@@ -40,9 +40,9 @@ func benchCommand(a *app.App) *cobra.Command {
 		Long: "bench measures put, get, commit (a small object: one log entry), lookup (reads a small object) and\n" +
 			"stat. It prints throughput, latency and CPU time. With --spawn it starts 3 metaservers and 3\n" +
 			"blockservers on this machine, and removes them at the end. With --limits it also measures the\n" +
-			"machine without Ashlar, and prints each rate as a share of that limit. With --compare it prints\n" +
-			"each rate as a share of the same one in a report that -o json has written. With --spawn --tls it\n" +
-			"starts a second cluster with TLS, measures both in turns, and prints what TLS leaves of each rate.\n\n" +
+			"machine without Ashlar, and prints each throughput as a share of that limit. With --compare it prints\n" +
+			"each throughput as a share of that in a report that -o json has written. With --spawn --tls it\n" +
+			"starts a second cluster with TLS, measures both in turns, and prints the share of throughput that TLS keeps.\n\n" +
 			"--ops has more: mix (gets, stats, puts and deletes), range (4 to 64 KiB at random places of large\n" +
 			"objects), multipart (as aws uploads; needs --s3), list and delete (of --objects small objects).\n\n" +
 			"With --s3, bench measures that endpoint, of Ashlar or any other store. It signs with the key in\n" +
@@ -90,9 +90,9 @@ func benchCommand(a *app.App) *cobra.Command {
 	fs.StringVar(&o.S3.Bucket, "bucket", "", "with --s3, the `name` of a bucket that exists (default: bench creates one, and deletes it)")
 	fs.StringVar(&o.S3.Region, "region", s3.DefaultRegion, "with --s3, the `name` of the region")
 	fs.IntSliceVar(&o.SmallConcurrency, "small-concurrency", []int{64, 256}, "`workers`, for commit, lookup and stat")
-	fs.DurationVar(&o.Duration, "duration", 5*time.Second, "`time` of each measurement")
+	fs.DurationVar(&o.Duration, "duration", 5*time.Second, "`duration` of each measurement")
 	fs.BoolVar(&o.Compressible, "compressible", false, "put text instead of random bytes")
-	fs.Uint64Var(&o.Seed, "seed", 0, "`number` that the data is made from (default: drawn and printed)")
+	fs.Uint64Var(&o.Seed, "seed", 0, "`number` that seeds the random data (default: a random one, which is printed)")
 	fs.BoolVar(&o.Limits, "limits", false, "measure the machine as well")
 	fs.StringVar(&compare, "compare", "", "`file` with a report to compare with, written with -o json")
 	fs.BoolVar(&o.Spawn, "spawn", false, "start 3 metaservers and 3 blockservers for this run")
@@ -111,25 +111,25 @@ func checkBench(o *bench.Options, sizes benchSizes) error {
 	case !onS3 && (o.S3.Bucket != "" || slices.Contains(o.Ops, bench.OpMultipart)):
 		return protocol.Errorf(protocol.InvalidArgument, "--bucket and the operation multipart are for an S3 endpoint; add --s3 URL")
 	case o.Objects < 1 || o.Objects > maxBenchObjects:
-		return protocol.Errorf(protocol.InvalidArgument, "--objects is 1 to %d, not %d", maxBenchObjects, o.Objects)
+		return protocol.Errorf(protocol.InvalidArgument, "--objects must be 1 to %d, not %d", maxBenchObjects, o.Objects)
 	}
 	if o.CompareTLS && !o.Spawn {
 		return protocol.Errorf(protocol.InvalidArgument, "--tls compares two clusters that --spawn starts; add --spawn")
 	}
 	if o.Duration <= 0 {
-		return protocol.Errorf(protocol.InvalidArgument, "--duration is more than 0")
+		return protocol.Errorf(protocol.InvalidArgument, "--duration must be more than 0, as in 5s")
 	}
 	if o.Seed == 0 {
 		o.Seed = rand.Uint64()>>12 + 1
 	}
 	for _, op := range o.Ops {
 		if !slices.Contains(bench.Ops, op) {
-			return protocol.Errorf(protocol.InvalidArgument, "--ops: %s is none of %s", protocol.Quote(op), strings.Join(bench.Ops, ", "))
+			return protocol.Errorf(protocol.InvalidArgument, "--ops: unknown operation %s; choose from %s", protocol.Quote(op), strings.Join(bench.Ops, ", "))
 		}
 	}
 	for _, n := range append(slices.Clone(o.Concurrency), o.SmallConcurrency...) {
 		if n < 1 || n > bench.MaxConcurrency {
-			return protocol.Errorf(protocol.InvalidArgument, "concurrency is 1 to %d, not %d", bench.MaxConcurrency, n)
+			return protocol.Errorf(protocol.InvalidArgument, "--concurrency and --small-concurrency must be 1 to %d, not %d", bench.MaxConcurrency, n)
 		}
 	}
 	for _, input := range sizes.objects {
@@ -151,7 +151,7 @@ func checkBench(o *bench.Options, sizes benchSizes) error {
 func parseObjectSize(flag, input string) (int, error) {
 	n, err := text.ParseSize(input)
 	if err == nil && (n < 1 || n > bench.MaxSize) {
-		err = protocol.Errorf(protocol.InvalidArgument, "%s is 1 byte to 1 GiB, not %s", flag, input)
+		err = protocol.Errorf(protocol.InvalidArgument, "%s must be 1 byte to 1 GiB, not %s", flag, input)
 	}
 	return int(n), err
 }
@@ -170,7 +170,7 @@ func readReport(name string) (r bench.Report, err error) {
 	}
 	defer file.Close()
 	if err := json.NewDecoder(io.LimitReader(file, maxReport)).Decode(&r); err != nil || len(r.Results) == 0 {
-		return r, protocol.Errorf(protocol.InvalidArgument, "--compare: %s is no report that `ashlar bench -o json` has written", protocol.Quote(name))
+		return r, protocol.Errorf(protocol.InvalidArgument, "--compare: %s is not a benchmark report; `ashlar bench -o json` writes one", protocol.Quote(name))
 	}
 	return r, nil
 }

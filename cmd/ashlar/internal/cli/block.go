@@ -21,7 +21,7 @@ func blockCommand(a *app.App) *cobra.Command {
 		Use:   "block",
 		Short: "Store, read and describe single blocks",
 		Long: "block reads and writes single blocks. Objects consist of blocks. A block has up to 16 MiB, and its\n" +
-			"name is the hash of its bytes. A block that no object refers to is deleted after a while.",
+			"name is the hash of its bytes. A block that no object refers to is garbage collected.\n\n" + hashHelp,
 	}
 	cmd.AddCommand(
 		&cobra.Command{
@@ -30,13 +30,13 @@ func blockCommand(a *app.App) *cobra.Command {
 			RunE: func(cmd *cobra.Command, args []string) error { return putBlock(cmd.Context(), a, args[0]) },
 		},
 		&cobra.Command{
-			Use: "get HASH [FILE|-]", Example: "  ashlar block get 7dbfe26f845c4ebe9a10f5a25b067e4882b95a375630390c39df7e8012ba2364 notes.txt", Short: "Read one block, to standard output by default", Args: cobra.RangeArgs(1, 2),
+			Use: "get HASH [FILE|-]", Example: "  ashlar block get 7dbfe26f845c notes.txt", Short: "Read one block, to standard output by default", Args: cobra.RangeArgs(1, 2),
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return getBlock(cmd.Context(), a, args[0], append(args, "-")[1])
 			},
 		},
 		&cobra.Command{
-			Use: "stat HASH", Example: "  ashlar block stat 7dbfe26f845c4ebe9a10f5a25b067e4882b95a375630390c39df7e8012ba2364", Short: "Show the state, references and copies of one block", Args: cobra.ExactArgs(1),
+			Use: "stat HASH", Example: "  ashlar block stat 7dbfe26f845c", Short: "Show the state, references and copies of one block", Args: cobra.ExactArgs(1),
 			RunE: func(cmd *cobra.Command, args []string) error { return statBlock(cmd.Context(), a, args[0]) },
 		},
 	)
@@ -58,7 +58,7 @@ func putBlock(ctx context.Context, a *app.App, from string) error {
 		return err
 	}
 	if len(plain) > protocol.MaxBlockSize {
-		return protocol.Errorf(protocol.TooLarge, "a block has at most %s; `ashlar put` stores more", text.Size(protocol.MaxBlockSize))
+		return protocol.Errorf(protocol.TooLarge, "the input is larger than a block, which has at most %s; store it as an object with `ashlar put`", text.Size(protocol.MaxBlockSize))
 	}
 	c, err := a.OpenClient(ctx)
 	if err != nil {

@@ -38,7 +38,7 @@ func blockserverCommand(a *app.App) *cobra.Command {
 			"The server runs with the disks that work. The blocks of a missing or broken disk are copied again\n" +
 			"elsewhere (`ashlar disk list`).\n\n" +
 			"From its high watermark on, a disk takes no new blocks until it is below its low watermark. Reads\n" +
-			"and deletes go on, and clients write to other nodes meanwhile.",
+			"and deletes continue, and clients write to other nodes meanwhile.",
 		Example: "  ashlar blockserver --data disk0 --metaservers 127.0.0.1:7400,127.0.0.1:7401\n" +
 			"  ashlar blockserver --data /srv/a=4TB --data /srv/b=4TB --zone rack1 --listen 127.0.0.1:7421",
 		Args: cobra.NoArgs,
@@ -78,8 +78,8 @@ func blockserverCommand(a *app.App) *cobra.Command {
 	f.StringVar(&cfg.Advertise, "advertise", "", "`address` at which others reach this node (default: the one of --listen)")
 	f.StringSliceVar(&cfg.Metaservers, "metaservers", []string{app.DefaultEndpoint}, "client `addresses` of metaservers")
 	f.StringSliceVar(&cfg.Join, "join", nil, "admin `addresses` of metaservers, to get a certificate from a cluster that makes its own")
-	f.StringVar(&cfg.Token, "token", "", "join `token` of the role block; needed for the first certificate")
-	f.StringVar(&cfg.Zone, "zone", "", "`name` of the place of this node, such as its rack; the copies of a block go to different zones")
+	f.StringVar(&cfg.Token, "token", "", "join `token` with the role block; needed for the first certificate")
+	f.StringVar(&cfg.Zone, "zone", "", "`name` of this node's failure domain, such as its rack; the copies of a block go to different zones")
 	f.StringArrayVar(&data, "data", nil, "data `folder` on a disk of its own, or FOLDER=CAPACITY; may be repeated")
 	f.BoolVar(&cfg.Format, "format", false, "use empty data folders: their disks are new, not missing")
 	f.Uint32Var(&cfg.Marks.High, "high-watermark", store.DefaultMarks.High, "`percent` of its capacity at which a disk stops taking new blocks")
@@ -95,7 +95,7 @@ func blockserverCommand(a *app.App) *cobra.Command {
 // parseDataDirs reads FOLDER or FOLDER=CAPACITY.
 func parseDataDirs(data []string) ([]store.Dir, error) {
 	if len(data) == 0 {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "--data is required: a folder on each disk")
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--data is required; give it once for each disk, as in --data /srv/disk1")
 	}
 	var out []store.Dir
 	for _, input := range data {
@@ -111,7 +111,7 @@ func parseDataDirs(data []string) ([]store.Dir, error) {
 			}
 		}
 		if folder == "" {
-			return nil, protocol.Errorf(protocol.InvalidArgument, "--data %s names no folder", protocol.Quote(input))
+			return nil, protocol.Errorf(protocol.InvalidArgument, "%s names no data folder; write FOLDER or FOLDER=CAPACITY", protocol.Quote(input))
 		}
 		out = append(out, d)
 	}

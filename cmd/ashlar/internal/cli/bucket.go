@@ -26,7 +26,7 @@ func bucketCommand(a *app.App) *cobra.Command {
 		Short: "Create, list, change and delete buckets",
 		Long: "A bucket is a group of objects. A bucket that you create exists until you delete it. Storing an\n" +
 			"object also makes its bucket, which then exists as long as it has objects. You can set the trash\n" +
-			"and the copies of a bucket before it exists, and they stay when it is gone.",
+			"and the replication factor of a bucket before it exists, and they stay when it is gone.",
 	}
 	cmd.AddCommand(bucketCreateCommand(a), bucketListCommand(a), bucketShowCommand(a), bucketSetCommand(a), bucketPolicyCommand(a), bucketRenewCommand(a), bucketRemoveCommand(a))
 	return cmd
@@ -49,7 +49,7 @@ func bucketCreateCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			if r := change.DefaultRetention; r != nil && *r != (client.DefaultRetention{}) && !change.ObjectLock {
-				return protocol.Errorf(protocol.InvalidArgument, "--retention needs --lock")
+				return protocol.Errorf(protocol.InvalidArgument, "--retention works only with object lock; add --lock")
 			}
 			return withClient(cmd, a, func(c *client.Client) error {
 				b, err := c.CreateBucket(cmd.Context(), bucketArgument(args), change)
@@ -110,7 +110,7 @@ func bucketListCommand(a *app.App) *cobra.Command {
 			"  created   it exists until it is deleted\n" +
 			"  implicit  it exists as long as it has objects\n" +
 			"  marked    an S3 gateway keeps its settings as the previous release does; see `ashlar s3 adopt`\n" +
-			"  adopting  these settings are being moved into the log, and cannot change meanwhile",
+			"  adopting  these settings are being moved into the metadata, and cannot change meanwhile",
 		Example: "  ashlar bucket list",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -39,7 +39,7 @@ func bucketPolicyCommand(a *app.App) *cobra.Command {
 			return withClient(cmd, a, func(c *client.Client) error {
 				text, err := c.BucketPolicy(cmd.Context(), bucketArgument(args))
 				if err == nil && text == "" {
-					err = protocol.Errorf(protocol.NotFound, "bucket %s has no policy", bucketArgument(args))
+					err = protocol.Errorf(protocol.NotFound, "bucket %s has no policy; `ashlar bucket set %[1]s --policy FILE` sets one", bucketArgument(args))
 				}
 				if err == nil {
 					printPolicy(a, text)

@@ -15,9 +15,9 @@ import (
 func bucketRenewCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "renew BUCKET/[PREFIX]",
-		Short: "Bring the objects of a bucket to its present number of copies",
+		Short: "Apply a bucket's current replication factor to its existing objects",
 		Long: "renew applies the bucket's replication factor to existing objects: to all of them, or to those\n" +
-			"whose names begin with PREFIX. Each object that asks for another number of copies is stored\n" +
+			"whose names begin with PREFIX. Each object with another replication factor is stored\n" +
 			"again, with the same content and a new version. Blocks that have enough copies are neither read\n" +
 			"nor sent.\n\n" +
 			"The old version counts as overwritten. If the bucket has a trash, the old version goes there, and\n" +
@@ -67,7 +67,7 @@ func renewObject(ctx context.Context, c *client.Client, o client.Object, done *r
 	switch {
 	case errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrPreconditionFailed):
 		// Somebody deleted or replaced the object meanwhile. A replacement already has
-		// the bucket's present number of copies.
+		// the bucket's current replication factor.
 		return nil
 	case err != nil:
 		return err

@@ -34,7 +34,7 @@ var bucketFlags = []struct{ name, usage string }{
 	{"retention", "default retention of new versions, as `MODE:TIME` in days or years: compliance:30d, governance:1y, or none"},
 }
 
-// parseBucketFlag returns an error that continues "--NAME is".
+// parseBucketFlag returns an error that continues "--NAME must be".
 func parseBucketFlag(name, text string, change *client.BucketChange) error {
 	if name == "policy" {
 		return parsePolicyFlag(text, change)
@@ -50,7 +50,8 @@ func bindBucketFlags(cmd *cobra.Command) {
 			cmd.Flags().String(f.name, "", f.usage)
 		}
 	}
-	cmd.Flags().Bool("accept-zone-loss", false, "allow a code that does not survive the loss of a zone")
+	refuseSecondPolicy(cmd)
+	cmd.Flags().Bool("accept-zone-loss", false, "allow an erasure code that does not survive the loss of a zone")
 }
 
 // parseBucketFlags reads the flags. An empty value on the command line is an error; an empty
@@ -60,7 +61,7 @@ func parseBucketFlags(a *app.App, cmd *cobra.Command, bucket string) (change cli
 		flag := cmd.Flags().Lookup(f.name)
 		if text := flag.Value.String(); text != flag.DefValue || config.IsGiven(cmd, f.name) {
 			if err := parseBucketFlag(f.name, text, &change); err != nil {
-				return change, protocol.Errorf(protocol.InvalidArgument, "--%s is %w", f.name, err)
+				return change, protocol.Errorf(protocol.InvalidArgument, "--%s must be %w", f.name, err)
 			}
 		}
 	}
@@ -78,18 +79,18 @@ func bucketSetCommand(a *app.App) *cobra.Command {
 			"--trash sets how long the bucket keeps objects that are deleted or overwritten from now on.\n" +
 			"Objects that are already in the trash keep their date; `ashlar trash empty` deletes them earlier.\n\n" +
 			"--copies applies to objects that are stored from now on: each of their blocks gets that many\n" +
-			"copies, on different blockservers. Existing objects keep their number until you run\n" +
+			"copies, on different blockservers. Existing objects keep their replication factor until you run\n" +
 			"`ashlar bucket renew`. A block that several objects share gets the highest number that any of them\n" +
 			"asks for.\n\n" +
 			"--code 6+3 stores each 6 blocks with 3 blocks of parity: 1.5 times their size, and any 3 nodes may\n" +
-			"be lost. Blocks are written as copies, and coded after the time of `ashlar gc set --code-after`. auto\n" +
-			"chooses the cheapest code that survives as much as the copies. The cluster converts the existing\n" +
-			"objects too, in the background; `ashlar status` shows how far it is. off or --copies ends the code,\n" +
-			"and gives them copies again.\n\n" +
+			"be lost. Blocks are written as copies, and erasure coded after the time of `ashlar gc set --code-after`. auto\n" +
+			"chooses the cheapest erasure code that is as safe as the copies. The cluster converts the existing\n" +
+			"objects too, in the background; `ashlar status` shows the progress. off or --copies turns\n" +
+			"erasure coding off, and replicates them again.\n\n" +
 			"--versioning enabled keeps every version of an object that is overwritten or deleted from now on;\n" +
 			"`ashlar ls --versions` lists them. With suspended, existing versions stay and no more are kept.\n\n" +
 			"--quota and --quota-objects limit the total that `ashlar du` shows, with noncurrent versions, the\n" +
-			"trash and multipart uploads. Only growth is refused, so a quota may be below the present total.\n\n" +
+			"trash and multipart uploads. Only growth is refused, so a quota may be below the current total.\n\n" +
 			"--block-size 8MiB needs an eighth of the metadata for large objects that are stored from now on. But\n" +
 			"a read of a small range then fetches up to that much, and transfers need more memory. 128KiB makes\n" +
 			"small ranges faster, as Parquet readers ask for them, and needs eight times the metadata.\n\n" +

@@ -23,11 +23,11 @@ func certificateCommand(a *app.App) *cobra.Command {
 
 func certificateRevokeCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "revoke (ID | FILE)", Short: "End a stolen certificate for good", Args: cobra.ExactArgs(1),
-		Long: "revoke ends a certificate, also on connections that are open. All servers refuse it some seconds later,\n" +
+		Use: "revoke (ID | FILE)", Short: "Revoke a stolen certificate permanently", Args: cobra.ExactArgs(1),
+		Long: "revoke invalidates a certificate, also on open connections. All servers refuse it some seconds later,\n" +
 			"and clients that are in use about half a minute later.\n\n" +
 			"Name its file, or its id: `ashlar audit` shows the ids of the certificates that have changed something,\n" +
-			"and metaservers log the id of each certificate that they issue. This also ends all certificates that were\n" +
+			"and metaservers log the id of each certificate that they issue. This also revokes all certificates that were\n" +
 			"renewed from it, and the join tokens that its holder has made.\n\n" +
 			"A blockserver whose certificate was stolen needs a new one: start it with --join and a new --token, from\n" +
 			"`ashlar token create --role block`. It keeps its blocks. A metaserver makes itself a new one. But whoever had its\n" +
@@ -42,7 +42,7 @@ func certificateRevokeCommand(a *app.App) *cobra.Command {
 				if err := c.RevokeCertificate(ctx, id); err != nil {
 					return err
 				}
-				a.Screen.Notef("the certificate %s has ended; if it was that of a blockserver which you want to keep, start this again with --join and a new --token, from `ashlar token create --role block`", id)
+				a.Screen.Notef("revoked certificate %s; to keep a blockserver that used it, restart that server with --join and a new --token, from `ashlar token create --role block`", id)
 				return nil
 			})
 		},
@@ -56,7 +56,7 @@ func findCertificate(name string) (protocol.ID, error) {
 	}
 	text, err := os.ReadFile(name)
 	if err != nil {
-		return protocol.ID{}, protocol.Errorf(protocol.InvalidArgument, "%s is neither the id of a certificate, which has 32 digits, nor a file: %w", protocol.Quote(name), err)
+		return protocol.ID{}, protocol.Errorf(protocol.InvalidArgument, "%s is neither a certificate id (32 digits, as `ashlar audit` shows it) nor a readable file: %w", protocol.Quote(name), err)
 	}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
@@ -64,12 +64,12 @@ func findCertificate(name string) (protocol.ID, error) {
 		}
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return protocol.ID{}, protocol.Errorf(protocol.InvalidArgument, "%s: %w", protocol.Quote(name), err)
+			return protocol.ID{}, protocol.Errorf(protocol.InvalidArgument, "%s has a certificate that cannot be parsed; give its id instead: %w", protocol.Quote(name), err)
 		}
 		if cert.IsCA {
-			return protocol.ID{}, protocol.Errorf(protocol.InvalidArgument, "%s is the certificate of a CA, which cannot be revoked; name that of a client or server, or replace the CA", protocol.Quote(name))
+			return protocol.ID{}, protocol.Errorf(protocol.InvalidArgument, "%s is the certificate of a CA, which cannot be revoked; name that of a client or server, or replace the CA with `ashlar certificate replace-authority`", protocol.Quote(name))
 		}
 		return trust.IDOf(cert), nil
 	}
-	return protocol.ID{}, protocol.Errorf(protocol.InvalidArgument, "%s has no certificate in PEM", protocol.Quote(name))
+	return protocol.ID{}, protocol.Errorf(protocol.InvalidArgument, "%s has no certificate in PEM format; name a certificate file, or the certificate's id", protocol.Quote(name))
 }

@@ -20,10 +20,10 @@ func certificateCACommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "ca", Short: "Print the CA certificate, for S3 clients", Args: cobra.NoArgs,
 		Long: "ca prints the certificate of the cluster's certificate authority (CA), in PEM. It is public. S3 clients\n" +
-			"need it to verify the HTTPS certificate of `ashlar server`. If the cluster does not answer, ca prints the\n" +
+			"need it to verify the HTTPS certificate of `ashlar server`. If the cluster does not respond, ca prints the\n" +
 			"certificate from your login.\n\n" +
 			"During `ashlar certificate replace-authority --keep-old` it prints both the new and the old CA. Give that\n" +
-			"file to all S3 clients before you end the replacement.",
+			"file to all S3 clients before you finish the replacement.",
 		Example: "  ashlar certificate ca > ashlar-ca.pem\n  AWS_CA_BUNDLE=ashlar-ca.pem aws s3 ls",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			authorities, err := findAuthorities(cmd.Context(), a)

@@ -38,9 +38,9 @@ func (f *choiceFlags) isUsed() bool { return f.dryRun || !f.filter.IsEmpty() }
 func (f *choiceFlags) check(cmd *cobra.Command, recursive bool) error {
 	switch {
 	case !recursive && f.dryRun:
-		return protocol.Errorf(protocol.InvalidArgument, "--dry-run works only with -r and a folder")
+		return protocol.Errorf(protocol.InvalidArgument, "--dry-run works only with -r and a folder; add -r, or leave out --dry-run")
 	case !recursive && (cmd.Flags().Changed("include") || cmd.Flags().Changed("exclude")):
-		return protocol.Errorf(protocol.InvalidArgument, "--include and --exclude work only with -r and a folder")
+		return protocol.Errorf(protocol.InvalidArgument, "--include and --exclude work only with -r and a folder; add -r, or leave them out")
 	case f.isUsed():
 		return config.RefuseSwitch(cmd, "no-wait", "does not work with --include, --exclude or --dry-run, because they start no job")
 	}

@@ -17,7 +17,7 @@ func clusterCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
 		Short: "Set the replication factor, back up the metadata, and recover from a restore",
-		Long: "cluster is about the cluster as a whole: how many copies each block has, and the metadata, which\n" +
+		Long: "cluster is about the cluster as a whole: the replication factor of blocks, and the metadata, which\n" +
 			"holds names, references, and what may be deleted. The blocks themselves are on the blockservers.",
 	}
 	cmd.AddCommand(clusterSetCommand(a), clusterBackupCommand(a), clusterRecoveryKeyCommand(a), clusterStartGenerationCommand(a), clusterLastResortCommand(a), clusterMakeAuthorityCommand(a))
@@ -61,7 +61,7 @@ func findLeaderAdmin(ctx context.Context, a *app.App, c *admin.Client, named str
 			return "", protocol.Errorf(protocol.InvalidArgument, "--admin: %s is not the admin address of a metaserver; `ashlar status` lists them", named)
 		}
 		if err == nil && h.LeaderAdmin == "" {
-			err = protocol.Errorf(protocol.Unavailable, "metaserver %s knows no leader; start the metaservers that do not run, then try again", h.Server)
+			err = protocol.Errorf(protocol.Unavailable, "metaserver %s knows no leader, so a quorum may be missing; start the metaservers that are down, then try again", h.Server)
 		}
 		return h.LeaderAdmin, err
 	}
@@ -79,5 +79,5 @@ func findLeaderAdmin(ctx context.Context, a *app.App, c *admin.Client, named str
 			return m.GetAdminAddress(), nil
 		}
 	}
-	return "", protocol.Errorf(protocol.Unavailable, "the metaservers have no leader now; start those that do not run, then try again")
+	return "", protocol.Errorf(protocol.Unavailable, "the metaservers have no leader, so a quorum may be missing; start those that are down, then try again")
 }

@@ -23,12 +23,12 @@ func clusterBackupCommand(a *app.App) *cobra.Command {
 	var intoBlocks bool
 	cmd := &cobra.Command{
 		Use:   "backup (FILE | --into-blocks)",
-		Short: "Copy the metadata to a file, or into the cluster's blocks",
+		Short: "Back up the metadata to a file, or into the cluster's blocks",
 		Long: "backup copies the metadata of the cluster to a new file. Clients can write meanwhile. The file\n" +
 			"contains every change that was acknowledged before the command began: the names of objects, their\n" +
 			"lists of blocks, and the content of small objects, which is stored in the metadata. It does not\n" +
 			"contain blocks.\n\n" +
-			"If the cluster has a recovery key, the file also contains its secrets, sealed for this key: the CA\n" +
+			"If the cluster has a recovery key, the file also contains its secrets, encrypted for this key: the CA\n" +
 			"of the certificates, and what protects the keys of clients.\n\n" +
 			"`ashlar metaserver --restore-from FILE` starts a new group of metaservers from this file.\n\n" +
 			"With --into-blocks, the leader makes its automatic backup now, and the command waits for it. That is\n" +
@@ -65,14 +65,14 @@ func backUpIntoBlocks(ctx context.Context, a *app.App) error {
 			return err
 		}
 		if ans.Failure != "" {
-			return protocol.Errorf(protocol.Unavailable, "the leader could not back the metadata up: %s", ans.Failure)
+			return protocol.Errorf(protocol.Unavailable, "the leader could not back up the metadata: %s; run `ashlar doctor`, then try again", ans.Failure)
 		}
 		if ans.Backup != nil {
 			version := protocol.Version{Generation: ans.Backup.Generation, Counter: ans.Backup.Counter}.String()
 			if a.Screen.JSON {
 				return a.Screen.PrintJSON(map[string]any{"version": version})
 			}
-			a.Screen.Printf("the cluster's blocks have a backup of the metadata of version %s\n", version)
+			a.Screen.Printf("backed up the metadata of version %s into the cluster's blocks\n", version)
 			return nil
 		}
 		if q.Asked = ans.Asked; !sleep.For(ctx, backupPoll) {
@@ -111,12 +111,12 @@ func writeBackup(ctx context.Context, a *app.App, named, path string) error {
 	}
 	a.Screen.Printf("%s: %s of metadata of cluster %s\n", path, text.Size(uint64(size)), b.Cluster)
 	if b.Secrets != nil {
-		a.Screen.Notef("it also has the secrets of the cluster, sealed for the recovery key that ends in %s", b.Secrets.KeyName())
+		a.Screen.Notef("the backup also has the secrets of the cluster, encrypted for the recovery key that ends in %s", b.Secrets.KeyName())
 		return nil
 	}
 	// The backup is complete, so an error here is not one of this command.
 	if h, err := c.Hello(ctx, addr); err == nil && h.Authority {
-		a.Screen.Notef("it has no secrets, so after a restore, servers and clients have to join again; `ashlar cluster recovery-key` changes this for later backups")
+		a.Screen.Notef("the backup has no secrets, so after a restore, servers and clients have to join again; `ashlar cluster recovery-key` changes this for later backups")
 	}
 	return nil
 }

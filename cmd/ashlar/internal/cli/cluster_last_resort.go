@@ -26,7 +26,7 @@ func clusterLastResortCommand(a *app.App) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "last-resort --dir DIR --yes",
-		Short: "Allow for an hour what object lock forbids operators",
+		Short: "Allow, for one hour, cluster changes that endanger locked objects",
 		Long: lastResortMeaning + "\n\n" +
 			"An operator's login is not enough. Run it on the machine of a metaserver, and name the folder of\n" +
 			"that server. With a CA that you manage, give the metaserver's certificate with --tls-cert instead.",
@@ -34,30 +34,30 @@ func clusterLastResortCommand(a *app.App) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !yes && !end {
-				return protocol.Errorf(protocol.InvalidArgument, "nothing was done; it needs --yes.\n\n%s", lastResortMeaning)
+				return protocol.Errorf(protocol.InvalidArgument, "nothing was changed; read what this command does, and confirm it with --yes.\n\n%s", lastResortMeaning)
 			}
 			if dir != "" {
 				a.TLS = metaserver.CertificateIn(dir)
 				if _, err := os.Stat(a.TLS.Cert); err != nil {
-					return protocol.Errorf(protocol.InvalidArgument, "--dir names the folder of a metaserver with the cluster's own CA, and you must be able to read it: %w", err)
+					return protocol.Errorf(protocol.InvalidArgument, "--dir has no readable certificate; name the folder of a metaserver that uses the cluster's own CA, and run this as its user: %w", err)
 				}
 			}
 			err := withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error { return c.LastResort(ctx, end) })
 			switch {
 			case protocol.KindOf(err) == protocol.Unauthorized && dir == "":
-				return protocol.Errorf(protocol.Unauthorized, "the last resort needs the certificate of a metaserver; run it on the machine of one, with --dir")
+				return protocol.Errorf(protocol.Unauthorized, "last-resort needs the certificate of a metaserver; run it on the machine of one, with --dir")
 			case err != nil:
 				return err
 			case end:
-				a.Screen.Notef("the last resort has ended")
+				a.Screen.Notef("turned off last-resort mode; locked objects are fully protected again")
 			default:
-				a.Screen.Notef("the last resort is in force for an hour; end it earlier with --end")
+				a.Screen.Notef("turned on last-resort mode for one hour; --end turns it off earlier")
 			}
 			return nil
 		},
 	}
 	cmd.Flags().StringVar(&dir, "dir", "", "`folder` of a metaserver on this machine")
-	cmd.Flags().BoolVar(&yes, "yes", false, "begin the hour")
-	cmd.Flags().BoolVar(&end, "end", false, "end the hour now")
+	cmd.Flags().BoolVar(&yes, "yes", false, "turn on last-resort mode for one hour")
+	cmd.Flags().BoolVar(&end, "end", false, "turn it off now")
 	return cmd
 }

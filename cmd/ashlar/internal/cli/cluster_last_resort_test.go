@@ -42,7 +42,7 @@ func TestLastResortNeedsTheFolder(t *testing.T) {
 	expect(0, "object lock", "bucket", "create", "vault", "--lock")
 	expect(1, "--yes", "cluster", "last-resort", "--dir", dir)
 	expect(1, "certificate of a metaserver", "cluster", "last-resort", "--yes")
-	expect(0, "for an hour", "cluster", "last-resort", "--dir", dir, "--yes")
+	expect(0, "for one hour", "cluster", "last-resort", "--dir", dir, "--yes")
 	expect(0, "begun; with the certificate meta ", "audit", "--kind", "last-resort")
 	expect(1, "the last resort is in force", "doctor")
 }

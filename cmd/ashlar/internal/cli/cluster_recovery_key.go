@@ -24,7 +24,7 @@ func clusterRecoveryKeyCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "recovery-key", Short: "Make a new recovery key for backups", Args: cobra.NoArgs,
 		Long: "recovery-key makes a new recovery key and shows it once. The cluster does not store it.\n\n" +
-			"Backups contain the CA of the cluster, and what protects the keys of clients, sealed for the\n" +
+			"Backups contain the CA of the cluster, and what protects the keys of clients, encrypted for the\n" +
 			"recovery key. `ashlar metaserver --restore-from` opens them with it.\n\n" +
 			"Use this command if the cluster has no recovery key yet, or if the key was lost, or seen by others. It\n" +
 			"changes only later backups: those from before still need the old key, and whoever has the old key can\n" +
@@ -47,7 +47,7 @@ func clusterRecoveryKeyCommand(a *app.App) *cobra.Command {
 					return a.Screen.PrintJSON(map[string]string{"recovery_key": key.Text()})
 				}
 				a.Screen.Printf("%s\n", key.Text())
-				a.Screen.Notef("\nThis is the recovery key of the cluster. It is shown only now.\n%s\n\nBackups from before need the key from before, if there was one. Make a new backup now: `ashlar cluster backup FILE`", recoveryKeyHelp)
+				a.Screen.Notef("\nThis is the recovery key of the cluster. It is shown only now.\n%s\n\nEarlier backups still need the previous key, if there was one. Make a new backup now: `ashlar cluster backup FILE`", recoveryKeyHelp)
 				return nil
 			})
 		},
@@ -76,7 +76,7 @@ func readRecoveryKey(ctx context.Context, a *app.App, file string) (string, erro
 		a.Screen.Notef("Type the recovery key of the cluster, and press Enter:")
 		line, err := lines.ReadString('\n')
 		if err != nil {
-			return "", protocol.Errorf(protocol.InvalidArgument, "no recovery key was typed: %w", err)
+			return "", protocol.Errorf(protocol.InvalidArgument, "no recovery key was typed; run the command again, or name a file in --recovery-key-file: %w", err)
 		}
 		if _, err = sealed.ParseKey(line); err == nil {
 			return line, nil

@@ -22,9 +22,9 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 		Long: "The replication factor is the number of copies of each block. The write quorum is how many of them\n" +
 			"a write waits for. set changes both while the cluster runs, and existing blocks then gain or lose\n" +
 			"copies in the background. Buckets with their own --copies keep them. Without flags, set shows the\n" +
-			"present values.\n\n" +
+			"current values.\n\n" +
 			"An automatic replication factor is the number of nodes, up to 3. It follows nodes that join, and\n" +
-			"nodes that you drain or remove. A node that does not answer never lowers it.\n\n" +
+			"nodes that you drain or remove. A node that does not respond never lowers it.\n\n" +
 			"An automatic quorum is 2. With fewer than three zones (machines), it is 1 if the first zone has\n" +
 			"only one node. From three zones on, the copies of a quorum are in two different zones.",
 		Example: "  ashlar cluster set --copies 2\n  ashlar cluster set --copies auto --quorum auto",
@@ -58,7 +58,7 @@ func parseNumberOrAuto(cmd *cobra.Command, flag, text string) (number uint32, au
 		return 0, false, nil
 	}
 	if number, err = apply.ParseNumberOrAuto(text); err != nil {
-		return 0, false, protocol.Errorf(protocol.InvalidArgument, "--%s is %w", flag, err)
+		return 0, false, protocol.Errorf(protocol.InvalidArgument, "--%s must be %w", flag, err)
 	}
 	return number, number == 0, nil
 }
@@ -78,7 +78,7 @@ func printRedundancy(a *app.App, ans *pb.ClusterSetAnswer) error {
 	err := a.Screen.PrintTable([][]string{{"replication factor", numberOrAutoText(after.GetRedundancy(), after.GetAutoRedundancy())}, {"write quorum", quorum}})
 	noteLowerRedundancy(a, before, after)
 	if ans.GetSweep() > 0 && before.GetRedundancy() != after.GetRedundancy() {
-		a.Screen.Notef("existing blocks follow in the background; `ashlar job show sweep-%d` tells how far that is", ans.GetSweep())
+		a.Screen.Notef("existing blocks gain or lose copies in the background; `ashlar job show sweep-%d` shows the progress", ans.GetSweep())
 	}
 	return err
 }

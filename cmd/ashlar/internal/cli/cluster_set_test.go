@@ -246,7 +246,7 @@ func TestOneOfTwoDisksGoes(t *testing.T) {
 
 func TestClusterSetFlags(t *testing.T) {
 	for _, flag := range []string{"--copies=0", "--copies=6", "--copies=many", "--quorum=-1", "--quorum="} {
-		if code, _, stderr := runCommand(t, nil, "cluster", "set", flag); code != 2 || !strings.Contains(stderr, "is a number from 1 to 5, or auto") {
+		if code, _, stderr := runCommand(t, nil, "cluster", "set", flag); code != 2 || !strings.Contains(stderr, "must be a number from 1 to 5, or auto") {
 			t.Errorf("%s: exit %d, %s", flag, code, stderr)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // generationMeaning explains what an operator accepts with --yes.
-const generationMeaning = "Run start-generation after the metadata was put back to an earlier state, for example from a\n" +
+const generationMeaning = "Run start-generation after the metadata was rolled back to an earlier state, for example from a\n" +
 	"snapshot of the machines. It starts a new generation of versions, so that the cluster ignores\n" +
 	"versions from before:\n\n" +
 	"- Uploads that are running start again.\n" +
@@ -21,7 +21,7 @@ const generationMeaning = "Run start-generation after the metadata was put back 
 	"- Files that the metadata does not know are deleted. Objects without any copy are reported as\n" +
 	"  lost.\n\n" +
 	"Changes that were made after the earlier state are already lost, and this command does not bring\n" +
-	"them back. The command cannot be undone. If you run it although the metadata was not put back,\n" +
+	"them back. The command cannot be undone. If you run it although the metadata was not rolled back,\n" +
 	"nothing is lost, but every blockserver has to list its files.\n\n" +
 	"Nothing is deleted before you run `ashlar gc resume`: no file, no prefix, and nothing in the\n" +
 	"trash."
@@ -35,7 +35,7 @@ func clusterStartGenerationCommand(a *app.App) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "start-generation --yes",
-		Short: "Tell the cluster that its metadata was put back",
+		Short: "Tell the cluster that its metadata was rolled back",
 		Long: generationMeaning + "\n\n" +
 			"The cluster notices that its metadata is too old when a blockserver has seen a newer version. It\n" +
 			"then refuses all requests except stale reads and the status until you run this command. After\n" +
@@ -45,7 +45,7 @@ func clusterStartGenerationCommand(a *app.App) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !yes {
-				return protocol.Errorf(protocol.InvalidArgument, "nothing was done; it needs --yes.\n\n%s", generationMeaning)
+				return protocol.Errorf(protocol.InvalidArgument, "nothing was changed; read what this command does, and confirm it with --yes.\n\n%s", generationMeaning)
 			}
 			if config.IsGiven(cmd, "if-met") {
 				q.IfMet = &met
@@ -73,8 +73,8 @@ func startGeneration(ctx context.Context, a *app.App, named string, q admin.Star
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(g)
 	}
-	a.Screen.Printf("generation %d has begun; the highest before was %d\n", g.Generation, g.Met)
-	a.Screen.Notef("`ashlar status` shows a node as suspect until its inventory is taken")
+	a.Screen.Printf("started generation %d; the highest before was %d\n", g.Generation, g.Met)
+	a.Screen.Notef("`ashlar status` shows a node as suspect until it has listed its files")
 	a.Screen.Notef("nothing is deleted before `ashlar gc resume`; look at `ashlar job list` first")
 	return nil
 }

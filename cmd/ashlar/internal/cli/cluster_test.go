@@ -23,7 +23,7 @@ func runCluster(t *testing.T, args ...string) error {
 // sends no request.
 func TestStartGenerationIsAgreedTo(t *testing.T) {
 	err := runCluster(t, "start-generation", "--admin", "127.0.0.1:1")
-	if protocol.KindOf(err) != protocol.InvalidArgument || !strings.Contains(err.Error(), "nothing was done") || !strings.Contains(err.Error(), "cannot be") {
+	if protocol.KindOf(err) != protocol.InvalidArgument || !strings.Contains(err.Error(), "nothing was changed") || !strings.Contains(err.Error(), "cannot be") {
 		t.Errorf("without --yes: %v", err)
 	}
 	if err := runCluster(t, "start-generation", "--yes", "--admin", "127.0.0.1:1"); protocol.KindOf(err) != protocol.Unavailable {

@@ -43,7 +43,7 @@ func consoleCommand(a *app.App) *cobra.Command {
 	var f consoleFlags
 	cmd := &cobra.Command{
 		Use:   "console",
-		Short: "Serve the console for browsers, and print a link that signs you in",
+		Short: "Serve the web console, and print a link that signs you in",
 		Long: "console serves the web console for the cluster that your commands use, until you stop it. It prints a\n" +
 			"one-time link, which signs a browser in with your rights. Enter prints another. If the cluster has TLS,\n" +
 			"others can sign in with their keys.\n\n" +
@@ -173,7 +173,7 @@ func consoleLinkCommand(a *app.App) *cobra.Command {
 			address := append(args, "http://"+defaultConsoleAddress)[0]
 			return withClient(cmd, a, func(c *client.Client) error {
 				if !a.TLS.IsSet() {
-					return protocol.Errorf(protocol.InvalidArgument, "such a link has a key, and a cluster without TLS checks none; run `ashlar console` instead")
+					return protocol.Errorf(protocol.InvalidArgument, "sign-in links need a cluster with TLS, and this command has no certificate; run `ashlar console` instead")
 				}
 				link, err := web.CreateLink(cmd.Context(), c, address)
 				switch {

@@ -46,7 +46,7 @@ func cpCommand(a *app.App) *cobra.Command {
 	var f cpFlags
 	cmd := &cobra.Command{
 		Use:   "cp [-r] FROM TO",
-		Short: "Copy files or folders into the cluster, back, or within it",
+		Short: "Copy files or folders to, from or within the cluster",
 		Long: "cp copies a file from this machine to the cluster, or from the cluster to this machine. With -r it\n" +
 			"copies a folder with everything below it. It keeps empty folders, permission bits, times of files\n" +
 			"and symbolic links: `diff -r` finds no difference between a folder and its copy.\n\n" +
@@ -78,10 +78,10 @@ func cpCommand(a *app.App) *cobra.Command {
 				}
 			}
 			if f.versionID != "" && (f.recursive || way == location.Up) {
-				return protocol.Errorf(protocol.InvalidArgument, "--version-id needs one object in the cluster as FROM")
+				return protocol.Errorf(protocol.InvalidArgument, "--version-id works only if FROM is one object in the cluster; leave out -r, and begin FROM with ashlar://")
 			}
 			if f.at.isPast() && way == location.Up {
-				return protocol.Errorf(protocol.InvalidArgument, "--at needs a place in the cluster as FROM; write it with %s", location.Scheme)
+				return protocol.Errorf(protocol.InvalidArgument, "--at works only if FROM is in the cluster; begin FROM with %s", location.Scheme)
 			}
 			switch way {
 			case location.Up:
@@ -219,10 +219,10 @@ func (f *treeFlags) copyTree(ctx context.Context, a *app.App, label, where strin
 	noteLeftOut(a, carry.Copy, summary.LeftOut)
 	if err != nil && app.ExitCode(err) != app.ExitPartial {
 		if done := summary.Files + summary.Links + summary.Folders; done > 0 && !summary.DryRun {
-			a.Screen.Notef("ashlar: copied %s before the end; the same command again copies the rest", text.Count(uint64(done), "file"))
+			a.Screen.Notef("ashlar: copied %s before stopping; run the same command again to copy the rest", text.Count(uint64(done), "file"))
 		}
 		if summary.Deleted > 0 && !summary.DryRun {
-			a.Screen.Notef("ashlar: deleted %s before the end", text.Count(uint64(summary.Deleted), "file"))
+			a.Screen.Notef("ashlar: deleted %s before stopping", text.Count(uint64(summary.Deleted), "file"))
 		}
 		return err
 	}

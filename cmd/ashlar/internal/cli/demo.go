@@ -51,7 +51,7 @@ func demoCommand(a *app.App) *cobra.Command {
 			if info, err := os.Stat(from); err != nil {
 				return err
 			} else if !info.IsDir() {
-				return protocol.Errorf(protocol.InvalidArgument, "%s is not a folder", protocol.Quote(from))
+				return protocol.Errorf(protocol.InvalidArgument, "%s is not a folder; name a folder for the demo to copy", protocol.Quote(from))
 			}
 			return runDemo(cmd.Context(), a, from)
 		},
@@ -149,7 +149,7 @@ func (t *demoTour) printSizes(ctx context.Context, in transfer.Summary) error {
 		text.Size(n.GetLogicalBytes()), text.Size(n.GetLiveStoredBytes()), status.GetRedundancy(), text.Size(n.GetInlineBytes()))
 	changed, err := localfs.FindChanged(ctx, t.from, t.before)
 	if err == nil && len(changed) == 0 && n.GetLivePlainBytes() > uint64(in.Bytes) {
-		return protocol.Errorf(protocol.Internal, "the second copy added blocks: %d plain bytes kept for %d", n.GetLivePlainBytes(), in.Bytes)
+		return protocol.Errorf(protocol.Internal, "deduplication has failed: the cluster keeps %d bytes of blocks for %d bytes of files; please report this as a bug", n.GetLivePlainBytes(), in.Bytes)
 	}
 	return err
 }
@@ -173,7 +173,7 @@ func (t *demoTour) compare(ctx context.Context) error {
 		t.a.Screen.Printf("differs  %s\n", d)
 	}
 	if len(differences) > 0 {
-		return protocol.Errorf(protocol.HashMismatch, "what came back is not what went in")
+		return protocol.Errorf(protocol.HashMismatch, "the files that were copied back differ from the originals; if nothing changed them meanwhile, please report this as a bug")
 	}
 	t.a.Screen.Printf("same     what came back is what went in\n")
 	return nil

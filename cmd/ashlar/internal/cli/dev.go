@@ -52,7 +52,7 @@ func devCommand(a *app.App) *cobra.Command {
 	var f devFlags
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a whole cluster on this machine, to try it out",
+		Short: "Run a test cluster of six servers in one process, without TLS",
 		Long: "dev runs 3 metaservers and 3 blockservers in one process on this machine, with all data in one\n" +
 			"folder. ^C stops them. The next start with the same folder continues with the same data.\n\n" +
 			"It also serves S3 clients and the console, and prints a key for both. The key is kept in the folder, in s3.key.\n\n" +
@@ -70,7 +70,7 @@ func devCommand(a *app.App) *cobra.Command {
 func (f *devFlags) run(ctx context.Context, a *app.App) error {
 	const last = 1<<16 - 1 - 32
 	if f.basePort < 1 || f.basePort > last {
-		return protocol.Errorf(protocol.InvalidArgument, "--base-port is 1 to %d, not %d", last, f.basePort)
+		return protocol.Errorf(protocol.InvalidArgument, "--base-port must be 1 to %d, not %d", last, f.basePort)
 	}
 	a.DetachOutput()
 	logger, err := a.NewLogger(slog.LevelError)
@@ -96,7 +96,7 @@ func (f *devFlags) serve(ctx context.Context, a *app.App, logger *slog.Logger) e
 	return err
 }
 
-// serveClients says how to use the cluster, and serves S3 clients until ctx ends.
+// serveClients says how to use the cluster, and serves S3 clients until ctx is done.
 func (f *devFlags) serveClients(ctx context.Context, a *app.App, cluster *embedded.Cluster, logger *slog.Logger) error {
 	p := f.describe(a, cluster)
 	c, err := client.Open(ctx, client.Config{Endpoints: p.Endpoints, CacheSize: devCache})
@@ -259,6 +259,6 @@ func (f *devFlags) announce(a *app.App, p devCluster) (err error) {
 	if p.Console != "" {
 		a.Screen.Printf("%s\n", describeLink(p.ConsoleLink))
 	}
-	a.Screen.Printf("^C stops the cluster; `ashlar dev` on the same folder goes on.\n")
+	a.Screen.Printf("^C stops the cluster; `ashlar dev` with the same folder starts it again.\n")
 	return nil
 }

@@ -29,7 +29,7 @@ func diskCommand(a *app.App) *cobra.Command {
 		Use:   "disk",
 		Short: "Show the disks of blockservers, and forget one that will not return",
 		Long: "A blockserver runs with the disks that work. Blocks of a missing or failed disk are copied again\n" +
-			"to its other disks, or to other nodes. Deletes that this disk owes wait until it is back or\n" +
+			"to its other disks, or to other nodes. Pending deletes on that disk wait until it is back or\n" +
 			"forgotten.",
 	}
 	cmd.AddCommand(diskListCommand(a), diskForgetCommand(a))
@@ -38,7 +38,7 @@ func diskCommand(a *app.App) *cobra.Command {
 
 func diskListCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Example: "  ashlar disk list", Short: "List the disks of all blockservers that answer", Args: cobra.NoArgs,
+		Use: "list", Example: "  ashlar disk list", Short: "List the disks of all blockservers that respond", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error {
 				nodes, err := d.admin.Nodes(ctx, false, false)
@@ -49,7 +49,7 @@ func diskListCommand(a *app.App) *cobra.Command {
 				for _, n := range nodes {
 					some, err := report.ReadDisks(ctx, d.rpc, n.GetNode())
 					if err != nil {
-						a.Screen.Notef("node %d does not list its disks: %v", n.GetNode().GetNode(), err)
+						a.Screen.Notef("the disks of node %d are missing from this list, because the request to it failed: %v", n.GetNode().GetNode(), err)
 						continue
 					}
 					all = append(all, some...)
@@ -87,9 +87,9 @@ func diskForgetCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "forget NODE DISK", Short: "Give up a missing disk that will not return", Args: cobra.ExactArgs(2),
 		Long: "forget tells a node that one of its disks will not return. Copies that were only on that disk are\n" +
-			"given up, and deletes that it owed count as done.\n\n" +
-			"It is refused while some blocks have no copy that answers, because this disk may hold the last\n" +
-			"one. It counts the objects that need them, by bucket. --accept-loss forgets the disk all the same.\n\n" +
+			"given up, and its pending deletes count as done.\n\n" +
+			"It is refused while some blocks have no reachable copy, because this disk may hold the last\n" +
+			"one. It counts the objects that need them, by bucket. --accept-loss forgets the disk anyway.\n\n" +
 			"DISK is the id that `ashlar disk list` shows, or its first digits. If a forgotten disk is plugged\n" +
 			"in again, the node uses it again, with the blocks on it that are still wanted.",
 		Example: "  ashlar disk list\n  ashlar disk forget 3 5ad1",
@@ -170,7 +170,7 @@ func (d diskClient) forgetDisk(ctx context.Context, a *app.App, number uint32, n
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(disk)
 	}
-	a.Screen.Printf("node %d has forgotten disk %s; what it still lacks is made again from other copies (`ashlar status`)\n", number, disk.Disk)
+	a.Screen.Printf("node %d has forgotten disk %s; the cluster repairs its blocks from other copies, and `ashlar status` shows the progress\n", number, disk.Disk)
 	return nil
 }
 

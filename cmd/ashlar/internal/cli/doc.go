@@ -1,15 +1,15 @@
-// Package cli is the command line of ashlar. main.go has the list of all commands, and
+// Package cli is the command line of ashlar. commands.go has the list of all commands, and
 // [Main] runs the one that was asked for. `ashlar put` is in put.go. A large subcommand
 // has a file of its own: `ashlar node drain` is in node_drain.go.
 //
 // A command reads its flags, sends requests through the SDK or starts a server, and
-// prints the answer. Commands share some files: connect.go connects to the cluster,
+// prints the response. Commands share some files: connect.go connects to the cluster,
 // text.go turns values into text, server.go runs a server until it ends. Larger parts
 // have packages: transfer copies folders, bench measures.
 //
 // Invariants:
 //   - Results go to standard output, and nothing else does.
-//   - Every command understands -o json. A field keeps its name and unit for ever; new
+//   - Every command understands -o json. A field keeps its name and unit forever; new
 //     fields may be added.
 //   - A command that a signal stopped exits with app.ExitCanceled and leaves no incomplete
 //     file. For servers, a signal is the normal way to stop: they exit with 0.

@@ -13,11 +13,11 @@ import (
 func doctorCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor",
-		Short: "Show what is wrong with the cluster, and what helps",
+		Short: "List the problems of the cluster, and how to fix each",
 		Long: "doctor lists everything that is wrong with the cluster, the worst first. For each problem it names\n" +
 			"a command or page that helps. Notes at the end are not problems: they remind you of things that\n" +
 			"you may have forgotten. If there is no leader, doctor shows what one metaserver knows.\n\n" +
-			"It exits with 0 if nothing is wrong, with 11 if something is, and with 5 if no metaserver answers.",
+			"It exits with 0 if nothing is wrong, with 11 if something is, and with 5 if no metaserver responds.",
 		Example: "  ashlar doctor\n  ashlar doctor -o json | jq -r '.findings[].code'",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

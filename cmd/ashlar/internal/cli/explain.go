@@ -20,11 +20,11 @@ func explainCommand(a *app.App) *cobra.Command {
 	var scan uint32
 	cmd := &cobra.Command{
 		Use:   "explain HASH",
-		Short: "Show all that is known of a block, and what it waits for",
+		Short: "Show a block's references, copies and pending work",
 		Long: "explain shows what the metadata knows about a block: how many references it has and which objects\n" +
 			"refer to it, its copies and stripes, deletes that are still to be done, scheduled work, and what the\n" +
-			"block is waiting for now. To find the objects, it searches at most --scan names.",
-		Example: "  ashlar explain 2f5e81c09a47  # the hash, or at least its first 12 digits",
+			"block is waiting for now. To find the objects, it searches at most --scan names.\n\n" + hashHelp,
+		Example: "  ashlar explain 2f5e81c09a47",
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return explainBlock(cmd.Context(), a, args[0], scan) },
 	}

@@ -19,7 +19,7 @@ import (
 func feedCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "feed",
-		Short: "Show a change feed, and hold versions back for its readers",
+		Short: "Show a bucket's change feed, and manage its readers",
 		Long: "A bucket's change feed lists its changes in order. `ashlar bucket set BUCKET --feed 7d` starts it,\n" +
 			"and `ashlar watch` prints it. A registered reader, such as a second site, keeps lifecycle rules\n" +
 			"from removing object versions that it does not have yet.",

@@ -33,12 +33,12 @@ func gcCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gc",
 		Short: "Show and control garbage collection",
-		Long: "A block that nothing refers to is garbage. The cluster keeps it for a grace period. Then the log\n" +
+		Long: "A block that nothing refers to is garbage. The cluster keeps it for a grace period. Then the leader\n" +
 			"condemns it, which means that it will be deleted, every node deletes its copy, and the record of\n" +
 			"the block is removed.\n\n" +
 			"Garbage that the newest automatic backup of the metadata may name stays until a newer backup is\n" +
-			"complete. The leader starts that backup when the grace period ends.\n\n" +
-			"gc shows this work, pauses it, and ends waiting early. It never deletes a block that is still in\n" +
+			"complete. The leader starts that backup when the grace period expires.\n\n" +
+			"gc shows this work, pauses it, and can skip the waits. It never deletes a block that is still in\n" +
 			"use.",
 	}
 	cmd.AddCommand(
@@ -99,7 +99,7 @@ func parseCodeWait(cmd *cobra.Command, name string) (*uint64, error) {
 	}
 	d, err := apply.ParseCodeWait(cmd.Flags().Lookup(name).Value.String())
 	if err != nil {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "--%s is %w", name, err)
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--%s must be %w", name, err)
 	}
 	return new(uint64(d.Milliseconds())), nil
 }
@@ -108,7 +108,7 @@ func gcSetCommand(a *app.App) *cobra.Command {
 	var grace time.Duration
 	var tranquility, orders, audit uint32
 	cmd := &cobra.Command{
-		Use: "set", Short: "Change the grace period, the waits of erasure coding and the speed of background work", Args: cobra.NoArgs,
+		Use: "set", Short: "Change the grace period, the delays of erasure coding and the speed of background work", Args: cobra.NoArgs,
 		Example: "  ashlar gc set --grace 1h --tranquility 100\n  ashlar gc set --code-after 7d",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			q := &pb.WorkSetRequest{}
@@ -120,7 +120,7 @@ func gcSetCommand(a *app.App) *cobra.Command {
 			}
 			if config.IsGiven(cmd, "grace") {
 				if grace < 0 {
-					return protocol.Errorf(protocol.InvalidArgument, "--grace is not negative")
+					return protocol.Errorf(protocol.InvalidArgument, "--grace must not be negative; give a time such as 1h")
 				}
 				ms := uint64(grace.Milliseconds())
 				q.GraceMs = &ms
@@ -139,8 +139,8 @@ func gcSetCommand(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().Uint32Var(&audit, "audit-rows", 0, "keep at most this many `rows` of the audit log; 0 means the default")
 	cmd.Flags().DurationVar(&grace, "grace", 0, "grace period: keep a block for this `time` after its last object was deleted")
-	cmd.Flags().String("code-after", "", "a block of a bucket with a code keeps its copies for this `time`; at first 1d")
-	cmd.Flags().String("recode-within", "", "replace a stripe with few deleted blocks after this `time`; at first 30d")
+	cmd.Flags().String("code-after", "", "in a bucket with an erasure code, new blocks stay replicated for this `time`; initially 1d")
+	cmd.Flags().String("recode-within", "", "replace a stripe with few deleted blocks after this `time`; initially 30d")
 	cmd.Flags().Uint32Var(&tranquility, "tranquility", 0, "pause between two steps for this `percent` of the time that the last step took")
 	cmd.Flags().Uint32Var(&orders, "orders-per-node", 0, "send at most this many `orders` to a node at once; 0 means the default")
 	return cmd
@@ -148,9 +148,9 @@ func gcSetCommand(a *app.App) *cobra.Command {
 
 func gcRunCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "run", Example: "  ashlar gc run", Short: "End waiting for grace and for retries", Args: cobra.NoArgs,
-		Long: "run deletes garbage now that would otherwise wait: blocks whose grace period has not ended, and\n" +
-			"deletes that have failed and wait for their next attempt. Each run ends the waiting for a limited\n" +
+		Use: "run", Example: "  ashlar gc run", Short: "Delete garbage now, without waiting for the grace period", Args: cobra.NoArgs,
+		Long: "run deletes garbage now that would otherwise wait: blocks whose grace period has not expired, and\n" +
+			"deletes that have failed and wait for their next attempt. Each run skips the wait for a limited\n" +
 			"number of blocks, so run it again for more. If they wait for a backup of the metadata, the leader\n" +
 			"starts one now.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -170,7 +170,7 @@ func printRetried(a *app.App, look string, classes ...string) error {
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(map[string]any{"retried": classes})
 	}
-	a.Screen.Notef("the leader tries again now; `%s` shows the progress", look)
+	a.Screen.Notef("the leader retries this work now; `%s` shows the progress", look)
 	return nil
 }
 
@@ -206,7 +206,7 @@ func printWorkPlan(a *app.App, p report.Plan) error {
 		a.Screen.Printf("and %d more steps\n", p.MoreSteps)
 	}
 	if len(p.Steps) == 0 {
-		a.Screen.Printf("nothing is to be done now\n")
+		a.Screen.Printf("there is no work to do now\n")
 	}
 	return printWaiting(a, p.Waiting)
 }

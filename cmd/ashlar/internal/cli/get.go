@@ -35,7 +35,7 @@ func getCommand(a *app.App) *cobra.Command {
 	var f getFlags
 	cmd := &cobra.Command{
 		Use:   "get BUCKET/KEY [FILE|-]",
-		Short: "Read an object into a file, or to standard output",
+		Short: "Download an object to a file or to standard output",
 		Long: "get reads an object into FILE. If FILE is a folder or ends in \"/\", or without FILE, the file gets the\n" +
 			"last part of the key as its name. \"-\" is standard output.\n\n" +
 			"get checks every byte against the hash of its block. It gives the file its name only when the file\n" +
@@ -67,8 +67,8 @@ func getCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-// getAnswer is the JSON of get.
-type getAnswer struct {
+// getResult is the JSON of get.
+type getResult struct {
 	client.Object
 	Path  string       `json:"path"`
 	Bytes int64        `json:"bytes"`
@@ -80,8 +80,8 @@ func (f *getFlags) get(ctx context.Context, a *app.App, o location.Object, to st
 	if err != nil {
 		return err
 	}
-	var answer getAnswer
-	opts = append(opts, client.WithStats(&answer.Stats), client.WithVersionID(f.versionID))
+	var result getResult
+	opts = append(opts, client.WithStats(&result.Stats), client.WithVersionID(f.versionID))
 	if to, err = fileFor(o, to); err != nil {
 		return err
 	}
@@ -98,8 +98,8 @@ func (f *getFlags) get(ctx context.Context, a *app.App, o location.Object, to st
 	if err != nil {
 		return f.at.explainMissing(ctx, c, o, err)
 	}
-	answer.Object, answer.Path = r.Object(), to
-	answer.Bytes, err = f.save(a, r, to)
+	result.Object, result.Path = r.Object(), to
+	result.Bytes, err = f.save(a, r, to)
 	if closed := r.Close(); err == nil {
 		err = closed
 	}
@@ -107,9 +107,9 @@ func (f *getFlags) get(ctx context.Context, a *app.App, o location.Object, to st
 		return err
 	}
 	if a.Screen.JSON {
-		return a.Screen.PrintJSONLine(answer)
+		return a.Screen.PrintJSONLine(result)
 	}
-	a.Screen.Printf("%s  %s\n", text.SafeName(to), text.Size(uint64(answer.Bytes)))
+	a.Screen.Printf("%s  %s\n", text.SafeName(to), text.Size(uint64(result.Bytes)))
 	return nil
 }
 
@@ -218,7 +218,7 @@ func parseSize(input string) (int64, error) {
 	}
 	n, err := text.ParseSize(input)
 	if err == nil && n > math.MaxInt64 {
-		err = protocol.Errorf(protocol.InvalidArgument, "%s is too large", input)
+		err = protocol.Errorf(protocol.InvalidArgument, "the size %s is too large; give one below 8EiB", input)
 	}
 	return int64(n), err
 }

@@ -29,5 +29,5 @@ const (
 	showsSizes    = "`ashlar du BUCKET` shows the size of a bucket, and `ashlar ls -l -r BUCKET/PREFIX` that of each object"
 	storesInput   = "`ashlar put - BUCKET/KEY` stores standard input"
 	listsAll      = "`ashlar ls -r BUCKET/PREFIX` lists all names below a prefix"
-	sharesLink    = "`ashlar share BUCKET/KEY` prints a link with which everybody can read the object"
+	sharesLink    = "`ashlar share BUCKET/KEY` prints a presigned URL, with which anybody can read the object"
 )

@@ -29,11 +29,11 @@ func healCommand(a *app.App) *cobra.Command {
 	var f healFlags
 	cmd := &cobra.Command{
 		Use:   "heal [BUCKET...]",
-		Short: "Disaster recovery: mend lost blocks from another site, an old disk or original files",
+		Short: "Recover lost blocks from another site, an old disk or the original files",
 		Long: "heal reads every block of the objects, with their old versions, the trash and snapshots. It looks for\n" +
 			"the unreadable ones in the sources that you name, verifies them by their hashes, and stores them\n" +
 			"again. No object is rewritten, so ids, dates and locks stay. The sources are only read.\n\n" +
-			"It ends when the mended blocks have their copies and read back. You can stop it, and run it again.\n" +
+			"It finishes when the recovered blocks are replicated and read back. You can stop it, and run it again.\n" +
 			"Without a source it shows what is damaged. It names the objects that stay damaged, and then exits\n" +
 			"with 7.",
 		Example: "  ashlar heal --from-login site-b.pem --from-key site-b.key\n" +
@@ -46,8 +46,8 @@ func healCommand(a *app.App) *cobra.Command {
 	flags.StringArrayVar(&f.Disks, "from-disk", nil, "`folder` of a server or blockserver that was given up; repeat it for each disk")
 	flags.StringArrayVar(&f.Files, "from-files", nil, "`folder` with the original files, under any names; can be repeated")
 	flags.BoolVar(&f.DryRun, "dry-run", false, "find and verify the blocks, but store nothing")
-	flags.BoolVar(&f.Quick, "quick", false, "read only the blocks that the metadata doubts; misses files that are gone or rotten unnoticed")
-	flags.DurationVar(&f.Wait, "wait", heal.DefaultWait, "stop waiting for copies of mended blocks after this `time` without progress")
+	flags.BoolVar(&f.Quick, "quick", false, "read only the blocks that the metadata suspects; misses lost files and bit rot that nobody has noticed yet")
+	flags.DurationVar(&f.Wait, "wait", heal.DefaultWait, "stop waiting for copies of recovered blocks after this `time` without progress")
 	return cmd
 }
 

@@ -28,7 +28,7 @@ func healthCommand(a *app.App) *cobra.Command {
 		Long: "health exits with 0 if `ashlar server` or `ashlar s3` on this machine can serve S3 requests, and else\n" +
 			"with 1. It needs no login, key or certificate. It finds the port in the environment and the\n" +
 			"configuration file of the server, but cannot see the server's flags.\n\n" +
-			"It requests /minio/health/ready, or with --live /minio/health/live. The S3 port answers both over plain\n" +
+			"It requests /minio/health/ready, or with --live /minio/health/live. The S3 port serves both over plain\n" +
 			"HTTP, even if it requires HTTPS for all else. `ashlar doctor` checks the whole cluster.",
 		Example: "  ashlar health\n  ashlar health --live --address 127.0.0.1:9000",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
@@ -53,7 +53,7 @@ func healthCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&address, "address", "", "`address` of the S3 port (default: that of the server's settings, or 127.0.0.1:7480)")
-	cmd.Flags().BoolVar(&live, "live", false, "check only that the process answers, even if it waits for its cluster")
+	cmd.Flags().BoolVar(&live, "live", false, "check only that the process responds, even if it waits for its cluster")
 	return cmd
 }
 
@@ -85,9 +85,9 @@ func findLocalGateway(cmd *cobra.Command, a *app.App) (string, error) {
 		}
 	}
 	if err != nil {
-		return "", protocol.Errorf(protocol.InvalidArgument, "the address of the S3 port in the settings: %w", err)
+		return "", protocol.Errorf(protocol.InvalidArgument, "the server's settings have an invalid address for the S3 port; correct it, or give --address: %w", err)
 	}
-	// server always answers on loopback, where the check does not depend on DNS.
+	// server always listens on loopback, where the check does not depend on DNS.
 	if !net.ParseIP(host).IsLoopback() {
 		host = "127.0.0.1"
 	}
@@ -108,7 +108,7 @@ func checkHealth(ctx context.Context, address, state string) error {
 	}
 	_ = ans.Body.Close()
 	if ans.StatusCode != http.StatusOK {
-		return protocol.Errorf(protocol.Unavailable, "it answers %s; its log and `ashlar status` say why", protocol.Quote(ans.Status))
+		return protocol.Errorf(protocol.Unavailable, "it responds with %s; its log and `ashlar status` say why", protocol.Quote(ans.Status))
 	}
 	return nil
 }

@@ -15,15 +15,12 @@ import (
 
 const groupAnnotation = "group"
 
-// onlyPrintsHelp is true for a group, such as `ashlar node`. `ashlar s3` has a command below it too, and is no group.
+// onlyPrintsHelp is true for a group, such as `ashlar node`. `ashlar s3` has a command below it too, and is not a group.
 func onlyPrintsHelp(c *cobra.Command) bool { return c.Annotations[groupAnnotation] != "" }
 
 // refuseUnknownWords lets every group of commands, such as `ashlar node`, refuse an unknown
 // command and suggest the right one. Without a command it prints its help.
 func refuseUnknownWords(root *cobra.Command) {
-	root.SetHelpCommand(helpCommand())
-	root.InitDefaultHelpCmd()
-	root.InitDefaultCompletionCmd()
 	root.SetFlagErrorFunc(explainFlagError)
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
@@ -54,18 +51,25 @@ func refuseUnknownWords(root *cobra.Command) {
 	visit(root)
 }
 
-func helpCommand() *cobra.Command {
+func helpCommand(describeAll func() string) *cobra.Command {
 	return &cobra.Command{
-		Use:   "help [COMMAND...]",
-		Short: "Describe a command",
+		Use:   "help [COMMAND... | all]",
+		Short: "Describe a command, or list all commands",
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) (words []string, _ cobra.ShellCompDirective) {
 			at, err := findCommand(cmd.Root(), args)
 			if err != nil {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			return availableCommands(at), cobra.ShellCompDirectiveNoFileComp
+			if words = availableCommands(at); len(args) == 0 {
+				words = append(words, allTopic)
+			}
+			return words, cobra.ShellCompDirectiveNoFileComp
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 && args[0] == allTopic {
+				cmd.Print(describeAll())
+				return nil
+			}
 			at, err := findCommand(cmd.Root(), args)
 			if err != nil {
 				return err
@@ -112,8 +116,11 @@ func unknownCommand(c *cobra.Command, word string) error {
 	} else if paths := findElsewhere(c.Root(), word); len(paths) == 1 {
 		meant = paths[0]
 	}
-	return protocol.Errorf(protocol.InvalidArgument, "unknown command %s for `%s`; %ssee `%s --help`",
-		protocol.Quote(word), c.CommandPath(), suggestionText(meant), c.CommandPath())
+	list := c.CommandPath() + " --help"
+	if !c.HasParent() {
+		list = c.Name() + " help " + allTopic
+	}
+	return protocol.Errorf(protocol.InvalidArgument, "unknown command %s for `%s`; %ssee `%s`", protocol.Quote(word), c.CommandPath(), suggestionText(meant), list)
 }
 
 // findElsewhere returns the paths of all commands below c that have this name.
@@ -132,7 +139,7 @@ func suggestionText(meant string) string {
 	if meant == "" {
 		return ""
 	}
-	return "did you mean `" + meant + "`? Else "
+	return "did you mean `" + meant + "`? Otherwise "
 }
 
 // explainFlagError explains an error in a flag of the command line.

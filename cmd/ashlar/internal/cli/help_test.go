@@ -28,22 +28,27 @@ func runCommand(t *testing.T, env map[string]string, args ...string) (code int, 
 // was probably meant. Standard output stays empty.
 func TestWrongCommandLines(t *testing.T) {
 	for line, want := range map[string]string{
-		"cluster bakcup x":              "`ashlar cluster backup`",
-		"gc puase":                      "`ashlar gc pause`",
-		"node rm 3":                     "`ashlar node remove`",
-		"node lst --stale":              "`ashlar node list`",
-		"sttaus --watch":                "`ashlar status`",
-		"backup x":                      "`ashlar cluster backup`",
-		"frobnicate":                    "unknown command \"frobnicate\" for `ashlar`; see `ashlar --help`",
-		"trash lst docs":                "unknown command \"lst\" for `ashlar trash`; see `ashlar trash --help`",
-		"completion tcsh":               "unknown command",
-		"help cluster bakcup":           "`ashlar cluster backup`",
-		"status --wacth":                "`--watch`",
-		"status --frobnicate":           "unknown flag: --frobnicate; see `ashlar status --help`",
-		"node remove 3 --force":         "unknown flag: --force; see `ashlar node remove --help`",
-		"node remove 3 --accept":        "unknown flag: --accept; see `ashlar node remove --help`",
-		"cluster start-generation --ye": "unknown flag: --ye; see `ashlar cluster start-generation --help`",
-		"scrub pace 1m":                 "give a time from 1h0m0s to 3650d",
+		"cluster bakcup x":                        "`ashlar cluster backup`",
+		"gc puase":                                "`ashlar gc pause`",
+		"node rm 3":                               "`ashlar node remove`",
+		"node lst --stale":                        "`ashlar node list`",
+		"sttaus --watch":                          "`ashlar status`",
+		"backup x":                                "`ashlar cluster backup`",
+		"frobnicate":                              "unknown command \"frobnicate\" for `ashlar`; see `ashlar help all`",
+		"trash lst docs":                          "unknown command \"lst\" for `ashlar trash`; see `ashlar trash --help`",
+		"completion tcsh":                         "unknown command",
+		"help cluster bakcup":                     "`ashlar cluster backup`",
+		"status --wacth":                          "`--watch`",
+		"status --frobnicate":                     "unknown flag: --frobnicate; see `ashlar status --help`",
+		"node remove 3 --force":                   "unknown flag: --force; see `ashlar node remove --help`",
+		"node remove 3 --accept":                  "unknown flag: --accept; see `ashlar node remove --help`",
+		"cluster start-generation --ye":           "unknown flag: --ye; see `ashlar cluster start-generation --help`",
+		"scrub pace 1m":                           "give a time from 1h0m0s to 3650d",
+		"explain 2f5e81":                          "give its first 12 to 64 digits",
+		"block get 2f5e81c09a4z":                  "is not the hash of a block",
+		"resync retry --class seal 2f5e":          "is not the id of a stripe",
+		"bucket create a1b --policy a --policy b": "a bucket has one policy",
+		"snapshot publish a1b s c1d --policy a --policy b": "a bucket has one policy",
 		"mb s3://docs":                  "`ashlar bucket create BUCKET`",
 		"rb docs --force":               "`ashlar bucket rm BUCKET`",
 		"mirror --remove a docs":        "`ashlar sync SOURCE TARGET`",
@@ -114,7 +119,7 @@ func TestResultsThatNobodyGot(t *testing.T) {
 		t.Skip(err)
 	}
 	defer full.Close()
-	for _, line := range []string{"help", "status --help", "completion bash", "version", "version -o json", "config view --resolved"} {
+	for _, line := range []string{"help", "help all", "server --help", "status --help", "completion bash", "version", "version -o json", "config view --resolved"} {
 		code := Run(t.Context(), app.Config{Out: full, Err: io.Discard, Env: func(string) (string, bool) { return "", false }}, strings.Fields(line))
 		if code != app.ExitFailed {
 			t.Errorf("ashlar %s exits with %d on a full disk", line, code)
@@ -145,7 +150,7 @@ func TestOnlyTheCommandLineConfirms(t *testing.T) {
 		"config.yaml:3":                       {"ASHLAR_CONFIG": path},
 	} {
 		code, _, stderr := runCommand(t, env, "cluster", "start-generation", "--admin", "127.0.0.1:1")
-		if code != app.ExitUsage || !strings.Contains(stderr, source+" is ignored") || !strings.Contains(stderr, "it needs --yes") {
+		if code != app.ExitUsage || !strings.Contains(stderr, source+" is ignored") || !strings.Contains(stderr, "confirm it with --yes") {
 			t.Errorf("%s: exit %d, printed %q", source, code, stderr)
 		}
 	}

@@ -34,16 +34,18 @@ func importCommand(a *app.App) *cobra.Command {
 	var f importFlags
 	cmd := &cobra.Command{
 		Use:   "import URL [BUCKET[/PREFIX]...]",
-		Short: "Copy buckets from MinIO or another S3 store, with all their versions",
+		Short: "Copy buckets from MinIO or another S3-compatible store, with all versions",
 		Long: "import copies buckets from the S3 store at URL, or all of its buckets. Every version keeps its id, date,\n" +
 			"ETag, metadata, tags and lock. Each bucket keeps its versioning, object lock, policy, lifecycle rules,\n" +
 			"CORS rules, tags, its quota in MinIO, and the notification rules of webhooks that are registered here.\n" +
 			"import only reads the source, and checks the content against its ETag or checksum.\n\n" +
-			"You can stop import at any time. The same command resumes it, and later brings what has changed. It\n" +
-			"ends with a list of what it could not bring, and then exits with 10.\n\n" +
+			"You can stop import at any time. The same command resumes it, and later copies what has changed. It\n" +
+			"ends with a list of what it could not copy, and then exits with 10.\n\n" +
+			"--verify changes no object and no setting. It records the differences that it finds in the bucket, so\n" +
+			"`ashlar doctor` warns of them, and a run without differences clears that record.\n\n" +
 			"--source-key names a file with the source's key, in any form that `ashlar key import` reads. With\n" +
 			"--from-env, the key is in AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.\n\n" +
-			"A bucket remembers its sources. `ashlar import --forget BUCKET` ends that, and deletes no object.",
+			"A bucket remembers its sources. `ashlar import --forget BUCKET` clears that, and deletes no object.",
 		Example: "  ashlar import http://127.0.0.1:9000 --source-key /etc/default/minio --dry-run\n" +
 			"  ashlar import http://127.0.0.1:9000 photos docs --source-key /etc/default/minio --delete\n" +
 			"  ashlar import https://s3.example.com photos/2024/ --into archive --from-env --verify",
@@ -57,7 +59,7 @@ func importCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			if m.Source.Endpoint = args[0]; m.Verify && (m.DryRun || m.Quick || m.Delete || m.Overwrite) {
-				return protocol.Errorf(protocol.InvalidArgument, "--verify reads everything and changes nothing; leave out --dry-run, --quick, --delete and --overwrite")
+				return protocol.Errorf(protocol.InvalidArgument, "--verify compares all versions and copies nothing; leave out --dry-run, --quick, --delete and --overwrite")
 			}
 			if err := f.readSource(a, &m.Source); err != nil {
 				return err
@@ -76,11 +78,11 @@ func importCommand(a *app.App) *cobra.Command {
 	flags.StringVar(&f.into, "into", "", "`name` of the bucket here, if it differs from that of the one source bucket")
 	flags.IntVar(&m.Parallel, "parallel", s3.DefaultImportParallel, "copy this many objects at once")
 	flags.BoolVar(&m.DryRun, "dry-run", false, "only count what would be copied, and list what would stay behind")
-	flags.BoolVar(&m.Verify, "verify", false, "change nothing; read every version on both sides, and list the differences")
+	flags.BoolVar(&m.Verify, "verify", false, "copy nothing; read every version on both sides, list the differences, and record them for ashlar doctor")
 	flags.BoolVar(&m.Quick, "quick", false, "do not look for changed tags and locks of versions that are here already")
 	flags.BoolVar(&m.Delete, "delete", false, "delete imported versions that are gone at the source, and lift legal holds that are lifted there")
-	flags.BoolVar(&m.Overwrite, "overwrite", false, "go on where an object or a setting was written in this cluster")
-	flags.BoolVar(&m.SkipFailed, "ignore-failed", false, "bring newer versions although an older one has failed; it cannot be added later")
+	flags.BoolVar(&m.Overwrite, "overwrite", false, "also replace objects and settings that were written in this cluster")
+	flags.BoolVar(&m.SkipFailed, "ignore-failed", false, "copy newer versions although an older one has failed; it cannot be added later")
 	flags.BoolVar(&f.forget, "forget", false, "only remove what the named buckets remember of their sources")
 	return cmd
 }
@@ -88,7 +90,7 @@ func importCommand(a *app.App) *cobra.Command {
 // parsePlaces does not check the names: another store may allow more than this one.
 func (f importFlags) parsePlaces(args []string) (places []s3.ImportPlace, err error) {
 	if f.into != "" && len(args) != 1 {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "--into needs exactly one bucket of the source")
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--into renames one bucket; name exactly one source bucket after the URL")
 	}
 	for _, arg := range args {
 		bucket, prefix, _ := strings.Cut(strings.TrimPrefix(arg, "s3://"), "/")
@@ -118,7 +120,7 @@ func (f importFlags) readSource(a *app.App, source *s3.ImportSource) error {
 		return protocol.Errorf(protocol.InvalidArgument, "--source-ca: %w", err)
 	}
 	if source.TLS = (&tls.Config{RootCAs: x509.NewCertPool()}); !source.TLS.RootCAs.AppendCertsFromPEM(text) {
-		return protocol.Errorf(protocol.InvalidArgument, "--source-ca: %s has no certificate in PEM", protocol.Quote(f.caFile))
+		return protocol.Errorf(protocol.InvalidArgument, "--source-ca: %s has no certificate in PEM format; name the file with the source's CA certificate", protocol.Quote(f.caFile))
 	}
 	return nil
 }
@@ -162,7 +164,7 @@ func runImport(ctx context.Context, a *app.App, m s3.Import, places []s3.ImportP
 	}
 	err := m.Run(ctx, places...)
 	if flush(); err == nil && !a.Screen.JSON {
-		a.Screen.Notef("an import never brings a bucket's %s", neverImported())
+		a.Screen.Notef("an import never copies a bucket's %s", neverImported())
 	}
 	if err == nil && outcome.Failed > 0 {
 		return &outcome
@@ -227,7 +229,7 @@ func printImportProblem(a *app.App, p s3.ImportProblem) {
 
 func forgetImports(ctx context.Context, a *app.App, c *client.Client, buckets []string, dryRun bool) error {
 	if dryRun {
-		return protocol.Errorf(protocol.InvalidArgument, "--forget has no dry run; it deletes no object")
+		return protocol.Errorf(protocol.InvalidArgument, "--forget has no dry run, because it deletes no object; leave out --dry-run")
 	}
 	for i := range buckets {
 		bucket := bucketArgument(buckets[i:])
@@ -236,9 +238,9 @@ func forgetImports(ctx context.Context, a *app.App, c *client.Client, buckets []
 		case err != nil:
 			return err
 		case len(sources) == 0:
-			a.Screen.Notef("%s remembers no import", bucket)
+			a.Screen.Notef("bucket %s has no record of an import; nothing to forget", bucket)
 		default:
-			a.Screen.Notef("%s has forgotten %s", bucket, strings.Join(sources, ", "))
+			a.Screen.Notef("bucket %s has forgotten its imports from %s", bucket, strings.Join(sources, ", "))
 		}
 	}
 	return nil

@@ -69,7 +69,7 @@ func TestImportCommand(plain *testing.T) {
 	t.expect(0, `"copied":1`, from("docs", "--into", "copy", "-o", "json")...)
 	t.expect(0, "copy: compared 1 version", from("docs", "--into", "copy", "--verify")...)
 	t.expect(app.ExitPartial, "NoSuchBucket", from("missing")...)
-	t.expect(app.ExitUsage, "--into needs", from("--into", "copy")...)
+	t.expect(app.ExitUsage, "--into renames one bucket", from("--into", "copy")...)
 	t.expect(app.ExitUsage, "--source-key", "import", t.gateway.URL)
 	if said := t.expect(app.ExitUsage, "without a key", "import", "http://id:hidden@127.0.0.1", "--source-key", t.keyFile); strings.Contains(said, "hidden") {
 		t.Error("the error shows a secret")
@@ -80,7 +80,7 @@ func TestImportCommand(plain *testing.T) {
 	t.expect(app.ExitFailed, "HTTPS server", "import", "http://"+secure.Listener.Addr().String(), "--source-key", t.keyFile)
 	t.expect(0, "", "put", t.keyFile, "docs/b")
 	t.expect(0, "", "put", t.keyFile, "copy/b")
-	t.expect(app.ExitPartial, "never brings a bucket's owner", from("docs", "--into", "copy")...)
+	t.expect(app.ExitPartial, "never copies a bucket's owner", from("docs", "--into", "copy")...)
 	if said := t.expect(-1, "has left something out: copy", "doctor"); strings.Contains(said, "is not finished") {
 		t.Error("doctor takes an import that has ended for one that runs")
 	}

@@ -15,7 +15,7 @@ import (
 func jobCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "job",
-		Short: "Show and cancel long work: sweeps, drains, and jobs on prefixes",
+		Short: "Show and cancel background jobs, such as rebalancing and drains",
 		Long: "A job is work that takes long. After a change of the layout, a sweep moves the blocks to the nodes\n" +
 			"that the new layout chooses. A drain moves all blocks off a node. A delete, a copy and a move work\n" +
 			"on the objects of a prefix, after `ashlar rm -r`, `cp -r` and `mv -r`. A lifecycle job applies the\n" +
@@ -44,7 +44,7 @@ func jobListCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&ended, "ended", false, "also list jobs that have ended recently")
+	cmd.Flags().BoolVar(&ended, "ended", false, "also list jobs that have finished or were canceled recently")
 	return cmd
 }
 
@@ -101,7 +101,7 @@ func printJob(a *app.App, j report.Job) error {
 func jobCancelCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "cancel ID", Example: "  ashlar job cancel sweep-7", Short: "Cancel a job", Args: cobra.ExactArgs(1),
-		Long: "cancel ends a job. A canceled sweep still moves the blocks that it has already marked; other\n" +
+		Long: "cancel stops a job. A canceled sweep still moves the blocks that it has already marked; other\n" +
 			"blocks stay where they are until the next change of the layout. After a canceled drain, the node\n" +
 			"accepts blocks again. A canceled delete, copy or move stops, but what it has done stays done.",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -112,7 +112,7 @@ func jobCancelCommand(a *app.App) *cobra.Command {
 				if a.Screen.JSON {
 					return a.Screen.PrintJSON(map[string]any{"id": args[0], "canceled": true})
 				}
-				a.Screen.Printf("%s is canceled\n", args[0])
+				a.Screen.Printf("canceled job %s\n", args[0])
 				return nil
 			})
 		},

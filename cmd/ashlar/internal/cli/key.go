@@ -25,8 +25,8 @@ import (
 func keyCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "key",
-		Short: "Make, change and revoke keys for clients",
-		Long: "A key lets a program do some things with some objects. It has an id and a secret. A cluster\n" +
+		Short: "Create, change and revoke access keys for S3 clients",
+		Long: "An access key authenticates a program, and says what it may do. It has an id and a secret. A cluster\n" +
 			"without TLS asks for no key.",
 	}
 	cmd.AddCommand(keyCreateCommand(a), keyImportCommand(a), keyListCommand(a), keyShowCommand(a), keySetCommand(a), keyCanCommand(a), keyTranslateCommand(a), keyRotateCommand(a), keyRevokeCommand(a))
@@ -38,7 +38,7 @@ func keyCreateCommand(a *app.App) *cobra.Command {
 	var save string
 	cmd := &cobra.Command{
 		Use:   "create --allow VERBS:PLACE",
-		Short: "Make a key, and show its secret once",
+		Short: "Create an access key, and show its secret once",
 		Long: "create makes a key. No command shows its secret again, so store it now.\n\n" +
 			"--allow says what the key may do. Repeat it for more. The verbs are read, write, delete, list, or\n" +
 			"all of these. The place is a bucket, BUCKET/PREFIX, or * for all buckets. Admin keys, made with\n" +
@@ -85,7 +85,7 @@ type keyRights struct {
 
 func (r *keyRights) bind(cmd *cobra.Command) {
 	r.bindChangeable(cmd)
-	cmd.Flags().StringVar(&r.expires, "expires", "", "end the key after this `time`, as in 30d (default: never)")
+	cmd.Flags().StringVar(&r.expires, "expires", "", "the key expires after this `time`, as in 30d (default: never)")
 }
 
 func (r *keyRights) bindChangeable(cmd *cobra.Command) {
@@ -100,7 +100,7 @@ func (r *keyRights) bindChangeable(cmd *cobra.Command) {
 func (r *keyRights) parseNew(a *app.App, cmd *cobra.Command) (*pb.KeyImportRequest, error) {
 	q, err := r.parse(a, cmd)
 	if err == nil && q.Grants == nil && q.GetPolicy() == "" && q.GetOwner() == "" {
-		err = protocol.Errorf(protocol.InvalidArgument, "say what the key may do, for example --allow read,list:docs")
+		err = protocol.Errorf(protocol.InvalidArgument, "the key would have no rights; say what it may do, for example with --allow read,list:docs")
 	}
 	return q, err
 }
@@ -119,7 +119,7 @@ func (r *keyRights) parse(a *app.App, cmd *cobra.Command) (q *pb.KeyImportReques
 	if r.owner != "" || config.IsGiven(cmd, "owner") {
 		q.Owner = new(string)
 		if *q.Owner, err = apply.ParseOwner(r.owner); err != nil {
-			return nil, protocol.Errorf(protocol.InvalidArgument, "--owner is %w", err)
+			return nil, protocol.Errorf(protocol.InvalidArgument, "--owner must be %w", err)
 		}
 	}
 	if r.policies.String() != "" || config.IsGiven(cmd, "policy") {
@@ -138,7 +138,7 @@ func parseKeyTime(flag, text string) (ms uint64, err error) {
 		return 0, nil
 	}
 	if ms, err = apply.ParseKeyTime(text); err != nil {
-		return 0, protocol.Errorf(protocol.InvalidArgument, "%s is %w", flag, err)
+		return 0, protocol.Errorf(protocol.InvalidArgument, "%s must be %w", flag, err)
 	}
 	return ms, nil
 }
@@ -151,7 +151,7 @@ func showSecret(a *app.App, save string, request func() (*pb.KeyInfo, string, er
 	if save != "" {
 		var err error
 		if file, err = os.OpenFile(save, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
-			return protocol.Errorf(protocol.InvalidArgument, "--save: %w", err)
+			return protocol.Errorf(protocol.InvalidArgument, "--save must name a new file in a folder that you may write: %w", err)
 		}
 	}
 	key, secret, err := request()
@@ -176,7 +176,7 @@ func keyListCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the keys", Example: "  ashlar key list", Args: cobra.NoArgs,
 		Long: "list shows each key, what it may do, and when it was used last. That time is exact to ten minutes. It\n" +
-			"does not count what a key has only read with an old state (level stale or session).",
+			"does not count reads at the consistency levels stale and session.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				rows := [][]string{{"ID", "NAME", "LAST USE", "ENDS", "MAY"}}
@@ -191,7 +191,7 @@ func keyListCommand(a *app.App) *cobra.Command {
 						}
 						continue
 					}
-					rows = append(rows, []string{r.ID, text.SafeName(r.Name), dateText(r.UsedUnixMs), keyEnd(r), keyMay(r) + ofOwner(r)})
+					rows = append(rows, []string{r.ID, text.SafeName(r.Name), dateText(r.UsedUnixMs), keyExpiry(r), keyMay(r) + ofOwner(r)})
 				}
 				if a.Screen.JSON {
 					return nil
@@ -224,7 +224,7 @@ func keyRotateCommand(a *app.App) *cobra.Command {
 	var keep, save string
 	cmd := &cobra.Command{
 		Use: "rotate ID", Short: "Give a key a new secret", Args: cobra.ExactArgs(1),
-		Long: "rotate gives a key a new secret and shows it once. The old secret ends at once, and so do the join tokens\n" +
+		Long: "rotate gives a key a new secret and shows it once. The old secret expires at once, and so do the join tokens\n" +
 			"that were made with the key. With --keep-old, the old secret stays valid for a while, so that you can\n" +
 			"change one program after the other. Then the join tokens stay too.",
 		Example: "  ashlar key rotate ASHKAEBAGBAFAYDQQCIK --keep-old 1d",
@@ -248,15 +248,15 @@ func keyRotateCommand(a *app.App) *cobra.Command {
 
 func keyRevokeCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "revoke ID", Short: "End a key for good", Example: "  ashlar key revoke ASHKAEBAGBAFAYDQQCIK", Args: cobra.ExactArgs(1),
-		Long: "revoke ends a key. When the command has succeeded, nothing more is changed in the name of that key,\n" +
+		Use: "revoke ID", Short: "Revoke a key permanently", Example: "  ashlar key revoke ASHKAEBAGBAFAYDQQCIK", Args: cobra.ExactArgs(1),
+		Long: "revoke invalidates a key. When the command has succeeded, nothing more is changed in the name of that key,\n" +
 			"also on connections that are open.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				if err := c.RevokeKey(ctx, args[0]); err != nil {
 					return err
 				}
-				a.Screen.Notef("the key %s has ended", args[0])
+				a.Screen.Notef("revoked key %s", args[0])
 				return nil
 			})
 		},
@@ -277,7 +277,7 @@ func printKey(a *app.App, k report.Key) error {
 	if k.Owner != "" {
 		rows = append(rows, []string{"owner", text.SafeName(k.Owner)})
 	}
-	rows = append(rows, []string{"may", keyMay(k)}, []string{"ends", keyEnd(k)}, []string{"last use", dateText(k.UsedUnixMs)})
+	rows = append(rows, []string{"may", keyMay(k)}, []string{"ends", keyExpiry(k)}, []string{"last use", dateText(k.UsedUnixMs)})
 	if k.OldSecretEndsUnixMs > 0 {
 		rows = append(rows, []string{"old secret ends", dateText(k.OldSecretEndsUnixMs)})
 	}
@@ -299,7 +299,7 @@ func ofOwner(k report.Key) string {
 	return " (owner " + text.SafeName(k.Owner) + ")"
 }
 
-func keyEnd(k report.Key) string {
+func keyExpiry(k report.Key) string {
 	if k.Ended {
 		return "ended"
 	}

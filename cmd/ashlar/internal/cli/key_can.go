@@ -19,7 +19,7 @@ import (
 // anonymousKey stands in place of a key for requests without one.
 const anonymousKey = "anonymous"
 
-// usualActions are the actions that a verb stands for in a question.
+// usualActions are the actions that a verb stands for in `ashlar key can`.
 var usualActions = map[string]access.Action{"read": access.GetObject, "write": access.PutObject, "delete": access.DeleteObject, "list": access.ListBucket}
 
 func keyCanCommand(a *app.App) *cobra.Command {
@@ -67,7 +67,7 @@ func parseFacts(texts []string) (facts []*pb.Meta, err error) {
 	for _, text := range texts {
 		key, value, ok := strings.Cut(text, "=")
 		if !ok {
-			return nil, protocol.Errorf(protocol.InvalidArgument, "--fact is KEY=VALUE, as in aws:SourceIp=192.0.2.7, not %s", protocol.Quote(text))
+			return nil, protocol.Errorf(protocol.InvalidArgument, "--fact must be KEY=VALUE, as in aws:SourceIp=192.0.2.7, not %s", protocol.Quote(text))
 		}
 		facts = append(facts, &pb.Meta{Key: key, Value: value})
 	}

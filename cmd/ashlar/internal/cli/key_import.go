@@ -63,7 +63,7 @@ func readImportedKey(a *app.App, args []string, fromEnv bool) (key keyfile.Key, 
 		key.ID, _ = a.Env("AWS_ACCESS_KEY_ID")
 		key.Secret, _ = a.Env("AWS_SECRET_ACCESS_KEY")
 		if key.ID == "" || key.Secret == "" {
-			err = protocol.Errorf(protocol.InvalidArgument, "--from-env needs both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+			err = protocol.Errorf(protocol.InvalidArgument, "--from-env needs both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; set and export them")
 		}
 		return key, err
 	case fromEnv || len(args) != 1:
@@ -74,7 +74,7 @@ func readImportedKey(a *app.App, args []string, fromEnv bool) (key keyfile.Key, 
 			return keyfile.Read(args[0])
 		}
 	}
-	return key, protocol.Errorf(protocol.InvalidArgument, "name one file that has the key, - for standard input, or --from-env; the id and the secret are no arguments, because other users can see those")
+	return key, protocol.Errorf(protocol.InvalidArgument, "name one file that has the key, - for standard input, or --from-env; the id and the secret cannot be arguments, because other users can see a command line")
 }
 
 func importKey(ctx context.Context, a *app.App, c *admin.Client, q *pb.KeyImportRequest) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
-// policyFiles is --policy of a key. It is no list, because a variable may have JSON with commas.
+// policyFiles is --policy of a key. It is not a list, because a variable may have JSON with commas.
 type policyFiles []string
 
 func (f *policyFiles) Set(value string) error { *f = append(*f, value); return nil }
@@ -44,11 +44,11 @@ func readPolicies(files []string) (texts [][]byte, err error) {
 	for _, file := range files {
 		switch text, err := apply.ReadPolicy(file); {
 		case err != nil:
-			return nil, protocol.Errorf(protocol.InvalidArgument, "--policy is %w", err)
+			return nil, protocol.Errorf(protocol.InvalidArgument, "--policy must be %w", err)
 		case text != "":
 			texts = append(texts, []byte(text))
 		case len(files) > 1:
-			return nil, protocol.Errorf(protocol.InvalidArgument, "none stands alone; beside other policies, leave it out")
+			return nil, protocol.Errorf(protocol.InvalidArgument, "the policy none cannot be combined with other policies; give either none or policy files")
 		}
 	}
 	return texts, nil
@@ -62,7 +62,7 @@ func printWarnings(a *app.App, warnings []string) {
 
 func keyTranslateCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "translate FILE...", Short: "Print a policy that means here what these mean in MinIO", Args: cobra.MinimumNArgs(1),
+		Use: "translate FILE...", Short: "Convert MinIO policies into one policy with the same meaning here", Args: cobra.MinimumNArgs(1),
 		Long: "Policies have Amazon's meaning here. In MinIO, the resource BUCKET/* also covers the bucket itself, and\n" +
 			"actions such as s3:GetObject also cover old versions. translate adds what that takes, and joins the\n" +
 			"files into one policy. It also reads the output of `mc admin policy info`. It needs no cluster.",

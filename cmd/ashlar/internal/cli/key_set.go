@@ -17,7 +17,7 @@ func keySetCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set ID", Short: "Change what a key may do", Args: cobra.ExactArgs(1),
 		Long: "set changes what you give and keeps the rest, also the secret. --allow replaces all grants of the key.\n\n" +
-			"The change holds at once. If the key loses a grant, or gets another owner or policy, its running jobs\n" +
+			"The change takes effect at once. If the key loses a grant, or gets another owner or policy, its running jobs\n" +
 			"on prefixes are canceled.",
 		Example: "  ashlar key set ASHKAEBAGBAFAYDQQCIK --policy app.json\n  ashlar key set app --allow all,configure:photos --policy none",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -34,7 +34,7 @@ func keySetCommand(a *app.App) *cobra.Command {
 					return err
 				}
 				if q.Id == "" {
-					return protocol.Errorf(protocol.InvalidArgument, "anonymous clients have no key; a bucket policy gives them rights")
+					return protocol.Errorf(protocol.InvalidArgument, "anonymous clients have no key; give them rights with `ashlar bucket set BUCKET --policy FILE`")
 				}
 				ans, err := c.ImportKey(ctx, q)
 				if err != nil {

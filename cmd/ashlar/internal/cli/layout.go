@@ -19,7 +19,7 @@ import (
 func layoutCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "layout",
-		Short: "Show, plan and change which node holds what",
+		Short: "Show, plan and change how blocks are spread over the nodes",
 		Long: "The layout decides which nodes store which blocks. It divides all blocks into 4,096 partitions by\n" +
 			"their hashes, and chooses the nodes of each partition, in as many different zones as possible.\n\n" +
 			"Change the layout in two steps: `ashlar layout plan` shows what a change would do, and\n" +
@@ -32,7 +32,7 @@ func layoutCommand(a *app.App) *cobra.Command {
 
 func layoutShowCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "show", Example: "  ashlar layout show", Short: "Show the present layout and the share of each node", Args: cobra.NoArgs,
+		Use: "show", Example: "  ashlar layout show", Short: "Show the current layout and the share of each node", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				layouts, err := c.Layouts(ctx)
@@ -51,7 +51,7 @@ func layoutShowCommand(a *app.App) *cobra.Command {
 
 func printLayout(a *app.App, layouts []report.Layout, nodes []report.Node) error {
 	if len(layouts) == 0 {
-		return protocol.Errorf(protocol.LayoutUnready, "there is no layout yet")
+		return protocol.Errorf(protocol.LayoutUnready, "there is no layout yet, because too few blockservers have joined")
 	}
 	moving := 0
 	for _, l := range layouts {
@@ -64,7 +64,7 @@ func printLayout(a *app.App, layouts []report.Layout, nodes []report.Node) error
 	}
 	a.Screen.Printf("layout version %d, since %s: %s\n", layouts[0].LayoutVersion, timeText(layouts[0].AppliedUnixMs), textOrDash(layouts[0].Reason))
 	if moving > 0 {
-		a.Screen.Printf("blocks still stand by %d older layouts; `ashlar job list` shows how they move\n", moving)
+		a.Screen.Printf("some blocks are still placed by %d older layouts; `ashlar job list` shows the progress\n", moving)
 	}
 	rows := [][]string{{"NODE", "ZONE", "STATE", "WEIGHT", "PLACES", "COPIES", "COMMITTED", "CAPACITY"}}
 	for _, n := range nodes {
@@ -149,7 +149,7 @@ func layoutApplyCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			if !config.IsGiven(cmd, "if-version") {
-				return protocol.Errorf(protocol.InvalidArgument, "--if-version is required: the version that `ashlar layout plan` printed")
+				return protocol.Errorf(protocol.InvalidArgument, "--if-version is required; give the version that `ashlar layout plan` printed")
 			}
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				plan, err := c.Plan(ctx, list)
@@ -157,7 +157,7 @@ func layoutApplyCommand(a *app.App) *cobra.Command {
 					return err
 				}
 				if plan.GetLayoutVersion() != at {
-					return protocol.Errorf(protocol.Changed, "the layout is at version %d, not %d: it has changed since the plan. Nothing was done; plan again", plan.GetLayoutVersion(), at)
+					return protocol.Errorf(protocol.Changed, "the layout is at version %d, not %d: it has changed since the plan. Nothing was done; run `ashlar layout plan` again", plan.GetLayoutVersion(), at)
 				}
 				return applyLayout(ctx, a, c, plan, reason, acceptZoneLoss)
 			})
@@ -195,7 +195,7 @@ func applyLayout(ctx context.Context, a *app.App, c *admin.Client, plan *pb.Layo
 	}
 	a.Screen.Printf("layout version %d is in effect\n", ans.GetLayoutVersion())
 	if ans.GetSweep() > 0 {
-		a.Screen.Printf("about %d blocks move, %s; `ashlar job show sweep-%d` tells how far that is\n",
+		a.Screen.Printf("about %d blocks move, %s; `ashlar job show sweep-%d` shows the progress\n",
 			plan.GetMovedBlocks(), text.Size(plan.GetMovedBytes()), ans.GetSweep())
 	}
 	return nil
@@ -203,7 +203,7 @@ func applyLayout(ctx context.Context, a *app.App, c *admin.Client, plan *pb.Layo
 
 func layoutHistoryCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "history", Example: "  ashlar layout history", Short: "List present and older layouts, newest first", Args: cobra.NoArgs,
+		Use: "history", Example: "  ashlar layout history", Short: "List the current and older layouts, newest first", Args: cobra.NoArgs,
 		Long: "history lists all layouts, newest first. A layout is retired when no block is placed by it any\n" +
 			"more.",
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -38,7 +38,7 @@ func (c *layoutChanges) parseChanges() (out []*pb.NodeChange, err error) {
 		{c.cancel, pb.NodeChange_CANCEL_DRAIN, nil},
 		{c.weight, pb.NodeChange_WEIGHT, func(ch *pb.NodeChange, value string) (err error) {
 			if ch.Weight, err = strconv.ParseUint(value, 10, 64); err != nil {
-				err = protocol.Errorf(protocol.InvalidArgument, "a weight is a number of GiB, or 0, not %s", protocol.Quote(value))
+				err = protocol.Errorf(protocol.InvalidArgument, "a weight must be a number of GiB, or 0, not %s", protocol.Quote(value))
 			}
 			return err
 		}},
@@ -51,7 +51,7 @@ func (c *layoutChanges) parseChanges() (out []*pb.NodeChange, err error) {
 			ch := &pb.NodeChange{Kind: part.kind}
 			node, value, valued := strings.Cut(text, "=")
 			if valued != (part.parse != nil) {
-				return nil, protocol.Errorf(protocol.InvalidArgument, "--add, --drain and --cancel-drain take NODE, --weight and --zone NODE=VALUE; not %s", protocol.Quote(text))
+				return nil, protocol.Errorf(protocol.InvalidArgument, "%s has the wrong form; write NODE for --add, --drain and --cancel-drain, and NODE=VALUE for --weight and --zone", protocol.Quote(text))
 			}
 			if ch.Node, err = report.ParseNode(node); err != nil {
 				return nil, err

@@ -31,14 +31,14 @@ func lifecycleCommand(a *app.App) *cobra.Command {
 	}
 	cmd.AddCommand(lifecycleSetCommand(a), lifecycleShowCommand(a), lifecycleRemoveCommand(a), lifecycleDryRunCommand(a),
 		&cobra.Command{
-			Use: "pause", Short: "Stop the rules of all buckets for now", Example: "  ashlar lifecycle pause", Args: cobra.NoArgs,
+			Use: "pause", Short: "Pause the lifecycle rules of all buckets", Example: "  ashlar lifecycle pause", Args: cobra.NoArgs,
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				return changeLifecyclePause(cmd, a, &pb.WorkSetRequest{Pause: 1 << pausedLifecycle})
 			},
 		},
 		&cobra.Command{
 			Use: "resume", Short: "Continue after a pause", Example: "  ashlar lifecycle resume", Args: cobra.NoArgs,
-			Long: "resume ends `ashlar lifecycle pause`. After a restore of metadata, `ashlar gc resume` lets the\nrules continue.",
+			Long: "resume undoes `ashlar lifecycle pause`. After a restore of metadata, `ashlar gc resume` lets the\nrules continue.",
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				return changeLifecyclePause(cmd, a, &pb.WorkSetRequest{Resume: 1 << pausedLifecycle})
 			},
@@ -103,7 +103,7 @@ func readRulesFile(a *app.App, path string) (lifecycle.Config, error) {
 
 func noteMissingTrash(ctx context.Context, a *app.App, c *client.Client, bucket string) {
 	if b, err := c.Bucket(ctx, bucket); err == nil && b.TrashKeep == 0 {
-		a.Screen.Notef("%s has no trash, so what expires is gone for good; `ashlar bucket set %[1]s --trash 7d` gives you time to undo a wrong rule", bucket)
+		a.Screen.Notef("%s has no trash, so what expires is deleted permanently; `ashlar bucket set %[1]s --trash 7d` gives you time to undo a wrong rule", bucket)
 	}
 }
 
@@ -160,6 +160,10 @@ func lifecycleRemoveCommand(a *app.App) *cobra.Command {
 				}
 				if err != nil {
 					return err
+				}
+				if len(rules.Rules) > 0 && !a.Screen.JSON {
+					a.Screen.Notef("removed %s from bucket %s", text.Count(len(rules.Rules), "lifecycle rule"), bucketArgument(args))
+					return nil
 				}
 				return printRules(a, lifecycle.Config{})
 			})

@@ -29,7 +29,7 @@ func lifecycleDryRunCommand(a *app.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			days, err := apply.ParseDays(ahead)
 			if err != nil {
-				return protocol.Errorf(protocol.InvalidArgument, "--in is %w", err)
+				return protocol.Errorf(protocol.InvalidArgument, "--in must be %w", err)
 			}
 			var rules *lifecycle.Config
 			if len(args) > 1 {

@@ -43,14 +43,14 @@ func listenAt(cmd *cobra.Command, host string, ports []serverPort) error {
 // address in /etc/hosts. The server would then listen on loopback, without TLS.
 func checkHost(host string) error {
 	if _, _, err := net.SplitHostPort(host); err == nil {
-		return protocol.Errorf(protocol.InvalidArgument, "--listen takes a host without a port, not %s", protocol.Quote(host))
+		return protocol.Errorf(protocol.InvalidArgument, "--listen must be a host without a port, not %s", protocol.Quote(host))
 	}
 	if host == "localhost" || net.ParseIP(host) != nil {
 		return nil
 	}
 	at, err := net.ResolveIPAddr("ip", host)
 	if err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "--listen: %w", err)
+		return protocol.Errorf(protocol.InvalidArgument, "--listen: the host name does not resolve; give a name or address of this machine: %w", err)
 	}
 	if at.IP.IsLoopback() {
 		return protocol.Errorf(protocol.InvalidArgument, "--listen: %s is %s on this machine, which others cannot reach; name the address of this machine, or correct /etc/hosts", protocol.Quote(host), at)

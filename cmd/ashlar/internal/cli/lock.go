@@ -66,7 +66,7 @@ func parseLockChange(retention, hold string, now time.Time) (change client.LockC
 	case "on", "off":
 		change.LegalHold = new(hold == "on")
 	default:
-		return change, protocol.Errorf(protocol.InvalidArgument, "--legal-hold is on or off, not %s", protocol.Quote(hold))
+		return change, protocol.Errorf(protocol.InvalidArgument, "--legal-hold must be on or off, not %s", protocol.Quote(hold))
 	}
 	switch strings.ToLower(retention) {
 	case "":
@@ -95,7 +95,7 @@ func parseRetention(input string, now time.Time) (*client.Retention, error) {
 		r.Until = date
 	}
 	if r.Mode.UnmarshalText([]byte(strings.ToLower(mode))) != nil || r.Mode == client.NoRetention || r.Until.IsZero() {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "--retention is a mode with a time or a date, as in compliance:30d or governance:2035-01-01, or none; not %s", protocol.Quote(input))
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--retention must be a mode with a time or a date, as in compliance:30d or governance:2035-01-01, or none; not %s", protocol.Quote(input))
 	}
 	return r, nil
 }

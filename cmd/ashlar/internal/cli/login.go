@@ -21,7 +21,7 @@ func loginCommand(a *app.App) *cobra.Command {
 	var token, role, dir, save string
 	cmd := &cobra.Command{
 		Use:   "login ADMIN-ADDRESS (--token TOKEN | --dir DIR)",
-		Short: "Get a certificate for a cluster that makes its own",
+		Short: "Log in to a cluster from another machine, with a join token",
 		Long: "login gets a certificate from a metaserver and stores it in your configuration folder. All later\n" +
 			"commands use it, and the cluster that it belongs to, unless --endpoints or --tls-cert name another.\n" +
 			"It is valid for 30 days. Commands and programs that use it renew it long before that.\n\n" +
@@ -34,7 +34,7 @@ func loginCommand(a *app.App) *cobra.Command {
 			case token == "" && dir == "":
 				return protocol.Errorf(protocol.InvalidArgument, "name a join token with --token, or with --dir the folder of a metaserver on this machine")
 			case role == trust.Metrics.String() && save == "":
-				return protocol.Errorf(protocol.InvalidArgument, "no command works with the role metrics; name a file for Prometheus with --save")
+				return protocol.Errorf(protocol.InvalidArgument, "a certificate with the role metrics is only for Prometheus; name a file for it with --save")
 			case cmd.Flags().Changed("token"):
 				dir = "" // the environment may have it
 			}
@@ -80,7 +80,7 @@ func getLogin(ctx context.Context, addr, token, role, dir string) (*join.File, e
 }
 
 // loginWithFolder logs in with a token that it creates for itself. It may do that with a certificate
-// from the authority in the metaserver's folder.
+// from the CA in the metaserver's folder.
 func loginWithFolder(ctx context.Context, addr, role, dir string) (*join.File, error) {
 	f, err := metaserver.IssueAdmin(dir)
 	if err != nil {
@@ -114,8 +114,8 @@ func loginWithFolder(ctx context.Context, addr, role, dir string) (*join.File, e
 
 func logoutCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "logout", Short: "Delete the certificate that login has stored", Args: cobra.NoArgs,
-		Long:    "logout deletes the certificate in your configuration folder. Copies of it stay valid, and can be\nrenewed. `ashlar certificate revoke` ends them. Without a login of your own, it deletes the one that\n`ashlar server` has left, until its next start.",
+		Use: "logout", Short: "Log out: delete the certificate that login has stored", Args: cobra.NoArgs,
+		Long:    "logout deletes the certificate in your configuration folder. Copies of it stay valid, and can be\nrenewed. `ashlar certificate revoke` invalidates them. Without a login of your own, it deletes the one that\n`ashlar server` has left, until its next start.",
 		Example: "  ashlar logout",
 		RunE:    func(*cobra.Command, []string) error { return a.RemoveLogin() },
 	}

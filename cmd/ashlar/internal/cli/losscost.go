@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// Commands that give data up say first what that costs. They go on if it cannot be counted.
+// Commands that give data up say first what that costs. They continue if it cannot be counted.
 
 // noteCost says which objects the loss of some nodes would damage.
 func noteCost(ctx context.Context, a *app.App, what string, nodes []uint32) {
@@ -27,7 +27,7 @@ func noteCost(ctx context.Context, a *app.App, what string, nodes []uint32) {
 // noteUnreachable says which objects may need a missing disk. The metadata does not know which disk of a node has a file.
 func noteUnreachable(ctx context.Context, a *app.App, c *client.Client) {
 	if count, ok := countUnreadable(ctx, a, c, nil); ok && count.Unreachable.Total() > 0 {
-		a.Screen.Notef("Forgetting the disk damages %s, unless other nodes or disks that do not answer have their blocks:\n\n%s\n", count.Unreachable.Text(), &count.Unreachable)
+		a.Screen.Notef("Forgetting the disk damages %s, unless other nodes or disks that do not respond have their blocks:\n\n%s\n", count.Unreachable.Text(), &count.Unreachable)
 	}
 }
 

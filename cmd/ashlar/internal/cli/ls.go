@@ -68,10 +68,10 @@ func lsCommand(a *app.App) *cobra.Command {
 
 func (f *lsFlags) list(ctx context.Context, a *app.App, o location.Object) error {
 	if o.Bucket == "" && f.at.isPast() {
-		return protocol.Errorf(protocol.InvalidArgument, "--at needs a bucket; the list of buckets has no past")
+		return protocol.Errorf(protocol.InvalidArgument, "--at needs a bucket, because the list of buckets has no history; write `ashlar ls BUCKET --at MOMENT`")
 	}
 	if f.former && (!f.deleted || o.Bucket == "") {
-		return protocol.Errorf(protocol.InvalidArgument, "--former needs --deleted and a bucket")
+		return protocol.Errorf(protocol.InvalidArgument, "--former needs --deleted and a bucket; write `ashlar ls BUCKET --deleted --former`")
 	}
 	c, err := a.OpenClient(ctx)
 	if err != nil {

@@ -41,7 +41,7 @@ func Main(cfg app.Config, args []string) int {
 	return Run(ctx, cfg, args)
 }
 
-// signalError is why the context of a command has ended.
+// signalError is why the context of a command was canceled.
 type signalError struct{ signal os.Signal }
 
 func (e signalError) Error() string { return e.signal.String() + " signal received" }
@@ -84,29 +84,13 @@ func Run(ctx context.Context, cfg app.Config, args []string) int {
 	return app.ExitCode(err)
 }
 
-// reportRepeats warns of values that later ones replace. Scripts override flags that way, so only a policy is refused:
-// the first may have a Deny.
-func reportRepeats(a *app.App, cmd *cobra.Command, args []string) error {
-	if isCompletion(cmd) {
-		return nil
-	}
-	for _, name := range config.ListOverridden(cmd, args) {
-		if name == "policy" {
-			return protocol.Errorf(protocol.InvalidArgument, "--policy is given twice, and a bucket has one policy; put all statements into one file")
-		}
-		a.Screen.Notef("ashlar: warning: --%s is given twice with different values; only the last one counts", name)
-	}
-	return nil
-}
-
 // Root builds the whole tree of commands.
 func Root(a *app.App) *cobra.Command {
 	var version bool
 	root := &cobra.Command{
-		Use:   "ashlar",
-		Short: "A self-hosted, S3-compatible, content-addressed object store",
-		Long: "ashlar stores objects as blocks. Equal blocks are kept once.\n\n" +
-			"Try it: `ashlar dev` starts a cluster on this machine and prints what to type next.",
+		Use:           "ashlar",
+		Short:         "A self-hosted, S3-compatible, content-addressed object store",
+		Long:          introduction,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
@@ -127,24 +111,10 @@ func Root(a *app.App) *cobra.Command {
 		}
 		return cmd.Help()
 	}
-	addGroup(root, "objects", "Objects:", putCommand(a), getCommand(a), lsCommand(a), searchCommand(a), statCommand(a), watchCommand(a), tagCommand(a), lockCommand(a), rmCommand(a), undeleteCommand(a), cpCommand(a), syncCommand(a), mvCommand(a), shareCommand(a), blockCommand(a))
-	addGroup(root, "keep", "What buckets keep:", bucketCommand(a), duCommand(a), trashCommand(a), snapshotCommand(a), lifecycleCommand(a), replicateCommand(a), feedCommand(a), webhookCommand(a), importCommand(a), applyCommand(a))
-	addGroup(root, "access", "Who may do what:", certificateCommand(a), keyCommand(a), loginCommand(a), logoutCommand(a), tokenCommand(a))
-	addGroup(root, "servers", "Servers:", serverCommand(a), devCommand(a), consoleCommand(a), demoCommand(a), metaserverCommand(a), blockserverCommand(a), s3Command(a), memberCommand(a), clusterCommand(a), rebuildCommand(a), salvageCommand(a), healCommand(a))
-	addGroup(root, "fleet", "Nodes and layout:", nodeCommand(a), diskCommand(a), layoutCommand(a), jobCommand(a))
-	addGroup(root, "background", "Background work:", explainCommand(a), gcCommand(a), resyncCommand(a), scrubCommand(a))
-	addGroup(root, "look", "Looking around:", statusCommand(a), doctorCommand(a), healthCommand(a), verifyCommand(a), auditCommand(a), benchCommand(a), configCommand(a), versionCommand(a))
+	addCommands(root, commandGroups(a))
 	refuseUnknownWords(root)
 	config.ParseAsWritten(root, a.Env)
 	return root
-}
-
-func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command) {
-	root.AddGroup(&cobra.Group{ID: id, Title: title})
-	for _, c := range commands {
-		c.GroupID = id
-		root.AddCommand(c)
-	}
 }
 
 func isCompletion(cmd *cobra.Command) bool {

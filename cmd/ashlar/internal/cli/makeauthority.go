@@ -11,7 +11,7 @@ import (
 
 func clusterMakeAuthorityCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "make-authority", Short: "Begin to turn on TLS in a cluster without it", Args: cobra.NoArgs,
+		Use: "make-authority", Short: "Create a certificate authority (CA), the first step to turn on TLS", Args: cobra.NoArgs,
 		Long: "make-authority gives the leader of a cluster without TLS a CA, which can issue certificates\n" +
 			"after the next start of that metaserver. Nothing else changes.\n\n" +
 			"The page \"Run a cluster on several machines\" has the steps that follow.",
@@ -24,7 +24,7 @@ func clusterMakeAuthorityCommand(a *app.App) *cobra.Command {
 				if a.Screen.JSON {
 					return a.Screen.PrintJSON(map[string]string{"admin_address": addr})
 				}
-				a.Screen.Printf("the metaserver at %s has the CA; restart it with --insecure, then make it the leader again\n", addr)
+				a.Screen.Printf("created the CA on the metaserver at %s; restart it with --insecure, then make it the leader again\n", addr)
 				return nil
 			})
 		},

@@ -16,13 +16,13 @@ import (
 )
 
 // memberCommand makes `ashlar member`, which shows the metaservers of a cluster: which
-// one leads, which ones vote, and which ones answer.
+// one leads, which ones vote, and which ones respond.
 func memberCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "member",
-		Short: "Show metaservers, remove one, change the leader",
+		Short: "List metaservers, remove one, or change the leader",
 		Long: "The members of the cluster's Raft group are the metaservers. Each of them stores all metadata.\n" +
-			"More than half of the members with a vote must answer, or nobody can write. A new metaserver joins\n" +
+			"A quorum, more than half of the voters, must respond, or nobody can write. A new metaserver joins\n" +
 			"with `ashlar metaserver --join`.",
 	}
 	cmd.AddCommand(memberListCommand(a), memberRemoveCommand(a), memberTransferCommand(a))
@@ -35,7 +35,7 @@ func memberListCommand(a *app.App) *cobra.Command {
 		Use: "list", Short: "List the metaservers", Args: cobra.NoArgs,
 		Long: "list shows the metaservers. ROLE is leader, voter, non-voter, joining or silent. A non-voter has a\n" +
 			"full copy of the metadata, but the cluster does not depend on it. A joining metaserver has no vote\n" +
-			"yet. A silent one does not answer the leader, or with --stale, the metaserver that you asked.\n" +
+			"yet. A silent one does not respond to the leader, or with --stale, the metaserver that you asked.\n" +
 			"MACHINE is shown if `ashlar server` runs metaservers.",
 		Example: "  ashlar member list\n  ashlar member list --stale -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -101,13 +101,13 @@ func memberRemoveCommand(a *app.App) *cobra.Command {
 	var risk bool
 	cmd := &cobra.Command{
 		Use: "remove MEMBER", Short: "Remove a metaserver that will not return", Args: cobra.ExactArgs(1),
-		Long: "remove takes a metaserver out of the group for good. MEMBER is its id, the beginning of its id, or\n" +
+		Long: "remove takes a metaserver out of the group permanently. MEMBER is its id, the beginning of its id, or\n" +
 			"one of its addresses. If the metaserver is still running, it stops, and its folder cannot be used\n" +
 			"again. If it is the leader, another one becomes the leader first.\n\n" +
 			"If a metaserver has only lost its folder, you need not remove it: start it again at the same\n" +
 			"address, and it takes its old place. `ashlar server` starts a metaserver wherever the cluster needs\n" +
 			"one, so after you have removed that of a lost machine, a further machine takes its place.\n\n" +
-			"remove is refused if too few of the other metaservers answer, because then nobody could write. It\n" +
+			"remove is refused if too few of the other metaservers respond, because then nobody could write. It\n" +
 			"is also refused if one more failure would stop the cluster after the removal, but not now.\n" +
 			"--accept-risk removes the metaserver anyway.",
 		Example: "  ashlar member remove 10.0.0.3:7400\n  ashlar member remove 6f1d2a",
@@ -123,9 +123,9 @@ func memberRemoveCommand(a *app.App) *cobra.Command {
 type memberRemoval struct {
 	ID string `json:"id"`
 	// Absent: the metaserver was not a member any more.
-	Absent    bool   `json:"absent"`
-	Voters    uint32 `json:"voters"`
-	Answering uint32 `json:"answering"`
+	Absent     bool   `json:"absent"`
+	Voters     uint32 `json:"voters"`
+	Responding uint32 `json:"answering"`
 }
 
 func removeMember(ctx context.Context, a *app.App, c *admin.Client, name string, risk bool) error {
@@ -134,8 +134,9 @@ func removeMember(ctx context.Context, a *app.App, c *admin.Client, name string,
 		return err
 	}
 	m, err := findMember(metaserversOf(members.GetMembers()), name)
+	wasListed := err == nil
 	if protocol.KindOf(err) == protocol.NotFound && len(name) == memberIDLength {
-		m.ID, err = name, nil // it may have been removed before; asking again is no error
+		m.ID, err = name, nil // it may have been removed before; a retry is not an error
 	}
 	if err != nil {
 		return err
@@ -145,19 +146,23 @@ func removeMember(ctx context.Context, a *app.App, c *admin.Client, name string,
 		return err
 	}
 	if a.Screen.JSON {
-		return a.Screen.PrintJSON(memberRemoval{ID: m.ID, Absent: ans.GetAbsent(), Voters: ans.GetVoters(), Answering: ans.GetAnswering()})
+		return a.Screen.PrintJSON(memberRemoval{ID: m.ID, Absent: ans.GetAbsent(), Voters: ans.GetVoters(), Responding: ans.GetAnswering()})
 	}
-	if ans.GetAbsent() {
-		a.Screen.Printf("%s is no member\n", m.ID)
+	switch {
+	case ans.GetAbsent() && wasListed: // An earlier attempt of this request has removed it.
+		a.Screen.Printf("removed metaserver %s\n", m.ID)
+		return nil
+	case ans.GetAbsent():
+		a.Screen.Printf("metaserver %s is not in the cluster; nothing to remove\n", m.ID)
 		return nil
 	}
-	a.Screen.Printf("%s is removed; %d of %d voters answer\n", m.ID, ans.GetAnswering(), ans.GetVoters())
+	a.Screen.Printf("removed metaserver %s; %d of %d voters respond\n", m.ID, ans.GetAnswering(), ans.GetVoters())
 	switch {
 	case ans.GetVoters() >= 3:
 	case m.Machine != "":
 		a.Screen.Notef("the leader now chooses the voters among the machines that are left; `ashlar member list` shows them")
 	default:
-		a.Screen.Notef("with %s, nothing can be written as soon as one stops; start another with `ashlar metaserver --join`", text.Count(uint64(ans.GetVoters()), "voter"))
+		a.Screen.Notef("with %s, the cluster loses its quorum as soon as one stops; start another with `ashlar metaserver --join`", text.Count(uint64(ans.GetVoters()), "voter"))
 	}
 	return nil
 }
@@ -190,7 +195,7 @@ func memberTransferCommand(a *app.App) *cobra.Command {
 				if a.Screen.JSON {
 					return a.Screen.PrintJSON(map[string]string{"from": ans.GetFrom(), "leader": ans.GetLeader()})
 				}
-				a.Screen.Printf("%s leads\n", textOrDash(ans.GetLeader()))
+				a.Screen.Printf("metaserver %s is the leader now\n", textOrDash(ans.GetLeader()))
 				return nil
 			})
 		},

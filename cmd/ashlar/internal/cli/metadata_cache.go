@@ -21,7 +21,7 @@ func parseMetadataCache(input string) (int64, error) {
 	}
 	size, err := parseMemory("metadata-cache", input)
 	if err == nil && size < minMetadataCache {
-		return 0, protocol.Errorf(protocol.InvalidArgument, "--metadata-cache is at least %s, not %s", text.Size(minMetadataCache), protocol.Quote(input))
+		return 0, protocol.Errorf(protocol.InvalidArgument, "--metadata-cache must be at least %s, not %s", text.Size(minMetadataCache), protocol.Quote(input))
 	}
 	return size, err
 }

@@ -23,16 +23,16 @@ func metaserverCommand(a *app.App) *cobra.Command {
 		Long: "metaserver runs one member of the Raft group. On an empty folder it either makes a new\n" +
 			"cluster (--bootstrap, on exactly one machine, once), joins one (--join), or begins a new group\n" +
 			"of the same cluster from a backup (--restore-from, on exactly one machine, once the old group\n" +
-			"has ended for good). Later starts on the same folder need none of them, and are not harmed.\n\n" +
+			"is permanently gone). Later starts on the same folder need none of these flags.\n\n" +
 			"A folder that exists and is empty may be that of a disk that is not mounted. No cluster begins\n" +
 			"there, unless --format says that it is new, or a disk is mounted there. --join accepts it: a\n" +
 			"metaserver that lost its folder takes its old place again, at the address that it had.\n\n" +
 			"--bootstrap first listens for 1.5 seconds. If other metaservers call, this server was one of them\n" +
 			"and has lost its folder. It then begins no second cluster, and says how to join theirs.\n\n" +
-			"If most metaservers are lost for ever, one that is left can begin a new group from what it holds:\n" +
+			"If a quorum of metaservers is permanently lost, one that is left can begin a new group from what it holds:\n" +
 			"--recover-from-survivor says what that would lose, and does it with --accept-loss as well. One of\n" +
 			"two voters has all metadata, and needs no --accept-loss.\n\n" +
-			"A backup may have the secrets of the cluster, sealed for its recovery key. With --recovery-key-file, a\n" +
+			"A backup may have the secrets of the cluster, encrypted for its recovery key. With --recovery-key-file, a\n" +
 			"restored cluster has the same CA, so that nobody has to join again.\n\n" +
 			"Addresses may change from start to start. Members find each other by --join; name all of them.",
 		Example: "  ashlar metaserver --dir meta0 --bootstrap\n" +
@@ -70,16 +70,16 @@ func (m *metaserverFlags) bind(f *pflag.FlagSet) {
 	f.BoolVar(&m.cfg.Bootstrap, "bootstrap", false, "make a new cluster if the folder is empty")
 	f.BoolVar(&m.format, "format", false, "begin a cluster in a folder that exists and is empty: its disk is new, not missing")
 	f.StringSliceVar(&m.cfg.Join, "join", nil, "admin `addresses` of other members: to join through if the folder is empty, and to find them if they have moved")
-	f.StringVar(&m.cfg.Token, "token", "", "join `token` of the role meta, for a cluster that makes its own certificates")
+	f.StringVar(&m.cfg.Token, "token", "", "join `token` with the role meta, for a cluster that makes its own certificates")
 	f.StringVar(&m.cfg.RestoreFrom, "restore-from", "", "`file` that cluster backup wrote, to begin from if the folder is empty")
 	f.Uint32Var(&m.cfg.RestoreGeneration, "restore-generation", 0, "`number` of the generation that a restored group starts, above every one that the cluster has been in; --restore-from needs it")
 	f.StringVar(&m.recoveryKey, "recovery-key-file", "", "`file` with the recovery key, which opens the secrets in the backup of --restore-from; - asks for the key, or reads it from standard input")
-	f.BoolVar(&m.cfg.RecoverFromSurvivor, "recover-from-survivor", false, "begin a new group from this folder, as most metaservers are lost for ever; says first what may be lost")
-	f.BoolVar(&m.cfg.AcceptLoss, "accept-loss", false, "recover although what only the lost metaservers knew is gone")
+	f.BoolVar(&m.cfg.RecoverFromSurvivor, "recover-from-survivor", false, "start a new group from this folder, after a quorum of metaservers is permanently lost; says first what may be lost")
+	f.BoolVar(&m.cfg.AcceptLoss, "accept-loss", false, "recover even if that loses changes which only the lost metaservers had")
 	f.Uint32Var(&m.cfg.Redundancy, "redundancy", protocol.DefaultRedundancy, "replication factor of a new cluster: copies of each block")
 	f.Uint32Var(&m.cfg.Quorum, "quorum", protocol.DefaultQuorum, "write quorum of a new cluster: copies that a write waits for")
 	f.StringVar(&m.raftLog, "raft-log", "database", "`kind` of the Raft log of a new metaserver: database, or segments, which is faster")
-	f.DurationVar(&m.cfg.BackupEvery, "backup-every", backup.DefaultEvery, "back the metadata up into the cluster's own blocks this often, while this server leads; 0: never")
+	f.DurationVar(&m.cfg.BackupEvery, "backup-every", backup.DefaultEvery, "back up the metadata into the cluster's own blocks this often, while this server leads; 0: never")
 	bindMetadataCache(f, &m.cache)
 	bindServerTLS(f, &m.cfg.TLS, trust.Meta)
 	f.BoolVar(&m.cfg.Insecure, "insecure", false, "listen beyond loopback without TLS; with TLS, accept others without it too")
@@ -96,7 +96,7 @@ func (m *metaserverFlags) bind(f *pflag.FlagSet) {
 // run completes the configuration and runs the metaserver until it ends.
 func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	if m.cfg.Dir == "" {
-		return protocol.Errorf(protocol.InvalidArgument, "--dir is required: the folder that holds this metaserver's state")
+		return protocol.Errorf(protocol.InvalidArgument, "--dir is required; name the folder that holds this metaserver's state")
 	}
 	ports := []serverPort{
 		{"client", 7400, &m.cfg.ClientListen, &m.cfg.ClientAdvertise}, {"raft", 7410, &m.cfg.RaftListen, &m.cfg.RaftAdvertise}, {"admin", 7430, &m.cfg.AdminListen, &m.cfg.AdminAdvertise},
@@ -105,7 +105,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 		return err
 	}
 	if m.cfg.Replica.LogInSegments = m.raftLog == "segments"; m.raftLog != "segments" && m.raftLog != "database" {
-		return protocol.Errorf(protocol.InvalidArgument, "--raft-log is database or segments, not %s", protocol.Quote(m.raftLog))
+		return protocol.Errorf(protocol.InvalidArgument, "--raft-log must be database or segments, not %s", protocol.Quote(m.raftLog))
 	}
 	if m.cfg.Replica.CacheBytes, err = parseMetadataCache(m.cache); err != nil {
 		return err
@@ -135,7 +135,7 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 func bindRaftFlags(f *pflag.FlagSet, cfg *metaserver.Config) {
 	f.Uint64Var(&cfg.Replica.TrailingLogs, "trailing-logs", 0, "entries that stay in the log after a snapshot")
 	f.DurationVar(&cfg.Replica.HeartbeatTimeout, "heartbeat-timeout", 0, "how long a follower waits for its leader")
-	f.DurationVar(&cfg.Timing.SessionIdle, "session-idle", 0, "how long the session of a client that has ended stays open")
+	f.DurationVar(&cfg.Timing.SessionIdle, "session-idle", 0, "how long the session of a client that has exited stays open")
 	for _, name := range []string{"trailing-logs", "heartbeat-timeout", "session-idle"} {
 		_ = f.MarkHidden(name)
 	}

@@ -17,7 +17,7 @@ import (
 const momentHelp = "A moment is the name of a snapshot, a time such as \"2026-01-31 14:00\", a time ago such as 90m or 2d,\n" +
 	"or a log version such as 1.4711. Without a snapshot, the trash of the bucket must reach back that far."
 
-// moment is the value of --at. The zero value is the present.
+// moment is the value of --at. The zero value is the current state.
 type moment struct {
 	query.Moment
 	text string
@@ -43,7 +43,7 @@ func (m *moment) bind(cmd *cobra.Command, verb string, others ...string) {
 	}
 }
 
-// resolve returns the log version of the moment in a bucket, or zero for the present. For a date, it says which
+// resolve returns the log version of the moment in a bucket, or zero for the current state. For a date, it says which
 // version that is, so that a later command can read exactly the same.
 func (m *moment) resolve(ctx context.Context, a *app.App, c *client.Client, bucket string) (client.Version, error) {
 	found, err := m.Resolve(ctx, c, bucket)

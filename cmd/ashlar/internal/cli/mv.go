@@ -26,7 +26,7 @@ func mvCommand(a *app.App) *cobra.Command {
 	f := withinFlags{moves: true}
 	cmd := &cobra.Command{
 		Use:   "mv [-r] FROM TO",
-		Short: "Give objects other names",
+		Short: "Rename or move objects",
 		Long: "mv gives an object another name, or moves it to another bucket. With -r it moves every object whose\n" +
 			"name begins with FROM/. No bytes are copied, so this is fast for large objects too.\n\n" +
 			"Readers see each object under its old or its new name at any time. An object that has the new name\n" +

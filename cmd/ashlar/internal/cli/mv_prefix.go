@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// cancelTimeout bounds how long a command goes on after a signal, to learn the id of its job and
+	// cancelTimeout bounds how long a command keeps running after a signal, to learn the id of its job and
 	// to cancel it.
 	cancelTimeout = 5 * time.Second
 	// quietWait is how long a job may wait for copies of blocks before the command says so.
@@ -35,7 +35,7 @@ type copyJob struct {
 type copyVerb struct{ doing, does, did string }
 
 // runJob starts a job that copies or moves all objects below a prefix, and waits for its end
-// unless --no-wait is set. Ctrl-C cancels the job. After other signals it goes on.
+// unless --no-wait is set. Ctrl-C cancels the job. After other signals it continues.
 func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) error {
 	source, err := location.ParsePrefix(from)
 	if err != nil {
@@ -75,16 +75,16 @@ func (f *withinFlags) runJob(ctx context.Context, a *app.App, from, to string) e
 	noteLeftOut(a, pathOfCopy(f.moves), s.LeftOut)
 	switch {
 	case job.Copy.Lapsed:
-		return protocol.Errorf(protocol.BeyondHorizon, "version %s could no longer be read after the job %s had copied %s; `ashlar snapshot create --at` keeps a moment for as long as a copy needs", job.Copy.At, j.name, amountText(s))
+		return protocol.Errorf(protocol.BeyondHorizon, "version %s expired from the trash after the job %s had copied %s; `ashlar snapshot create --at` keeps a moment for as long as a copy needs", job.Copy.At, j.name, amountText(s))
 	case job.State != "done":
-		return protocol.Errorf(protocol.Canceled, "the job %s was canceled after it had %s %s%s; the same command again %s the rest", j.name, j.verb.did, amountText(s), skippedText(s), j.verb.does)
+		return protocol.Errorf(protocol.Canceled, "the job %s was canceled after it had %s %s%s; running the same command again %s the rest", j.name, j.verb.did, amountText(s), skippedText(s), j.verb.does)
 	case !at.IsZero() && s.Files+s.Skipped+s.Kept+s.Failed == 0:
-		return protocol.Errorf(protocol.NotFound, "no object began with %s at version %s", protocol.Quote(source.Bucket+"/"+source.Below()), at)
+		return protocol.Errorf(protocol.NotFound, "no object began with %s at version %s; `ashlar ls` with the same --at lists what was there", protocol.Quote(source.Bucket+"/"+source.Below()), at)
 	}
 	return printCopies(a, s, target)
 }
 
-// run starts the job and returns it when it has ended. It returns nil with an error, and with noWait.
+// run starts the job and returns it when it has finished. It returns nil with an error, and with noWait.
 func (j *copyJob) run(ctx context.Context, kind string, source location.Object, noWait bool, start func(context.Context) (client.Version, error)) (_ *client.PrefixJob, err error) {
 	// After a signal, the command still needs the id of the job, to cancel it or to name it.
 	lasting, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -92,7 +92,7 @@ func (j *copyJob) run(ctx context.Context, kind string, source location.Object, 
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(cancelTimeout, stop) })()
 	if j.id, err = start(lasting); err != nil {
 		if lasting.Err() != nil || errors.Is(err, client.ErrUnknownOutcome) {
-			j.app.Screen.Notef("ashlar: the job may have begun all the same; see `ashlar job list --ended`")
+			j.app.Screen.Notef("ashlar: the job may have started anyway; see `ashlar job list --ended`")
 		}
 		return nil, err
 	}
@@ -106,13 +106,13 @@ func (j *copyJob) run(ctx context.Context, kind string, source location.Object, 
 		job, err = j.cancel(lasting)
 	}
 	if err != nil {
-		j.app.Screen.Notef("ashlar: the job %s goes on in the cluster, unless it has ended; see `ashlar job show %s`", j.name, j.name)
+		j.app.Screen.Notef("ashlar: the job %s continues in the cluster, unless it has finished; see `ashlar job show %s`", j.name, j.name)
 		return nil, err
 	}
 	return &job, nil
 }
 
-// wait returns the job when it has ended.
+// wait returns the job when it has finished.
 func (j *copyJob) wait(ctx context.Context, doing string) (client.PrefixJob, error) {
 	count := j.app.Screen.ShowCount(doing)
 	defer count.Done()
@@ -141,7 +141,7 @@ func (j *copyJob) noteFailures(job client.PrefixJob) int64 {
 	for _, f := range job.Copy.Failures {
 		if f.Name == job.Prefix && job.Copy.ToPrefix == "" {
 			failed--
-			j.app.Screen.Notef("ashlar: %s: stays where it is: a bucket cannot have the permission bits of a folder", text.SafeName(f.Name))
+			j.app.Screen.Notef("ashlar: %s: this folder mark stays where it is, because a bucket cannot have the permission bits of a folder", text.SafeName(f.Name))
 			continue
 		}
 		j.app.Screen.Notef("ashlar: %s: %s", text.SafeName(f.Name), f.Err())

@@ -49,7 +49,7 @@ func nodeListCommand(a *app.App) *cobra.Command {
 					return err
 				}
 				if stale && !a.Screen.JSON {
-					a.Screen.Notef("any metaserver may have answered; ANSWERS, USED and FREE are true only if it is the leader")
+					a.Screen.Notef("any metaserver may have responded; the columns ANSWERS, USED and FREE are accurate only if it is the leader")
 				}
 				return printNodes(a, report.NodesOf(list))
 			})
@@ -67,7 +67,7 @@ func printNodes(a *app.App, nodes []report.Node) error {
 	rows := [][]string{{"NODE", "ADDRESS", "ZONE", "STATE", "ANSWERS", "COPIES", "COMMITTED", "USED", "FREE", "CAPACITY", "WAITS FOR"}}
 	for _, n := range nodes {
 		rows = append(rows, []string{
-			fmt.Sprint(n.Node), n.Address, textOrDash(n.Zone), n.StateText(), answersText(n.Answers, n.SilentSinceUnixMs), fmt.Sprint(n.Copies), text.Size(n.CommittedBytes),
+			fmt.Sprint(n.Node), n.Address, textOrDash(n.Zone), n.StateText(), respondsText(n.Answers, n.SilentSinceUnixMs), fmt.Sprint(n.Copies), text.Size(n.CommittedBytes),
 			text.Size(n.UsedBytes), text.Size(n.FreeBytes), text.Size(n.CapacityBytes), textOrDash(n.WaitsFor),
 		})
 	}
@@ -90,7 +90,7 @@ func printNode(ctx context.Context, a *app.App, c *admin.Client, node uint32) er
 		{"node", fmt.Sprintf("%d at %s", n.Node, n.Address)},
 		{"zone", textOrDash(n.Zone)},
 		{"state", fmt.Sprintf("%s since %s", n.StateText(), timeText(n.StateSinceUnixMs))},
-		{"answers", answersText(n.Answers, n.SilentSinceUnixMs)},
+		{"answers", respondsText(n.Answers, n.SilentSinceUnixMs)},
 		{"weight", weight},
 		{"places", fmt.Sprintf("%d of %d partitions", n.Places, protocol.Partitions)},
 		{"committed", fmt.Sprintf("%d copies, %s", n.Copies, text.Size(n.CommittedBytes))},
@@ -118,8 +118,8 @@ func nodeVerbCommand(a *app.App, use, short string, fn func(context.Context, *ad
 	}
 }
 
-// answersText says whether a server answers and, if not, since when.
-func answersText(does bool, silentSinceUnixMs int64) string {
+// respondsText says whether a server responds and, if not, since when.
+func respondsText(does bool, silentSinceUnixMs int64) string {
 	if does {
 		return "yes"
 	}

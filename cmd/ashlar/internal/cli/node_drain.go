@@ -59,12 +59,12 @@ func waitDrained(ctx context.Context, a *app.App, c *admin.Client, node uint32) 
 		}
 		if n.State != "draining" {
 			if n.State != "drained" {
-				return protocol.Errorf(protocol.Changed, "node %d is %s now: somebody ended the drain", node, n.State)
+				return protocol.Errorf(protocol.Changed, "node %d is %s now, because somebody canceled the drain or removed the node; `ashlar layout history` shows the change", node, n.State)
 			}
-			a.Screen.Notef("node %d is drained: no copy is counted on it, and it owes no delete", node)
+			a.Screen.Notef("node %d is drained: it holds no copy and has no pending delete; `ashlar node remove %[1]d` takes it out of the cluster", node)
 			return nil
 		}
-		line := fmt.Sprintf("%d copies left, %d deletes owed", n.Copies, n.OwedDeletes)
+		line := fmt.Sprintf("%d copies left, %d deletes pending", n.Copies, n.OwedDeletes)
 		if jobs, err := c.Jobs(ctx, false); err == nil {
 			for _, j := range report.JobsOf(jobs) {
 				if j.Kind == "drain" && j.About == fmt.Sprintf("node %d", node) {
@@ -80,7 +80,7 @@ func waitDrained(ctx context.Context, a *app.App, c *admin.Client, node uint32) 
 		}
 		last = line
 		if !sleep.For(ctx, time.Second) {
-			a.Screen.Notef("the drain of node %d continues; `ashlar node drain %d --wait` waits for it again, and `ashlar node cancel-drain %d` takes it back", node, node, node)
+			a.Screen.Notef("the drain of node %d continues; `ashlar node drain %d --wait` waits for it again, and `ashlar node cancel-drain %d` cancels it", node, node, node)
 			return ctx.Err()
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 func nodeMaintenanceCommand(a *app.App) *cobra.Command {
 	var end, risk bool
-	cmd := nodeVerbCommand(a, "maintenance N", "Begin or end a node's maintenance", func(ctx context.Context, c *admin.Client, n uint32) error {
+	cmd := nodeVerbCommand(a, "maintenance N", "Put a node into maintenance mode, or take it out", func(ctx context.Context, c *admin.Client, n uint32) error {
 		if err := c.Maintain(ctx, n, end, risk); err != nil {
 			return err
 		}
@@ -20,7 +20,7 @@ func nodeMaintenanceCommand(a *app.App) *cobra.Command {
 	})
 	cmd.Long = "maintenance tells the cluster that you are going to stop a node for a while. Clients then use this\n" +
 		"node only if they have to, and the cluster does not make its copies again on other nodes.\n\n" +
-		"maintenance is refused while another node is down, silent or in maintenance, while a node still\n" +
+		"maintenance is refused while another node is down, unresponsive or in maintenance, while a node still\n" +
 		"has to list its files, and if blocks would be left with too few copies. The check and the change\n" +
 		"are one step, so two operators cannot both get permission."
 	cmd.Example = "  ashlar node maintenance 3\n  ashlar node maintenance 3 --end"

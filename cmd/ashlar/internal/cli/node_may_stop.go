@@ -17,7 +17,7 @@ const defaultCriticalBlocks = 20
 
 func nodeMayStopCommand(a *app.App) *cobra.Command {
 	var limit int
-	cmd := nodeVerbCommand(a, "may-stop N", "Ask whether a node may stop now", func(ctx context.Context, c *admin.Client, n uint32) error {
+	cmd := nodeVerbCommand(a, "may-stop N", "Check whether it is safe to stop a node now", func(ctx context.Context, c *admin.Client, n uint32) error {
 		ans, err := c.MayStop(ctx, n, limit)
 		if err != nil {
 			return err
@@ -29,11 +29,11 @@ func nodeMayStopCommand(a *app.App) *cobra.Command {
 		return protocol.Errorf(protocol.PreconditionFailed, "node %d may not stop now: %s", n, s.Why)
 	})
 	cmd.Long = "may-stop says whether you can stop a node now without a risk. It exits with 0 for yes and with 4\n" +
-		"for no. If blocks would be left with too few copies, it lists them. The answer is valid only for\n" +
+		"for no. If blocks would be left with too few copies, it lists them. The result is valid only for\n" +
 		"this moment. `ashlar node maintenance` makes the same check and reserves the permission.\n\n" +
-		"The answer is also no if the cluster would stop. A node of `ashlar server` stops with the whole\n" +
-		"process, so the answer is for all disks and metaservers of that machine.\n\n" +
-		"A stripe of the code K+M with all its pieces counts as M+1 copies."
+		"The result is also no if the cluster would stop. A node of `ashlar server` stops with the whole\n" +
+		"process, so the result is for all disks and metaservers of that machine.\n\n" +
+		"A stripe of the erasure code K+M with all its pieces counts as M+1 copies."
 	cmd.Example = "  ashlar node may-stop 3 && echo yes"
 	cmd.Flags().IntVar(&limit, "limit", defaultCriticalBlocks, "list at most this many `blocks`")
 	return cmd

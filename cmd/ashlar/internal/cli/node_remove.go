@@ -42,10 +42,10 @@ func nodeRemoveCommand(a *app.App) *cobra.Command {
 		defer noteRedundancy()
 		return printRemoved(ctx, a, c, n, before.Copies)
 	})
-	cmd.Long = "remove takes a node out of the cluster for good. The cluster never accepts this node again. The\n" +
+	cmd.Long = "remove takes a node out of the cluster permanently. The cluster never accepts this node again. The\n" +
 		"same machine can join as a new node after you empty its data folder.\n\n" +
-		"If the node answers, drain it first: remove is refused while it has copies, and if too few nodes\n" +
-		"would remain for the copies of a block. If it does not answer, wait until its copies are made again\n" +
+		"If the node responds, drain it first: remove is refused while it has copies, and if too few nodes\n" +
+		"would remain for the copies of a block. If it does not respond, wait until its copies are made again\n" +
 		"on other nodes: remove is refused if blocks would be left with too few copies, which it lists.\n" +
 		"It then also counts the objects that --accept-loss would damage, by bucket.\n\n" +
 		"An automatic replication factor falls with the number of nodes. So one of two disks can be\n" +

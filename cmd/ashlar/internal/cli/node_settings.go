@@ -20,11 +20,11 @@ func nodeSettingsCommand(a *app.App) *cobra.Command {
 	var down, away time.Duration
 	var auto bool
 	cmd := &cobra.Command{
-		Use: "settings", Short: "Show or change when a silent node counts as down", Args: cobra.NoArgs,
-		Long: "If a node has not answered for the time --down-after, it is down and gets no new blocks. After the\n" +
+		Use: "settings", Short: "Show or change when an unresponsive node counts as down", Args: cobra.NoArgs,
+		Long: "If a node has not responded for the time --down-after, it is down and gets no new blocks. After the\n" +
 			"time --away-after, its copies are made again on other nodes. With --auto-layout, new nodes get\n" +
 			"blocks without `ashlar layout apply`, even if the cluster has data. Without flags, settings shows\n" +
-			"the present values.",
+			"the current values.",
 		Example: "  ashlar node settings --down-after 1m --away-after 30m",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			q := &pb.WorkSetRequest{}
@@ -34,7 +34,7 @@ func nodeSettingsCommand(a *app.App) *cobra.Command {
 			}{"down-after": {down, &q.DownAfterMs}, "away-after": {away, &q.AwayAfterMs}} {
 				if config.IsGiven(cmd, name) {
 					if to.value < 0 {
-						return protocol.Errorf(protocol.InvalidArgument, "--%s is not negative", name)
+						return protocol.Errorf(protocol.InvalidArgument, "--%s must not be negative; give a time such as 1m, or 0 for the default", name)
 					}
 					ms := uint64(to.value.Milliseconds())
 					*to.field = &ms
@@ -46,8 +46,8 @@ func nodeSettingsCommand(a *app.App) *cobra.Command {
 			return changeNodeSettings(cmd.Context(), a, q, config.IsGiven(cmd, "down-after") || config.IsGiven(cmd, "away-after") || q.AutoLayout != nil)
 		},
 	}
-	cmd.Flags().DurationVar(&down, "down-after", 0, "a node is down after this `time` without an answer; 0 means the default, 30s")
-	cmd.Flags().DurationVar(&away, "away-after", 0, "make a node's copies again on other nodes after this `time` without an answer; 0 means the default, 10m")
+	cmd.Flags().DurationVar(&down, "down-after", 0, "a node is down after this `time` without a response; 0 means the default, 30s")
+	cmd.Flags().DurationVar(&away, "away-after", 0, "make a node's copies again on other nodes after this `time` without a response; 0 means the default, 10m")
 	cmd.Flags().BoolVar(&auto, "auto-layout", false, "give blocks to nodes as soon as they join")
 	return cmd
 }

@@ -42,7 +42,7 @@ func putCommand(a *app.App) *cobra.Command {
 	var f putFlags
 	cmd := &cobra.Command{
 		Use:   "put FILE|-|DIR BUCKET/KEY",
-		Short: "Store a file, standard input or a folder",
+		Short: "Upload a file, a folder or standard input",
 		Long: "put stores the content of a file as the object BUCKET/KEY. \"-\" reads standard input. If the key\n" +
 			"ends in \"/\", or if you give only a bucket, put adds the name of the file. It stores a folder in\n" +
 			"the same way as `ashlar cp -r`.",
@@ -169,8 +169,8 @@ func (f *putFlags) putStream(ctx context.Context, a *app.App, from string, o loc
 	return printPut(a, object)
 }
 
-// interruptible returns a reader that reads r until ctx ends. Without it, a read from an
-// idle terminal or pipe would block for ever.
+// interruptible returns a reader that reads r until ctx is done. Without it, a read from an
+// idle terminal or pipe would block forever.
 func interruptible(ctx context.Context, r io.Reader) io.Reader {
 	pr, pw := io.Pipe()
 	context.AfterFunc(ctx, func() { _ = pw.CloseWithError(context.Cause(ctx)) })
@@ -189,7 +189,7 @@ func parsePairs(what string, pairs []string) (map[string]string, error) {
 	for _, pair := range pairs {
 		key, value, found := strings.Cut(pair, "=")
 		if !found {
-			return nil, protocol.Errorf(protocol.InvalidArgument, "%s is KEY=VALUE, not %s", what, protocol.Quote(pair))
+			return nil, protocol.Errorf(protocol.InvalidArgument, "%s must be KEY=VALUE, not %s", what, protocol.Quote(pair))
 		}
 		m[key] = value
 	}

@@ -35,14 +35,14 @@ func rebuildCommand(a *app.App) *cobra.Command {
 	r := rebuild{}
 	cmd := &cobra.Command{
 		Use:   "rebuild FILE (--blockservers ADDRESSES | --data FOLDER...)",
-		Short: "Disaster recovery: find the metadata on blockservers when every metaserver is gone",
-		Long: "rebuild looks on blockservers for the newest backup that the cluster made of its own metadata, and\n" +
+		Short: "Recover the metadata from blockservers when every metaserver is lost",
+		Long: "rebuild is for disaster recovery. It finds the newest automatic metadata backup on the blockservers, and\n" +
 			"writes it to FILE. A new group of metaservers begins from that file; the last lines say how. Nothing\n" +
 			"on the blockservers is changed or deleted.\n\n" +
 			"FILE.report lists what is lost: blocks and objects that cannot be read, and blocks that came after\n" +
 			"the backup. The names of objects that came after it cannot be known, and neither can objects so\n" +
 			"small that they lived in the metadata.\n\n" +
-			"Name every machine that is left: blockservers answer without metaservers. A host without a port stands\n" +
+			"Name every machine that is left: blockservers respond without metaservers. A host without a port stands\n" +
 			"for all its disks. If the servers do not run, name their folders with --data. One folder of\n" +
 			"`ashlar server` stands for all disks of its machine.",
 		Example: "  ashlar rebuild found --blockservers host1,host2,host3\n" +
@@ -136,7 +136,7 @@ func (r *rebuild) openServers(ctx context.Context, a *app.App, server string, ce
 		return []inventory.Source{s}, nil
 	}
 	var names []string
-	last := error(protocol.Errorf(protocol.Unavailable, "no blockserver answers on %s at the ports of --base-port %d", protocol.Quote(server), r.basePort))
+	last := error(protocol.Errorf(protocol.Unavailable, "no blockserver responds on %s at the ports of --base-port %d", protocol.Quote(server), r.basePort))
 	for _, address := range machine.FindBlockPorts(ctx, strings.Trim(server, "[]"), r.basePort) {
 		s, err := inventory.OpenServer(ctx, address, certificate)
 		if err != nil {
@@ -156,9 +156,9 @@ func (r *rebuild) openServers(ctx context.Context, a *app.App, server string, ce
 // saveNewestBackup writes the newest complete backup to file.
 func saveNewestBackup(ctx context.Context, a *app.App, sources []inventory.Source, found []protocol.Manifest, file string) (protocol.Manifest, error) {
 	if _, err := os.Lstat(file); !errors.Is(err, fs.ErrNotExist) {
-		return protocol.Manifest{}, protocol.Errorf(protocol.InvalidArgument, "%s exists; the metadata is written to a new file", protocol.Quote(file))
+		return protocol.Manifest{}, protocol.Errorf(protocol.InvalidArgument, "%s exists, and rebuild overwrites nothing; choose another name", protocol.Quote(file))
 	}
-	last := error(protocol.Errorf(protocol.NotFound, "no backup of the metadata is known there: the cluster never made one, or the blockservers that have it are not among those named; `ashlar metaserver --restore-from` takes a file of `ashlar cluster backup`, if there is one"))
+	last := error(protocol.Errorf(protocol.NotFound, "these blockservers have no backup of the metadata: the cluster never made one, or others have it; name all that are left, or give a file from `ashlar cluster backup` to `ashlar metaserver --restore-from`"))
 	for _, m := range found {
 		err := backup.Save(ctx, sources, m, file)
 		if err == nil {
@@ -188,7 +188,7 @@ func nextGeneration(taken protocol.Manifest, sources []inventory.Source) uint32 
 func writeLossReport(ctx context.Context, path, file string, sources []inventory.Source, found []protocol.Manifest) (loss backup.Loss, err error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
-		return loss, protocol.Errorf(protocol.InvalidArgument, "the report: %w", err)
+		return loss, protocol.Errorf(protocol.InvalidArgument, "cannot create the loss report; choose a FILE in a folder that you may write: %w", err)
 	}
 	w := bufio.NewWriter(f)
 	line := func(format string, args ...any) { _, _ = fmt.Fprintf(w, format+"\n", args...) } // Flush returns the first error
@@ -203,7 +203,7 @@ func writeLossReport(ctx context.Context, path, file string, sources []inventory
 		Unreadable: func(bucket, name string) { line("unreadable object %s/%s", bucket, text.SafeName(name)) },
 	})
 	if err = errors.Join(err, w.Flush(), f.Close()); err != nil {
-		return loss, protocol.Errorf(protocol.KindOf(err), "the report %s: %w", filepath.Base(path), err)
+		return loss, protocol.Errorf(protocol.KindOf(err), "the metadata was recovered, but the loss report %s is incomplete: %w", filepath.Base(path), err)
 	}
 	return loss, nil
 }
@@ -234,7 +234,7 @@ func printRebuilt(a *app.App, r report.Rebuilt, asked int) error {
 	a.Screen.Printf("\nNothing was changed or deleted. To begin a new group, on one machine:\n\n"+
 		"  ashlar metaserver --dir NEW-FOLDER --restore-from %s --restore-generation %d%s\n\n"+
 		"Then start the blockservers. With `ashlar server`, add the flags after NEW-FOLDER to its line instead.\n"+
-		"Nothing is deleted until you say `ashlar gc resume`.\n", r.File, r.Generation, withKey)
+		"Nothing is deleted until you run `ashlar gc resume`.\n", r.File, r.Generation, withKey)
 	if l.Salvageable > 0 {
 		a.Screen.Printf("Before that, run `ashlar salvage`: %d blocks are only in parity that this backup does not rely on.\n", l.Salvageable)
 	}

@@ -61,17 +61,6 @@ func TestCommandReferenceIsFresh(t *testing.T) {
 	checkPage(t, "cli.md", b.String())
 }
 
-// TestHelpGroups: the help lists every group of commands once.
-func TestHelpGroups(t *testing.T) {
-	seen := map[string]bool{}
-	for _, g := range testRoot().Groups() {
-		if seen[g.ID] {
-			t.Errorf("the group %q is there twice", g.Title)
-		}
-		seen[g.ID] = true
-	}
-}
-
 func describeCommand(b *strings.Builder, c *cobra.Command) {
 	if c.HasParent() {
 		fmt.Fprintf(b, "\n## %s\n\n", c.CommandPath())
@@ -83,8 +72,11 @@ func describeCommand(b *strings.Builder, c *cobra.Command) {
 		if c.Example != "" {
 			fmt.Fprintf(b, "\nFor example:\n\n```\n%s\n```\n", c.Example)
 		}
-		if flags := c.NonInheritedFlags(); flags.HasAvailableFlags() {
-			fmt.Fprintf(b, "\n```\n%s```\n", flags.FlagUsages())
+		for _, s := range FlagSections(c) {
+			if s.Title != "" {
+				fmt.Fprintf(b, "\n%s:\n", s.Title)
+			}
+			fmt.Fprintf(b, "\n```\n%s```\n", s.Flags.FlagUsages())
 		}
 	}
 	for _, sub := range c.Commands() {

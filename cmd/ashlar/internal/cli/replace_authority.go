@@ -25,33 +25,33 @@ func replaceAuthorityCommand(a *app.App) *cobra.Command {
 		Use: "replace-authority", Short: "Replace the certificate authority (CA)", Args: cobra.NoArgs,
 		Long: "replace-authority replaces the CA of a cluster that makes its own certificates, while it is in use.\n" +
 			"All servers get certificates from the new CA. When each of them has one, the old CA is no\n" +
-			"longer trusted, and its join tokens end. A server that does not run holds this up: start it, or remove it.\n\n" +
-			"Programs get a new certificate with their next request. Who sends none in the meantime must log in again. To\n" +
+			"longer trusted, and its join tokens expire. A server that does not run holds this up: start it, or remove it.\n\n" +
+			"Programs get a new certificate with their next request. One that sends none in the meantime must log in again. To\n" +
 			"give them more time, use --keep-old, and run the command again without it after some days.\n\n" +
-			"To end the certificates of all people and programs, for example because you do not know which ones were stolen,\n" +
+			"To revoke the certificates of all people and programs, for example because you do not know which ones were stolen,\n" +
 			"use --log-in-again. Then only servers get new certificates by themselves. You must log in again too, on the\n" +
-			"machine of a metaserver: `ashlar login ADMIN-ADDRESS --dir DIR`. All join tokens and the recovery key end at once,\n" +
+			"machine of a metaserver: `ashlar login ADMIN-ADDRESS --dir DIR`. All join tokens and the recovery key expire at once,\n" +
 			"because a thief may have made them; `ashlar cluster recovery-key` makes a new one after you have logged in.\n\n" +
-			"The command waits for the end. If you stop it, the replacement goes on, and `ashlar status` shows how far it\n" +
-			"is. To run it again does no harm.",
+			"The command waits until the replacement is complete. If you stop it, the replacement continues, and\n" +
+			"`ashlar status` shows the progress. It is safe to run the command again.",
 		Example: "  ashlar certificate replace-authority\n  ashlar certificate replace-authority --keep-old",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withClient(cmd, a, func(c *client.Client) error {
 				if err := admin.New(c).ReplaceAuthority(cmd.Context(), keepOld, logInAgain); err != nil {
 					return err
 				}
-				a.Screen.Notef("there is a new CA, and all servers get certificates from it")
+				a.Screen.Notef("created a new CA; all servers now get certificates from it")
 				err := awaitReplacement(cmd.Context(), a, c, keepOld)
 				if err != nil && !(logInAgain && errors.Is(err, client.ErrUnauthorized)) { // that is the end of this login too
 					return err
 				}
 				if logInAgain {
-					a.Screen.Notef("the recovery key has ended too; after you have logged in, make a new one with `ashlar cluster recovery-key`")
+					a.Screen.Notef("the recovery key was revoked too; after you have logged in, make a new one with `ashlar cluster recovery-key`")
 				}
 				if keepOld {
 					a.Screen.Notef("all servers use the new CA; the old one is trusted until you run `ashlar certificate replace-authority`")
 				} else {
-					a.Screen.Notef("all servers use the new CA, and the old one is no longer trusted; who cannot connect now logs in again")
+					a.Screen.Notef("all servers use the new CA, and the old one is no longer trusted; clients that cannot connect must log in again")
 				}
 				return nil
 			})
@@ -63,7 +63,7 @@ func replaceAuthorityCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-// awaitReplacement waits until all servers use the new authority, and unless keepOld, until the old one is no
+// awaitReplacement waits until all servers use the new CA, and unless keepOld, until the old one is no
 // longer trusted. It says which servers hold this up.
 func awaitReplacement(ctx context.Context, a *app.App, c *client.Client, keepOld bool) error {
 	var said []string
@@ -81,7 +81,7 @@ func awaitReplacement(ctx context.Context, a *app.App, c *client.Client, keepOld
 			said = waits
 		}
 		if !sleep.For(ctx, replacementPause) {
-			a.Screen.Notef("the replacement goes on; `ashlar status` shows how far it is")
+			a.Screen.Notef("the replacement continues; `ashlar status` shows the progress")
 			return ctx.Err()
 		}
 	}

@@ -30,10 +30,10 @@ func replicateCommand(a *app.App) *cobra.Command {
 	var f replicateFlags
 	cmd := &cobra.Command{
 		Use:   "replicate",
-		Short: "Keep copies of another cluster's buckets in this one",
+		Short: "Replicate another cluster's buckets to this one, for disaster recovery",
 		Long: "replicate copies buckets from another Ashlar cluster into this one, with their versions, ids, dates,\n" +
-			"tags, ACLs and locks. It fetches only the blocks that this cluster lacks. It ends when it has caught\n" +
-			"up, or with --every it keeps running. You can stop it at any time: the next run goes on from there.\n\n" +
+			"tags, ACLs and locks. It fetches only the blocks that this cluster lacks. It exits when it has caught\n" +
+			"up, or with --every it keeps running. You can stop it at any time: the next run resumes from there.\n\n" +
 			"Run it at the second site, as an operator. At the source it needs a key with the grant replicate.\n" +
 			"What the source deletes or overwrites stays here as a version, or in the trash. Owners, policies,\n" +
 			"ACLs, lifecycle rules and keys have no effect here until `ashlar replicate promote`.\n\n" +
@@ -50,17 +50,17 @@ func replicateCommand(a *app.App) *cobra.Command {
 	flags.StringArrayVar(&f.exclude, "exclude", nil, "leave out this `BUCKET`, BUCKET/PREFIX or BEGINNING*")
 	flags.DurationVar(&f.Every, "every", 0, "keep running, and look for changes after this `time`")
 	flags.BoolVar(&f.DryRun, "dry-run", false, "only show what would be copied, and the conflicts")
-	flags.DurationVar(&f.Trash, "trash", replicate.DefaultTrash, "give new copies a trash that keeps objects for this `time`")
+	flags.DurationVar(&f.Trash, "trash", replicate.DefaultTrash, "give new replica buckets a trash that keeps objects for this `time`")
 	flags.StringVar(&f.Hold, "hold", "", "let the source's lifecycle rules wait for this replication, as the feed's reader with this `name`")
 	flags.BoolVar(&f.Keys, "keys", false, "also copy the keys of clients, with their secrets; the source's key needs the grant secrets")
 	flags.BoolVar(&f.VisibleOnly, "visible-only", false, "accept that the source has buckets which its key does not see")
 	flags.BoolVar(&f.Purge, "purge", false, "also delete the versions that the source deletes by their id, or by lifecycle rules")
 	flags.BoolVar(&f.Overwrite, "overwrite", false, "resolve conflicts: replace the objects that were written here")
-	flags.BoolVar(&f.Compare, "compare", false, "compare both sides again, read all objects here, and bring what is missing or damaged")
-	flags.BoolVar(&f.StartOver, "start-over", false, "go on although the source was restored from a backup, is another one, or the bucket was promoted")
-	flags.StringVar(&f.rejoin, "rejoin", "", "fail back: this cluster's objects up to the `version` from `ashlar replicate promote` are no conflicts")
-	flags.StringVar(&f.bwlimit, "bwlimit", "", "take at most this `rate` per second from the source, as in 10MiB")
-	flags.DurationVar(&f.Stall, "stall", replicate.DefaultStall, "begin work again that has made no progress for this `time`")
+	flags.BoolVar(&f.Compare, "compare", false, "compare both sides again, read all objects here, and copy what is missing or damaged")
+	flags.BoolVar(&f.StartOver, "start-over", false, "continue although the source was restored from a backup, is another one, or the bucket was promoted")
+	flags.StringVar(&f.rejoin, "rejoin", "", "fail back: this cluster's objects up to the `version` from `ashlar replicate promote` do not count as conflicts")
+	flags.StringVar(&f.bwlimit, "bwlimit", "", "limit the throughput from the source to this `size` per second, as in 10MiB")
+	flags.DurationVar(&f.Stall, "stall", replicate.DefaultStall, "restart work that has made no progress for this `time`")
 	cmd.AddCommand(replicateStatusCommand(a), replicatePromoteCommand(a))
 	return cmd
 }
@@ -186,7 +186,7 @@ func printReplicated(a *app.App, outcome replicate.Outcome, dryRun bool) (err er
 			replicate.Outcome
 		}{dryRun, outcome})
 	case len(results) == 0:
-		a.Screen.Printf("the source has no bucket that this key may list and the filters choose\n")
+		a.Screen.Printf("nothing to replicate: the source has no bucket that this key may list and that --include and --exclude select\n")
 	default:
 		err = printReplicatedTable(a, results, dryRun)
 	}
@@ -238,7 +238,7 @@ func printReplicatedTable(a *app.App, results []replicate.Result, dryRun bool) e
 	for _, r := range results {
 		printReplicaProblems(a, r.Bucket, r.Error, r.Conflicts, r.Failures)
 		if r.MendedBlocks > 0 && !dryRun {
-			a.Screen.Printf("%s: lost blocks that were mended from the source: %d\n", r.Bucket, r.MendedBlocks)
+			a.Screen.Printf("%s: lost blocks that were recovered from the source: %d\n", r.Bucket, r.MendedBlocks)
 		}
 		printLines(a, "incomplete: bucket "+r.Bucket+": ", r.Lacks.List())
 		printLines(a, "note: bucket "+r.Bucket+": ", r.Notes.List())
@@ -254,6 +254,6 @@ func printReplicaProblems(a *app.App, bucket, reason string, conflicts, failures
 		a.Screen.Printf("%s: conflicts with objects that were written here: %d; --overwrite replaces them, or move them away and run with --compare\n", bucket, conflicts)
 	}
 	if failures > 0 {
-		a.Screen.Printf("%s: changes that could not be copied, or not whole: %d; `ashlar replicate status` names some, and --compare tries again\n", bucket, failures)
+		a.Screen.Printf("%s: changes that could not be copied completely: %d; `ashlar replicate status` names some, and --compare tries again\n", bucket, failures)
 	}
 }

@@ -22,8 +22,8 @@ type promoteFlags struct {
 func replicatePromoteCommand(a *app.App) *cobra.Command {
 	var f promoteFlags
 	cmd := &cobra.Command{
-		Use: "promote BUCKET... | --all", Short: "End the replication into buckets and activate their settings, for a failover",
-		Long: "promote ends the replication into buckets of this cluster. Afterwards no replicator can change them,\n" +
+		Use: "promote BUCKET... | --all", Short: "Fail over: stop the replication into buckets and activate their settings",
+		Long: "promote stops the replication into buckets of this cluster. Afterwards no replicator can change them,\n" +
 			"also none that is still running. It does not need the source.\n\n" +
 			"It activates the owners, policies, ACLs, lifecycle rules and other settings that the source had. The\n" +
 			"keys from `replicate --keys` follow with the last bucket of their source. What was set in this cluster\n" +

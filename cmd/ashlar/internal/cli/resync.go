@@ -72,7 +72,7 @@ func listWork(ctx context.Context, a *app.App, q *pb.WorkListRequest) error {
 		return err
 	}
 	if ans.GetMore() {
-		a.Screen.Notef("there is more; a higher --limit shows it")
+		a.Screen.Notef("there are more rows; a higher --limit shows them")
 	}
 	return nil
 }
@@ -80,7 +80,9 @@ func listWork(ctx context.Context, a *app.App, q *pb.WorkListRequest) error {
 func resyncRetryCommand(a *app.App) *cobra.Command {
 	var class string
 	cmd := &cobra.Command{
-		Use: "retry [HASH | STRIPE]", Example: "  ashlar resync retry --class delete", Short: "Try failed work again now", Args: cobra.MaximumNArgs(1),
+		Use: "retry [HASH | STRIPE]", Example: "  ashlar resync retry --class delete", Short: "Retry failed work now", Args: cobra.MaximumNArgs(1),
+		Long: "retry starts the next attempt of failed work at once: of the whole class, or for one block. For the\n" +
+			"classes that work on stripes, give the id that `ashlar resync list` shows.\n\n" + hashHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n, err := report.ParseClass(class)
 			if err != nil {
@@ -88,7 +90,7 @@ func resyncRetryCommand(a *app.App) *cobra.Command {
 			}
 			q := &pb.WorkRetryRequest{Class: n}
 			if len(args) > 0 {
-				hash, err := parseWorkSubject(n, args[0])
+				hash, err := findWorkSubject(cmd.Context(), a, n, args[0])
 				if err != nil {
 					return err
 				}

@@ -40,16 +40,16 @@ func rmCommand(a *app.App) *cobra.Command {
 			"long they are kept.\n\n" +
 			"In a bucket with versioning, a deleted object stays as a noncurrent version behind a delete marker.\n" +
 			"--version-id deletes one version or marker; if it was the newest, the one before takes its place.\n" +
-			"--all-versions deletes all of them, also with -r. That is no job: it ends when you stop rm. The same\n" +
+			"--all-versions deletes all of them, also with -r. That is not a job: it stops when you stop rm. The same\n" +
 			"holds for -r with a filter.\n\n" + filterHelp,
 		Example: "  ashlar rm docs/notes.txt\n  ashlar rm -r src/go\n  ashlar rm -r src/go --no-wait\n  ashlar rm docs/notes.txt --version-id v1.204",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.ifVersion != "" && (f.recursive || len(args) > 1) {
-				return protocol.Errorf(protocol.InvalidArgument, "--if-version works with one name only")
+				return protocol.Errorf(protocol.InvalidArgument, "--if-version works with one name only; name one object, without -r")
 			}
 			if f.versionID != "" && (f.recursive || len(args) > 1) {
-				return protocol.Errorf(protocol.InvalidArgument, "--version-id works with one name only")
+				return protocol.Errorf(protocol.InvalidArgument, "--version-id works with one name only; name one object, without -r")
 			}
 			if !f.recursive {
 				if err := config.RefuseSwitch(cmd, "no-wait", "works only with -r"); err != nil {
@@ -87,7 +87,7 @@ type removal struct {
 	// Markers counts the delete markers that --all-versions has deleted.
 	Markers int `json:"delete_markers,omitempty"`
 	// InTrash counts the deleted objects that are in a trash now. TrashUntil is when the
-	// first of them will be deleted for good.
+	// first of them will be deleted permanently.
 	InTrash    int       `json:"in_trash,omitempty"`
 	TrashUntil time.Time `json:"trash_until,omitzero"`
 	DryRun     bool      `json:"dry_run,omitempty"`
@@ -200,7 +200,7 @@ func (f *rmFlags) removeBelow(ctx context.Context, a *app.App, c *client.Client,
 	id, err := c.DeletePrefix(ctx, o.Bucket, prefix)
 	switch {
 	case errors.Is(err, client.ErrNotFound):
-		return protocol.Errorf(protocol.NotFound, "no object begins with %s", text.SafeName(o.Bucket+"/"+prefix))
+		return protocol.Errorf(protocol.NotFound, "no object begins with %s; `ashlar ls` lists the buckets, and `ashlar ls BUCKET/` what is in one", text.SafeName(o.Bucket+"/"+prefix))
 	case err != nil:
 		return err
 	case f.noWait:
@@ -212,9 +212,9 @@ func (f *rmFlags) removeBelow(ctx context.Context, a *app.App, c *client.Client,
 	switch {
 	case errors.Is(err, client.ErrCanceled):
 		count.Done()
-		a.Screen.Notef("ashlar: the delete %s continues in the background", jobName(id))
+		a.Screen.Notef("ashlar: the job %s continues to delete in the background", jobName(id))
 	case err == nil && job.State != "done":
-		err = protocol.Errorf(protocol.Canceled, "the delete %s was stopped after %s", jobName(id), text.Count(uint64(job.Objects), "object"))
+		err = protocol.Errorf(protocol.Canceled, "the job %s was canceled after it had deleted %s; run the same command again to delete the rest", jobName(id), text.Count(uint64(job.Objects), "object"))
 	}
 	done.add(int(job.Objects), keptUntil(ctx, c, o.Bucket, job))
 	return err

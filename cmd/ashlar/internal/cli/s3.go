@@ -27,7 +27,7 @@ func s3Command(a *app.App) *cobra.Command {
 	var f s3Flags
 	cmd := &cobra.Command{
 		Use:   "s3",
-		Short: "Serve S3 clients, such as aws, rclone and restic",
+		Short: "Run a separate S3-compatible gateway",
 		Long: "s3 is a gateway: S3 clients reach the buckets and objects of the cluster through it. It stores\n" +
 			"nothing itself, so you can run several, and stop them at any time. It waits for the cluster, unless\n" +
 			"the command line has --connect-timeout.\n\n" +

@@ -19,13 +19,13 @@ func s3AdoptCommand(a *app.App) *cobra.Command {
 	var all, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "adopt BUCKET... | --all",
-		Short: "Move the S3 settings of buckets from an earlier release into the log",
+		Short: "Move the S3 settings of buckets from an earlier release into the metadata",
 		Long: "adopt moves a bucket's S3 settings, and the tags and access control lists of its objects, from the\n" +
-			"bucket ashlar.s3 into the log. Versioning, policies, object lock, lifecycle rules and quotas need\n" +
-			"that, and their first use does it too. Clients go on reading and writing meanwhile.\n\n" +
+			"bucket ashlar.s3 into the metadata. Versioning, policies, object lock, lifecycle rules and quotas need\n" +
+			"that, and their first use does it too. Clients keep reading and writing meanwhile.\n\n" +
 			"Gateways of earlier releases cannot serve an adopted bucket, so upgrade them first. adopt waits 11\n" +
 			"seconds until they have noticed. It cannot be undone. After --all, gateways create new buckets in\n" +
-			"the log.\n\n" +
+			"the metadata.\n\n" +
 			"You can stop adopt at any time and run it again: it continues where it was.",
 		Example: "  ashlar s3 adopt --all --dry-run\n  ashlar s3 adopt --all\n  ashlar s3 adopt photos",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -42,13 +42,13 @@ func s3AdoptCommand(a *app.App) *cobra.Command {
 				}
 				err := adoption.RunAll(cmd.Context())
 				if err == nil && !dryRun && !a.Screen.JSON {
-					a.Screen.Printf("all buckets are adopted, and gateways create new ones in the log\n")
+					a.Screen.Printf("all buckets are adopted, and gateways create new ones in the metadata\n")
 				}
 				return err
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "adopt all buckets, and let gateways create new ones in the log")
+	cmd.Flags().BoolVar(&all, "all", false, "adopt all buckets, and let gateways create new ones in the metadata")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be copied, and what would stop an adoption")
 	return cmd
 }
@@ -73,7 +73,7 @@ func printAdoption(a *app.App, p s3.AdoptionProgress, dryRun bool) {
 func noteAdoption(a *app.App, p s3.AdoptionProgress) {
 	switch {
 	case p.Implied:
-		a.Screen.Notef("adopting bucket %s: its S3 settings move into the log, and gateways of earlier releases can no longer serve it", p.Bucket)
+		a.Screen.Notef("adopting bucket %s: its S3 settings move into the metadata, and gateways of earlier releases can no longer serve it", p.Bucket)
 	case p.Wait > 0:
 		a.Screen.Notef("waiting %s until gateways of earlier releases have noticed the adoption", p.Wait)
 	case !p.Done && p.Settings >= adoptionNoteEvery && p.Settings%adoptionNoteEvery < protocol.MaxAdoptItems:

@@ -42,15 +42,15 @@ type gatewayFlags struct {
 func (f *gatewayFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.httpsCert, "https-cert", "", "`file` with the certificate that S3 clients see, and those of its CAs")
 	flags.StringVar(&f.httpsKey, "https-key", "", "`file` with the private key of that certificate (default: the file in --https-cert)")
-	flags.StringVar(&f.domain, "domain", "", "`name` of this gateway, for clients that write the bucket in front of it, as in BUCKET.NAME")
+	flags.StringVar(&f.domain, "domain", "", "domain `name` of this gateway, for virtual-hosted-style requests to BUCKET.NAME")
 	flags.StringVar(&f.region, "region", s3.DefaultRegion, "`name` of the region that clients are told; they may use any")
-	flags.StringVar(&f.metricsListen, "metrics-listen", "", "`address` on loopback for the metrics page (default: none)")
+	flags.StringVar(&f.metricsListen, "metrics-listen", "", "`address` on loopback for Prometheus metrics (default: none)")
 	flags.StringVar(&f.accessLog, "access-log", "", "`file` to which each request adds a line of JSON (default: none)")
 	flags.StringVar(&f.cache, "cache", defaultCache, "`size` of the memory for content that clients read again; 0 means none")
 	flags.StringVar(&f.maxMemory, "max-memory", "", "`size` of the memory for requests in progress (default: 2GiB, or half of what the process may use beside the cache)")
 	flags.IntVar(&f.limits.Conns, "max-connections", 0, "largest `number` of connections (default: 8 for each MiB of --max-memory, or what the limit on open files allows)")
 	flags.IntVar(&f.limits.ConnsPerAddress, "max-connections-per-address", 0, "largest `number` of connections from one IP address (default: seven eighths of all)")
-	flags.DurationVar(&f.stallTimeout, "stall-timeout", s3.DefaultStallTimeout, "end a request whose client sends or takes nothing for this `time`")
+	flags.DurationVar(&f.stallTimeout, "stall-timeout", s3.DefaultStallTimeout, "abort a request whose client sends or receives nothing for this `time`")
 	flags.DurationVar(&f.keepUploads, "keep-uploads", s3.DefaultKeepUploads, "delete multipart uploads that began this long ago and were never completed")
 	flags.BoolVar(&f.allowPublic, "allow-public", false, "let access control lists such as public-read give access to everybody, without a key")
 	flags.BoolVar(&f.noSignatureV2, "no-signature-v2", false, "refuse Signature Version 2, which boto3 uses for presigned URLs and forms by default")
@@ -74,7 +74,7 @@ func (f *gatewayFlags) check(cmd *cobra.Command, logger *slog.Logger) (err error
 			return blameFlag("https-cert", err)
 		}
 	case f.httpsKey != "":
-		return protocol.Errorf(protocol.InvalidArgument, "--https-key needs --https-cert")
+		return protocol.Errorf(protocol.InvalidArgument, "--https-key needs --https-cert; name the certificate that belongs to the key")
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (f *gatewayFlags) cacheSize() (int64, error) { return parseMemory("cache", 
 func parseMemory(flag, input string) (int64, error) {
 	n, err := text.ParseSize(input)
 	if err == nil && n > maxCache {
-		err = protocol.Errorf(protocol.InvalidArgument, "at most %s, not %s", text.Size(maxCache), input)
+		err = protocol.Errorf(protocol.InvalidArgument, "the size must be at most %s, not %s", text.Size(maxCache), input)
 	}
 	if err != nil {
 		return 0, blameFlag(flag, err)

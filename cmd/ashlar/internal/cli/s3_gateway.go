@@ -160,7 +160,7 @@ func (g *openGateway) usesClusterCA() bool {
 	return issued
 }
 
-// serve serves S3 clients until ctx ends. It answers health checks while connect waits for the cluster, and then calls
+// serve serves S3 clients until ctx is done. It responds to health checks while connect waits for the cluster, and then calls
 // ready. The client must stay open until serve has returned.
 func (g *openGateway) serve(ctx context.Context, connect func(context.Context) (*client.Client, s3.Keys, error), ready func() error) error {
 	cfg := g.cfg

@@ -18,7 +18,7 @@ const (
 	waitingForCluster = "waits for the cluster; check --endpoints if its metaservers run"
 )
 
-// awaitCluster calls try until it has succeeded, has failed for a reason that waiting does not mend, or ctx has ended.
+// awaitCluster calls try until it has succeeded, has failed for a reason that waiting does not fix, or ctx is done.
 // Meanwhile it logs the message waiting.
 func awaitCluster(ctx context.Context, logger *slog.Logger, waiting string, try func(context.Context) error) error {
 	var said time.Time

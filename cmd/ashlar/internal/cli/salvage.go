@@ -20,7 +20,7 @@ func salvageCommand(a *app.App) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "salvage",
-		Short: "Disaster recovery: compute lost blocks from parity that restored metadata does not know",
+		Short: "Recover lost blocks from parity after a restore of the metadata",
 		Long: "Blocks that were erasure coded after a backup of the metadata have one copy, and the backup does not\n" +
 			"know their stripes. If such a copy is lost too, only its parity has the block.\n\n" +
 			"salvage finds this parity on the blockservers, computes the blocks that objects lack, checks them\n" +
@@ -65,7 +65,7 @@ func runSalvage(ctx context.Context, a *app.App, c *client.Client, dryRun bool) 
 	return printSalvaged(a, out)
 }
 
-// withGaps compares the log with the files of the nodes that answer, and passes the result to use.
+// withGaps compares the log with the files of the nodes that respond, and passes the result to use.
 func withGaps(ctx context.Context, a *app.App, c *client.Client, status *pb.ClusterStatus, leftOut func(uint32, error), use func(*inventory.Gaps) error) error {
 	nodes, err := openNodes(ctx, a, status, leftOut)
 	if err != nil {

@@ -28,9 +28,9 @@ func scrubCommand(a *app.App) *cobra.Command {
 	}
 	cmd.AddCommand(
 		scrubStatusCommand(a),
-		scrubChangeCommand(a, pb.ScrubRequest_START, "start", "Verify everything now, faster than usual", "begin to verify everything"),
-		scrubChangeCommand(a, pb.ScrubRequest_PAUSE, "pause", "Stop verifying until you resume it, even after a restart", "pause"),
-		scrubChangeCommand(a, pb.ScrubRequest_RESUME, "resume", "Continue to verify after a pause", "go on"),
+		scrubChangeCommand(a, pb.ScrubRequest_START, "start", "Verify everything now, faster than usual", "started a full scrub"),
+		scrubChangeCommand(a, pb.ScrubRequest_PAUSE, "pause", "Pause the scrub until you resume it, even across restarts", "paused the scrub"),
+		scrubChangeCommand(a, pb.ScrubRequest_RESUME, "resume", "Resume the scrub after a pause", "resumed the scrub"),
 		scrubPaceCommand(a), scrubDamagedCommand(a),
 	)
 	return cmd
@@ -106,13 +106,13 @@ func scrubPaceCommand(a *app.App) *cobra.Command {
 					return protocol.Errorf(protocol.InvalidArgument, "%w", err)
 				}
 				if within < scrub.MinWithin || within > scrub.MaxWithin {
-					return protocol.Errorf(protocol.InvalidArgument, "everything cannot be verified within %s; give a time from %s to %s, such as 14d",
+					return protocol.Errorf(protocol.InvalidArgument, "a scrub interval of %s is out of range; give a time from %s to %s, such as 14d",
 						args[0], text.Duration(scrub.MinWithin), text.Duration(scrub.MaxWithin))
 				}
 				q.WithinSeconds = uint64(within / time.Second)
 			}
 			return withDiskClient(cmd.Context(), a, func(ctx context.Context, d diskClient) error {
-				return d.changeScrub(ctx, a, q, "verify everything within "+args[0])
+				return d.changeScrub(ctx, a, q, "set the scrub interval to "+args[0])
 			})
 		},
 	}
@@ -144,18 +144,18 @@ func (d diskClient) changeScrub(ctx context.Context, a *app.App, q *pb.ScrubRequ
 			if kind := protocol.KindOf(err); told == 0 && (kind == protocol.InvalidArgument || kind == protocol.Unauthorized) {
 				return err // the others would say the same
 			}
-			a.Screen.Notef("node %d (%s) was not told: %v", n.GetNode(), n.GetAddress(), err)
+			a.Screen.Notef("the request to node %d (%s) failed: %v", n.GetNode(), n.GetAddress(), err)
 			failed = err
 			continue
 		}
 		told++
 	}
 	if failed != nil {
-		return protocol.Errorf(protocol.KindOf(failed), "%d of %d blockservers were told; repeat the command when the others answer", told, len(nodes))
+		return protocol.Errorf(protocol.KindOf(failed), "only %d of %d blockservers made the change; repeat the command when the others respond", told, len(nodes))
 	}
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(map[string]int{"told": told})
 	}
-	a.Screen.Printf("%s %s\n", text.Count(uint64(told), "blockserver"), done)
+	a.Screen.Printf("%s on %s\n", done, text.Count(uint64(told), "blockserver"))
 	return nil
 }

@@ -15,11 +15,11 @@ import (
 
 func scrubDamagedCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "damaged", Short: "List the objects that cannot be read whole", Args: cobra.NoArgs,
+		Use: "damaged", Short: "List the objects that cannot be read completely", Args: cobra.NoArgs,
 		Long: "damaged lists the objects that cannot be read, also noncurrent versions and those in the trash and\n" +
 			"in snapshots. A block is lost if the cluster has no copy of it, and too few pieces of its stripe.\n" +
-			"It is unreachable if only nodes or disks have these that do not answer.\n\n" +
-			"The cluster deletes nothing of a damaged object. `ashlar heal` mends it. So does storing the same\n" +
+			"It is unreachable if these are only on nodes or disks that do not respond.\n\n" +
+			"The cluster deletes nothing of a damaged object. `ashlar heal` repairs it. So does storing the same\n" +
 			"content again, under any name.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withClient(cmd, a, func(c *client.Client) error { return listDamaged(cmd.Context(), a, c) })
@@ -50,10 +50,10 @@ func listDamaged(ctx context.Context, a *app.App, c *client.Client) error {
 	if err := found.print(a, leaderErr == nil); err != nil || leaderErr == nil {
 		return err
 	}
-	return fmt.Errorf("%w; so the list lacks the objects whose nodes or disks do not answer", leaderErr)
+	return fmt.Errorf("%w; so the list lacks the objects whose nodes or disks do not respond", leaderErr)
 }
 
-// awaitLeader fails unless a leader answers within leaderWait.
+// awaitLeader fails unless a leader responds within leaderWait.
 func awaitLeader(ctx context.Context, c *client.Client) error {
 	waiting, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
@@ -113,10 +113,10 @@ func (u *unreadable) printSums(a *app.App) {
 	}
 	if u.lostBlocks > 0 {
 		a.Screen.Printf("\nLost: %s. Damaged: %s.\n", text.Count(u.lostBlocks, "block"), u.Damaged.Text())
-		a.Screen.Printf("`ashlar heal` mends them from a second site, a disk that was given up, or the original files.\n")
+		a.Screen.Printf("`ashlar heal` repairs them from a second site, a disk that was given up, or the original files.\n")
 	}
 	if u.unreachableBlocks > 0 {
 		a.Screen.Printf("\nUnreachable: %s. Not damaged, but unreadable now: %s.\n", text.Count(u.unreachableBlocks, "block"), u.Unreachable.Text())
-		a.Screen.Printf("`ashlar doctor` names the nodes and disks that must answer again.\n")
+		a.Screen.Printf("`ashlar doctor` names the nodes and disks that must come back.\n")
 	}
 }

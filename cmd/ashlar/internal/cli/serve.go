@@ -13,7 +13,7 @@ import (
 
 // stopTimeout limits how long a server may take to end after a signal. Servers have
 // shorter time limits of their own; this one is for a start that hangs, for example
-// because a disk does not answer.
+// because a disk does not respond.
 const stopTimeout = 25 * time.Second
 
 // runServer runs a server until it ends. A signal is the normal way to stop a server, so
@@ -33,7 +33,7 @@ func runServer(ctx context.Context, logger *slog.Logger, patience time.Duration,
 	case err := <-ended:
 		return ignoreStopErrors(ctx, err)
 	case <-last.C:
-		logger.Error("the server does not end, so the process ends without it; the next start recovers as after a crash", "waited", patience)
+		logger.Error("the server did not shut down in time, so the process exits anyway; the next start recovers as after a crash", "waited", patience)
 		return nil
 	}
 }
@@ -71,9 +71,9 @@ func explainPort(err error, flags ...listenFlag) error {
 	_, port, _ := net.SplitHostPort(op.Addr.String())
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return protocol.Errorf(protocol.Unavailable, "port %s is in use: another metaserver, blockserver or `ashlar dev` may run here already (`ss -ltnp sport = :%s` shows who has it); end that one, or choose another port with --%s: %w", port, port, flag.name, err)
+		return protocol.Errorf(protocol.Unavailable, "port %s is in use: another metaserver, blockserver or `ashlar dev` may run here already (`ss -ltnp sport = :%s` shows who has it); stop that one, or choose another port with --%s: %w", port, port, flag.name, err)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return protocol.Errorf(protocol.InvalidArgument, "this machine has no address %s; --%s names one of its own, and the advertise flag beside it what others dial: %w", op.Addr, flag.name, err)
+		return protocol.Errorf(protocol.InvalidArgument, "this machine has no address %s; give --%s one of its own, and put the address that others use into the matching advertise flag: %w", op.Addr, flag.name, err)
 	case errors.Is(err, syscall.EACCES):
 		return protocol.Errorf(protocol.InvalidArgument, "this user may not listen on port %s; choose one above 1023 with --%s: %w", port, flag.name, err)
 	default:

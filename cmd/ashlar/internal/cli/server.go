@@ -37,7 +37,7 @@ func serverCommand(a *app.App) *cobra.Command {
 	var f serverFlags
 	cmd := &cobra.Command{
 		Use:   "server DIR[=CAPACITY]...",
-		Short: "Run the store on this machine: its disks, the metadata and S3",
+		Short: "Run Ashlar on this machine: storage, S3 endpoint and web console",
 		Long: "server runs all that one machine needs: a blockserver for each disk, the S3 gateway, the console,\n" +
 			"backups of the metadata, and metaservers where the cluster needs them. Name one empty folder on each disk.\n" +
 			"The first start prints the addresses and a key. `ashlar` commands of the same user need no login.\n\n" +
@@ -48,7 +48,7 @@ func serverCommand(a *app.App) *cobra.Command {
 			"the list founds the cluster when all others have said that they are empty. They meet on port 7470.\n\n" +
 			"Starting again with the same line is always right. An empty folder where a disk was is not used: the\n" +
 			"disk may only be unmounted. If a disk or machine is lost, the log prints the line with --lost that\n" +
-			"goes on without it. If that may lose anything, it needs --accept-loss. Without that flag, it counts\n" +
+			"continues without it. If that may lose anything, it needs --accept-loss. Without that flag, it counts\n" +
 			"the objects that would be damaged, by bucket, and changes nothing.",
 		Example: "  ashlar server /srv/disk1 /srv/disk2\n" +
 			"  ashlar server /srv/disk1 /srv/disk2 --listen host1\n" +
@@ -75,24 +75,24 @@ type serverFlags struct {
 
 func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.cfg.Listen, "listen", "", "`host` to listen on, a name or address of this machine (default: loopback)")
-	flags.StringVar(&f.cfg.Advertise, "advertise", "", "`host` that other machines dial (default: that of --listen; for 0.0.0.0, the host name)")
+	flags.StringVar(&f.cfg.Advertise, "advertise", "", "`host` at which other machines reach this one (default: that of --listen; for 0.0.0.0, the host name)")
 	flags.StringSliceVar(&f.cfg.Join, "join", nil, "`hosts` of a cluster to join, or their admin addresses")
-	flags.StringVar(&f.cfg.Token, "token", "", "join `token` of the role admin; needed at the first start with --join")
+	flags.StringVar(&f.cfg.Token, "token", "", "join `token` with the role admin; needed at the first start with --join")
 	flags.StringSliceVar(&f.cfg.Peers, "peers", nil, "`hosts` that form the cluster, the same list on each; replaces --join and --token")
 	flags.StringVar(&f.clusterSecretFile, "cluster-secret-file", "", "`file` with the secret of --peers, at least 32 random characters (default: $"+clusterSecretVariable+")")
 	flags.StringVar(&f.cfg.Zone, "zone", "", "`name` of this machine; the copies of a block go to different zones (default: its name at the first start)")
 	flags.BoolVar(&f.cfg.Format, "format", false, "use empty folders as new disks, although other disks were there or are missing")
-	flags.StringSliceVar(&f.cfg.Lost, "lost", nil, "`ids` of disks, or names of other machines, that are gone for good; the store goes on without them")
-	flags.BoolVar(&f.cfg.AcceptLoss, "accept-loss", false, "go on without what --lost names, even if that damages objects or loses acknowledged changes")
+	flags.StringSliceVar(&f.cfg.Lost, "lost", nil, "`ids` of disks, or names of other machines, that are permanently lost; the cluster continues without them")
+	flags.BoolVar(&f.cfg.AcceptLoss, "accept-loss", false, "continue without what --lost names, even if that damages objects or loses acknowledged changes")
 	flags.StringVar(&f.cfg.Restore.From, "restore-from", "", "`file` with a backup of the metadata, if all metaservers are lost; on exactly one machine")
 	flags.Uint32Var(&f.cfg.Restore.Generation, "restore-generation", 0, "`number` that ashlar rebuild prints; --restore-from needs it")
 	flags.StringVar(&f.recoveryKeyFile, "recovery-key-file", "", "`file` with the recovery key, for --restore-from; - asks for it, or reads standard input")
 	flags.IntVar(&f.cfg.BasePort, "base-port", machine.DefaultBasePort, "lowest `port`; the others are up to 163 above it, S3 is 80 above it and the console 90")
 	flags.StringVar(&f.s3Listen, "s3-listen", "", "`address` for S3 clients (default: port 7480 at the host of --listen)")
-	flags.StringVar(&f.setup.KeyFile, "key-file", "", "`file` with the first key, which is then not printed; or set "+apply.AccessKeyVariable+" and "+apply.SecretKeyVariable)
-	flags.StringSliceVar(&f.setup.Buckets, "buckets", nil, "`names` of buckets to make, unless they exist")
+	flags.StringVar(&f.setup.KeyFile, "key-file", "", "`file` with the first access key, which is then not printed; or set "+apply.AccessKeyVariable+" and "+apply.SecretKeyVariable)
+	flags.StringSliceVar(&f.setup.Buckets, "buckets", nil, "`names` of buckets to create, unless they exist")
 	flags.StringVar(&f.setup.File, "setup", "", "`file` with buckets, settings and keys, as for ashlar apply; it is applied at every start")
-	flags.DurationVar(&f.cfg.BackupEvery, "backup-every", backup.DefaultEvery, "back the metadata up into the cluster's own blocks this often; 0: never")
+	flags.DurationVar(&f.cfg.BackupEvery, "backup-every", backup.DefaultEvery, "back up the metadata into the cluster's own blocks this often; 0: never")
 	flags.DurationVar(&f.cfg.CertificateLifetime, "certificate-lifetime", 0, "`time` for which certificates are valid; for tests")
 	_ = flags.MarkHidden("certificate-lifetime")
 	bindMetadataCache(flags, &f.metadataCache)
@@ -106,7 +106,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 		return err
 	}
 	if f.cfg.BasePort <= 0 {
-		return protocol.Errorf(protocol.InvalidArgument, "--base-port is a port number, not %d", f.cfg.BasePort)
+		return protocol.Errorf(protocol.InvalidArgument, "--base-port must be a port number, not %d", f.cfg.BasePort)
 	}
 	if f.cfg.MetadataCache, err = parseMetadataCache(f.metadataCache); err != nil {
 		return err

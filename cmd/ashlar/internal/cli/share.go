@@ -25,13 +25,13 @@ func shareCommand(a *app.App) *cobra.Command {
 	var valid time.Duration
 	cmd := &cobra.Command{
 		Use:   "share BUCKET/KEY",
-		Short: "Print a presigned URL, with which everybody can read an object",
+		Short: "Print a presigned URL, with which anybody can read an object",
 		Long: "share prints a presigned URL of an object. Everybody who has it can read the object for some time,\n" +
 			"without a key, for example with curl or a browser. The URL leads to an S3 gateway, which must run\n" +
 			"as long as the URL is used.\n\n" +
 			"share signs the URL with the key in --use-key, or with the one that S3 clients use: AWS_ACCESS_KEY_ID\n" +
 			"and AWS_SECRET_ACCESS_KEY. Like them, it trusts the CAs in the file AWS_CA_BUNDLE. The only way to\n" +
-			"end a URL early is to revoke or rotate that key.",
+			"invalidate a URL early is to revoke or rotate that key.",
 		Example: "  ashlar share docs/report.pdf\n  ashlar share docs/report.pdf --for 7d --gateway https://s3.example.com --use-key app.key",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -43,7 +43,7 @@ func shareCommand(a *app.App) *cobra.Command {
 				gateway, _ = a.Env("AWS_ENDPOINT_URL")
 			}
 			if gateway == "" {
-				return protocol.Errorf(protocol.InvalidArgument, "name the gateway that the URL leads to, with --gateway or AWS_ENDPOINT_URL")
+				return protocol.Errorf(protocol.InvalidArgument, "the address of the S3 gateway is unknown; name it with --gateway or AWS_ENDPOINT_URL")
 			}
 			key, err := findS3Key(a)
 			if err != nil {
@@ -74,7 +74,7 @@ func shareCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-// openS3HTTP returns a client that trusts the authorities in the file AWS_CA_BUNDLE, as aws does, or those of this
+// openS3HTTP returns a client that trusts the CAs in the file AWS_CA_BUNDLE, as aws does, or those of this
 // machine.
 func openS3HTTP(a *app.App) (*http.Client, error) {
 	trusting, err := readCABundle(a)
@@ -98,7 +98,7 @@ func readCABundle(a *app.App) (*tls.Config, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "AWS_CA_BUNDLE: %s has no certificate in PEM", file)
+		return nil, protocol.Errorf(protocol.InvalidArgument, "AWS_CA_BUNDLE: %s has no certificate in PEM format; `ashlar certificate ca` prints that of the cluster", file)
 	}
 	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, nil
 }
@@ -115,7 +115,7 @@ func findS3Key(a *app.App) (s3.OneKey, error) {
 	id, _ := a.Env("AWS_ACCESS_KEY_ID")
 	secret, _ := a.Env("AWS_SECRET_ACCESS_KEY")
 	if id == "" || secret == "" {
-		return s3.OneKey{}, protocol.Errorf(protocol.InvalidArgument, "name a key with --use-key, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+		return s3.OneKey{}, protocol.Errorf(protocol.InvalidArgument, "there is no access key to sign with; name one with --use-key, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
 	return s3.OneKey{ID: id, Secret: secret}, nil
 }

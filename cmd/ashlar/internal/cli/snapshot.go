@@ -128,7 +128,7 @@ func snapshotRemoveCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "rm BUCKET NAME...",
 		Short: "Delete snapshots",
-		Long: "rm deletes snapshots. You cannot undo this. Objects that only they have kept are deleted for good, in\n" +
+		Long: "rm deletes snapshots. You cannot undo this. Objects that only they have kept are deleted permanently, in\n" +
 			"the background. rm refuses a snapshot that is published, or that a job reads.",
 		Example: "  ashlar snapshot rm docs before-cleanup",
 		Args:    cobra.MinimumNArgs(2),
@@ -155,7 +155,7 @@ func snapshotPublishCommand(a *app.App) *cobra.Command {
 		Use:   "publish BUCKET NAME NEW-BUCKET",
 		Short: "Show a snapshot as a read-only bucket",
 		Long: "publish creates a read-only bucket that shows a snapshot, for S3 clients and all others. It copies\n" +
-			"nothing. `ashlar bucket rm NEW-BUCKET` ends this, and leaves the snapshot.\n\n" +
+			"nothing. `ashlar bucket rm NEW-BUCKET` undoes this, and leaves the snapshot.\n\n" +
 			"The new bucket has the owner of BUCKET. It does not have its policy or its ACLs: every key that may\n" +
 			"read NEW-BUCKET, for example with read:*, can read the whole snapshot. --policy restricts that from\n" +
 			"the start.",
@@ -165,7 +165,7 @@ func snapshotPublishCommand(a *app.App) *cobra.Command {
 			change := client.BucketChange{Shows: client.SnapshotRef{Bucket: bucketArgument(args), Snapshot: args[1]}}
 			if policy != "" || cmd.Flags().Changed("policy") {
 				if err := parsePolicyFlag(policy, &change); err != nil {
-					return protocol.Errorf(protocol.InvalidArgument, "--policy is %w", err)
+					return protocol.Errorf(protocol.InvalidArgument, "--policy must be %w", err)
 				}
 			}
 			return withClient(cmd, a, func(c *client.Client) error {
@@ -178,5 +178,6 @@ func snapshotPublishCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&policy, "policy", "", "`file` with the policy of the new bucket, in S3's JSON")
+	refuseSecondPolicy(cmd)
 	return cmd
 }

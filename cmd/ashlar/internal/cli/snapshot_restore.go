@@ -26,9 +26,9 @@ func snapshotRestoreCommand(a *app.App) *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
 		Use:   "restore BUCKET[/FOLDER] MOMENT",
-		Short: "Make a bucket or a folder what it was at a snapshot or a time",
+		Short: "Restore a bucket or a folder to a snapshot or a point in time",
 		Long: "restore brings back the objects that have changed or gone since MOMENT, and deletes those that have\n" +
-			"come. It moves no bytes. First it takes a snapshot of the present; restore that one to undo it.\n\n" +
+			"come. It moves no bytes. First it takes a snapshot of the current state; restore that one to undo it.\n\n" +
 			"A deleted bucket comes back while its trash covers MOMENT: with its owner, its settings, and the\n" +
 			"versions that it had then, with their ids and dates.\n\n" +
 			"The cluster does the work as a job (`ashlar job list`), and not all objects change at the same moment.\n" +
@@ -109,7 +109,7 @@ func (f *restoreFlags) restore(ctx context.Context, a *app.App, c *client.Client
 	}
 	isSpare = out.Failed+out.Kept == 0
 	if !a.Screen.JSON {
-		a.Screen.Printf("%s is as of %s: %s\n", text.SafeName(o.Bucket+"/"+o.Below()), cmp.Or(out.Snapshot, "version "+out.Version), restoredText(out))
+		a.Screen.Printf("restored %s to %s: %s\n", text.SafeName(o.Bucket+"/"+o.Below()), cmp.Or(out.Snapshot, "version "+out.Version), restoredText(out))
 	} else if err := a.Screen.PrintJSONLine(out); err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func noteBucketReturn(a *app.App, r report.Restored) (missing uint64) {
 	if !a.Screen.JSON {
 		a.Screen.Printf("the deleted bucket is back with the settings of its deletion, %s and %s\n",
 			text.Count(back.NoncurrentVersions, "noncurrent version"), text.Count(back.DeleteMarkers, "delete marker"))
-		a.Screen.Notef("ashlar: what ended before or with the bucket does not come back: snapshots, legal holds, unfinished uploads, and the events and readers of its feed")
+		a.Screen.Notef("ashlar: what was removed before or with the bucket does not come back: snapshots, legal holds, unfinished uploads, and the events and readers of its feed")
 	}
 	for _, text := range back.Missing {
 		a.Screen.Notef("ashlar: %s: %s", r.Bucket, text)
@@ -175,7 +175,7 @@ func (f *restoreFlags) preview(ctx context.Context, a *app.App, c *client.Client
 		return nil
 	})
 	if err == nil && !a.Screen.JSON {
-		a.Screen.Printf("dry run, nothing has changed; it would be: %s\n", restoredText(sum))
+		a.Screen.Printf("dry run, nothing was changed; the result would be: %s\n", restoredText(sum))
 	}
 	return err
 }

@@ -19,7 +19,7 @@ func statCommand(a *app.App) *cobra.Command {
 	var at moment
 	cmd := &cobra.Command{
 		Use:     "stat BUCKET/KEY",
-		Short:   "Describe an object",
+		Short:   "Show the size, version and metadata of an object",
 		Example: "  ashlar stat docs/notes.txt",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -25,7 +25,7 @@ func statusCommand(a *app.App) *cobra.Command {
 	var f statusFlags
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show how the cluster is, what it does and what it holds",
+		Short: "Show the health, activity and usage of the cluster",
 		Long: "status shows what is wrong with the cluster and what you can do, then its current work, the loss\n" +
 			"of which disks and machines it survives, and how much it stores.\n\n" +
 			"It asks the leader. With --stale it asks any metaserver, which also works\n" +
@@ -51,7 +51,7 @@ func (f *statusFlags) run(ctx context.Context, a *app.App) error {
 		return f.printOnce(ctx, a, c)
 	}
 	if f.every < 100*time.Millisecond {
-		return protocol.Errorf(protocol.InvalidArgument, "--every is at least 100ms, not %v", f.every)
+		return protocol.Errorf(protocol.InvalidArgument, "--every must be at least 100ms, not %v", f.every)
 	}
 	tick := time.NewTicker(f.every)
 	defer tick.Stop()
@@ -114,7 +114,7 @@ func (f *statusFlags) printOnce(ctx context.Context, a *app.App, c *client.Clien
 }
 
 func noLeaderWithin(d time.Duration) error {
-	return protocol.Errorf(protocol.Unavailable, "no leader has answered within %s", text.Duration(d))
+	return protocol.Errorf(protocol.Unavailable, "no leading metaserver has responded within %s", text.Duration(d))
 }
 
 // printWatched prints one update of --watch.
@@ -193,13 +193,13 @@ func printStatus(a *app.App, s report.Status) error {
 	a.Screen.Printf("\n")
 	rows = [][]string{{"BLOCKSERVER", "ADDRESS", "ZONE", "STATE", "ANSWERS", "COMMITTED", "USED", "FREE", "CAPACITY"}}
 	for _, b := range s.Blockservers {
-		answers, used, free := answersText(b.Reachable, b.SilentSinceUnixMs), text.Size(b.UsedBytes), text.Size(b.FreeBytes)
+		responds, used, free := respondsText(b.Reachable, b.SilentSinceUnixMs), text.Size(b.UsedBytes), text.Size(b.FreeBytes)
 		if !s.IsFromLeader() {
 			// Only the leader asks the blockservers.
-			answers, used, free = "?", "?", "?"
+			responds, used, free = "?", "?", "?"
 		}
 		rows = append(rows, []string{
-			numberText(uint64(b.Node)), b.Address, textOrDash(b.Zone), b.StateText(), answers, text.Size(b.CommittedBytes), used, free, text.Size(b.CapacityBytes),
+			numberText(uint64(b.Node)), b.Address, textOrDash(b.Zone), b.StateText(), responds, text.Size(b.CommittedBytes), used, free, text.Size(b.CapacityBytes),
 		})
 	}
 	return a.Screen.PrintTable(rows)

@@ -16,7 +16,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// noteChangedCode says what follows from a new code, or from its end. It ignores errors, because the settings are
+// noteChangedCode says what follows from a new erasure code, or from its end. It ignores errors, because the settings are
 // stored already.
 func noteChangedCode(ctx context.Context, a *app.App, c *client.Client, b client.Bucket) {
 	status, _ := c.Status(ctx)
@@ -25,12 +25,12 @@ func noteChangedCode(ctx context.Context, a *app.App, c *client.Client, b client
 	}
 	if b.Code != 0 {
 		if findings.FitOf(b.Code, status.GetNodes()).Nodes == b.Code.Pieces() {
-			a.Screen.Notef("ashlar: warning: the code %s needs all %d blockservers; with one more, the pieces of a lost one could be rebuilt at once", b.Code, b.Code.Pieces())
+			a.Screen.Notef("ashlar: warning: the erasure code %s needs all %d blockservers; with one more, the pieces of a lost one could be rebuilt at once", b.Code, b.Code.Pieces())
 		}
 		var work pb.WorkListAnswer
 		if c.Ask(ctx, protocol.PathWorkList, &pb.WorkListRequest{Limit: 1}, &work) == nil {
 			wait := time.Duration(work.GetSettings().GetCodeAfterMs()) * time.Millisecond
-			a.Screen.Notef("blocks are coded after %s (`ashlar gc set --code-after`); until then, the cluster's replication factor %d applies", text.Duration(wait), status.GetRedundancy())
+			a.Screen.Notef("blocks are erasure coded after %s (`ashlar gc set --code-after`); until then, the cluster's replication factor %d applies", text.Duration(wait), status.GetRedundancy())
 		}
 	}
 	if used, err := c.Usage(ctx, b.Name); err != nil || used.Total.Objects == 0 {
@@ -39,10 +39,10 @@ func noteChangedCode(ctx context.Context, a *app.App, c *client.Client, b client
 	if b.Code != 0 {
 		a.Screen.Notef("the existing objects are converted in the background; `ashlar status` shows the progress")
 	} else {
-		a.Screen.Notef("any objects that have a code get copies in the background, which takes more space; `ashlar status` shows the progress")
+		a.Screen.Notef("any erasure-coded objects are replicated again in the background, which takes more space; `ashlar status` shows the progress")
 	}
 	if b.ObjectLock {
-		a.Screen.Notef("a locked version stays as it is if it would survive less; run this again when its lock has ended")
+		a.Screen.Notef("a locked version is not converted if it would then survive fewer failures; run this again when its lock has expired")
 	}
 }
 
@@ -57,7 +57,7 @@ func codingRows(s report.Status) [][]string {
 	return [][]string{{"coded", s.Coding.SpaceText()}, {"stripes", stripes}}
 }
 
-// stripeRows describe the code of a block, and each piece of its stripes.
+// stripeRows describe the erasure code of a block, and each piece of its stripes.
 func stripeRows(code client.Code, strength int, stripes []client.Stripe) (rows [][]string) {
 	if code != 0 {
 		rows = append(rows, []string{"code", code.String()})
@@ -117,9 +117,18 @@ func workSubjectText(w report.Work) string {
 	return w.Hash
 }
 
-func parseWorkSubject(class uint32, text string) (protocol.Hash, error) {
-	if state.IsStripeClass(class) && len(text) == stripeDigits {
-		text += strings.Repeat("0", 2*protocol.HashSize-stripeDigits)
+// findWorkSubject reads the id of a stripe or the hash of a block, whichever the class works on.
+func findWorkSubject(ctx context.Context, a *app.App, class uint32, text string) (protocol.Hash, error) {
+	if !state.IsStripeClass(class) {
+		return completeHash(ctx, a, text)
 	}
-	return protocol.ParseHash(text)
+	padded := text
+	if len(text) == stripeDigits {
+		padded += strings.Repeat("0", 2*protocol.HashSize-stripeDigits)
+	}
+	id, err := protocol.ParseHash(padded)
+	if err != nil {
+		return id, protocol.Errorf(protocol.InvalidArgument, "%s is not the id of a stripe, which this class works on; give the %d digits that `ashlar resync list` shows", protocol.Quote(text), stripeDigits)
+	}
+	return id, nil
 }

@@ -16,7 +16,7 @@ func syncCommand(a *app.App) *cobra.Command {
 	var bwlimit string
 	cmd := &cobra.Command{
 		Use:   "sync SOURCE TARGET",
-		Short: "Make a folder or a prefix the same as another",
+		Short: "Mirror a folder or a prefix: copy what is new or has changed",
 		Long: "sync copies what is new or has changed from a folder to the cluster, from the cluster to a folder, or\n" +
 			"within the cluster. It compares size, time and mode, or with --checksum the bytes instead of the times.\n" +
 			"It reads and writes times as rclone does. Begin a folder with \"/\", \"./\" or \"../\", or a name in the\n" +
@@ -33,7 +33,7 @@ func syncCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			if f.force && !f.deletes {
-				return protocol.Errorf(protocol.InvalidArgument, "--force has an effect only with --delete")
+				return protocol.Errorf(protocol.InvalidArgument, "--force has an effect only with --delete; add --delete, or leave out --force")
 			}
 			return f.runSync(cmd.Context(), a, args[0], args[1])
 		},
@@ -42,7 +42,7 @@ func syncCommand(a *app.App) *cobra.Command {
 	f.choice.bind(cmd, "")
 	cmd.Flags().BoolVar(&f.deletes, "delete", false, "delete what TARGET has and SOURCE lacks")
 	cmd.Flags().BoolVar(&f.force, "force", false, "with --delete: delete even if SOURCE has no file to sync")
-	cmd.Flags().StringVar(&bwlimit, "bwlimit", "", "limit the throughput to this `rate` per second, as in 10MiB")
+	cmd.Flags().StringVar(&bwlimit, "bwlimit", "", "limit the throughput to this `size` per second, as in 10MiB")
 	return cmd
 }
 
@@ -78,7 +78,7 @@ func parseBandwidth(text string) (int64, error) {
 	}
 	n, err := parseSize(size)
 	if err != nil || n == 0 || strings.TrimRight(size, "0123456789. ") != size {
-		return 0, protocol.Errorf(protocol.InvalidArgument, "--bwlimit is a size with a unit, as in 10MiB, or off; not %s", protocol.Quote(text))
+		return 0, protocol.Errorf(protocol.InvalidArgument, "--bwlimit must be a size with a unit, as in 10MiB, or off; not %s", protocol.Quote(text))
 	}
 	return n, nil
 }

@@ -71,8 +71,8 @@ func tokenCreateCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&q.Role, "role", trust.Block.String(), "`role` in the certificates: block, meta, admin, client or metrics")
 	cmd.Flags().BoolVar(&forMachine, "machine", false, "print the command that adds a machine; its token has the role admin")
 	cmd.MarkFlagsMutuallyExclusive("role", "machine")
-	cmd.Flags().Uint32Var(&q.Uses, "uses", 1, "`number` of certificates that it gives")
-	cmd.Flags().DurationVar(&valid, "valid", metaserver.InvitationTime, "`time` until it ends")
+	cmd.Flags().Uint32Var(&q.Uses, "uses", 1, "`number` of times that it can be used")
+	cmd.Flags().DurationVar(&valid, "valid", metaserver.InvitationTime, "`time` until it expires")
 	return cmd
 }
 
@@ -103,13 +103,17 @@ func tokenListCommand(a *app.App) *cobra.Command {
 
 func tokenRevokeCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "revoke ID", Short: "End a join token", Args: cobra.ExactArgs(1),
-		Long: "revoke ends a join token. Certificates that were issued for it stay valid. `ashlar node remove`\n" +
+		Use: "revoke ID", Short: "Revoke a join token", Args: cobra.ExactArgs(1),
+		Long: "revoke invalidates a join token. Certificates that were issued for it stay valid. `ashlar node remove`\n" +
 			"stops the renewal of a blockserver's certificate.",
 		Example: "  ashlar token revoke 0123456789abcdef",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withLeader(cmd.Context(), a, func(ctx context.Context, c *admin.Client, addr string) error {
-				return c.RevokeToken(ctx, addr, args[0])
+				if err := c.RevokeToken(ctx, addr, args[0]); err != nil {
+					return err
+				}
+				a.Screen.Notef("revoked join token %s", args[0])
+				return nil
 			})
 		},
 	}

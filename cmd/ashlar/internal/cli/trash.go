@@ -18,13 +18,13 @@ func trashCommand(a *app.App) *cobra.Command {
 		Use:   "trash",
 		Short: "Empty the trash of a bucket",
 		Long: "If a bucket has a trash (`ashlar bucket set --trash`), it keeps deleted and overwritten objects\n" +
-			"for some time. Then the cluster deletes them for good. `ashlar ls --deleted` lists these objects,\n" +
+			"for some time. Then the cluster deletes them permanently. `ashlar ls --deleted` lists these objects,\n" +
 			"and `ashlar undelete` brings one back.",
 	}
 	var former bool
 	empty := &cobra.Command{
 		Use:   "empty BUCKET[/PREFIX]",
-		Short: "Delete objects in the trash for good",
+		Short: "Permanently delete objects in the trash",
 		Long: "empty deletes the objects in the trash of a bucket at once, or only those whose names begin with\n" +
 			"PREFIX. You cannot undo this. The disk space is freed in the background.",
 		Example: "  ashlar trash empty docs\n  ashlar trash empty docs/2024/",
@@ -56,11 +56,7 @@ func emptyTrash(ctx context.Context, a *app.App, c *client.Client, o location.Ob
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(report.EmptiedOf(done))
 	}
-	objects := "objects"
-	if done.Objects == 1 {
-		objects = "object"
-	}
-	a.Screen.Printf("%d %s of %s taken out of the trash\n", done.Objects, objects, text.Size(uint64(done.Bytes)))
+	a.Screen.Printf("permanently deleted %s (%s) from the trash\n", text.Count(done.Objects, "object"), text.Size(uint64(done.Bytes)))
 	if !former {
 		noteFormerTrash(ctx, a, c, o)
 	}

@@ -64,7 +64,7 @@ func undeleteCommand(a *app.App) *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("replace", "if-version")
 	bindVersionID(cmd, &f.versionID, "bring back")
 	cmd.MarkFlagsMutuallyExclusive("version", "version-id")
-	cmd.Flags().BoolVar(&f.former, "former", false, "take the object from a deleted bucket of this name, and give it to the present one (operators)")
+	cmd.Flags().BoolVar(&f.former, "former", false, "take the object from a deleted bucket of this name, and give it to the current one (operators)")
 	cmd.MarkFlagsMutuallyExclusive("former", "version-id")
 	return cmd
 }

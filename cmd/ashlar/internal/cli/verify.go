@@ -23,15 +23,15 @@ func verifyCommand(a *app.App) *cobra.Command {
 	var read bool
 	cmd := &cobra.Command{
 		Use:   "verify",
-		Short: "Compare what the disks hold with what the log knows",
-		Long: "verify asks every blockserver for its inventory and compares it with the records of the log, while\n" +
-			"the cluster goes on. It tells copies that are missing or corrupt, blocks with too few or too many\n" +
-			"copies, and files that nothing knows; then it has the leader count all rows anew. It changes\n" +
-			"nothing: what is wrong is mended by the scrub and the leader's own inventories.\n\n" +
+		Short: "Check that the files on the disks match the metadata",
+		Long: "verify asks every blockserver for its inventory and compares it with the metadata, while\n" +
+			"the cluster runs. It reports copies that are missing or corrupt, blocks with too few or too many\n" +
+			"copies, and unknown files; then it has the leader recount all rows. It repairs\n" +
+			"nothing: the scrub and the leader's own inventories do that.\n\n" +
 			"verify reads only the header of each file. The blockservers read all files in their scrub; the\n" +
 			"last line says when, and how many bad copies were found. --read reads and checks every block\n" +
 			"now, which takes as long as reading all disks.\n\n" +
-			"With erasure codes, verify also tells stripes that lack a piece, and pieces that do not fit their\n" +
+			"With erasure codes, verify also reports stripes that lack a piece, and pieces that do not fit their\n" +
 			"parity. Without --read it notices those only if their size differs. It reports such a piece to\n" +
 			"the leader, which checks it and rebuilds it.",
 		Example: "  ashlar verify\n  ashlar verify -o json | jq .counts",
@@ -92,13 +92,13 @@ func reportUnfitPieces(ctx context.Context, a *app.App, c *client.Client, findin
 		}
 		q := &pb.ReportRequest{Hash: f.Hash[:], Node: uint32(f.Node), Cause: uint32(protocol.HashMismatch)}
 		if err := c.Ask(ctx, protocol.PathReport, q, &pb.ReportAnswer{}); err != nil {
-			a.Screen.Notef("the leader was not told of the pieces that do not fit: %v", err)
+			a.Screen.Notef("could not report the pieces that do not fit their parity to the leader; run verify again: %v", err)
 			return
 		}
 	}
 }
 
-// openNodes opens the blockservers of a cluster, and calls leftOut for each that does not answer.
+// openNodes opens the blockservers of a cluster, and calls leftOut for each that does not respond.
 func openNodes(ctx context.Context, a *app.App, status *pb.ClusterStatus, leftOut func(node uint32, err error)) (map[protocol.NodeID]inventory.Source, error) {
 	certificate, err := a.Trust()
 	if err != nil {

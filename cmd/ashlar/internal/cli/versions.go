@@ -102,7 +102,7 @@ func removeVersions(ctx context.Context, c *client.Client, o location.Object, ve
 		}
 	}
 	if !found {
-		return protocol.Errorf(protocol.NotFound, "%s has no version", text.SafeName(o.String()))
+		return protocol.Errorf(protocol.NotFound, "%s has no version; `ashlar ls --versions BUCKET/` lists what is there", text.SafeName(o.String()))
 	}
 	batch = append(batch, newest...)
 	if err := send(); err != nil || locked < 2 {

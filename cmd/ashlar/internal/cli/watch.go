@@ -24,7 +24,7 @@ func watchCommand(a *app.App) *cobra.Command {
 		Short: "Print the changes of a bucket as they happen",
 		Long: "watch prints a bucket's change feed: each change once, in order, until you interrupt it. It waits\n" +
 			"out an outage of the cluster. `ashlar bucket set BUCKET --feed 7d` starts the feed.\n\n" +
-			"Each line begins with a cursor. Give the last one to --after to go on without a gap. If the feed\n" +
+			"Each line begins with a cursor. Give the last one to --after to resume without a gap. If the feed\n" +
 			"no longer has every change since then, watch fails.",
 		Example: "  ashlar watch docs\n  ashlar watch docs/reports/ --after 1.4711 -o json\n  ashlar watch docs --after oldest --once",
 		Args:    cobra.ExactArgs(1),
@@ -56,7 +56,7 @@ func watchCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&after, "after", "", "begin after this `cursor`, or with the oldest event if it is oldest; the default is now")
-	cmd.Flags().BoolVar(&once, "once", false, "end when no event is left")
+	cmd.Flags().BoolVar(&once, "once", false, "exit when no event is left")
 	return cmd
 }
 
@@ -72,7 +72,7 @@ func findCursor(ctx context.Context, c *client.Client, o location.Object, text s
 	}
 	cursor, err := protocol.ParseVersion(text)
 	if err != nil || cursor.IsZero() {
-		return cursor, protocol.Errorf(protocol.InvalidArgument, "--after is a cursor, as in 1.4711, or oldest; not %s", protocol.Quote(text))
+		return cursor, protocol.Errorf(protocol.InvalidArgument, "--after must be a cursor, as in 1.4711, or oldest; not %s", protocol.Quote(text))
 	}
 	return cursor, nil
 }

@@ -24,10 +24,10 @@ import (
 func webhookCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "webhook",
-		Short: "Send the changes of buckets to HTTP addresses",
+		Short: "Send event notifications of buckets to HTTP endpoints",
 		Long: "An operator registers an address with `set`. Buckets then subscribe to it, here or with S3's\n" +
 			"PutBucketNotificationConfiguration. The leading metaserver posts each event in S3's JSON: in the\n" +
-			"order of its bucket, and again until the receiver answers with a status of 2xx.",
+			"order of its bucket, and again until the receiver responds with a status of 2xx.",
 	}
 	cmd.AddCommand(webhookSetCommand(a), webhookListCommand(a), webhookSubscribeCommand(a), webhookRulesCommand(a), webhookUnsubscribeCommand(a), webhookSkipCommand(a), webhookRemoveCommand(a))
 	return cmd
@@ -47,10 +47,10 @@ func webhookSetCommand(a *app.App) *cobra.Command {
 			w := &pb.Webhook{Name: args[0], Url: args[1], Buckets: buckets}
 			q, given := &pb.WebhookSetRequest{Webhook: w}, cmd.Flags().Changed
 			if w.Batch, err = apply.ParseBatch(batch); err != nil {
-				return protocol.Errorf(protocol.InvalidArgument, "--batch is %w", err)
+				return protocol.Errorf(protocol.InvalidArgument, "--batch must be %w", err)
 			}
 			if w.MinioFormat, err = apply.ParseFormat(format); err != nil {
-				return protocol.Errorf(protocol.InvalidArgument, "--format is %w", err)
+				return protocol.Errorf(protocol.InvalidArgument, "--format must be %w", err)
 			}
 			if given("buckets") && len(buckets) == 0 {
 				return protocol.Errorf(protocol.InvalidArgument, "--buckets is empty; leave it out to allow all buckets")
@@ -107,6 +107,7 @@ func webhookRemoveCommand(a *app.App) *cobra.Command {
 				if err := operator.RemoveWebhook(ctx, args[0]); err != nil {
 					return err
 				}
+				a.Screen.Notef("removed webhook %s", args[0])
 				return showWebhooks(ctx, a, operator, "")
 			})
 		},

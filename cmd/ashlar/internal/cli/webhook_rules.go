@@ -98,6 +98,9 @@ func changeNotifications(cmd *cobra.Command, a *app.App, bucket string, change f
 		if err != nil {
 			return err
 		}
+		if !a.Screen.JSON {
+			a.Screen.Notef("updated the notification rules of bucket %s", bucket)
+		}
 		return showNotifications(ctx, a, c, bucket)
 	})
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/cli"
 )
 
 // edition is what the foot of each page says.
@@ -42,9 +44,14 @@ func formatPage(c *cobra.Command, e edition) string {
 			p.text(sub.Short)
 		}
 	}
-	if flags := c.NonInheritedFlags(); flags.HasAvailableFlags() {
-		p.macro(".SH OPTIONS")
-		flags.VisitAll(p.flag)
+	for i, s := range cli.FlagSections(c) {
+		if i == 0 {
+			p.macro(".SH OPTIONS")
+		}
+		if s.Title != "" {
+			p.macro(".SS %s", s.Title)
+		}
+		s.Flags.VisitAll(p.flag)
 	}
 	if c.Example != "" {
 		p.macro(".SH EXAMPLES")

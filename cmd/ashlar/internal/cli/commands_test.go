@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// readListing returns the headings of a help text, and the commands below them.
+func readListing(t *testing.T, args ...string) (text string, headings, commands []string) {
+	t.Helper()
+	code, text, stderr := runCommand(t, nil, args...)
+	if code != 0 || stderr != "" {
+		t.Fatalf("ashlar %v: exit %d, printed %q", args, code, stderr)
+	}
+	for _, section := range regexp.MustCompile(`(?m)^(\w+):\n((?:  [a-z0-9]+ +[A-Z][a-z].*\n)+)`).FindAllStringSubmatch(text, -1) {
+		headings = append(headings, section[1])
+		for line := range strings.Lines(section[2]) {
+			commands = append(commands, strings.Fields(line)[0])
+		}
+	}
+	return text, headings, commands
+}
+
+func TestFirstHelpIsForNewcomers(t *testing.T) {
+	for _, args := range [][]string{{}, {"--help"}, {"help"}} {
+		text, _, commands := readListing(t, args...)
+		if len(commands) != 20 || commands[0] != "server" {
+			t.Errorf("ashlar %v shows %v, want twenty commands with server first", args, commands)
+		}
+		firstCommand := regexp.MustCompile(`ashlar \w+`).FindString(text)
+		if !strings.HasPrefix(text, "Ashlar is a self-hosted, S3-compatible") || firstCommand != "ashlar server" || !strings.Contains(text, "`ashlar help all`") {
+			t.Errorf("ashlar %v prints:\n%s", args, text)
+		}
+	}
+}
+
+func TestHelpAllHasEveryCommandOnce(t *testing.T) {
+	text, headings, commands := readListing(t, "help", "all")
+	if want := []string{"Start", "Objects", "Buckets", "Access", "Cluster", "Recovery", "Advanced"}; !slices.Equal(headings, want) {
+		t.Errorf("the groups are %v, want %v", headings, want)
+	}
+	root := testRoot()
+	if slices.Sort(commands); !slices.Equal(commands, availableCommands(root)) {
+		t.Errorf("it lists %v, want %v", commands, availableCommands(root))
+	}
+	root.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if !strings.Contains(text, "--"+f.Name+" ") {
+			t.Errorf("it lacks --%s", f.Name)
+		}
+	})
+}
+
+func TestCompletionHasEveryCommand(t *testing.T) {
+	all := availableCommands(testRoot())
+	for before, want := range map[string][]string{"": all, "help": append(slices.Clone(all), allTopic)} {
+		args := slices.Concat([]string{cobra.ShellCompNoDescRequestCmd}, strings.Fields(before), []string{""})
+		_, stdout, _ := runCommand(t, nil, args...)
+		for _, name := range want {
+			if !slices.Contains(strings.Fields(stdout), name) {
+				t.Errorf("after `ashlar %s`, completion lacks %s", before, name)
+			}
+		}
+	}
+}
+
+func TestEveryFlagOfServerHasOneGroup(t *testing.T) {
+	server, err := findCommand(testRoot(), []string{"server"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	groups := map[string]int{}
+	for _, g := range flagGroups[server.CommandPath()] {
+		for _, name := range g.names {
+			if groups[name]++; server.Flags().Lookup(name) == nil {
+				t.Fatalf("the group %q names --%s, which does not exist", g.title, name)
+			}
+		}
+	}
+	_, help, _ := runCommand(t, nil, "server", "--help")
+	server.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
+		if shown := strings.Count(help, "\n      --"+f.Name+" "); !f.Hidden && (groups[f.Name] != 1 || shown != 1) {
+			t.Errorf("--%s is in %d groups and %d times in the help; give it one place in flagGroups", f.Name, groups[f.Name], shown)
+		}
+	})
+	if !strings.Contains(help, "\nSeveral machines:\n      --join ") {
+		t.Errorf("the help lacks a heading:\n%s", help)
+	}
+}

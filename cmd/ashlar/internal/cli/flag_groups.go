@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+type flagGroup struct {
+	title string
+	names []string
+}
+
+// flagGroups has the headings of the commands with too many flags for one list. Each of their flags needs a place here.
+var flagGroups = map[string][]flagGroup{
+	"ashlar server": {
+		{"Network", []string{"listen", "advertise", "base-port"}},
+		{"First key and buckets", []string{"key-file", "buckets", "setup"}},
+		{"Several machines", []string{"join", "token", "peers", "cluster-secret-file", "zone"}},
+		{"S3", []string{"s3-listen", "domain", "region", "allow-public", "no-signature-v2", "keep-uploads"}},
+		{"HTTPS and reverse proxies", []string{"https-cert", "https-key", "allow-http", "trusted-proxies"}},
+		{"Web console", []string{"console-listen", "console-url", "no-console"}},
+		{"Monitoring", []string{"metrics-listen", "access-log"}},
+		{"Memory and limits", []string{"cache", "metadata-cache", "max-memory", "max-connections", "max-connections-per-address", "stall-timeout"}},
+		{"New and lost disks", []string{"format", "lost", "accept-loss"}},
+		{"Backup and disaster recovery", []string{"backup-every", "restore-from", "restore-generation", "recovery-key-file"}},
+	},
+}
+
+// otherFlags is the title of the flags that have no group, such as --help.
+const otherFlags = "Other flags"
+
+// FlagSection is a part of a command's own flags.
+type FlagSection struct {
+	// Title is empty if the command has no groups.
+	Title string
+	Flags *pflag.FlagSet
+}
+
+// FlagSections returns the flags of c as its help groups them. No section is empty.
+func FlagSections(c *cobra.Command) (sections []FlagSection) {
+	own, rest := c.NonInheritedFlags(), FlagSection{Flags: &pflag.FlagSet{SortFlags: true}}
+	grouped := map[string]bool{}
+	for _, g := range flagGroups[c.CommandPath()] {
+		section := FlagSection{g.title, &pflag.FlagSet{}}
+		for _, name := range g.names {
+			section.Flags.AddFlag(own.Lookup(name))
+			grouped[name] = true
+		}
+		sections, rest.Title = append(sections, section), otherFlags
+	}
+	own.VisitAll(func(f *pflag.Flag) {
+		if !grouped[f.Name] {
+			rest.Flags.AddFlag(f)
+		}
+	})
+	return slices.DeleteFunc(append(sections, rest), func(s FlagSection) bool { return !s.Flags.HasAvailableFlags() })
+}
+
+// describeGroupedFlags returns the usage of a command that has flagGroups.
+func describeGroupedFlags(c *cobra.Command) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Usage:\n  %s\n\nExamples:\n%s\n", c.UseLine(), c.Example)
+	for _, s := range append(FlagSections(c), FlagSection{"Global Flags", c.InheritedFlags()}) {
+		fmt.Fprintf(&b, "\n%s:\n%s", s.Title, s.Flags.FlagUsages())
+	}
+	return b.String()
+}
