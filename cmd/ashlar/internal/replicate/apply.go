@@ -22,6 +22,8 @@ func (t *turn) apply(ctx context.Context) (err error) {
 	case s.kind == stepBring:
 		err = t.commit(ctx, s.version, t.nextValue, func(m client.Import) (client.Version, error) { return t.Target.ImportMarker(ctx, t.name, s.name, m) })
 		t.countIf(err, func(r *Result) { r.countBrought(s.version, client.Stats{}) })
+	case s.kind == stepPurge:
+		err = t.purge(ctx)
 	case s.kind == stepDelete:
 		err = t.deleteVersion(ctx, s.version, t.nextValue)
 	case s.kind == stepUpdate, s.kind == stepExpect:
@@ -211,6 +213,14 @@ func keepingETag(o client.Object) client.Option {
 		}
 		return map[string]string{protocol.ETagKey: protocol.ETag(o.UserMetadata[protocol.ETagKey], o.Digest, cmp.Or(o.First, o.Version))}, nil
 	})
+}
+
+// purge keeps a version that the source has undeleted since, because it could not return below newer ones.
+func (t *turn) purge(ctx context.Context) error {
+	if back, err := t.statSource(ctx); back != nil || err != nil {
+		return err
+	}
+	return t.deleteVersion(ctx, t.step.version, t.nextValue)
 }
 
 func (t *turn) deleteVersion(ctx context.Context, v version, next func() *pb.ReplicaLane) error {

@@ -81,7 +81,9 @@ func (b *bucket) planEvent(e client.Event) (steps []step) {
 	case e.Kind == client.EventDelete:
 		add(stepDelete, &client.Event{}) // only ever the null version, whatever the source says
 	case e.Kind == client.EventDeleteVersion:
-		if b.Purge || e.VersionID == "" {
+		if b.Purge && !e.DeleteMarker && e.VersionID != "" && e.VersionID != protocol.NullVersionID {
+			add(stepPurge, &e)
+		} else if b.Purge || e.VersionID == "" {
 			add(stepDelete, &e)
 		}
 		// Removing a marker undoes a delete, and destroys nothing. But a lifecycle rule removes one after the versions

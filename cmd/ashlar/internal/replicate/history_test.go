@@ -101,11 +101,29 @@ func testRestoredVersions(s *sites) {
 	s.replicate(cfg)
 	s.requireEqual()
 
+	s.deleteByID(s.source, below.Name, below.VersionID) // it is back before a run sees that
+	s.check(s.source.Undelete(ctx, s.bucket, below.Name, client.KeepingID()))
+	s.replicate(cfg)
+	s.requireEqual()
+
 	restore(below, cfg)
 	if r := s.try(cfg); r.Failures != 1 || !strings.Contains(s.status(s.target).LeftOut[0].Why, "below newer ones") {
 		s.Errorf("%+v", r)
 	}
 	s.expect(s.target, "below", "2")
+}
+
+// testRestoredBeforeComparison: the first run with Purge compares both buckets, and must not skip the restore.
+func testRestoredBeforeComparison(s *sites) {
+	s.check(s.source.SetBucket(s.Context(), s.bucket, client.BucketChange{TrashKeep: new(time.Hour)}))
+	below := s.put(s.source, "a", "1")
+	s.put(s.source, "a", "2")
+	s.deleteByID(s.source, "a", below.VersionID)
+	s.replicate(Config{})
+	s.check(s.source.Undelete(s.Context(), s.bucket, "a", client.KeepingID()))
+	if r := s.try(Config{Purge: true}); r.Failures != 1 {
+		s.Errorf("%+v", r)
+	}
 }
 
 // testPromotedVersion: a version becomes current again after the target has let it expire.

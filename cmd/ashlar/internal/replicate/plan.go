@@ -57,7 +57,11 @@ func (b *bucket) plan(ctx context.Context) error {
 	if err := b.prepareTarget(ctx); err != nil {
 		return err
 	}
+	keepsPlace := false
 	if startsOver || b.needsPass(feed) {
+		if keepsPlace = !startsOver && b.canKeepPlace(feed); keepsPlace {
+			feed.Cursor = fromWire(b.head.GetPosition())
+		}
 		if err := b.beginPass(ctx, source, feed, startsOver); err != nil {
 			return err
 		}
@@ -71,7 +75,7 @@ func (b *bucket) plan(ctx context.Context) error {
 		return err
 	}
 	b.restarted = true
-	if err := b.resetLanes(ctx); err != nil {
+	if err := b.resetLanes(ctx, keepsPlace); err != nil {
 		return err
 	}
 	b.planned = true
@@ -222,6 +226,13 @@ func (b *bucket) needsPass(feed client.Feed) bool {
 	return false
 }
 
+// canKeepPlace reports whether the feed can go on where it is, after a comparison. Only the feed tells a version that the
+// source has restored below newer ones from one that the target has expired.
+func (b *bucket) canKeepPlace(feed client.Feed) bool {
+	return !b.rejoins() && !b.head.GetPromoted() && !fromWire(b.head.GetPosition()).Less(feed.Oldest) &&
+		!slices.ContainsFunc(b.lanes[:], func(l lane) bool { return l.value.GetPass() != b.head.GetPass() })
+}
+
 // beginPass changes the head in memory.
 func (b *bucket) beginPass(ctx context.Context, source client.Bucket, feed client.Feed, startsOver bool) error {
 	status, err := b.Target.Status(ctx)
@@ -264,10 +275,13 @@ func (b *bucket) copyHead() *pb.Replica {
 }
 
 // resetLanes moves the lanes of earlier passes into this one. That also stops a run that still works on an earlier pass.
-func (b *bucket) resetLanes(ctx context.Context) error {
+func (b *bucket) resetLanes(ctx context.Context, keepsPlace bool) error {
 	moved := false
 	for i := range b.lanes {
 		l, next := &b.lanes[i], &pb.ReplicaLane{Pass: b.head.GetPass()}
+		if keepsPlace {
+			next.Position = l.value.GetPosition()
+		}
 		switch {
 		case l.value.GetPass() == next.GetPass():
 		case b.DryRun:
@@ -284,7 +298,7 @@ func (b *bucket) resetLanes(ctx context.Context) error {
 		return nil
 	}
 	// Until now, a run of the earlier pass could commit later events. The feed must not bring them again.
-	if b.head.GetComparing() && b.head.GetAfter() == "" {
+	if !keepsPlace && b.head.GetComparing() && b.head.GetAfter() == "" {
 		present, err := b.readPresent(ctx)
 		if err != nil {
 			return err

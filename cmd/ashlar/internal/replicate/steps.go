@@ -29,6 +29,8 @@ const (
 	stepBring stepKind = iota
 	// stepDelete deletes a version.
 	stepDelete
+	// stepPurge is stepDelete, unless the source has the version again.
+	stepPurge
 	// stepUpdate gives a version the attributes and the lock that it has at the source now.
 	stepUpdate
 	// stepExpect is stepUpdate for a version that must be here already.
