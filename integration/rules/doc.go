@@ -27,6 +27,7 @@
 //   - Links: links in pages lead to existing files and headings.
 //   - References: files that comments and pages name exist.
 //   - Pages: a link leads to every page below docs/.
+//   - Design: design.md lists exactly the packages that exist.
 //   - Fresh: generated code is up to date.
 //   - Systems: every package compiles for macOS, Windows, FreeBSD and Linux on ARM.
 //   - Atomics: 64-bit atomics are typed, so that they are aligned on 32-bit systems.
