@@ -18,7 +18,7 @@ import (
 )
 
 // A blockserver gets its certificate from the metaservers if their cluster has a CA of its own
-// (docs/internals/CA.md). It keeps the certificate on all of its disks, so that the loss of one
+// (docs/internals/authority.md). It keeps the certificate on all of its disks, so that the loss of one
 // does not matter.
 
 // enrollPause is the pause before a node asks again for its first certificate.
