@@ -31,7 +31,7 @@ func TestHealth(t *testing.T) {
 	}{
 		{byS3, []string{"--live"}, 0, "127.0.0.1:" + port + " is live"},
 		{byServer, []string{"--live"}, 0, "127.0.0.1:" + port + " is live"},
-		{byBase, nil, 1, "is not ready: it answers \"503"},
+		{byBase, nil, 1, "is not ready: it responds with \"503"},
 		{byBase, []string{"--address", "127.0.0.1:0"}, 1, "start the server"},
 	} {
 		if err := os.WriteFile(config, []byte(c.settings+"\n"), 0o600); err != nil {

@@ -50,7 +50,7 @@ func TestLifecycleCommands(t *testing.T) {
 	expect("lifecycle resume", "", "paused nothing")
 	wait.Until(t, "the job has ended", func() bool { return strings.Contains(run("job list --ended", ""), "0 locked done") })
 	expect("lifecycle dry-run docs", "", "nothing would expire")
-	expect("lifecycle rm docs", "", "no lifecycle rules")
+	expect("lifecycle rm docs", "", "removed 2 lifecycle rules from bucket docs")
 	expect("audit --kind expired", "", "by the rule past")
 	expect("ls --deleted docs/logs/", "", "expired")
 	run("undelete docs/logs/a", "")

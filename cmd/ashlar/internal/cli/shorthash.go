@@ -26,7 +26,7 @@ func completeHash(ctx context.Context, a *app.App, digits string) (protocol.Hash
 	lowest, err := protocol.ParseHash(digits + strings.Repeat("0", max(all-len(digits), 0)))
 	switch {
 	case err != nil || len(digits) < fewest:
-		return protocol.Hash{}, protocol.Errorf(protocol.InvalidArgument, "%s is not the hash of a block; give its first %d to %d digits, of 0-9 and a-f", protocol.Quote(digits), fewest, all)
+		return protocol.Hash{}, protocol.Errorf(protocol.InvalidArgument, "%s is not the hash of a block; give its first %d to %d digits, in lower-case hexadecimal", protocol.Quote(digits), fewest, all)
 	case len(digits) == all:
 		return lowest, nil
 	}
