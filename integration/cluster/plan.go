@@ -3,11 +3,8 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"path/filepath"
 	"strings"
-	"sync"
 
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/integration/proxy"
@@ -178,36 +175,4 @@ func (c *Cluster) removeParts() {
 		_ = c.Network.Close()
 	}
 	c.proxies, c.disks, c.Network = nil, nil, nil
-}
-
-// Servers listen on ports from firstPort to lastPort. These are below the range for
-// outgoing connections, so that no such connection takes the port of a stopped server.
-const firstPort, lastPort = 10_000, 32_000
-
-// givenPorts are the ports that this process has already assigned.
-var givenPorts sync.Map
-
-// FreeAddresses returns n loopback addresses on which nobody listens. It never returns the
-// same address twice.
-func FreeAddresses(n int) ([]string, error) {
-	const tries = 1000
-	var addresses []string
-	for range tries {
-		if len(addresses) == n {
-			return addresses, nil
-		}
-		port := firstPort + rand.IntN(lastPort-firstPort)
-		if _, before := givenPorts.LoadOrStore(port, true); before {
-			continue
-		}
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err != nil {
-			continue
-		}
-		addresses = append(addresses, l.Addr().String())
-		if err := l.Close(); err != nil {
-			return nil, err
-		}
-	}
-	return nil, fmt.Errorf("no %d free ports between %d and %d", n, firstPort, lastPort)
 }

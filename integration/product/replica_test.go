@@ -52,7 +52,7 @@ func (w *world) replicate(key string, flags ...string) (named []string) {
 		// A weak key may not even see the names of the buckets that it leaves out.
 		isNamed := r.exit != 0 && (isWeak || said.names(name))
 		w.kept[name] = c.source == nil && (w.kept[name] || strings.Contains(strings.Join(said.Notes, "\n"), name))
-		c.noteLocked(r.complaints)
+		c.noteLogged(r.complaints)
 		differences := c.findHarm()
 		switch {
 		case !isNamed:
@@ -188,8 +188,14 @@ func (c copied) expect(name string, v *version) facts {
 	return f
 }
 
-// noteLocked accepts that --purge leaves a version that is locked at the target, if the run's log names it.
-func (c copied) noteLocked(log string) {
+// noteLogged accepts two differences, if the run's log names the version: --purge leaves one that is locked at the
+// target, and one that the source has undeleted below newer ones is missing.
+func (c copied) noteLogged(log string) {
+	for name, v := range c.source.all {
+		if id := c.source.identify(name, v); c.w.reinserted[id] && c.got.find(id) == nil && strings.Contains(log, "version_id="+v.ID+"\n") {
+			c.w.reported[id] = true
+		}
+	}
 	for name, v := range c.got.all {
 		if id := c.got.identify(name, v); v.isLocked() && c.source.find(id) == nil && strings.Contains(log, "version_id="+v.ID+"\n") {
 			c.w.reported[id] = true

@@ -6,8 +6,6 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -82,19 +80,14 @@ func NewMachine(t *testing.T, binary string, host *machines.Machine) *Machine {
 	return m
 }
 
-// findBasePort reserves a hundred ports below those that the system gives out, by listening on
-// the last of them, which no server uses.
 func findBasePort(t *testing.T) int {
 	t.Helper()
-	for range 1000 {
-		base := 20_000 + 100*rand.N(100)
-		if ln, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(base+99)); err == nil {
-			t.Cleanup(func() { _ = ln.Close() })
-			return base
-		}
+	base, hold, err := cluster.ReservePorts()
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("no ports are free")
-	return 0
+	t.Cleanup(func() { _ = hold.Close() })
+	return base
 }
 
 func (m *Machine) command(args ...string) *exec.Cmd {

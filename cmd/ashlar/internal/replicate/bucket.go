@@ -46,6 +46,8 @@ type bucket struct {
 	hasStandby, sourceIsThorough bool
 	// settingsVersion is that of the source's settings which the target has.
 	settingsVersion client.Version
+	// olderMissing counts the versions that comparisons have found missing below newer ones.
+	olderMissing int
 	// mended is when this run has last checked the objects for lost blocks.
 	mended time.Time
 	// held is the cursor that the source's reader is known to have.
@@ -174,12 +176,12 @@ func (b *bucket) count(change func(*Result)) {
 }
 
 // remarks make up Result.Lacks and Result.Notes. Each may be empty.
-type remarks struct{ settings, damage, snapshots, locked string }
+type remarks struct{ settings, damage, snapshots, locked, older string }
 
 func (b *bucket) changeRemarks(change func(*remarks)) {
 	b.count(func(r *Result) {
 		change(&b.remarks)
-		r.Lacks, r.Notes = joinLines(b.remarks.settings, b.remarks.damage), joinLines(b.remarks.snapshots, b.remarks.locked)
+		r.Lacks, r.Notes = joinLines(b.remarks.settings, b.remarks.damage), joinLines(b.remarks.snapshots, b.remarks.locked, b.remarks.older)
 	})
 }
 

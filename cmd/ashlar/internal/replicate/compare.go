@@ -16,6 +16,8 @@ import (
 const (
 	// comparedPerBatch is the number of versions after which a batch of the comparison takes no further name.
 	comparedPerBatch = 5000
+	// maxOlderLogged bounds the missing older versions of a bucket that a run names.
+	maxOlderLogged = 1000
 	// MaxVersionsOfName bounds the versions of one name, which are compared in memory.
 	MaxVersionsOfName = 1 << 20
 )
@@ -174,7 +176,7 @@ func (b *bucket) planComparison(ctx context.Context) (batch comparison, err erro
 // compareName returns the steps that make ours, the target's versions of a name, follow theirs. The newest come first.
 //
 // An import always becomes the newest version. So only those arrive that are newer than all that both sides have. An
-// older one is missing because the target has deleted it.
+// older one is missing because the target has deleted it, or because the source has restored it.
 func (b *bucket) compareName(name string, theirs, ours []version) (steps []step) {
 	oursByID, theirIDs := make(map[string]version, len(ours)), make(map[string]bool, len(theirs))
 	for _, v := range ours {
@@ -191,6 +193,8 @@ func (b *bucket) compareName(name string, theirs, ours []version) (steps []step)
 			}
 		case !common && !fromWire(b.head.GetPosition()).Less(v.first): // the feed brings later ones
 			missing = append(missing, v)
+		case common:
+			b.noteOlderMissing(name, v)
 		}
 	}
 	for _, v := range slices.Backward(ours) { // so no deleted version becomes current for a moment
@@ -205,6 +209,18 @@ func (b *bucket) compareName(name string, theirs, ours []version) (steps []step)
 		steps = append(steps, step{kind: stepUncover, name: name, version: theirs[0]})
 	}
 	return steps
+}
+
+// noteOlderMissing is no failure, because the target's own lifecycle rules may expire versions earlier.
+func (b *bucket) noteOlderMissing(name string, v version) {
+	if b.olderMissing++; b.olderMissing > maxOlderLogged {
+		return
+	}
+	b.log.Info("an older version of the source is missing here", "name", name, "version_id", v.id)
+	b.changeRemarks(func(r *remarks) {
+		r.older = "older versions are missing here and cannot be inserted below newer ones: they have expired or were deleted here, " +
+			"or the source has undeleted them; the log names the first ones"
+	})
 }
 
 // mayDelete reports whether a version goes because the source lacks it. One that was here before the replication began

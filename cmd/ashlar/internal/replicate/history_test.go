@@ -124,6 +124,9 @@ func testRestoredBeforeComparison(s *sites) {
 	if r := s.try(Config{Purge: true}); r.Failures != 1 {
 		s.Errorf("%+v", r)
 	}
+	if r := s.replicate(Config{Compare: true}); !strings.Contains(string(r.Notes), "older versions are missing") {
+		s.Errorf("%+v", r)
+	}
 }
 
 // testPromotedVersion: a version becomes current again after the target has let it expire.
