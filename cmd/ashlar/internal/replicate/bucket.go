@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -181,7 +182,8 @@ type remarks struct{ settings, damage, snapshots, locked, older string }
 func (b *bucket) changeRemarks(change func(*remarks)) {
 	b.count(func(r *Result) {
 		change(&b.remarks)
-		r.Lacks, r.Notes = joinLines(b.remarks.settings, b.remarks.damage), joinLines(b.remarks.snapshots, b.remarks.locked, b.remarks.older)
+		versions := strings.Join(joinLines(b.remarks.locked, b.remarks.older).List(), "; ") // A report has room for one.
+		r.Lacks, r.Notes = joinLines(b.remarks.settings, b.remarks.damage), joinLines(b.remarks.snapshots, versions)
 	})
 }
 
