@@ -5,6 +5,7 @@ package text
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -37,4 +38,12 @@ func SafeName(name string) string {
 		}
 	}
 	return name
+}
+
+// QuoteIfNeeded quotes a word of a list if it is empty, or has a separator or a control character.
+func QuoteIfNeeded(text string) string {
+	if text == "" || strings.ContainsAny(text, ` ,;="`) || strings.ContainsFunc(text, func(c rune) bool { return !unicode.IsPrint(c) }) {
+		return strconv.Quote(text)
+	}
+	return text
 }

@@ -7,11 +7,13 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 )
 
 // needsRows reports whether a change needs a bucket that is in the log, because feature level 2 lacks its setting.
 func needsRows(c Change) bool {
-	return !isRefused(c) && !slices.Contains([]string{"trash", "copies", "tags", "cors", "block-public-access", "ownership", "acl"}, c.Setting)
+	plain, _ := bucketsetting.Find(c.Setting)
+	return !isRefused(c) && !plain.BeforeLevel3 && !slices.Contains([]string{"tags", "cors", "block-public-access", "ownership", "acl"}, c.Setting)
 }
 
 // planBuckets plans all buckets. An adoption cannot be undone, so the plan shows it. The buckets that need one get it

@@ -10,12 +10,13 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
 )
@@ -28,28 +29,51 @@ type bucket struct {
 }
 
 // bucketSettings lists what a file can say about a bucket.
-func bucketSettings() []row[bucket] {
-	return []row[bucket]{
-		setting[bucket, time.Duration]{"trash", expect(ParseTrash), TrashText, bucket.trash, bucket.setTrash, bucket.refuseShorterTrash},
-		setting[bucket, int]{"copies", expect(ParseCopies), CopiesText, bucket.copies, bucket.setCopies, nil},
-		setting[bucket, client.Code]{"code", expect(parseCodeInFile), CodeText, bucket.code, bucket.setCode, bucket.refuseUnfitCode},
-		setting[bucket, client.Versioning]{"versioning", expect(ParseVersioning), client.Versioning.String, bucket.versioning, bucket.setVersioning, bucket.refuseLessVersioning},
-		setting[bucket, int64]{"quota", expect(ParseQuota), QuotaText, bucket.quota, bucket.setQuota, nil},
-		setting[bucket, int64]{"quota-objects", expect(ParseObjectQuota), ObjectQuotaText, bucket.objectQuota, bucket.setObjectQuota, nil},
-		setting[bucket, int]{"block-size", expect(ParseBlockSize), BlockSizeText, bucket.blockSize, bucket.setBlockSize, nil},
-		setting[bucket, string]{"owner", expect(ParseOwner), quoteIfNeeded, bucket.owner, bucket.setOwner, nil},
-		setting[bucket, bool]{"lock", parseWith(parseSwitch), strconv.FormatBool, bucket.objectLock, bucket.setObjectLock, bucket.refuseUnlocking},
-		setting[bucket, client.DefaultRetention]{"retention", expect(ParseRetention), client.DefaultRetention.String, bucket.retention, bucket.setRetention, nil},
-		setting[bucket, []client.NotificationRule]{"notifications", parseNotifications, showNotifications, bucket.notifications, bucket.setNotifications, nil},
-		setting[bucket, time.Duration]{"feed", expect(ParseFeed), TrashText, bucket.feed, bucket.setFeed, bucket.refuseFeedEnd},
-		setting[bucket, lifecycle.Config]{"lifecycle", parseLifecycle, showLifecycle, bucket.lifecycle, bucket.setLifecycle, bucket.refuseExpiry},
-		setting[bucket, client.SnapshotSchedule]{"snapshots", expect(ParseSchedule), ScheduleText, bucket.schedule, bucket.setSchedule, bucket.refuseFewerSnapshots},
+func bucketSettings() (rows []row[bucket]) {
+	for _, s := range bucketsetting.All {
+		switch s.Name {
+		case "feed": // notifications need the feed, so they go before it does
+			rows = append(rows, setting[bucket, []client.NotificationRule]{"notifications", parseNotifications, showNotifications, bucket.notifications, bucket.setNotifications, nil})
+		case "snapshots":
+			rows = append(rows, setting[bucket, lifecycle.Config]{"lifecycle", parseLifecycle, showLifecycle, bucket.lifecycle, bucket.setLifecycle, bucket.refuseExpiry})
+		}
+		rows = append(rows, plainSetting{s})
+	}
+	return append(rows,
 		setting[bucket, s3.Tags]{"tags", parseTags, showTags, bucket.Tags, bucket.SetTags, nil},
 		setting[bucket, s3.CORS]{"cors", parseCORS, showCORS, bucket.CORS, bucket.SetCORS, nil},
 		setting[bucket, s3.PublicAccessBlock]{"block-public-access", parseBlock, showBlock, bucket.PublicAccessBlock, bucket.SetPublicAccessBlock, nil},
 		setting[bucket, s3.Ownership]{"ownership", oneOf(s3.ObjectWriter, s3.BucketOwnerEnforced), showWord[s3.Ownership], bucket.Ownership, bucket.SetOwnership, nil},
 		setting[bucket, s3.ACL]{"acl", oneOf(s3.BucketACLs()...), showWord[s3.ACL], bucket.ACL, bucket.SetACL, nil},
+	)
+}
+
+// plainSetting is a row of bucketsetting.All.
+type plainSetting struct{ bucketsetting.Setting }
+
+func (s plainSetting) title() string { return s.Name }
+
+func (s plainSetting) want(n node) (wanted[bucket], error) {
+	w := wanted[bucket]{name: s.Name, at: n}
+	change, err := expect(func(word string) (change client.BucketChange, err error) {
+		change, w.text, err = s.ParseField(word)
+		return change, err
+	})(n)
+	w.compare = func(ctx context.Context, b bucket) (old, why string, err error) {
+		current, err := b.client.Bucket(ctx, b.name)
+		if old = s.Text(current); err == nil && old != w.text && refusals[s.Name] != nil {
+			why, err = refusals[s.Name](ctx, b.client, current, change)
+		}
+		return old, why, err
 	}
+	w.write = func(ctx context.Context, b bucket) error {
+		if !s.BeforeLevel3 {
+			return b.Change(ctx, change)
+		}
+		_, err := b.client.SetBucket(ctx, b.name, change)
+		return err
+	}
+	return w, err
 }
 
 type wantedBucket struct {
@@ -129,55 +153,6 @@ func (w wantedBucket) plan(ctx context.Context, c *client.Client) (creation, set
 	return creation, settings, err
 }
 
-func (b bucket) trash(ctx context.Context) (time.Duration, error) {
-	present, err := b.client.Bucket(ctx, b.name)
-	return present.TrashKeep, err
-}
-
-func (b bucket) setTrash(ctx context.Context, keep time.Duration) error {
-	_, err := b.client.SetBucket(ctx, b.name, client.BucketChange{TrashKeep: &keep})
-	return err
-}
-
-// refuseShorterTrash protects a trash that is in use. The objects in it would keep their date, but what is deleted
-// from now on would be gone earlier.
-func (b bucket) refuseShorterTrash(ctx context.Context, old, next time.Duration) (string, error) {
-	if next > old {
-		return "", nil
-	}
-	for _, err := range b.client.ListDeleted(ctx, b.name, client.WithPageSize(1)) {
-		return fmt.Sprintf("the trash is in use, and would discard deleted objects earlier; to do that on purpose, run `ashlar bucket set %s --trash %s`", b.name, TrashText(next)), err
-	}
-	return "", nil
-}
-
-func (b bucket) copies(ctx context.Context) (int, error) {
-	present, err := b.client.Bucket(ctx, b.name)
-	return present.Redundancy, err
-}
-
-func (b bucket) setCopies(ctx context.Context, copies int) error {
-	_, err := b.client.SetBucket(ctx, b.name, client.BucketChange{Redundancy: &copies})
-	return err
-}
-
-// ParseOwner reads the name of an owner. Its error says what such a name is.
-func ParseOwner(text string) (string, error) {
-	if text == "" || protocol.CheckOwner(text) != nil {
-		return "", fmt.Errorf("a name of 1 to %d bytes, such as %s, not %s", protocol.MaxOwnerLength, protocol.DefaultOwner, protocol.Quote(text))
-	}
-	return text, nil
-}
-
-func (b bucket) owner(ctx context.Context) (string, error) {
-	present, err := b.client.Bucket(ctx, b.name)
-	return cmp.Or(present.Owner, protocol.DefaultOwner), err
-}
-
-func (b bucket) setOwner(ctx context.Context, owner string) error {
-	return b.Change(ctx, client.BucketChange{Owner: &owner})
-}
-
 func showWord[T ~string](word T) string { return string(word) }
 
 // none is the text of an empty list.
@@ -206,17 +181,9 @@ func showTags(tags s3.Tags) string {
 	}
 	var pairs []string
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		pairs = append(pairs, quoteIfNeeded(key)+"="+quoteIfNeeded(tags[key]))
+		pairs = append(pairs, text.QuoteIfNeeded(key)+"="+text.QuoteIfNeeded(tags[key]))
 	}
 	return strings.Join(pairs, " ")
-}
-
-// quoteIfNeeded keeps the texts of different values apart, and control characters off the terminal.
-func quoteIfNeeded(text string) string {
-	if text == "" || strings.ContainsAny(text, ` ,;="`) || strings.ContainsFunc(text, func(c rune) bool { return !unicode.IsPrint(c) }) {
-		return strconv.Quote(text)
-	}
-	return text
 }
 
 // corsList is a field of a CORS rule that has a list.
@@ -285,7 +252,7 @@ func showCORS(rules s3.CORS) string {
 		for _, list := range corsLists(&r) {
 			var words []string
 			for _, word := range *list.words {
-				words = append(words, quoteIfNeeded(word))
+				words = append(words, text.QuoteIfNeeded(word))
 			}
 			if len(words) > 0 {
 				parts = append(parts, list.name+"="+strings.Join(words, ","))
@@ -304,7 +271,7 @@ func blockOf(on bool) s3.PublicAccessBlock {
 }
 
 func parseBlock(n node) (s3.PublicAccessBlock, error) {
-	on, err := parseWith(parseSwitch)(n)
+	on, err := expect(bucketsetting.ParseSwitch)(n)
 	return blockOf(on), err
 }
 

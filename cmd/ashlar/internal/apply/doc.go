@@ -4,8 +4,8 @@
 // It works in three steps. [Parse] checks the whole file and reads the secrets that it names, without a cluster.
 // [Setup.Plan] compares it with the cluster and changes nothing. [Plan.Run] makes the changes.
 //
-// Each setting is one row of bucketSettings or clusterSettings. The row says how to parse, show, read and write the
-// value. To add a setting, add a row.
+// Each setting is one row of bucketsetting.All, bucketSettings or clusterSettings. The row says how to parse, show, read
+// and write the value. To add a setting, add a row.
 //
 // Invariants:
 //

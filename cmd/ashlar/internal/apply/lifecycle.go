@@ -17,6 +17,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/internal/text"
@@ -42,7 +43,7 @@ func filterFields() []ruleField {
 				err = n.errorf(`the value is missing; write "" or leave the field out for all objects`)
 			}
 			return err
-		}, func(r lifecycle.Rule) string { return textIf(r.Prefix != "", quoteIfNeeded(r.Prefix)) }},
+		}, func(r lifecycle.Rule) string { return textIf(r.Prefix != "", text.QuoteIfNeeded(r.Prefix)) }},
 		{"tags", lifecycle.FieldTags, parseRuleTags, showRuleTags},
 		sizeField("larger-than", lifecycle.FieldLargerThan, func(r *lifecycle.Rule) **int64 { return &r.LargerThan }),
 		sizeField("smaller-than", lifecycle.FieldSmallerThan, func(r *lifecycle.Rule) **int64 { return &r.SmallerThan }),
@@ -62,7 +63,7 @@ func actionFields() []ruleField {
 			return err
 		}, func(r lifecycle.Rule) string { return textIf(r.NewerVersions > 0, fmt.Sprint(r.NewerVersions)) }},
 		{"expire-markers", lifecycle.FieldExpiredMarkers, func(n node, r *lifecycle.Rule) (err error) {
-			r.ExpiredMarkers, err = parseWith(parseSwitch)(n)
+			r.ExpiredMarkers, err = expect(bucketsetting.ParseSwitch)(n)
 			return err
 		}, func(r lifecycle.Rule) string { return textIf(r.ExpiredMarkers, "true") }},
 		daysField("abort-uploads-after", lifecycle.FieldUploadDays, func(r *lifecycle.Rule) *int64 { return &r.UploadDays }),
@@ -76,7 +77,7 @@ func ruleFields() []ruleField {
 			return err
 		}},
 		{name: "enabled", parse: func(n node, r *lifecycle.Rule) error {
-			enabled, err := parseWith(parseSwitch)(n)
+			enabled, err := expect(bucketsetting.ParseSwitch)(n)
 			r.Disabled = !enabled
 			return err
 		}},
@@ -156,7 +157,7 @@ func parseRuleTags(n node, r *lifecycle.Rule) error {
 func showRuleTags(r lifecycle.Rule) string {
 	var pairs []string
 	for _, t := range r.Tags {
-		pairs = append(pairs, quoteIfNeeded(t.Key)+":"+quoteIfNeeded(t.Value))
+		pairs = append(pairs, text.QuoteIfNeeded(t.Key)+":"+text.QuoteIfNeeded(t.Value))
 	}
 	slices.Sort(pairs)
 	return strings.Join(pairs, ",")
@@ -299,7 +300,7 @@ func showLifecycle(c lifecycle.Config) string {
 	}
 	texts := make([]string, len(c.Rules))
 	for i, r := range c.Rules {
-		texts[i] = "id=" + quoteIfNeeded(r.ID) + " " + showRule(r)
+		texts[i] = "id=" + text.QuoteIfNeeded(r.ID) + " " + showRule(r)
 	}
 	return strings.Join(texts, "; ")
 }

@@ -244,16 +244,6 @@ func expect[T any](parse func(string) (T, error)) func(node) (T, error) {
 	})
 }
 
-func parseSwitch(word string) (bool, error) {
-	switch strings.ToLower(word) {
-	case "true", "yes", "on":
-		return true, nil
-	case "false", "no", "off":
-		return false, nil
-	}
-	return false, fmt.Errorf("expected true or false, not %s", protocol.Quote(word))
-}
-
 // parseTime returns a parser for a time from 0 to most that is a multiple of unit.
 func parseTime(unit, most time.Duration) func(node) (time.Duration, error) {
 	return parseWith(func(word string) (time.Duration, error) {

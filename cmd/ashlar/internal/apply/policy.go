@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -243,7 +244,7 @@ func (k *wantedKey) parseOwnerAndPolicy(fields map[string]node, around Surroundi
 		name  string
 		to    **string
 		parse func(node) (string, error)
-	}{{"owner", &k.owner, expect(ParseOwner)}, {"policy", &k.policy, check.parse}, {"policy-file", &k.policy, check.parseFile(around)}} {
+	}{{"owner", &k.owner, expect(bucketsetting.ParseOwner)}, {"policy", &k.policy, check.parse}, {"policy-file", &k.policy, check.parseFile(around)}} {
 		n, named := fields[f.name]
 		if !named {
 			continue

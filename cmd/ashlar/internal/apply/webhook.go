@@ -17,8 +17,10 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/internal/s3event"
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -201,7 +203,7 @@ func (s *Setup) checkWebhooksExist(ctx context.Context, c *client.Client) error 
 
 // checkFeed refuses to switch off the feed that the bucket's rules need.
 func (b wantedBucket) checkFeed() error {
-	if feed, rules := findWanted(b.settings, "feed"), findWanted(b.settings, "notifications"); feed.text == TrashText(0) && rules.text != "" && rules.text != none {
+	if feed, rules := findWanted(b.settings, "feed"), findWanted(b.settings, "notifications"); feed.text == bucketsetting.KeepText(0) && rules.text != "" && rules.text != none {
 		return feed.at.errorf("notifications need the feed; give it a time, or leave it out")
 	}
 	return nil
@@ -243,7 +245,7 @@ func NotificationText(r client.NotificationRule) string {
 	text := r.Webhook + " events=" + strings.Join(r.Events, ",")
 	for _, field := range [][2]string{{"prefix", r.Prefix}, {"suffix", r.Suffix}, {"id", r.ID}} {
 		if field[1] != "" {
-			text += " " + field[0] + "=" + quoteIfNeeded(field[1])
+			text += " " + field[0] + "=" + text.QuoteIfNeeded(field[1])
 		}
 	}
 	if s3event.HasWildcards(r.ARN, r.Prefix, r.Suffix) {

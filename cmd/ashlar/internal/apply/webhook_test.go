@@ -30,8 +30,8 @@ func TestApplyWebhooks(t *testing.T) {
 	w.apply(webhook(", format: MinIO"), "webhook hook: target: "+shown+" -> "+shown+" format=minio")
 	w.apply("buckets: {docs: {notifications: []}}", "bucket docs: notifications: hook events=s3:ObjectCreated:* prefix=in/ -> none")
 	w.apply("buckets: {docs: {notifications: [{webhook: hook, events: 's3:ObjectCreated:Copy', suffix: 'a*b', arn: 'arn:minio:sqs::hook:webhook'}]}}",
-		"bucket docs: notifications: none -> hook events=s3:ObjectCreated:Copy suffix="+quoteIfNeeded("a*b")+" (with wildcards)")
-	w.apply("buckets: {docs: {notifications: []}}", "bucket docs: notifications: hook events=s3:ObjectCreated:Copy suffix="+quoteIfNeeded("a*b")+" (with wildcards) -> none")
+		"bucket docs: notifications: none -> hook events=s3:ObjectCreated:Copy suffix="+text.QuoteIfNeeded("a*b")+" (with wildcards)")
+	w.apply("buckets: {docs: {notifications: []}}", "bucket docs: notifications: hook events=s3:ObjectCreated:Copy suffix="+text.QuoteIfNeeded("a*b")+" (with wildcards) -> none")
 	w.apply("buckets: {docs: {feed: 2d}}", "bucket docs: feed: 7d -> 2d")
 	w.refused("buckets: {docs: {feed: off}}", "ashlar bucket set docs --feed off")
 	for text, want := range map[string]string{

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -69,8 +70,8 @@ func blockserverCommand(a *app.App) *cobra.Command {
 			}
 			defer service.Close()
 			cfg.Logger, cfg.OnReady = logger, service.Ready
-			err = runServer(cmd.Context(), cfg.Logger, stopTimeout, func(ctx context.Context) error { return blockserver.Run(ctx, cfg) })
-			return explainPort(err, listenFlag{"listen", cfg.Listen})
+			err = server.RunUntilStopped(cmd.Context(), cfg.Logger, server.StopTimeout, func(ctx context.Context) error { return blockserver.Run(ctx, cfg) })
+			return server.ExplainPort(err, server.ListenFlag{Name: "listen", Address: cfg.Listen})
 		},
 	}
 	f := cmd.Flags()

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -219,11 +220,11 @@ func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Buc
 	if !b.CreatedAt.IsZero() {
 		rows = append(rows, []string{"created", createdText(b)})
 	}
-	rows = append(rows, []string{"trash", apply.TrashText(b.TrashKeep)})
+	rows = append(rows, []string{"trash", bucketsetting.KeepText(b.TrashKeep)})
 	if b.Code != 0 {
 		rows = append(rows, []string{"code", report.CodeText(b.Code, report.FitCode(ctx, c, b.Code))})
 	} else {
-		rows = append(rows, []string{"copies", apply.CopiesText(b.Redundancy)})
+		rows = append(rows, []string{"copies", bucketsetting.CopiesText(b.Redundancy)})
 	}
 	if b.State > client.BucketAbsent {
 		rows = append(rows, []string{"versioning", b.Versioning.String()})
@@ -237,17 +238,13 @@ func printBucket(ctx context.Context, a *app.App, c *client.Client, b client.Buc
 	if !b.Lifecycle.IsZero() {
 		rows = append(rows, []string{"lifecycle", "set; see `ashlar lifecycle show " + b.Name + "`"})
 	}
-	if b.BlockSize > 0 {
-		rows = append(rows, []string{"block size", apply.BlockSizeText(b.BlockSize)})
-	}
-	if b.FeedKeep > 0 {
-		rows = append(rows, []string{"feed", apply.TrashText(b.FeedKeep)})
+	for _, s := range bucketsetting.All {
+		if s.IsListed && !s.IsDefault(b) {
+			rows = append(rows, []string{strings.ReplaceAll(s.Name, "-", " "), s.Text(b)})
+		}
 	}
 	for _, r := range rules {
 		rows = append(rows, []string{"webhook", text.SafeName(apply.NotificationText(r))})
-	}
-	if b.SnapshotSchedule.Every > 0 {
-		rows = append(rows, []string{"snapshots", apply.ScheduleText(b.SnapshotSchedule)})
 	}
 	if s := b.Shows; s.Snapshot != "" {
 		rows = append(rows, []string{"read-only", "shows snapshot " + s.Snapshot + " of " + s.Bucket})

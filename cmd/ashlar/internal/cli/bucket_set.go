@@ -4,52 +4,27 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// bucketFlags are the flags of `ashlar bucket create` and `ashlar bucket set`.
-var bucketFlags = []struct{ name, usage string }{
-	{"trash", "keep deleted and overwritten objects for this `time`, as in 7d or 36h, or off"},
-	{"copies", fmt.Sprintf("replication factor of new objects: a `number` of copies from 1 to %d, or default for that of the cluster", protocol.MaxRedundancy)},
-	{"code", "erasure code of new and existing objects: data and parity blocks as `K+M`, such as 6+3, or auto, or off"},
-	{"versioning", "keep old versions of objects: the `state` enabled, or suspended"},
-	{"quota", "refuse writes that would make the bucket larger than this `limit`, a size as in 500GiB, or off"},
-	{"quota-objects", "refuse writes that would give the bucket more than this `number` of objects, or off"},
-	{"block-size", "cut new objects into blocks of this `length`, 128KiB to 8MiB, or default"},
-	{"feed", "record the changes of objects for ashlar watch, and keep them for this `time`, as in 7d, or off"},
-	{"snapshots", "take and prune snapshots by these `rules`, as in hourly=24,daily=7,weekly=4 or every=15m,last=8, or off"},
-	{"owner", "`name` of the owner of the bucket"},
-	{"policy", "`file` with the bucket policy in S3's JSON, or none"},
-	{"lock", "turn on object lock, and with it versioning; neither can be turned off again"},
-	{"retention", "default retention of new versions, as `MODE:TIME` in days or years: compliance:30d, governance:1y, or none"},
-}
-
-// parseBucketFlag returns an error that continues "--NAME must be".
-func parseBucketFlag(name, text string, change *client.BucketChange) error {
-	if name == "policy" {
-		return parsePolicyFlag(text, change)
-	}
-	return apply.ParseBucketSetting(name, text, change)
-}
-
 func bindBucketFlags(cmd *cobra.Command) {
-	for _, f := range bucketFlags {
-		if f.name == "lock" {
-			cmd.Flags().Bool(f.name, false, f.usage)
+	for _, s := range bucketsetting.All {
+		if s.IsSwitch {
+			cmd.Flags().Bool(s.Name, false, s.Help)
 		} else {
-			cmd.Flags().String(f.name, "", f.usage)
+			cmd.Flags().String(s.Name, "", s.Help)
 		}
 	}
+	cmd.Flags().String("policy", "", "`file` with the bucket policy in S3's JSON, or none")
 	refuseSecondPolicy(cmd)
 	cmd.Flags().Bool("accept-zone-loss", false, "allow an erasure code that does not survive the loss of a zone")
 }
@@ -57,13 +32,22 @@ func bindBucketFlags(cmd *cobra.Command) {
 // parseBucketFlags reads the flags. An empty value on the command line is an error; an empty
 // value from the environment or the configuration file is ignored.
 func parseBucketFlags(a *app.App, cmd *cobra.Command, bucket string) (change client.BucketChange, err error) {
-	for _, f := range bucketFlags {
-		flag := cmd.Flags().Lookup(f.name)
-		if text := flag.Value.String(); text != flag.DefValue || config.IsGiven(cmd, f.name) {
-			if err := parseBucketFlag(f.name, text, &change); err != nil {
-				return change, protocol.Errorf(protocol.InvalidArgument, "--%s must be %w", f.name, err)
+	parse := func(name string, add func(string, *client.BucketChange) error) error {
+		flag := cmd.Flags().Lookup(name)
+		if input := flag.Value.String(); input != flag.DefValue || config.IsGiven(cmd, name) {
+			if err := add(input, &change); err != nil {
+				return protocol.Errorf(protocol.InvalidArgument, "--%s must be %w", name, err)
 			}
 		}
+		return nil
+	}
+	for _, s := range bucketsetting.All {
+		if err := parse(s.Name, s.ParseFlag); err != nil {
+			return change, err
+		}
+	}
+	if err := parse("policy", parsePolicyFlag); err != nil {
+		return change, err
 	}
 	warnOfBucketPolicy(a, bucket, change)
 	change.AcceptZoneLoss, err = cmd.Flags().GetBool("accept-zone-loss")
@@ -174,9 +158,9 @@ func isOnlyAdopted(before, after client.Bucket) bool {
 }
 
 func refuseNoChange() error {
-	names := make([]string, len(bucketFlags))
-	for i, f := range bucketFlags {
-		names[i] = "--" + f.name
+	var names []string
+	for _, s := range bucketsetting.All {
+		names = append(names, "--"+s.Name)
 	}
-	return protocol.Errorf(protocol.InvalidArgument, "nothing to change; give one of %s", strings.Join(names, ", "))
+	return protocol.Errorf(protocol.InvalidArgument, "nothing to change; give one of %s", strings.Join(append(names, "--policy"), ", "))
 }

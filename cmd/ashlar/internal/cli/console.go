@@ -15,6 +15,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/protocol"
@@ -63,7 +64,7 @@ func consoleCommand(a *app.App) *cobra.Command {
 
 func checkConsoleURL(text string) error {
 	if _, err := web.ParseURL(text); err != nil && text != "" {
-		return blameFlag("console-url", err)
+		return server.BlameFlag("console-url", err)
 	}
 	return nil
 }
@@ -79,11 +80,11 @@ func (f *consoleFlags) run(ctx context.Context, a *app.App) error {
 	}
 	cfg, err := f.connect(ctx, a)
 	if err != nil {
-		port.close()
+		port.Close()
 		return err
 	}
 	defer cfg.Client.Close()
-	defer port.close()
+	defer port.Close()
 	certificate, err := a.Trust()
 	if err != nil {
 		return err
@@ -92,14 +93,14 @@ func (f *consoleFlags) run(ctx context.Context, a *app.App) error {
 	defer nodes.Close()
 	cfg.Blockservers = nodes
 	scraper := overview.NewScraper(cfg.Client, nodes)
-	c, err := port.start(ctx, cfg, overview.NewHistory(a.GrowthFile(cfg.Client.Cluster()), scraper.Traffic))
+	c, err := port.Start(ctx, cfg, overview.NewHistory(a.GrowthFile(cfg.Client.Cluster()), scraper.Traffic))
 	if err != nil {
 		return err
 	}
 	if a.Screen.JSON {
-		err = a.Screen.PrintJSONLine(consoleStarted{port.url, c.NewLink()})
+		err = a.Screen.PrintJSONLine(consoleStarted{port.URL(), c.NewLink()})
 	} else {
-		a.Screen.Printf("The console is at %s\n\n%s\nEnter prints another link. ^C stops the console.\n", port.url, describeLink(c.NewLink()))
+		a.Screen.Printf("The console is at %s\n\n%s\nEnter prints another link. ^C stops the console.\n", port.URL(), describeLink(c.NewLink()))
 		go func() {
 			for lines := bufio.NewScanner(a.In); lines.Scan() && ctx.Err() == nil; {
 				a.Screen.Printf("  %s\n", c.NewLink())
@@ -116,7 +117,7 @@ func describeLink(link string) string {
 	return "This link signs you in to the console once, within " + strconv.Itoa(int(web.LinkLifetime/time.Minute)) + " minutes:\n\n  " + link + "\n"
 }
 
-func (f *consoleFlags) openPort(logger *slog.Logger) (port *consolePort, err error) {
+func (f *consoleFlags) openPort(logger *slog.Logger) (port *server.ConsolePort, err error) {
 	if err := checkConsoleURL(f.url); err != nil {
 		return nil, err
 	}
@@ -125,15 +126,15 @@ func (f *consoleFlags) openPort(logger *slog.Logger) (port *consolePort, err err
 	address := cmp.Or(f.listen, defaultConsoleAddress)
 	if f.httpsCert != "" {
 		if scheme.Certificate, err = gateway.OpenCertificate(f.httpsCert, cmp.Or(f.httpsKey, f.httpsCert), logger); err != nil {
-			return nil, blameFlag("https-cert", err)
+			return nil, server.BlameFlag("https-cert", err)
 		}
 	} else if err := gateway.CheckAddress(address, ", or name a certificate with --https-cert"); err != nil {
-		return nil, blameFlag("listen", err)
+		return nil, server.BlameFlag("listen", err)
 	}
-	if port, err = openConsolePort(address, f.url, scheme); err != nil && f.listen == "" && f.url == "" {
-		port, err = openConsolePort("127.0.0.1:0", "", scheme) // `ashlar server` may run here
+	if port, err = server.OpenConsolePort(address, f.url, scheme); err != nil && f.listen == "" && f.url == "" {
+		port, err = server.OpenConsolePort("127.0.0.1:0", "", scheme) // `ashlar server` may run here
 	}
-	return port, explainPort(err)
+	return port, server.ExplainPort(err)
 }
 
 func (f *consoleFlags) connect(ctx context.Context, a *app.App) (cfg web.Config, err error) {

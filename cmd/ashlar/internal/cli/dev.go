@@ -21,6 +21,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/internal/durablefile"
@@ -77,7 +78,7 @@ func (f *devFlags) run(ctx context.Context, a *app.App) error {
 	if err != nil {
 		return err
 	}
-	return runServer(ctx, logger, closeTimeout+stopTimeout, func(ctx context.Context) error { return f.serve(ctx, a, logger) })
+	return server.RunUntilStopped(ctx, logger, closeTimeout+server.StopTimeout, func(ctx context.Context) error { return f.serve(ctx, a, logger) })
 }
 
 func (f *devFlags) serve(ctx context.Context, a *app.App, logger *slog.Logger) error {
@@ -117,16 +118,16 @@ func (f *devFlags) serveClients(ctx context.Context, a *app.App, cluster *embedd
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		// The cluster is useful without S3 too.
-		a.Screen.Notef("ashlar: warning: S3 clients are not served: %s", explainPort(err, listenFlag{"base-port", address}))
+		a.Screen.Notef("ashlar: warning: S3 clients are not served: %s", server.ExplainPort(err, server.ListenFlag{Name: "base-port", Address: address}))
 	} else {
 		defer listener.Close()
-		p.S3 = &s3Gateway{endpointOf(listener, nil), key.ID, key.Secret}
+		p.S3 = &s3Gateway{server.EndpointOf(listener, nil), key.ID, key.Secret}
 	}
 	traffic := overview.NewTraffic("S3 requests", time.Now())
 	history := overview.NewHistory(filepath.Join(f.dir, machine.GrowthFileName), traffic)
 	history.FileSystems = overview.FindFileSystems(cluster)
 	console, err := f.startConsole(ctx, web.Config{Client: c, OwnKey: key, Logger: logger}, history, &p)
-	defer console.close()
+	defer console.Close()
 	if err != nil {
 		a.Screen.Notef("ashlar: warning: the console is not served: %s", err)
 	}
@@ -155,18 +156,18 @@ func (f *devFlags) serveClients(ctx context.Context, a *app.App, cluster *embedd
 }
 
 // startConsole serves the console, and adds its address to p.
-func (f *devFlags) startConsole(ctx context.Context, cfg web.Config, history *overview.History, p *devCluster) (*consolePort, error) {
+func (f *devFlags) startConsole(ctx context.Context, cfg web.Config, history *overview.History, p *devCluster) (*server.ConsolePort, error) {
 	address := fmt.Sprintf("127.0.0.1:%d", f.basePort+devConsolePort)
-	port, err := openConsolePort(address, "", gateway.Config{S3: s3.Config{Logger: cfg.Logger}})
+	port, err := server.OpenConsolePort(address, "", gateway.Config{S3: s3.Config{Logger: cfg.Logger}})
 	if err != nil {
-		return nil, explainPort(err, listenFlag{"base-port", address})
+		return nil, server.ExplainPort(err, server.ListenFlag{Name: "base-port", Address: address})
 	}
 	if p.S3 != nil {
 		cfg.S3.Endpoint = p.S3.Endpoint
 	}
-	started, err := port.start(ctx, cfg, history)
+	started, err := port.Start(ctx, cfg, history)
 	if err == nil {
-		p.Console, p.ConsoleLink = port.url, started.NewLink()
+		p.Console, p.ConsoleLink = port.URL(), started.NewLink()
 	}
 	return port, err
 }

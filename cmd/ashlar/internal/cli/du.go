@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/text"
@@ -90,7 +90,7 @@ func showUsage(ctx context.Context, a *app.App, c *client.Client, bucket string)
 	add("multipart uploads", u.Uploads)
 	add("total", u.Total)
 	if u.Quota != (client.Amount{}) {
-		rows = append(rows, []string{"quota", apply.ObjectQuotaText(u.Quota.Objects), apply.QuotaText(u.Quota.Bytes)})
+		rows = append(rows, []string{"quota", bucketsetting.ObjectQuotaText(u.Quota.Objects), bucketsetting.QuotaText(u.Quota.Bytes)})
 	}
 	if u.DeleteMarkers > 0 {
 		add("delete markers (not in the total)", client.Amount{Objects: u.DeleteMarkers})
@@ -148,7 +148,7 @@ func usageText(u client.Usage) string {
 func quotaText(quota client.Amount) string {
 	var limits []string
 	if quota.Bytes > 0 {
-		limits = append(limits, apply.QuotaText(quota.Bytes))
+		limits = append(limits, bucketsetting.QuotaText(quota.Bytes))
 	}
 	if quota.Objects > 0 {
 		limits = append(limits, text.Count(uint64(quota.Objects), "object"))

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
@@ -118,7 +119,7 @@ func (r *keyRights) parse(a *app.App, cmd *cobra.Command) (q *pb.KeyImportReques
 	}
 	if r.owner != "" || config.IsGiven(cmd, "owner") {
 		q.Owner = new(string)
-		if *q.Owner, err = apply.ParseOwner(r.owner); err != nil {
+		if *q.Owner, err = bucketsetting.ParseOwner(r.owner); err != nil {
 			return nil, protocol.Errorf(protocol.InvalidArgument, "--owner must be %w", err)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
-	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 )
 
 // serverPort is a port of a server that --listen HOST sets.
@@ -24,7 +24,7 @@ func listenAt(cmd *cobra.Command, host string, ports []serverPort) error {
 	if host == "" {
 		return nil
 	}
-	if err := checkHost(host); err != nil {
+	if err := server.CheckHost(host); err != nil {
 		return err
 	}
 	for _, p := range ports {
@@ -35,25 +35,6 @@ func listenAt(cmd *cobra.Command, host string, ports []serverPort) error {
 		if *p.advertise == "" && net.ParseIP(host) == nil {
 			*p.advertise = *p.listen
 		}
-	}
-	return nil
-}
-
-// checkHost refuses a name that means this machine only. Some systems give their own name such an
-// address in /etc/hosts. The server would then listen on loopback, without TLS.
-func checkHost(host string) error {
-	if _, _, err := net.SplitHostPort(host); err == nil {
-		return protocol.Errorf(protocol.InvalidArgument, "--listen must be a host without a port, not %s", protocol.Quote(host))
-	}
-	if host == "localhost" || net.ParseIP(host) != nil {
-		return nil
-	}
-	at, err := net.ResolveIPAddr("ip", host)
-	if err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "--listen: the host name does not resolve; give a name or address of this machine: %w", err)
-	}
-	if at.IP.IsLoopback() {
-		return protocol.Errorf(protocol.InvalidArgument, "--listen: %s is %s on this machine, which others cannot reach; name the address of this machine, or correct /etc/hosts", protocol.Quote(host), at)
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -85,7 +85,7 @@ func parseLockChange(retention, hold string, now time.Time) (change client.LockC
 func parseRetention(input string, now time.Time) (*client.Retention, error) {
 	mode, end, _ := strings.Cut(input, ":")
 	r := &client.Retention{Asked: now}
-	if period, err := apply.ParseRetention(input); err == nil && period.Years > 0 {
+	if period, err := bucketsetting.ParseRetention(input); err == nil && period.Years > 0 {
 		r.Until = now.AddDate(period.Years, 0, 0)
 	} else if d, err := text.ParseDuration(end); err == nil {
 		r.Until = now.Add(d)

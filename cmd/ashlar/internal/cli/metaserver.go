@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/metaserver"
@@ -125,8 +126,8 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	if m.cfg.BackupEvery > 0 {
 		m.cfg.Beside = func(ctx context.Context, s *metaserver.Server) { backup.Run(ctx, s, m.cfg.BackupEvery, logger) }
 	}
-	err = runServer(cmd.Context(), logger, stopTimeout, func(ctx context.Context) error { return metaserver.Run(ctx, m.cfg) })
-	return explainPort(err, listenFlag{"client-listen", m.cfg.ClientListen}, listenFlag{"raft-listen", m.cfg.RaftListen}, listenFlag{"admin-listen", m.cfg.AdminListen})
+	err = server.RunUntilStopped(cmd.Context(), logger, server.StopTimeout, func(ctx context.Context) error { return metaserver.Run(ctx, m.cfg) })
+	return server.ExplainPort(err, server.ListenFlag{Name: "client-listen", Address: m.cfg.ClientListen}, server.ListenFlag{Name: "raft-listen", Address: m.cfg.RaftListen}, server.ListenFlag{Name: "admin-listen", Address: m.cfg.AdminListen})
 }
 
 // bindRaftFlags adds hidden flags for tests. With them, tests can cause what is rare with

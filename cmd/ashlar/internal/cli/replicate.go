@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/replicate"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -131,10 +132,10 @@ func (f *replicateFlags) serve(ctx context.Context, a *app.App, from client.Conf
 	}
 	defer service.Close()
 	f.Logger, a.ClientLogger, from.Logger = logger, logger, logger.With("cluster", "source")
-	return runServer(ctx, logger, stopTimeout, func(ctx context.Context) error {
+	return server.RunUntilStopped(ctx, logger, server.StopTimeout, func(ctx context.Context) error {
 		defer f.disconnect()
 		const waiting = "waits for this cluster and for the source"
-		if err := awaitCluster(ctx, logger, waiting, func(ctx context.Context) error { return f.connect(ctx, a, from) }); err != nil {
+		if err := server.AwaitCluster(ctx, logger, waiting, func(ctx context.Context) error { return f.connect(ctx, a, from) }); err != nil {
 			return err
 		}
 		f.Started = func() {

@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/internal/text"
 )
@@ -55,7 +56,7 @@ func s3Command(a *app.App) *cobra.Command {
 				return err
 			}
 			f.impatient = cmd.Flags().Changed("connect-timeout")
-			return runServer(cmd.Context(), logger, stopTimeout, func(ctx context.Context) error { return f.serve(ctx, a, logger, service.Ready) })
+			return server.RunUntilStopped(cmd.Context(), logger, server.StopTimeout, func(ctx context.Context) error { return f.serve(ctx, a, logger, service.Ready) })
 		},
 	}
 	cmd.Flags().StringVar(&f.listen, "listen", "127.0.0.1:7480", "`address` to listen on")
@@ -69,7 +70,7 @@ func s3Command(a *app.App) *cobra.Command {
 func (f *s3Flags) readKey() (s3.OneKey, error) {
 	key, err := keyfile.Read(f.keyFile)
 	if err != nil {
-		return s3.OneKey{}, blameFlag("key-file", err)
+		return s3.OneKey{}, server.BlameFlag("key-file", err)
 	}
 	return s3.OneKey(key), nil
 }
@@ -93,11 +94,11 @@ func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, re
 	if err != nil {
 		return err
 	}
-	g, err := f.open(gatewayPlace{address: f.listen, flag: "listen"}, logger)
+	g, err := server.OpenGateway(f.listen, f.config(logger))
 	if err != nil {
 		return err
 	}
-	defer g.close()
+	defer g.Close()
 	var c *client.Client
 	defer func() {
 		if c != nil {
@@ -110,7 +111,7 @@ func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, re
 			app.LimitMemory(f.heapTarget) // instead of the limit of a short command
 		}
 		if err == nil && keys == nil {
-			keys, err = openClusterKeys(ctx, c)
+			keys, err = server.OpenClusterKeys(ctx, c)
 		}
 		return err
 	}
@@ -118,13 +119,13 @@ func (f *s3Flags) serve(ctx context.Context, a *app.App, logger *slog.Logger, re
 		if f.impatient {
 			err = try(ctx)
 		} else {
-			err = awaitCluster(ctx, logger, waitingForCluster, try)
+			err = server.AwaitCluster(ctx, logger, server.WaitingForCluster, try)
 		}
 		return c, keys, err
 	}
-	return g.serve(ctx, connect, func() error {
+	return g.Serve(ctx, connect, func() error {
 		ready()
-		return f.announce(a, g.endpoint(), keys, shown)
+		return f.announce(a, g.URL(), keys, shown)
 	})
 }
 

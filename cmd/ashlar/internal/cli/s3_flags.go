@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -66,12 +67,12 @@ func (f *gatewayFlags) check(cmd *cobra.Command, logger *slog.Logger) (err error
 	}
 	f.heapTarget = process.HeapTarget(f.limits)
 	if f.proxies, err = s3.ParseProxies(f.trustedProxies); err != nil {
-		return blameFlag("trusted-proxies", err)
+		return server.BlameFlag("trusted-proxies", err)
 	}
 	switch {
 	case f.httpsCert != "":
 		if f.certificate, err = gateway.OpenCertificate(f.httpsCert, cmp.Or(f.httpsKey, f.httpsCert), logger); err != nil {
-			return blameFlag("https-cert", err)
+			return server.BlameFlag("https-cert", err)
 		}
 	case f.httpsKey != "":
 		return protocol.Errorf(protocol.InvalidArgument, "--https-key needs --https-cert; name the certificate that belongs to the key")
@@ -79,9 +80,15 @@ func (f *gatewayFlags) check(cmd *cobra.Command, logger *slog.Logger) (err error
 	return nil
 }
 
-// blameFlag returns err as a mistake in the value of a flag.
-func blameFlag(flag string, err error) error {
-	return protocol.Errorf(protocol.InvalidArgument, "--%s: %s", flag, protocol.AsError(err).Detail)
+// config returns what the flags say. check must have been called.
+func (f *gatewayFlags) config(logger *slog.Logger) server.GatewayConfig {
+	return server.GatewayConfig{
+		S3: s3.Config{
+			Domain: f.domain, Region: f.region, KeepUploads: f.keepUploads, AllowPublic: f.allowPublic, Logger: logger,
+			StallTimeout: f.stallTimeout, NoSignatureV2: f.noSignatureV2, TrustedProxies: f.proxies,
+		},
+		Limits: f.limits, Certificate: f.certificate, AllowHTTP: f.allowHTTP, AccessLog: f.accessLog, MetricsListen: f.metricsListen,
+	}
 }
 
 // cacheSize reads --cache.
@@ -94,7 +101,7 @@ func parseMemory(flag, input string) (int64, error) {
 		err = protocol.Errorf(protocol.InvalidArgument, "the size must be at most %s, not %s", text.Size(maxCache), input)
 	}
 	if err != nil {
-		return 0, blameFlag(flag, err)
+		return 0, server.BlameFlag(flag, err)
 	}
 	return int64(n), nil
 }

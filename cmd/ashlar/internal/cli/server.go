@@ -1,32 +1,21 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"io"
-	"log/slog"
-	"net"
-	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/systemd"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/protocol"
@@ -65,7 +54,7 @@ func serverCommand(a *app.App) *cobra.Command {
 type serverFlags struct {
 	cfg           machine.Config
 	gateway       gatewayFlags
-	console       serverConsoleFlags
+	console       server.ConsoleConfig
 	setup         apply.Sources
 	s3Listen      string
 	metadataCache string
@@ -97,7 +86,9 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	_ = flags.MarkHidden("certificate-lifetime")
 	bindMetadataCache(flags, &f.metadataCache)
 	f.gateway.bind(flags)
-	f.console.bind(flags)
+	flags.StringVar(&f.console.Listen, "console-listen", "", "`address` of the console for browsers (default: port 7490 at the host of --listen)")
+	flags.StringVar(&f.console.URL, "console-url", "", consoleURLUsage)
+	flags.BoolVar(&f.console.Off, "no-console", false, "serve no console")
 }
 
 // run checks everything that it can before a disk is touched, and then runs the machine.
@@ -111,7 +102,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	if f.cfg.MetadataCache, err = parseMetadataCache(f.metadataCache); err != nil {
 		return err
 	}
-	if err := checkConsoleURL(f.console.url); err != nil {
+	if err := checkConsoleURL(f.console.URL); err != nil {
 		return err
 	}
 	if f.cfg.ClusterSecret, err = f.readClusterSecret(a); err != nil {
@@ -121,153 +112,32 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 		f.cfg.Restore.RecoveryKey = func(ctx context.Context) (string, error) { return readRecoveryKey(ctx, a, f.recoveryKeyFile) }
 	}
 	// The log may drop lines. Secrets that are shown once must not take that way.
-	s := &runningServer{flags: f, a: a, out: a.Out}
+	out := a.Out
 	f.setup.Env = a.Env
 	f.setup.AccessKey, _ = a.Env(apply.AccessKeyVariable)
 	f.setup.SecretKey, _ = a.Env(apply.SecretKeyVariable)
-	if s.setup, err = apply.Load(f.setup); err != nil {
+	setup, err := apply.Load(f.setup)
+	if err != nil {
 		return err
 	}
-	if s.logger, s.service, err = startService(cmd.Context(), a); err != nil {
+	logger, service, err := startService(cmd.Context(), a)
+	if err != nil {
 		return err
 	}
-	defer s.service.Close()
-	if err := f.gateway.check(cmd, s.logger); err != nil {
+	defer service.Close()
+	if err := f.gateway.check(cmd, logger); err != nil {
 		return err
 	}
-	f.cfg.Logger, f.cfg.Command, f.cfg.Memory = s.logger, repeatCommand(cmd, args), a.ServerMemory()
-	f.cfg.Client = client.Config{CacheSize: f.gateway.limits.Cache, Logger: s.logger}
-	f.cfg.ShareLogin = s.shareLogin
+	f.cfg.Logger, f.cfg.Command, f.cfg.Memory = logger, repeatCommand(cmd, args), a.ServerMemory()
+	f.cfg.Client = client.Config{CacheSize: f.gateway.limits.Cache, Logger: logger}
 	limits := f.gateway.limits
 	limits.Cache += f.cfg.MetadataCache * int64(len(f.cfg.Disks)) // each disk may have a metaserver
 	app.LimitMemory(gateway.FindResources().HeapTarget(limits))
-	return runServer(cmd.Context(), s.logger, stopTimeout, s.serve)
-}
-
-// runningServer is one run of `ashlar server`.
-type runningServer struct {
-	flags   *serverFlags
-	a       *app.App
-	out     io.Writer
-	logger  *slog.Logger
-	service *systemd.Service
-	machine *machine.Machine
-	gateway *openGateway
-	setup   *apply.Setup
-	// madeKeys are the keys whose secrets the set-up has drawn.
-	madeKeys []apply.Secret
-	// console and traffic are nil if no console is served. consoleLink is "" unless it may be printed.
-	console     *consolePort
-	traffic     *overview.Traffic
-	consoleLink string
-}
-
-// serve stops the gateway first, because its requests need the other roles.
-func (s *runningServer) serve(ctx context.Context) (err error) {
-	if err := s.checkListen(ctx); err != nil {
-		return err
-	}
-	metrics := gateway.NewMetrics()
-	s.flags.cfg.GatewayMetrics = metrics.Gatherer()
-	if s.machine, err = machine.Open(s.flags.cfg); err != nil {
-		return err
-	}
-	defer s.machine.Close()
-	address := cmp.Or(s.flags.s3Listen, net.JoinHostPort(cmp.Or(s.flags.cfg.Listen, "127.0.0.1"), strconv.Itoa(s.flags.cfg.BasePort+machine.S3Port)))
-	place := gatewayPlace{address: address, flag: "s3-listen", machine: &gatewayMachine{host: s.machine.Host(), certificateFile: s.machine.HTTPSFile(), metrics: metrics}}
-	if s.gateway, err = s.flags.gateway.open(place, s.logger); err != nil {
-		return err
-	}
-	defer s.gateway.close()
-	if err := s.openConsole(); err != nil {
-		return err
-	}
-	defer s.withdrawLogin()
-	storing, stopStoring := context.WithCancel(context.WithoutCancel(ctx))
-	group, serving := errgroup.WithContext(ctx)
-	group.Go(func() error { return explainMachinePort(s.machine.Run(storing)) })
-	group.Go(func() error {
-		defer stopStoring()
-		defer s.console.close()
-		return s.gateway.serve(serving, s.connect, func() error { return s.announce(serving) })
+	return server.Run(cmd.Context(), server.Config{
+		Machine: f.cfg, Gateway: f.gateway.config(logger), S3Listen: f.s3Listen, Console: f.console, Setup: setup, Logins: a,
+		Interactive: terminal.IsTerminal(out), Ready: service.Ready,
+		Announce: func(s server.Started) error { return printWelcome(a, out, s, f.gateway.region) },
 	})
-	return group.Wait()
-}
-
-func (s *runningServer) checkListen(ctx context.Context) error {
-	host := s.flags.cfg.Listen
-	if host == "" {
-		return nil
-	}
-	if len(s.flags.cfg.Peers) > 0 && !strings.Contains(host, ":") {
-		if err := awaitOwnName(ctx, host, s.logger); err != nil {
-			return err
-		}
-	}
-	return checkHost(host)
-}
-
-// explainMachinePort is explainPort for the ports that follow from --listen and --base-port.
-func explainMachinePort(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Addr != nil && !errors.Is(err, syscall.EADDRNOTAVAIL) {
-		return explainPort(err, listenFlag{"base-port", op.Addr.String()})
-	}
-	return explainPort(err)
-}
-
-func (s *runningServer) connect(ctx context.Context) (c *client.Client, keys s3.Keys, err error) {
-	if c, err = s.machine.AwaitClient(ctx); err != nil {
-		return nil, nil, err
-	}
-	if err := s.startConsole(ctx, c); err != nil {
-		return nil, nil, err
-	}
-	err = awaitCluster(ctx, s.logger, waitingForCluster, func(ctx context.Context) (err error) {
-		if err = s.setUp(ctx, c); err == nil {
-			keys, err = openClusterKeys(ctx, c)
-		}
-		return err
-	})
-	return c, keys, err
-}
-
-func (s *runningServer) setUp(ctx context.Context, c *client.Client) error {
-	done, err := s.setup.Ensure(ctx, c)
-	s.madeKeys = append(s.madeKeys, done.Secrets...)
-	for _, change := range done.Changes {
-		s.logger.Info("the set-up has changed the cluster", "change", change.String())
-	}
-	for _, warning := range done.Warnings {
-		s.logger.Warn(warning)
-	}
-	return err
-}
-
-func (s *runningServer) announce(ctx context.Context) error {
-	// Everything but a terminal may be a log, which others can read for years.
-	wishes := machine.Wishes{Key: !s.setup.HasKey(), RecoveryKey: terminal.IsTerminal(s.out), Invitation: len(s.flags.cfg.Peers) == 0}
-	err := s.machine.Welcome(ctx, wishes, s.printWelcome)
-	if err == nil {
-		s.service.Ready()
-	}
-	return err
-}
-
-// shareLogin lets the commands of this user work without a login.
-func (s *runningServer) shareLogin(text []byte) {
-	if err := s.a.SaveServerLogin(s.flags.cfg.BasePort, text); err != nil {
-		login := filepath.Join(s.flags.cfg.Disks[0].Path, "login.pem")
-		s.logger.Warn("`ashlar` commands on this machine need --endpoints, and this file in --tls-cert, --tls-key and --tls-ca", "file", login, "error", err)
-	}
-}
-
-// withdrawLogin deletes the login of a store that cannot run without this process. Otherwise
-// commands would go on using it, and not find `ashlar dev`.
-func (s *runningServer) withdrawLogin() {
-	if s.machine.Host() == "" {
-		s.a.RemoveServerLogin(s.flags.cfg.BasePort)
-	}
 }
 
 // repeatCommand returns the command line of this server, with the settings from the environment

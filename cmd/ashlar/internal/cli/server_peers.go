@@ -1,16 +1,11 @@
 package cli
 
 import (
-	"context"
-	"errors"
-	"log/slog"
-	"net"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -29,29 +24,11 @@ func (f *serverFlags) readClusterSecret(a *app.App) (string, error) {
 	case f.clusterSecretFile != "":
 		text, err := os.ReadFile(f.clusterSecretFile)
 		if err != nil {
-			return "", blameFlag("cluster-secret-file", err)
+			return "", server.BlameFlag("cluster-secret-file", err)
 		}
 		secret = string(text)
 	case len(f.cfg.Peers) > 0 && secret == "":
 		return "", protocol.Errorf(protocol.InvalidArgument, "--peers needs the same secret on all machines, in %s or --cluster-secret-file; `openssl rand -hex 32` makes one", clusterSecretVariable)
 	}
 	return strings.TrimSpace(secret), nil
-}
-
-// awaitOwnName waits while DNS does not know the host of --listen. An orchestrator may publish it after the start.
-func awaitOwnName(ctx context.Context, host string, logger *slog.Logger) error {
-	var said time.Time
-	for {
-		_, err := net.DefaultResolver.LookupIPAddr(ctx, host)
-		if unknown := new(net.DNSError); !errors.As(err, &unknown) {
-			return nil
-		}
-		if time.Since(said) >= remindEvery && ctx.Err() == nil {
-			said = time.Now()
-			logger.Warn("waits until the name in --listen resolves", "error", err)
-		}
-		if !sleep.For(ctx, retryPause) {
-			return ctx.Err()
-		}
-	}
 }

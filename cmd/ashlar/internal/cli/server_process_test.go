@@ -62,8 +62,8 @@ func freeAddress(t *testing.T) string {
 	return free[0]
 }
 
-// server is a process that runs one server.
-type server struct {
+// serverProcess is a process that runs one server.
+type serverProcess struct {
 	*exec.Cmd
 	t      *testing.T
 	client string // or the blockserver's address
@@ -71,7 +71,7 @@ type server struct {
 	dir    string
 }
 
-func startServer(t *testing.T, s *server) *server {
+func startServer(t *testing.T, s *serverProcess) *serverProcess {
 	t.Helper()
 	s.t = t
 	if err := s.Start(); err != nil {
@@ -81,8 +81,8 @@ func startServer(t *testing.T, s *server) *server {
 	return s
 }
 
-func newMetaserver(t *testing.T, args ...string) *server {
-	s := &server{client: freeAddress(t), admin: freeAddress(t), dir: filepath.Join(t.TempDir(), "meta")}
+func newMetaserver(t *testing.T, args ...string) *serverProcess {
+	s := &serverProcess{client: freeAddress(t), admin: freeAddress(t), dir: filepath.Join(t.TempDir(), "meta")}
 	s.Cmd = command(t, append([]string{
 		"metaserver", "--dir", s.dir, "--client-listen", s.client,
 		"--raft-listen", freeAddress(t), "--admin-listen", s.admin, "--redundancy", "1", "--quorum", "1", "--bootstrap", "--listen-first", "0s",
@@ -103,13 +103,13 @@ func httpGet(url string) string {
 	return string(body)
 }
 
-func (s *server) waitReady() {
+func (s *serverProcess) waitReady() {
 	s.t.Helper()
 	wait.Until(s.t, "the server is ready", func() bool { return httpGet("http://"+s.admin+"/readyz") != "" })
 }
 
 // stopWell sends a signal and expects exit status 0.
-func (s *server) stopWell(sig syscall.Signal) {
+func (s *serverProcess) stopWell(sig syscall.Signal) {
 	s.t.Helper()
 	if err := s.Process.Signal(sig); err != nil {
 		s.t.Fatal(err)
@@ -202,7 +202,7 @@ func TestHangup(t *testing.T) {
 // address that it wants to join.
 func TestStopWhileWaitingToJoin(t *testing.T) {
 	t.Parallel()
-	s := &server{}
+	s := &serverProcess{}
 	s.Cmd = command(t, "metaserver", "--dir", filepath.Join(t.TempDir(), "meta"), "--client-listen", freeAddress(t),
 		"--raft-listen", freeAddress(t), "--admin-listen", freeAddress(t), "--join", freeAddress(t))
 	log, err := s.StderrPipe()
@@ -230,7 +230,7 @@ func TestStopAStartThatHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := command(t, s.Args[1:]...)
-	s = startServer(t, &server{Cmd: again, admin: s.admin})
+	s = startServer(t, &serverProcess{Cmd: again, admin: s.admin})
 	wait.Until(t, "it listens", func() bool {
 		conn, err := net.Dial("tcp", s.admin)
 		if err == nil {
@@ -248,7 +248,7 @@ func TestStopDuringASlowDownload(t *testing.T) {
 	t.Parallel()
 	m := startServer(t, newMetaserver(t))
 	m.waitReady()
-	b := &server{client: freeAddress(t)}
+	b := &serverProcess{client: freeAddress(t)}
 	b.Cmd = command(t, "blockserver", "--data", filepath.Join(t.TempDir(), "disk"), "--metaservers", m.client, "--listen", b.client)
 	startServer(t, b)
 	wait.Until(t, "the node is ready", func() bool { return httpGet("http://"+b.client+"/readyz") != "" })

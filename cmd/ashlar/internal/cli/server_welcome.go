@@ -3,9 +3,12 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
@@ -27,37 +30,33 @@ type serverStarted struct {
 	Token       string         `json:"token,omitempty"`
 }
 
-func (s *runningServer) printWelcome(w machine.Welcome) error {
-	console := ""
-	if s.console != nil {
-		console = s.console.url
-	}
-	if s.a.Screen.JSON {
-		return json.NewEncoder(s.out).Encode(serverStarted{
-			Endpoint: s.gateway.endpoint(), Console: console, Cluster: w.Cluster.String(), Machine: s.machine.Name(), Disks: w.Disks, Endpoints: w.Endpoints,
-			AccessKey: w.AccessKey, SecretKey: w.SecretKey, RecoveryKey: w.RecoveryKey, Join: w.Join, Token: w.Token, Keys: s.madeKeys,
+func printWelcome(a *app.App, out io.Writer, w server.Started, region string) error {
+	if a.Screen.JSON {
+		return json.NewEncoder(out).Encode(serverStarted{
+			Endpoint: w.Endpoint, Console: w.Console, Cluster: w.Cluster.String(), Machine: w.Machine, Disks: w.Disks, Endpoints: w.Endpoints,
+			AccessKey: w.AccessKey, SecretKey: w.SecretKey, RecoveryKey: w.RecoveryKey, Join: w.Join, Token: w.Token, Keys: w.CreatedKeys,
 		})
 	}
 	b := &strings.Builder{}
-	fmt.Fprintf(b, "\nAshlar serves S3 at %s\n\n  machine  %s\n  disks    %s\n  cluster  %s\n", s.gateway.endpoint(), s.machine.Name(), strings.Join(w.Disks, " "), w.Cluster)
-	if console != "" {
-		fmt.Fprintf(b, "  console  %s\n", console)
+	fmt.Fprintf(b, "\nAshlar serves S3 at %s\n\n  machine  %s\n  disks    %s\n  cluster  %s\n", w.Endpoint, w.Machine, strings.Join(w.Disks, " "), w.Cluster)
+	if w.Console != "" {
+		fmt.Fprintf(b, "  console  %s\n", w.Console)
 	}
 	b.WriteString("\n")
-	if s.consoleLink != "" {
-		b.WriteString(describeLink(s.consoleLink) + "\n")
-	} else if console != "" {
-		fmt.Fprintf(b, "`ashlar console link %s` signs you in to the console.\n\n", console)
+	if w.ConsoleLink != "" {
+		b.WriteString(describeLink(w.ConsoleLink) + "\n")
+	} else if w.Console != "" {
+		fmt.Fprintf(b, "`ashlar console link %s` signs you in to the console.\n\n", w.Console)
 	}
 	if w.AccessKey != "" {
 		fmt.Fprintf(b, "The first key may use all buckets. Its secret is shown only now; `ashlar key create` makes more.\n\n"+
 			"  export AWS_ENDPOINT_URL=%s AWS_REGION=%s\n  export AWS_ACCESS_KEY_ID=%s\n  export AWS_SECRET_ACCESS_KEY=%s\n  aws s3 mb s3://docs\n\n",
-			s.gateway.endpoint(), s.flags.gateway.region, w.AccessKey, w.SecretKey)
+			w.Endpoint, region, w.AccessKey, w.SecretKey)
 	}
-	for _, key := range s.madeKeys {
+	for _, key := range w.CreatedKeys {
 		fmt.Fprintf(b, "The key %s of --setup. Its secret is shown only now.\n\n  AWS_ACCESS_KEY_ID=%s\n  AWS_SECRET_ACCESS_KEY=%s\n\n", protocol.Quote(key.Name), key.ID, key.Secret)
 	}
-	if s.gateway.usesClusterCA() {
+	if w.UsesClusterCA {
 		b.WriteString("S3 clients need the certificate of the cluster's CA:\n\n  ashlar certificate ca > ashlar-ca.pem\n  export AWS_CA_BUNDLE=$PWD/ashlar-ca.pem\n\n")
 	}
 	switch {
@@ -68,16 +67,11 @@ func (s *runningServer) printWelcome(w machine.Welcome) error {
 	}
 	if w.Token != "" {
 		fmt.Fprintf(b, "This adds a machine. The token is for %d machines and %.0f hours; `ashlar token create --machine` makes another.\n\n  %s\n\n",
-			machine.InvitedMachines, metaserver.InvitationTime.Hours(), joinLine(w.Join, w.Token))
+			machine.InvitedMachines, metaserver.InvitationTime.Hours(), server.JoinLine(w.Join, w.Token))
 	}
-	if s.a.HasOtherLogin(w.Endpoints) {
+	if a.HasOtherLogin(w.Endpoints) {
 		fmt.Fprintf(b, "`ashlar` commands use your login to another cluster. For this one, add --endpoints %s\n\n", w.Endpoints[0])
 	}
-	_, err := s.out.Write([]byte(b.String()))
+	_, err := out.Write([]byte(b.String()))
 	return err
-}
-
-// joinLine returns the command that adds a machine.
-func joinLine(address, token string) string {
-	return "ashlar server DIR... --listen HOST --join " + address + " --token " + token
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -116,7 +116,7 @@ func listSnapshots(ctx context.Context, a *app.App, c *client.Client, bucket str
 	}
 	// A key may read the past of a bucket, and not its settings.
 	if b, err := c.Bucket(ctx, bucket); err == nil && b.SnapshotSchedule.Every > 0 {
-		a.Screen.Printf("schedule: %s\n", apply.ScheduleText(b.SnapshotSchedule))
+		a.Screen.Printf("schedule: %s\n", bucketsetting.ScheduleText(b.SnapshotSchedule))
 	}
 	if !past.HorizonTime.IsZero() {
 		a.Screen.Printf("the trash covers every moment since %s (version %s)\n", past.HorizonTime.Local().Format(time.DateTime), past.Horizon)

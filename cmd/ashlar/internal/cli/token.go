@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
@@ -60,7 +61,7 @@ func tokenCreateCommand(a *app.App) *cobra.Command {
 					a.Screen.Printf("%s\n", t.Token)
 					return nil
 				}
-				a.Screen.Printf("%s\n", joinLine(machine.ShortAddress(addr), t.Token))
+				a.Screen.Printf("%s\n", server.JoinLine(machine.ShortAddress(addr), t.Token))
 				if host, _, _ := net.SplitHostPort(addr); net.ParseIP(host).IsLoopback() {
 					a.Screen.Notef("ashlar: warning: other machines cannot reach %s; start this one with --listen HOST first", host)
 				}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -41,7 +41,7 @@ func listSnapshots(r *web.Request) error {
 		v.Rows, v.Pager = v.Rows[:web.PageRows], r.Pager(v.Rows[web.PageRows-1].Name)
 	}
 	if s := p.Settings.SnapshotSchedule; s.Every > 0 {
-		v.Schedule = apply.ScheduleText(s)
+		v.Schedule = bucketsetting.ScheduleText(s)
 	}
 	u, err := r.Client.Usage(r.Context(), p.Bucket)
 	if v.Kept = u.Snapshots; err != nil && !isRefusal(err) {

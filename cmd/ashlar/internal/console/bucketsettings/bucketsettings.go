@@ -14,7 +14,7 @@ import (
 	"embed"
 	"html/template"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 )
 
@@ -37,12 +37,12 @@ func Section() web.Section {
 		{Pattern: "POST /buckets/{bucket}/settings/policy", Handle: savePolicy},
 		{Pattern: "POST /buckets/{bucket}/settings/policy/remove", Handle: removePolicy},
 	}
-	for _, s := range plainSettings {
-		routes = append(routes, web.Route{Pattern: "POST /buckets/{bucket}/settings/" + s.name, Handle: s.save})
+	for _, s := range bucketsetting.All {
+		if s.Label != "" {
+			routes = append(routes, web.Route{Pattern: "POST /buckets/{bucket}/settings/" + s.Name, Handle: plainSetting{s}.save})
+		}
 	}
 	return web.Section{Files: files, Routes: routes, Funcs: template.FuncMap{
-		"keepText": apply.TrashText, "quotaText": apply.QuotaText, "objectQuotaText": apply.ObjectQuotaText,
-		"scheduleText": apply.ScheduleText, "sizeText": sizeText, "actionText": actionText,
-		"codeText": apply.CodeText, "blockSizeText": apply.BlockSizeText,
+		"setting": settingText, "quotaText": bucketsetting.QuotaText, "sizeText": sizeText, "actionText": actionText,
 	}}
 }

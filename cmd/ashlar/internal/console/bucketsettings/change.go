@@ -2,38 +2,25 @@ package bucketsettings
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// plainSetting is a setting whose form has one value. name is that of its flag.
-type plainSetting struct{ name, subject string }
-
-var plainSettings = []plainSetting{
-	{"versioning", "versioning"},
-	{"trash", "the time in the trash"},
-	{"snapshots", "the snapshot schedule"},
-	{"lock", "object lock"},
-	{"retention", "the default retention"},
-	{"copies", "the replication factor"},
-	{"code", "the erasure code"},
-	{"block-size", "the block size"},
-	{"quota", "the size quota"},
-	{"quota-objects", "the object quota"},
-	{"feed", "the time in the change feed"},
-}
+// plainSetting is a setting whose form has one value.
+type plainSetting struct{ bucketsetting.Setting }
 
 func (s plainSetting) save(r *web.Request) error {
 	var change client.BucketChange
-	if err := apply.ParseBucketSetting(s.name, s.readValue(r), &change); err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "%s is %s", s.subject, err.Error())
+	if err := s.ParseFlag(s.readValue(r), &change); err != nil {
+		return protocol.Errorf(protocol.InvalidArgument, "%s is %s", s.Label, err.Error())
 	}
-	change.AcceptZoneLoss = s.name == "code" && r.PostFormValue("accept-zone-loss") != ""
+	change.AcceptZoneLoss = s.Name == "code" && r.PostFormValue("accept-zone-loss") != ""
 	if isIrreversible(change) {
 		if err := r.Confirm(r.PathValue("bucket")); err != nil {
 			return err
@@ -42,7 +29,7 @@ func (s plainSetting) save(r *web.Request) error {
 	if err := setBucket(r, change); err != nil {
 		return err
 	}
-	toast := "Changed " + s.subject
+	toast := "Changed " + s.Label
 	if change.Redundancy != nil {
 		if warning := report.WarnOfFewNodes(r.DirectContext(), r.Direct, *change.Redundancy); warning != "" {
 			toast += ". " + web.Sentence(warning)
@@ -54,7 +41,7 @@ func (s plainSetting) save(r *web.Request) error {
 // readValue returns the text that the flag would have.
 func (s plainSetting) readValue(r *web.Request) string {
 	value := strings.TrimSpace(r.PostFormValue("value"))
-	if s.name == "retention" && value != "none" {
+	if s.Name == "retention" && value != "none" {
 		value += ":" + strings.TrimSpace(r.PostFormValue("period")) + r.PostFormValue("unit")
 	}
 	return value
@@ -115,4 +102,13 @@ func replace(r *web.Request, setting client.Setting) error {
 // readText undoes what browsers do to the line breaks of a text area.
 func readText(r *web.Request) string {
 	return strings.ReplaceAll(r.PostFormValue("text"), "\r\n", "\n")
+}
+
+// settingText returns the value of a form.
+func settingText(name string, b client.Bucket) (string, error) {
+	s, found := bucketsetting.Find(name)
+	if !found {
+		return "", fmt.Errorf("bucketsetting.All has no row %q", name)
+	}
+	return s.Text(b), nil
 }

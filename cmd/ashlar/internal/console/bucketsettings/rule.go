@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -188,5 +188,5 @@ func sizeText(size *int64) string {
 	case *size == 0:
 		return "0 B"
 	}
-	return apply.QuotaText(*size)
+	return bucketsetting.QuotaText(*size)
 }

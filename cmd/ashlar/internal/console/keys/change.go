@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -51,7 +52,7 @@ func editKey(r *web.Request) error {
 	if q.Grants, err = parseGrants(r.PostFormValue("allow")); err != nil {
 		return err
 	}
-	if *q.Owner, err = apply.ParseOwner(readTrimmed(r, "owner")); err != nil {
+	if *q.Owner, err = bucketsetting.ParseOwner(readTrimmed(r, "owner")); err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "the owner is %w", err)
 	}
 	// Another text would cancel the key's jobs, even if only its white space differs.

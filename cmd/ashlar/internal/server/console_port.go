@@ -1,4 +1,4 @@
-package cli
+package server
 
 import (
 	"cmp"
@@ -13,25 +13,24 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 )
 
-// consolePort is the open port of a console.
-type consolePort struct {
+// ConsolePort is the open port of a console.
+type ConsolePort struct {
 	listeners []net.Listener
 	// scheme has the certificate, the rules for plain HTTP, the proxies and the logger.
 	scheme gateway.Config
-	// url is where browsers connect.
-	url string
+	url    string
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
 
-// openConsolePort listens on address. publicURL replaces the port's own URL, unless it is "".
-func openConsolePort(address, publicURL string, scheme gateway.Config) (*consolePort, error) {
+// OpenConsolePort listens on address. publicURL replaces the port's own URL, unless it is "".
+func OpenConsolePort(address, publicURL string, scheme gateway.Config) (*ConsolePort, error) {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	p := &consolePort{listeners: []net.Listener{listener}, scheme: scheme, stop: func() {}}
+	p := &ConsolePort{listeners: []net.Listener{listener}, scheme: scheme, stop: func() {}}
 	at := listener.Addr().(*net.TCPAddr)
 	own, isOwn := scheme.Certificate.(*gateway.Certificate)
 	isForHere := isOwn && own.HostFor(at.IP.String()) == at.IP.String()
@@ -44,12 +43,15 @@ func openConsolePort(address, publicURL string, scheme gateway.Config) (*console
 			p.listeners = append(p.listeners, local)
 		}
 	}
-	p.url = cmp.Or(publicURL, endpointOf(listener, p.scheme.Certificate))
+	p.url = cmp.Or(publicURL, EndpointOf(listener, p.scheme.Certificate))
 	return p, nil
 }
 
-// start serves a console until close. It completes cfg from the port.
-func (p *consolePort) start(ctx context.Context, cfg web.Config, history *overview.History) (*console.Console, error) {
+// URL returns where browsers connect.
+func (p *ConsolePort) URL() string { return p.url }
+
+// Start serves a console until Close. It completes cfg from the port.
+func (p *ConsolePort) Start(ctx context.Context, cfg web.Config, history *overview.History) (*console.Console, error) {
 	cfg.URL, cfg.Logger = p.url, p.scheme.S3.Logger
 	cfg.ProxiedClient = p.scheme.S3.TrustedProxies.ClientOf
 	c, err := console.New(cfg, history)
@@ -67,8 +69,8 @@ func (p *consolePort) start(ctx context.Context, cfg web.Config, history *overvi
 	return c, nil
 }
 
-// close returns when the console uses its client no more. p may be nil.
-func (p *consolePort) close() {
+// Close returns when the console uses its client no more. p may be nil.
+func (p *ConsolePort) Close() {
 	if p == nil {
 		return
 	}

@@ -1,19 +1,17 @@
-package apply
+package bucketsetting
 
 import (
-	"context"
 	"fmt"
 	"math"
 	"strconv"
 	"strings"
 
-	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// ParseQuota reads a size, or off, which is 0. It refuses 0 itself, which some read as no limit and others as no space.
-func ParseQuota(input string) (int64, error) {
+// parseQuota reads a size, or off, which is 0. It refuses 0 itself, which some read as no limit and others as no space.
+func parseQuota(input string) (int64, error) {
 	if strings.EqualFold(input, "off") {
 		return 0, nil
 	}
@@ -24,7 +22,7 @@ func ParseQuota(input string) (int64, error) {
 	return int64(n), nil
 }
 
-// QuotaText returns a text that ParseQuota reads as exactly n, with the unit that needs the fewest digits.
+// QuotaText returns a text that parseQuota reads as exactly n, with the unit that needs the fewest digits.
 func QuotaText(n int64) string {
 	if n == 0 {
 		return "off"
@@ -41,8 +39,8 @@ func QuotaText(n int64) string {
 	return fmt.Sprintf("%d %s", number, unit)
 }
 
-// ParseObjectQuota reads a number of objects, or off, which is 0.
-func ParseObjectQuota(text string) (int64, error) {
+// parseObjectQuota reads a number of objects, or off, which is 0.
+func parseObjectQuota(text string) (int64, error) {
 	if strings.EqualFold(text, "off") {
 		return 0, nil
 	}
@@ -53,28 +51,10 @@ func ParseObjectQuota(text string) (int64, error) {
 	return n, nil
 }
 
-// ObjectQuotaText returns the text that ParseObjectQuota reads as n.
+// ObjectQuotaText returns the text that parseObjectQuota reads as n.
 func ObjectQuotaText(n int64) string {
 	if n == 0 {
 		return "off"
 	}
 	return strconv.FormatInt(n, 10)
-}
-
-func (b bucket) quota(ctx context.Context) (int64, error) {
-	present, err := b.client.Bucket(ctx, b.name)
-	return present.Quota.Bytes, err
-}
-
-func (b bucket) setQuota(ctx context.Context, bytes int64) error {
-	return b.Change(ctx, client.BucketChange{QuotaBytes: &bytes})
-}
-
-func (b bucket) objectQuota(ctx context.Context) (int64, error) {
-	present, err := b.client.Bucket(ctx, b.name)
-	return present.Quota.Objects, err
-}
-
-func (b bucket) setObjectQuota(ctx context.Context, objects int64) error {
-	return b.Change(ctx, client.BucketChange{QuotaObjects: &objects})
 }

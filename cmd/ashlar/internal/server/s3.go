@@ -1,9 +1,8 @@
-package cli
+package server
 
 import (
 	"context"
 	"io"
-	"log/slog"
 	"net"
 	"strconv"
 
@@ -13,6 +12,19 @@ import (
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
+
+// GatewayConfig is what the gateways of `ashlar s3` and `ashlar server` share.
+type GatewayConfig struct {
+	// S3 needs a logger.
+	S3     s3.Config
+	Limits gateway.Limits
+	// Certificate is the user's own, or nil.
+	Certificate *gateway.Certificate
+	// AllowHTTP accepts plain HTTP from other machines.
+	AllowHTTP bool
+	// AccessLog is a file, and MetricsListen an address on loopback. Both may be "".
+	AccessLog, MetricsListen string
+}
 
 // gatewayPlace says where a gateway listens.
 type gatewayPlace struct {
@@ -33,8 +45,8 @@ type gatewayMachine struct {
 	metrics *gateway.Metrics
 }
 
-// openGateway is a gateway whose ports and files are open.
-type openGateway struct {
+// Gateway is a gateway whose ports and files are open.
+type Gateway struct {
 	cfg      gateway.Config
 	listener net.Listener
 	// url is where clients connect.
@@ -42,38 +54,36 @@ type openGateway struct {
 	closers []io.Closer
 }
 
-// open opens the ports and the access log. check must have been called.
-func (f *gatewayFlags) open(place gatewayPlace, logger *slog.Logger) (*openGateway, error) {
-	g := &openGateway{cfg: gateway.Config{
-		S3: s3.Config{
-			Domain: f.domain, Region: f.region, KeepUploads: f.keepUploads, AllowPublic: f.allowPublic, Logger: logger,
-			StallTimeout: f.stallTimeout, NoSignatureV2: f.noSignatureV2, TrustedProxies: f.proxies,
-			// Without these two, plain HTTP can only come from a proxy on this machine.
-			OnlyTrustedProxies: f.allowHTTP || place.machine != nil,
-		},
-		Limits: f.limits, AllowHTTP: f.allowHTTP, AllowLocalHTTP: place.machine != nil,
-	}}
-	if f.certificate != nil {
-		g.cfg.Certificate = f.certificate
+// OpenGateway opens the ports and the access log of a gateway that runs by itself. address is that of --listen.
+func OpenGateway(address string, cfg GatewayConfig) (*Gateway, error) {
+	return openGatewayAt(gatewayPlace{address: address, flag: "listen"}, cfg)
+}
+
+func openGatewayAt(place gatewayPlace, cfg GatewayConfig) (*Gateway, error) {
+	g := &Gateway{cfg: gateway.Config{S3: cfg.S3, Limits: cfg.Limits, AllowHTTP: cfg.AllowHTTP, AllowLocalHTTP: place.machine != nil}}
+	// Without these two, plain HTTP can only come from a proxy on this machine.
+	g.cfg.S3.OnlyTrustedProxies = cfg.AllowHTTP || place.machine != nil
+	if cfg.Certificate != nil {
+		g.cfg.Certificate = cfg.Certificate
 	}
 	if place.machine != nil {
 		g.cfg.Metrics = place.machine.metrics
 	}
 	err := g.listen(place)
 	if err == nil {
-		err = g.startObserving(f.accessLog, f.metricsListen)
+		err = g.startObserving(cfg.AccessLog, cfg.MetricsListen)
 	}
 	if err != nil {
-		g.close()
-		return nil, explainPort(err, listenFlag{place.flag, place.address}, listenFlag{"metrics-listen", f.metricsListen})
+		g.Close()
+		return nil, ExplainPort(err, ListenFlag{place.flag, place.address}, ListenFlag{"metrics-listen", cfg.MetricsListen})
 	}
 	return g, nil
 }
 
-func (g *openGateway) listen(place gatewayPlace) (err error) {
+func (g *Gateway) listen(place gatewayPlace) (err error) {
 	if g.cfg.Certificate == nil && !g.cfg.AllowHTTP && place.machine == nil {
 		if err := gateway.CheckAddress(place.address, ", name a certificate with --https-cert, or accept plain HTTP with --allow-http"); err != nil {
-			return blameFlag(place.flag, err)
+			return BlameFlag(place.flag, err)
 		}
 	}
 	if g.listener, err = net.Listen("tcp", place.address); err != nil {
@@ -85,13 +95,13 @@ func (g *openGateway) listen(place gatewayPlace) (err error) {
 			return err
 		}
 	}
-	g.url = endpointOf(g.listener, g.cfg.Certificate)
+	g.url = EndpointOf(g.listener, g.cfg.Certificate)
 	return nil
 }
 
 // reachBeyondLoopback gives the gateway of a machine a certificate, and keeps the address on loopback that its clients
 // have used so far.
-func (g *openGateway) reachBeyondLoopback(place gatewayPlace, at *net.TCPAddr) error {
+func (g *Gateway) reachBeyondLoopback(place gatewayPlace, at *net.TCPAddr) error {
 	logger := g.cfg.S3.Logger
 	named, _, _ := net.SplitHostPort(place.address)
 	hosts := []string{place.machine.host, named, at.IP.String()}
@@ -117,18 +127,18 @@ func (g *openGateway) reachBeyondLoopback(place gatewayPlace, at *net.TCPAddr) e
 }
 
 // startObserving opens the access log and the port for metrics, as far as they are wanted.
-func (g *openGateway) startObserving(accessLog, metricsListen string) error {
+func (g *Gateway) startObserving(accessLog, metricsListen string) error {
 	var observers []func(s3.Served)
 	if accessLog != "" {
 		log, err := gateway.OpenAccessLog(accessLog, g.cfg.S3.Logger)
 		if err != nil {
-			return blameFlag("access-log", err)
+			return BlameFlag("access-log", err)
 		}
 		observers, g.closers = append(observers, log.Write), append(g.closers, log)
 	}
 	if metricsListen != "" {
 		if err := gateway.CheckAddress(metricsListen, ""); err != nil {
-			return blameFlag("metrics-listen", err)
+			return BlameFlag("metrics-listen", err)
 		}
 		listener, err := net.Listen("tcp", metricsListen)
 		if err != nil {
@@ -151,18 +161,18 @@ func (g *openGateway) startObserving(accessLog, metricsListen string) error {
 	return nil
 }
 
-// endpoint returns the URL for S3 clients.
-func (g *openGateway) endpoint() string { return g.url }
+// URL returns the URL for S3 clients.
+func (g *Gateway) URL() string { return g.url }
 
-// usesClusterCA reports whether clients of endpoint need the certificate of the cluster's CA.
-func (g *openGateway) usesClusterCA() bool {
+// usesClusterCA reports whether clients of URL need the certificate of the cluster's CA.
+func (g *Gateway) usesClusterCA() bool {
 	_, issued := g.cfg.Certificate.(*gateway.IssuedCertificate)
 	return issued
 }
 
-// serve serves S3 clients until ctx is done. It responds to health checks while connect waits for the cluster, and then calls
-// ready. The client must stay open until serve has returned.
-func (g *openGateway) serve(ctx context.Context, connect func(context.Context) (*client.Client, s3.Keys, error), ready func() error) error {
+// Serve serves S3 clients until ctx is done. It responds to health checks while connect waits for the cluster, and then calls
+// ready. The client must stay open until Serve has returned.
+func (g *Gateway) Serve(ctx context.Context, connect func(context.Context) (*client.Client, s3.Keys, error), ready func() error) error {
 	cfg := g.cfg
 	cfg.Connect = connect
 	cfg.Ready = func() error {
@@ -172,13 +182,15 @@ func (g *openGateway) serve(ctx context.Context, connect func(context.Context) (
 	return gateway.Serve(ctx, g.listener, cfg)
 }
 
-func (g *openGateway) close() {
+// Close closes the ports and the access log.
+func (g *Gateway) Close() {
 	for _, c := range g.closers {
 		_ = c.Close()
 	}
 }
 
-func openClusterKeys(ctx context.Context, c *client.Client) (s3.Keys, error) {
+// OpenClusterKeys returns the cluster's access keys, with which a gateway checks signatures.
+func OpenClusterKeys(ctx context.Context, c *client.Client) (s3.Keys, error) {
 	keys, err := s3.NewClusterKeys(ctx, c)
 	if protocol.KindOf(err) == protocol.Unauthorized {
 		err = protocol.Errorf(protocol.Unauthorized, "the gateway may not check the keys of clients: give it a key from `ashlar key create --allow gateway`, or the rights of an operator, or name one key with --key-file: %w", err)
@@ -189,9 +201,9 @@ func openClusterKeys(ctx context.Context, c *client.Client) (s3.Keys, error) {
 	return keys, nil
 }
 
-// endpointOf returns the URL of a gateway. If it listens on all addresses, that is the one on loopback, or the name in
+// EndpointOf returns the URL of a gateway. If it listens on all addresses, that is the one on loopback, or the name in
 // the certificate.
-func endpointOf(listener net.Listener, certificate gateway.CertificateSource) string {
+func EndpointOf(listener net.Listener, certificate gateway.CertificateSource) string {
 	host, port, _ := net.SplitHostPort(listener.Addr().String())
 	if net.ParseIP(host).IsUnspecified() {
 		host = "127.0.0.1"

@@ -1,4 +1,4 @@
-package apply
+package bucketsetting
 
 import "testing"
 
@@ -11,13 +11,13 @@ func TestScheduleText(t *testing.T) {
 		"every=10m,last=1":         "every=10m,last=1",
 		"every=1d10s,last=1":       "every=1d10s,last=1",
 	} {
-		s, err := ParseSchedule(text)
-		if again, _ := ParseSchedule(want); err != nil || ScheduleText(s) != want || again != s {
+		s, err := parseSchedule(text)
+		if again, _ := parseSchedule(want); err != nil || ScheduleText(s) != want || again != s {
 			t.Errorf("%q is %s: %v", text, ScheduleText(s), err)
 		}
 	}
 	for _, text := range []string{"", "last=3", "every=1h", "daily=0", "every=1s,last=1", "daily=-1", "daily", "daily=1,daily=2", "monthly=1", "hourly=501"} {
-		if s, err := ParseSchedule(text); err == nil {
+		if s, err := parseSchedule(text); err == nil {
 			t.Errorf("%q is %+v", text, s)
 		}
 	}

@@ -1,4 +1,4 @@
-package cli
+package server
 
 import (
 	"cmp"
@@ -7,50 +7,42 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/spf13/pflag"
-
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
-	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 )
 
-// serverConsoleFlags are the flags of `ashlar server` for its console.
-type serverConsoleFlags struct {
-	listen, url string
-	off         bool
-}
-
-func (f *serverConsoleFlags) bind(flags *pflag.FlagSet) {
-	flags.StringVar(&f.listen, "console-listen", "", "`address` of the console for browsers (default: port 7490 at the host of --listen)")
-	flags.StringVar(&f.url, "console-url", "", consoleURLUsage)
-	flags.BoolVar(&f.off, "no-console", false, "serve no console")
+// ConsoleConfig describes the console of `ashlar server`.
+type ConsoleConfig struct {
+	// Listen is its address, and URL where browsers reach it. Both may be "" for the default.
+	Listen, URL string
+	Off         bool
 }
 
 // openConsole opens the console's port, with the gateway's certificate. The default port may belong to another program,
 // in a set-up that is older than the console. Then the store runs without a console.
 func (s *runningServer) openConsole() (err error) {
-	f := s.flags.console
-	if f.off {
+	f := s.cfg.Console
+	if f.Off {
 		return nil
 	}
-	host := s.flags.cfg.Listen
+	host := s.cfg.Machine.Listen
 	if host == "" || s.gateway.listener.Addr().(*net.TCPAddr).IP.IsLoopback() {
 		host = "127.0.0.1" // who keeps S3 behind a proxy expects no other port that takes keys
 	}
-	address := cmp.Or(f.listen, net.JoinHostPort(host, strconv.Itoa(s.flags.cfg.BasePort+machine.ConsolePort)))
+	address := cmp.Or(f.Listen, net.JoinHostPort(host, strconv.Itoa(s.cfg.Machine.BasePort+machine.ConsolePort)))
 	if scheme := s.gateway.cfg; scheme.Certificate == nil && !scheme.AllowHTTP && gateway.CheckAddress(address, "") != nil {
 		err = protocol.Errorf(protocol.InvalidArgument, "the console uses the S3 gateway's certificate, and that has none; put --console-listen on loopback, or add --https-cert or --allow-http")
 	} else {
-		s.console, err = openConsolePort(address, f.url, scheme)
+		s.console, err = OpenConsolePort(address, f.URL, scheme)
 	}
-	if err = explainPort(err, listenFlag{"console-listen", address}); err != nil && f.listen == "" {
+	if err = ExplainPort(err, ListenFlag{"console-listen", address}); err != nil && f.Listen == "" {
 		s.logger.Warn("the console is not served", "error", err)
 		return nil
 	}
@@ -72,15 +64,15 @@ func (s *runningServer) startConsole(ctx context.Context, c *client.Client) erro
 	}
 	cfg := web.Config{
 		Client: c, OpenWithKey: s.machine.OpenClientWithKey, Invite: s.invite,
-		S3: web.Gateway{Endpoint: s.gateway.endpoint(), Region: s.flags.gateway.region},
+		S3: web.Gateway{Endpoint: s.gateway.URL(), Region: s.cfg.Gateway.S3.Region},
 	}
 	if certificate := s.gateway.cfg.Certificate; certificate != nil {
 		cfg.S3.HTTP = gateway.NewOwnClient(certificate)
 	}
 	history := overview.NewHistory(s.machine.GrowthFile(), s.traffic)
 	history.FileSystems = s.machine.FileSystems
-	started, err := s.console.start(ctx, cfg, history)
-	if err == nil && terminal.IsTerminal(s.out) { // everything else may be a log
+	started, err := s.console.Start(ctx, cfg, history)
+	if err == nil && s.cfg.Interactive {
 		s.consoleLink = started.NewLink()
 	}
 	return err
@@ -91,5 +83,10 @@ func (s *runningServer) invite(ctx context.Context, key access.Key) (string, err
 		return "", protocol.Errorf(protocol.PreconditionFailed, "this machine listens on loopback, so no other can reach it; start it again with `--listen HOST`")
 	}
 	address, token, err := s.machine.Invite(ctx, key, 1, metaserver.InvitationTime)
-	return joinLine(address, token), err
+	return JoinLine(address, token), err
+}
+
+// JoinLine returns the command that adds a machine.
+func JoinLine(address, token string) string {
+	return "ashlar server DIR... --listen HOST --join " + address + " --token " + token
 }

@@ -1,8 +1,7 @@
-package apply
+package bucketsetting
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -25,9 +24,9 @@ func keepRulesOf(s *client.SnapshotSchedule) []keepRule {
 	return []keepRule{{"last", &s.Last, 0}, {"hourly", &s.Hourly, time.Hour}, {"daily", &s.Daily, 24 * time.Hour}, {"weekly", &s.Weekly, 7 * 24 * time.Hour}}
 }
 
-// ParseSchedule reads off, or rules such as every=15m,last=4,hourly=24. Without every, the interval is the shortest
+// parseSchedule reads off, or rules such as every=15m,last=4,hourly=24. Without every, the interval is the shortest
 // period that has a rule.
-func ParseSchedule(input string) (s client.SnapshotSchedule, err error) {
+func parseSchedule(input string) (s client.SnapshotSchedule, err error) {
 	if strings.EqualFold(input, "off") {
 		return s, nil
 	}
@@ -68,7 +67,7 @@ func ParseSchedule(input string) (s client.SnapshotSchedule, err error) {
 	return s, nil
 }
 
-// ScheduleText returns a text that ParseSchedule reads as s.
+// ScheduleText returns a text that parseSchedule reads as s.
 func ScheduleText(s client.SnapshotSchedule) string {
 	if s.Every == 0 {
 		return "off"
@@ -80,21 +79,4 @@ func ScheduleText(s client.SnapshotSchedule) string {
 		}
 	}
 	return line
-}
-
-func (b bucket) schedule(ctx context.Context) (client.SnapshotSchedule, error) {
-	present, err := b.client.Bucket(ctx, b.name)
-	return present.SnapshotSchedule, err
-}
-
-func (b bucket) setSchedule(ctx context.Context, s client.SnapshotSchedule) error {
-	return b.Change(ctx, client.BucketChange{SnapshotSchedule: &s})
-}
-
-// refuseFewerSnapshots keeps a file from deleting snapshots, or from ending the protection of a bucket.
-func (b bucket) refuseFewerSnapshots(_ context.Context, old, next client.SnapshotSchedule) (string, error) {
-	if next.Last >= old.Last && next.Hourly >= old.Hourly && next.Daily >= old.Daily && next.Weekly >= old.Weekly {
-		return "", nil
-	}
-	return fmt.Sprintf("the bucket would keep fewer snapshots; to do that on purpose, run `ashlar bucket set %s --snapshots %s`", b.name, ScheduleText(next)), nil
 }

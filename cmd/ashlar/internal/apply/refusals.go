@@ -1,0 +1,88 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/metaserver/api/findings"
+)
+
+// refusal returns why a file must not make a change and how to make it on purpose, or "". old is the bucket before it.
+type refusal func(ctx context.Context, c *client.Client, old client.Bucket, next client.BucketChange) (string, error)
+
+// refusals has the rules for the settings of bucketsetting.All that have one.
+var refusals = map[string]refusal{
+	"trash":      refuseShorterTrash,
+	"code":       refuseUnfitCode,
+	"versioning": refuseLessVersioning,
+	"lock":       refuseUnlocking,
+	"feed":       refuseFeedOff,
+	"snapshots":  refuseFewerSnapshots,
+}
+
+// refuseShorterTrash protects a trash that is in use. The objects in it would keep their date, but what is deleted
+// from now on would be gone earlier.
+func refuseShorterTrash(ctx context.Context, c *client.Client, old client.Bucket, next client.BucketChange) (string, error) {
+	if *next.TrashKeep > old.TrashKeep {
+		return "", nil
+	}
+	for _, err := range c.ListDeleted(ctx, old.Name, client.WithPageSize(1)) {
+		return fmt.Sprintf("the trash is in use, and would discard deleted objects earlier; to do that on purpose, run `ashlar bucket set %s --trash %s`", old.Name, bucketsetting.KeepText(*next.TrashKeep)), err
+	}
+	return "", nil
+}
+
+// refuseUnfitCode finds beforehand what the metaservers would refuse. So a server that starts before the other machines
+// have joined only warns.
+func refuseUnfitCode(ctx context.Context, c *client.Client, old client.Bucket, next client.BucketChange) (string, error) {
+	code := *next.Code
+	if code == 0 {
+		return "", nil
+	}
+	status, err := c.Status(ctx)
+	if err != nil {
+		return "", err
+	}
+	switch fit := findings.FitOf(code, status.GetNodes()); {
+	case fit.Nodes < code.Pieces():
+		return fmt.Sprintf("this needs %d nodes, and the cluster has %d; add nodes first", code.Pieces(), fit.Nodes), nil
+	case fit.LosesZone():
+		return fmt.Sprintf("this would not survive the loss of a zone; to do that on purpose, run `ashlar bucket set %s --code %s --accept-zone-loss`", old.Name, code), nil
+	}
+	return "", nil
+}
+
+func refuseLessVersioning(_ context.Context, _ *client.Client, old client.Bucket, next client.BucketChange) (string, error) {
+	switch {
+	case next.Versioning == client.VersioningOff:
+		return "versioning cannot be turned off again, only suspended", nil
+	case old.Versioning == client.VersioningEnabled:
+		return fmt.Sprintf("objects that are overwritten or deleted would no longer be kept; to do that on purpose, run `ashlar bucket set %s --versioning suspended`", old.Name), nil
+	}
+	return "", nil
+}
+
+func refuseUnlocking(_ context.Context, _ *client.Client, _ client.Bucket, next client.BucketChange) (string, error) {
+	if next.ObjectLock {
+		return "", nil
+	}
+	return "object lock cannot be turned off; `retention: none` stops the locking of new versions", nil
+}
+
+func refuseFeedOff(_ context.Context, _ *client.Client, old client.Bucket, next client.BucketChange) (string, error) {
+	if *next.FeedKeep > 0 {
+		return "", nil
+	}
+	return fmt.Sprintf("its readers would lose up to %s of events; to do that on purpose, run `ashlar bucket set %s --feed off`", text.Duration(old.FeedKeep), old.Name), nil
+}
+
+func refuseFewerSnapshots(_ context.Context, _ *client.Client, old client.Bucket, next client.BucketChange) (string, error) {
+	from, to := old.SnapshotSchedule, *next.SnapshotSchedule
+	if to.Last >= from.Last && to.Hourly >= from.Hourly && to.Daily >= from.Daily && to.Weekly >= from.Weekly {
+		return "", nil
+	}
+	return fmt.Sprintf("the bucket would keep fewer snapshots; to do that on purpose, run `ashlar bucket set %s --snapshots %s`", old.Name, bucketsetting.ScheduleText(to)), nil
+}

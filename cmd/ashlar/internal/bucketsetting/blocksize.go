@@ -1,0 +1,29 @@
+package bucketsetting
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// parseBlockSize reads the size of a bucket's blocks, or default, which is 0.
+func parseBlockSize(input string) (int, error) {
+	if strings.EqualFold(input, "default") {
+		return 0, nil
+	}
+	n, err := text.ParseSize(input)
+	if err != nil || n < protocol.MinBucketBlockSize || n > protocol.MaxBucketBlockSize {
+		return 0, fmt.Errorf("a size from %s to %s, or default; not %s", blockSizeText(protocol.MinBucketBlockSize), blockSizeText(protocol.MaxBucketBlockSize), protocol.Quote(input))
+	}
+	return int(n), nil
+}
+
+// blockSizeText returns a text that parseBlockSize reads as exactly n.
+func blockSizeText(n int) string {
+	if n == 0 {
+		return "default"
+	}
+	return QuotaText(int64(n))
+}

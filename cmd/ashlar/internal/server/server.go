@@ -1,0 +1,209 @@
+// Package server assembles and runs `ashlar server`: the roles of one machine, the S3 gateway and the console.
+//
+// [Run] is the whole server. `ashlar s3`, `ashlar console` and `ashlar dev` use its parts: [OpenGateway] and
+// [OpenConsolePort]. Flags and printing are in package cli; errors name the flag that the user must change.
+//
+// The packages below it:
+//
+//   - machine has the disks and roles of one machine.
+//   - peers agrees on who founds a cluster.
+//   - gateway is the listener around the S3 gateway.
+//   - systemd sends readiness messages.
+//   - lostlines counts log lines that could not be written.
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+)
+
+// Config describes one run of `ashlar server`.
+type Config struct {
+	// Machine has the logger of the whole server.
+	Machine machine.Config
+	Gateway GatewayConfig
+	// S3Listen is the gateway's address, or "" for the default.
+	S3Listen string
+	Console  ConsoleConfig
+	// Setup is applied at every start.
+	Setup  *apply.Setup
+	Logins Logins
+	// Interactive is true if Announce prints to a terminal. Any other output may be a log that others read for years,
+	// so it gets neither a recovery key nor a sign-in link.
+	Interactive bool
+	// Announce is called once, when the server accepts S3 requests.
+	Announce func(Started) error
+	// Ready is called when the start is complete.
+	Ready func()
+}
+
+// Logins stores the login with which the commands of this user reach the server.
+type Logins interface {
+	SaveServerLogin(basePort int, login []byte) error
+	RemoveServerLogin(basePort int)
+}
+
+// Started is what the user needs to know after a start. Its secrets are shown only once.
+type Started struct {
+	machine.Welcome
+	Machine string
+	// Endpoint is the URL for S3 clients. With UsesClusterCA, they need the certificate of the cluster's CA.
+	Endpoint      string
+	UsesClusterCA bool
+	// Console is the console's URL and ConsoleLink a sign-in link. Both may be "".
+	Console, ConsoleLink string
+	// CreatedKeys are the keys whose secrets Setup has generated.
+	CreatedKeys []apply.Secret
+}
+
+// Run runs the server until ctx is done.
+func Run(ctx context.Context, cfg Config) error {
+	s := &runningServer{cfg: cfg, logger: cfg.Machine.Logger}
+	s.cfg.Machine.ShareLogin = s.shareLogin
+	return RunUntilStopped(ctx, s.logger, StopTimeout, s.serve)
+}
+
+// runningServer is one run of `ashlar server`.
+type runningServer struct {
+	cfg         Config
+	logger      *slog.Logger
+	machine     *machine.Machine
+	gateway     *Gateway
+	createdKeys []apply.Secret
+	// console and traffic are nil if no console is served. consoleLink is "" unless it may be printed.
+	console     *ConsolePort
+	traffic     *overview.Traffic
+	consoleLink string
+}
+
+// serve stops the gateway first, because its requests need the other roles.
+func (s *runningServer) serve(ctx context.Context) (err error) {
+	if err := s.checkListen(ctx); err != nil {
+		return err
+	}
+	metrics := gateway.NewMetrics()
+	s.cfg.Machine.GatewayMetrics = metrics.Gatherer()
+	if s.machine, err = machine.Open(s.cfg.Machine); err != nil {
+		return err
+	}
+	defer s.machine.Close()
+	address := cmp.Or(s.cfg.S3Listen, net.JoinHostPort(cmp.Or(s.cfg.Machine.Listen, "127.0.0.1"), strconv.Itoa(s.cfg.Machine.BasePort+machine.S3Port)))
+	place := gatewayPlace{address: address, flag: "s3-listen", machine: &gatewayMachine{host: s.machine.Host(), certificateFile: s.machine.HTTPSFile(), metrics: metrics}}
+	if s.gateway, err = openGatewayAt(place, s.cfg.Gateway); err != nil {
+		return err
+	}
+	defer s.gateway.Close()
+	if err := s.openConsole(); err != nil {
+		return err
+	}
+	defer s.withdrawLogin()
+	storing, stopStoring := context.WithCancel(context.WithoutCancel(ctx))
+	group, serving := errgroup.WithContext(ctx)
+	group.Go(func() error { return explainMachinePort(s.machine.Run(storing)) })
+	group.Go(func() error {
+		defer stopStoring()
+		defer s.console.Close()
+		return s.gateway.Serve(serving, s.connect, func() error { return s.announce(serving) })
+	})
+	return group.Wait()
+}
+
+func (s *runningServer) checkListen(ctx context.Context) error {
+	host := s.cfg.Machine.Listen
+	if host == "" {
+		return nil
+	}
+	if len(s.cfg.Machine.Peers) > 0 && !strings.Contains(host, ":") {
+		if err := awaitOwnName(ctx, host, s.logger); err != nil {
+			return err
+		}
+	}
+	return CheckHost(host)
+}
+
+// explainMachinePort is ExplainPort for the ports that follow from --listen and --base-port.
+func explainMachinePort(err error) error {
+	var op *net.OpError
+	if errors.As(err, &op) && op.Addr != nil && !errors.Is(err, syscall.EADDRNOTAVAIL) {
+		return ExplainPort(err, ListenFlag{"base-port", op.Addr.String()})
+	}
+	return ExplainPort(err)
+}
+
+func (s *runningServer) connect(ctx context.Context) (c *client.Client, keys s3.Keys, err error) {
+	if c, err = s.machine.AwaitClient(ctx); err != nil {
+		return nil, nil, err
+	}
+	if err := s.startConsole(ctx, c); err != nil {
+		return nil, nil, err
+	}
+	err = AwaitCluster(ctx, s.logger, WaitingForCluster, func(ctx context.Context) (err error) {
+		if err = s.setUp(ctx, c); err == nil {
+			keys, err = OpenClusterKeys(ctx, c)
+		}
+		return err
+	})
+	return c, keys, err
+}
+
+func (s *runningServer) setUp(ctx context.Context, c *client.Client) error {
+	done, err := s.cfg.Setup.Ensure(ctx, c)
+	s.createdKeys = append(s.createdKeys, done.Secrets...)
+	for _, change := range done.Changes {
+		s.logger.Info("the set-up has changed the cluster", "change", change.String())
+	}
+	for _, warning := range done.Warnings {
+		s.logger.Warn(warning)
+	}
+	return err
+}
+
+func (s *runningServer) announce(ctx context.Context) error {
+	wishes := machine.Wishes{Key: !s.cfg.Setup.HasKey(), RecoveryKey: s.cfg.Interactive, Invitation: len(s.cfg.Machine.Peers) == 0}
+	err := s.machine.Welcome(ctx, wishes, func(w machine.Welcome) error {
+		started := Started{
+			Welcome: w, Machine: s.machine.Name(), Endpoint: s.gateway.URL(), UsesClusterCA: s.gateway.usesClusterCA(),
+			ConsoleLink: s.consoleLink, CreatedKeys: s.createdKeys,
+		}
+		if s.console != nil {
+			started.Console = s.console.URL()
+		}
+		return s.cfg.Announce(started)
+	})
+	if err == nil {
+		s.cfg.Ready()
+	}
+	return err
+}
+
+// shareLogin lets the commands of this user work without a login.
+func (s *runningServer) shareLogin(text []byte) {
+	if err := s.cfg.Logins.SaveServerLogin(s.cfg.Machine.BasePort, text); err != nil {
+		login := filepath.Join(s.cfg.Machine.Disks[0].Path, "login.pem")
+		s.logger.Warn("`ashlar` commands on this machine need --endpoints, and this file in --tls-cert, --tls-key and --tls-ca", "file", login, "error", err)
+	}
+}
+
+// withdrawLogin deletes the login of a store that cannot run without this process. Otherwise
+// commands would go on using it, and not find `ashlar dev`.
+func (s *runningServer) withdrawLogin() {
+	if s.machine.Host() == "" {
+		s.cfg.Logins.RemoveServerLogin(s.cfg.Machine.BasePort)
+	}
+}
