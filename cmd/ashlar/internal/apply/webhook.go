@@ -242,16 +242,16 @@ func parseNotifications(n node) (rules []client.NotificationRule, err error) {
 
 // NotificationText writes a rule in one line.
 func NotificationText(r client.NotificationRule) string {
-	text := r.Webhook + " events=" + strings.Join(r.Events, ",")
+	line := r.Webhook + " events=" + strings.Join(r.Events, ",")
 	for _, field := range [][2]string{{"prefix", r.Prefix}, {"suffix", r.Suffix}, {"id", r.ID}} {
 		if field[1] != "" {
-			text += " " + field[0] + "=" + text.QuoteIfNeeded(field[1])
+			line += " " + field[0] + "=" + text.QuoteIfNeeded(field[1])
 		}
 	}
 	if s3event.HasWildcards(r.ARN, r.Prefix, r.Suffix) {
-		text += " (with wildcards)"
+		line += " (with wildcards)"
 	}
-	return text
+	return line
 }
 
 func showNotifications(rules []client.NotificationRule) string {
