@@ -54,7 +54,7 @@ func checkPage(t *testing.T, page, want string) {
 
 func TestCommandReferenceIsFresh(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("# Commands\n\nThis page has the help text of every command. `ashlar COMMAND --help` prints the same text.\n\n")
+	b.WriteString("# Commands\n\nThis page has the help text of every command. `ashlar COMMAND --help` prints the same text, and `ashlar help all` lists the commands by topic.\n\n")
 	root := testRoot()
 	b.WriteString("All commands have these flags:\n\n```\n" + root.PersistentFlags().FlagUsages() + "```\n")
 	describeCommand(&b, root)
