@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 )
 
 // revokedEvery is the pause between two looks for newly revoked certificates.
@@ -40,4 +41,12 @@ func (s *Server) noteKeyUses(ctx context.Context) {
 			s.cfg.Logger.Info("the last use of some keys was not noted", "error", err)
 		}
 	}
+}
+
+func (s *Server) openToken(w *record.Webhook) (string, error) {
+	sealer, err := s.secrets.Sealer()
+	if err != nil {
+		return "", err
+	}
+	return sealer.OpenToken(w)
 }

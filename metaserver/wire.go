@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
+	"github.com/ashlar/ashlar/metaserver/internal/metrics"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -22,7 +23,7 @@ import (
 
 // wire makes the servers and the dispatcher, which use the open replica.
 func (s *Server) wire() {
-	s.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), collector{s})
+	s.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	s.admin = admin.NewTLSClient(s.identity.Cluster, s.cfg.trust)
 	s.pinger = rpc.NewClient(rpc.ClientConfig{
 		Cluster: s.identity.Cluster, MaxConnsPerHost: 2, MaxAnswer: 64 << 10,
@@ -63,6 +64,11 @@ func (s *Server) wire() {
 		Device: device.Of(s.cfg.Dir), Users: s.dispatcher.Users(), Webhooks: s.dispatcher.Notifier(), BackupFailure: s.dispatcher.Backups().WhyGarbageWaits,
 	})
 	s.api.Mount(s.client)
+	s.registry.MustRegister(metrics.Collector{
+		ID: s.ID(), Replica: s.replica, API: s.api, Client: s.client, Trust: s.cfg.trust, Logger: s.cfg.Logger,
+		Refused:  map[string]*trust.Refusals{"client": &s.refused.client, "raft": &s.refused.raft, "admin": &s.refused.admin},
+		IsLeader: s.IsLeader, SilentMembers: func() int { return len(s.contacts.silent()) },
+	})
 	ports.FindKey = s.api.FindKey
 	s.adminHTTP = &http.Server{
 		Handler:           admin.New(ports),

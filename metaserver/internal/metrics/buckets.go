@@ -1,15 +1,12 @@
-package metaserver
+package metrics
 
 import (
 	"cmp"
-	"context"
 	"slices"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ashlar/ashlar/metaserver/state"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -35,14 +32,7 @@ var measuredKinds = map[string]func(*pb.BucketUsage) *pb.Amount{
 }
 
 // collectBuckets sends nothing while usage is incomplete, because a graph would show growth that is none.
-func (c collector) collectBuckets(out chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	v, err := c.s.replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
-	if err != nil {
-		return
-	}
-	defer func() { _ = v.Close() }()
+func collectBuckets(out chan<- prometheus.Metric, v state.Reader) {
 	var all []*pb.BucketUsage
 	cluster, err := state.ClusterRow(v)
 	if err == nil && cluster.GetUsageCounted() && state.ScanUsage(v, func(u *pb.BucketUsage) { all = append(all, u) }) == nil {

@@ -1,7 +1,9 @@
-package metaserver
+// Package metrics turns a metaserver's status and its state into Prometheus series.
+package metrics
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -9,15 +11,30 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ashlar/ashlar/metaserver/api"
+	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// collector reads the replica's status and the state's counters at each scrape of the
-// metrics.
-type collector struct{ s *Server }
+// Collector reads the parts of one metaserver at each scrape.
+type Collector struct {
+	ID      string
+	Replica *replica.Replica
+	API     *api.API
+	// Client serves the client port.
+	Client *rpc.Server
+	// Trust is nil without TLS.
+	Trust  *trust.Source
+	Logger *slog.Logger
+	// Refused counts the clients that each port has refused, by the port's name.
+	Refused  map[string]*trust.Refusals
+	IsLeader func() bool
+	// SilentMembers counts the members that do not respond to this one.
+	SilentMembers func() int
+}
 
 // gauge is one metric and its current value.
 type gauge struct {
@@ -37,9 +54,9 @@ func (g gauge) send(out chan<- prometheus.Metric) {
 
 // lostLinesGauge returns how many lines of this server's log could not be written; 0 if the
 // log's handler does not count them.
-func (c collector) lostLinesGauge() gauge {
+func (c Collector) lostLinesGauge() gauge {
 	g := gauge{name: "ashlar_meta_log_lines_lost", help: "Lines of this server's log that could not be written, since it started."}
-	if h, ok := c.s.cfg.Logger.Handler().(interface{ Lost() uint64 }); ok {
+	if h, ok := c.Logger.Handler().(interface{ Lost() uint64 }); ok {
 		g.value = float64(h.Lost())
 	}
 	return g
@@ -47,22 +64,37 @@ func (c collector) lostLinesGauge() gauge {
 
 // Describe sends nothing. Prometheus then checks the metrics at each scrape and not at
 // registration.
-func (c collector) Describe(chan<- *prometheus.Desc) {}
+func (c Collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect sends the current values.
-func (c collector) Collect(out chan<- prometheus.Metric) {
-	for _, g := range slices.Concat(c.groupGauges(), c.clients(), c.fitnessGauges(), []gauge{c.lostLinesGauge()}, c.counterGauges()) {
+func (c Collector) Collect(out chan<- prometheus.Metric) {
+	for _, g := range slices.Concat(c.groupGauges(), c.clients(), c.fitnessGauges(), []gauge{c.lostLinesGauge()}) {
 		g.send(out)
 	}
 	c.collectFindings(out)
-	for which, end := range c.s.cfg.trust.Expiries() {
+	for which, end := range c.Trust.Expiries() {
 		out <- prometheus.MustNewConstMetric(expiryDesc, prometheus.GaugeValue, float64(end.Unix()), which)
 	}
 	c.collectRefusals(out)
-	c.collectBuckets(out)
-	c.collectReplicas(out)
-	c.collectFeeds(out)
-	c.collectWebhooks(out)
+	c.collectState(out)
+}
+
+// collectState sends the series that come from the metadata, or none if it cannot be read.
+func (c Collector) collectState(out chan<- prometheus.Metric) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	v, err := c.Replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
+	if err != nil {
+		return
+	}
+	defer func() { _ = v.Close() }()
+	for _, g := range counterGauges(v) {
+		g.send(out)
+	}
+	collectBuckets(out, v)
+	collectReplicas(out, v)
+	collectFeeds(out, v)
+	collectWebhooks(out, v)
 }
 
 var (
@@ -72,32 +104,32 @@ var (
 
 var unauthorizedDesc = prometheus.NewDesc("ashlar_meta_unauthorized_total", "Connections and requests refused because of the client's certificate, key or pass, by port and reason.", []string{"port", "reason"}, nil)
 
-func (c collector) collectRefusals(out chan<- prometheus.Metric) {
-	for port, refused := range map[string]*trust.Refusals{"client": &c.s.refused.client, "raft": &c.s.refused.raft, "admin": &c.s.refused.admin} {
+func (c Collector) collectRefusals(out chan<- prometheus.Metric) {
+	for port, refused := range c.Refused {
 		for reason, n := range refused.All() {
 			out <- prometheus.MustNewConstMetric(unauthorizedDesc, prometheus.CounterValue, float64(n), port, reason)
 		}
 	}
 }
 
-func (c collector) groupGauges() []gauge {
-	st := c.s.replica.Status()
+func (c Collector) groupGauges() []gauge {
+	st := c.Replica.Status()
 	return []gauge{
 		{"ashlar_meta_raft_term", "Term of the Raft group.", float64(st.Term)},
 		{"ashlar_meta_raft_applied_index", "Index of the last log entry applied.", float64(st.AppliedIndex)},
 		{"ashlar_meta_raft_commit_index", "Index of the last log entry known to be committed.", float64(st.CommitIndex)},
 		{"ashlar_meta_raft_last_index", "Index of the last log entry stored.", float64(st.LastLog)},
-		{"ashlar_meta_raft_is_leader", "1 while this server is the leader.", oneIf(c.s.IsLeader())},
+		{"ashlar_meta_raft_is_leader", "1 while this server is the leader.", oneIf(c.IsLeader())},
 		{"ashlar_meta_raft_has_leader", "1 while a leader is known.", oneIf(st.LeaderID != "")},
-		{"ashlar_meta_raft_silent_members", "Members of the Raft group that do not answer this server.", float64(len(c.s.contacts.silent()))},
+		{"ashlar_meta_raft_silent_members", "Members of the Raft group that do not answer this server.", float64(c.SilentMembers())},
 		{"ashlar_meta_raft_members", "Members of the Raft group.", float64(len(st.Members))},
 		{"ashlar_meta_raft_snapshot_index", "Index that the newest snapshot covers.", float64(st.Snapshot.Index)},
 	}
 }
 
 // clients returns how many connections the client port has, and how much it refused.
-func (c collector) clients() []gauge {
-	wire := c.s.client.Stats()
+func (c Collector) clients() []gauge {
+	wire := c.Client.Stats()
 	return []gauge{
 		{"ashlar_meta_connections", "Open connections of the client port.", float64(wire.Conns)},
 		{"ashlar_meta_connections_refused", "Connections above the limit. Each was refused, or has replaced an idle one. Counted since this server started.", float64(wire.ConnsRefused)},
@@ -105,14 +137,14 @@ func (c collector) clients() []gauge {
 	}
 }
 
-func (c collector) fitnessGauges() []gauge {
-	syncs, _ := c.s.replica.Fitness()
-	_, handedOver := c.s.replica.LastHandover()
+func (c Collector) fitnessGauges() []gauge {
+	syncs, _ := c.Replica.Fitness()
+	_, handedOver := c.Replica.LastHandover()
 	fitness := []gauge{
-		{"ashlar_meta_log_write_seconds", "How long recent writes to this server's Raft log took, including the sync; 0 if there were too few.", syncs[c.s.ID()].Seconds()},
+		{"ashlar_meta_log_write_seconds", "How long recent writes to this server's Raft log took, including the sync; 0 if there were too few.", syncs[c.ID].Seconds()},
 		{"ashlar_meta_leadership_handed_over", "How often this server has given up leadership because another metaserver was in a better condition, since it started.", float64(handedOver)},
 	}
-	free, short, known := c.s.replica.DiskRoom()
+	free, short, known := c.Replica.DiskRoom()
 	if !known {
 		return fitness
 	}
@@ -123,10 +155,10 @@ func (c collector) fitnessGauges() []gauge {
 }
 
 // collectFindings sends how many findings `ashlar doctor` shows.
-func (c collector) collectFindings(out chan<- prometheus.Metric) {
+func (c Collector) collectFindings(out chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	all := c.s.api.OwnFindings(ctx)
+	all := c.API.OwnFindings(ctx)
 	critical, warnings := api.CountSeverities(all)
 	gauge{"ashlar_meta_critical_findings", "Critical problems that `ashlar doctor` shows. Only the leader counts them; other metaservers report 0.", float64(critical)}.send(out)
 	gauge{"ashlar_meta_warning_findings", "Warnings that `ashlar doctor` shows. Only the leader counts them; other metaservers report 0.", float64(warnings)}.send(out)
@@ -139,14 +171,7 @@ func (c collector) collectFindings(out chan<- prometheus.Metric) {
 	}
 }
 
-func (c collector) counterGauges() []gauge {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	v, err := c.s.replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
-	if err != nil {
-		return nil
-	}
-	defer func() { _ = v.Close() }()
+func counterGauges(v state.Reader) []gauge {
 	row, err := state.ClusterRow(v)
 	if err != nil {
 		return nil

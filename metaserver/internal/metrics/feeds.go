@@ -1,14 +1,9 @@
-package metaserver
+package metrics
 
 import (
-	"context"
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ashlar/ashlar/metaserver/state"
-	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 var (
@@ -18,14 +13,7 @@ var (
 )
 
 // collectFeeds sends the readers of the first maxMeasuredBuckets buckets that have some.
-func (c collector) collectFeeds(out chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	v, err := c.s.replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
-	if err != nil {
-		return
-	}
-	defer func() { _ = v.Close() }()
+func collectFeeds(out chan<- prometheus.Metric, v state.Reader) {
 	cluster, err := state.ClusterRow(v)
 	if err != nil {
 		return

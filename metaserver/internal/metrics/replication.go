@@ -1,10 +1,8 @@
-package metaserver
+package metrics
 
 import (
 	"cmp"
-	"context"
 	"slices"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -27,14 +25,7 @@ var (
 
 // collectReplicas sends the maxMeasuredBuckets replicated buckets that are furthest behind. They come from the log and
 // not from the replicator, so that they go on when it has ended.
-func (c collector) collectReplicas(out chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	v, err := c.s.replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
-	if err != nil {
-		return
-	}
-	defer func() { _ = v.Close() }()
+func collectReplicas(out chan<- prometheus.Metric, v state.Reader) {
 	all, _ := state.Replicas(v)
 	slices.SortStableFunc(all, func(x, y *pb.Replica) int {
 		return cmp.Compare(x.GetReport().GetCurrentUnixMs(), y.GetReport().GetCurrentUnixMs())

@@ -1,4 +1,4 @@
-package metaserver
+package metrics
 
 import (
 	"github.com/ashlar/ashlar/metaserver/api/findings"

@@ -1,24 +1,12 @@
-package metaserver
+package metrics
 
 import (
-	"context"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ashlar/ashlar/metaserver/state"
-	"github.com/ashlar/ashlar/metaserver/state/record"
-	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
-
-func (s *Server) openToken(w *record.Webhook) (string, error) {
-	sealer, err := s.secrets.Sealer()
-	if err != nil {
-		return "", err
-	}
-	return sealer.OpenToken(w)
-}
 
 var (
 	webhookEventsDesc = prometheus.NewDesc("ashlar_meta_webhook_lag_events", "Events that wait for a webhook, also those that no rule selects.", []string{"webhook"}, nil)
@@ -27,14 +15,7 @@ var (
 )
 
 // collectWebhooks sends the sums over the buckets of each webhook.
-func (c collector) collectWebhooks(out chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	v, err := c.s.replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
-	if err != nil {
-		return
-	}
-	defer func() { _ = v.Close() }()
+func collectWebhooks(out chan<- prometheus.Metric, v state.Reader) {
 	list, _ := state.ListWebhooks(v, nil)
 	for _, w := range list.GetWebhooks() {
 		var events, gaps uint64
