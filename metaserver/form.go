@@ -3,7 +3,6 @@ package metaserver
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"github.com/ashlar/ashlar/internal/draw"
@@ -15,8 +14,8 @@ import (
 )
 
 const (
-	firstBackoff = 100 * time.Millisecond
-	lastBackoff  = 3 * time.Second
+	firstBackoff = 150 * time.Millisecond
+	lastBackoff  = 4 * time.Second
 )
 
 // loadOrCreateIdentity returns the identity of the folder. For an empty folder it makes
@@ -166,12 +165,13 @@ func canRetry(err error) bool {
 // retryUntilDone calls fn again and again until it succeeds, fails for good, or ctx ends.
 // The pauses grow and are partly random.
 func retryUntilDone(ctx context.Context, fn func() error) error {
-	for backoff := firstBackoff; ; backoff = min(2*backoff, lastBackoff) {
+	backoff := sleep.Backoff{First: firstBackoff, Max: lastBackoff, Jitter: true}
+	for n := 0; ; n++ {
 		err := fn()
 		if err == nil || !canRetry(err) {
 			return err
 		}
-		if !sleep.For(ctx, backoff/2+rand.N(backoff)) {
+		if !backoff.Wait(ctx, n) {
 			return protocol.Errorf(protocol.Canceled, "gave up: %w", err)
 		}
 	}

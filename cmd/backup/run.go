@@ -128,10 +128,8 @@ func (p *pace) timeLeft(need schedule.BackupNeed, now time.Time) time.Duration {
 		pause = min(soonFactor*pause, p.every)
 	}
 	// On a full cluster it is the failed attempt that lets garbage go, so that must not become rare.
-	if need == schedule.BackupSoon || !p.full {
-		for i := 1; i < p.failures && pause < usual; i++ {
-			pause = min(2*pause, usual)
-		}
+	if (need == schedule.BackupSoon || !p.full) && pause < usual {
+		pause = sleep.Backoff{First: pause, Max: usual}.Pause(p.failures - 1)
 	}
 	return pause - now.Sub(p.ended)
 }

@@ -312,15 +312,14 @@ func (v *Verifier) checkCopies(sums *Sums, before, now *pb.BlockInfoAnswer, file
 // recheckDoubtful checks the doubtful blocks again, several times. It reports those whose
 // number of copies stays wrong.
 func (v *Verifier) recheckDoubtful(ctx context.Context) error {
-	pause := firstPause
-	for range looksAgain {
+	backoff := sleep.Backoff{First: firstPause}
+	for n := range looksAgain {
 		if len(v.doubtful) == 0 || len(v.doubtful) > maxDoubtful {
 			break
 		}
-		if !sleep.For(ctx, pause) {
+		if !backoff.Wait(ctx, n) {
 			return protocol.Errorf(protocol.Canceled, "verify: %w", context.Cause(ctx))
 		}
-		pause *= 2
 		still := map[protocol.Hash]Finding{}
 		now, _, err := v.readRecordsAgain(ctx, protocol.Hash{}, last, func(h protocol.Hash) bool { _, doubtful := v.doubtful[h]; return doubtful })
 		if err != nil {

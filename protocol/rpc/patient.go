@@ -7,6 +7,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/ashlar/ashlar/internal/sleep"
 )
 
 // firstAcceptPause and maxAcceptPause bound the pauses of a port that cannot accept
@@ -70,13 +72,15 @@ func (o *outage) length(now time.Time) time.Duration {
 }
 
 func (p *patientListener) Accept() (net.Conn, error) {
-	for pause := firstAcceptPause; ; pause = min(2*pause, maxAcceptPause) {
+	backoff := sleep.Backoff{First: firstAcceptPause, Max: maxAcceptPause}
+	for n := 0; ; n++ {
 		c, err := p.Listener.Accept()
 		if err == nil || !isTemporary(err) {
 			p.failing.end()
 			return c, err
 		}
 		p.failing.addFailure(time.Now())
+		pause := backoff.Pause(n)
 		p.log.Warn("cannot accept connections now", "port", p.Addr(), "next_try_in", pause, "error", err)
 		select {
 		case <-time.After(pause):
