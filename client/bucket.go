@@ -171,8 +171,8 @@ func (c *Client) Bucket(ctx context.Context, bucket string, opts ...Option) (Buc
 
 // SetBucket changes settings of a bucket for objects that are put or deleted from now on,
 // and returns all settings. With IfVersion it fails with ErrChanged if the settings have
-// another version. That can be the result of this very call, if a first attempt succeeded
-// and its response was lost.
+// another version. Below feature level 4, that can be the result of this very call, if a first
+// attempt succeeded and its response was lost.
 //
 // What needs a created bucket is changed first, whole or not at all. That fails with
 // ErrNoSuchBucket, or with ErrNotAdopted if a gateway keeps the bucket's settings. A bucket
@@ -220,7 +220,15 @@ func (c *Client) sendBucketSet(ctx context.Context, q *pb.BucketSetRequest) (Buc
 		}
 	}
 	var ans pb.BucketSetAnswer
-	err := c.Ask(ctx, protocol.PathBucketSet, q, &ans)
+	err := c.requireLevel(ctx, 4, "bucket settings in a session")
+	if err == nil {
+		err = c.mutateAtLevel3(ctx, "buckets in the log", protocol.PathBucketSet, func(call *pb.Call) rpc.Message {
+			q.Call = call
+			return q
+		}, &ans)
+	} else if protocol.KindOf(err) == protocol.Unsupported {
+		err = c.Ask(ctx, protocol.PathBucketSet, q, &ans)
+	}
 	c.fleet.ForgetNeed(q.GetBucket())
 	return bucketFromWire(ans.GetBucket()), err
 }

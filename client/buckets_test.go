@@ -43,12 +43,7 @@ func testBuckets(t *testing.T, w *world) {
 	}
 
 	remove := client.BucketChange{Redundancy: new(1), Settings: &client.Settings{{Kind: cors, Remove: true, IfVersion: &rules.Version}}}
-	changed, err := w.c.SetBucket(ctx, w.bucket, remove, client.IfVersion(b.Version))
-	if errors.Is(err, client.ErrChanged) {
-		// As SetBucket says, it may meet its own first attempt, if that was slow. Then the change is there.
-		changed, err = w.c.Bucket(ctx, w.bucket)
-	}
-	if err != nil || changed.Redundancy != 1 || changed.Owner != "eve" {
+	if changed, err := w.c.SetBucket(ctx, w.bucket, remove, client.IfVersion(b.Version)); err != nil || changed.Redundancy != 1 || changed.Owner != "eve" {
 		t.Fatal(changed, err)
 	}
 	if _, err := w.c.SetBucket(ctx, w.bucket, remove); !errors.Is(err, client.ErrPreconditionFailed) {

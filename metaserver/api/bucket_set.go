@@ -44,6 +44,9 @@ func (a *API) bucketSet(ctx context.Context, q *pb.BucketSetRequest) (*pb.Bucket
 		Convert:   q.Code != nil || q.GetAutoCode() || endsCode,
 		IfVersion: cmp.Or(q.GetIfVersion(), present.GetBucket().GetVersion()),
 	}
+	if q.GetCall() != nil {
+		cmd.Asked = q
+	}
 	res, err := a.propose(ctx, &record.Command{Body: &record.Command_PutBucket{PutBucket: cmd}})
 	if err != nil {
 		return nil, err

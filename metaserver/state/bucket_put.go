@@ -8,6 +8,16 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
+func callOfPutBucket(q *record.PutBucket) *pb.Call { return q.Asked.GetCall() }
+
+func (f *request) addPutBucket(q *record.PutBucket) {
+	asked := q.Asked
+	f.addNumber(9).addText(asked.Bucket).addFlag(asked.IfVersion != nil).addVersion(asked.IfVersion).
+		addFlag(asked.TrashKeepMs != nil).addNumber(asked.GetTrashKeepMs()).
+		addFlag(asked.Redundancy != nil).addNumber(uint64(asked.GetRedundancy())).
+		addFlag(asked.Code != nil).addNumber(uint64(asked.GetCode())).addFlag(asked.AutoCode).addFlag(asked.AcceptZoneLoss)
+}
+
 func validatePutBucket(q *record.PutBucket) error {
 	if err := protocol.CheckBucket(q.Bucket); err != nil {
 		return err
@@ -15,7 +25,7 @@ func validatePutBucket(q *record.PutBucket) error {
 	if q.TrashKeepMs > protocol.MaxTrashKeepMs {
 		return protocol.Errorf(protocol.InvalidArgument, "a bucket keeps what is deleted for at most %d ms, not %d", uint64(protocol.MaxTrashKeepMs), q.TrashKeepMs)
 	}
-	return cmp.Or(validateRedundancy(q.Redundancy), validateBucketCode(q))
+	return cmp.Or(validateRedundancy(q.Redundancy), validateBucketCode(q), validateCall(callOfPutBucket(q)))
 }
 
 // putBucket sets a bucket's trash, redundancy and code, if its settings are still those that the change

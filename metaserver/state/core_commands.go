@@ -41,7 +41,10 @@ var commands = []command{
 		name: "undelete", body: (*record.Command).GetUndelete, validate: validateUndelete, apply: (*applier).undeleteObject,
 		call: (*pb.UndeleteRequest).GetCall, request: (*request).addUndelete, names: namesOfUndelete,
 	},
-	&kind[record.PutBucket]{name: "put-bucket", body: (*record.Command).GetPutBucket, validate: validatePutBucket, apply: (*applier).putBucket},
+	&kind[record.PutBucket]{
+		name: "put-bucket", body: (*record.Command).GetPutBucket, validate: validatePutBucket, apply: (*applier).putBucket,
+		call: callOfPutBucket, request: (*request).addPutBucket,
+	},
 	&kind[pb.BucketCreateRequest]{
 		name: "create-bucket", level: 3, body: (*record.Command).GetCreateBucket, validate: validateCreateBucket, apply: (*applier).createBucket,
 		call: (*pb.BucketCreateRequest).GetCall, request: (*request).addCreateBucket, rows: func(*pb.BucketCreateRequest) int { return rowsOfBucket },
