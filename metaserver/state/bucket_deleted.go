@@ -83,15 +83,28 @@ func tenuresOf(d *record.DeletedBucket) []*record.Tenure {
 	return append(slices.Clone(d.Row.GetReturned().GetTenures()), d.Tenure)
 }
 
-// findLastDeletion returns the newest row of the deleted bucket that had the name at a version, or nil.
-func (a *applier) findLastDeletion(bucket string, v *pb.Version) (last *record.DeletedBucket) {
+// maxFormerScan bounds the rows that one command passes over because they belong to another bucket of the
+// same name. Such rows exist only from feature level 4 on.
+const maxFormerScan = 1000
+
+// findLastDeletion returns the newest row of the deleted bucket that had the name at a version, or nil. It
+// returns LimitExceeded if more than maxFormerScan rows are newer.
+func (a *applier) findLastDeletion(bucket string, v *pb.Version) (last *record.DeletedBucket, err error) {
+	newer := 0
 	a.noteError(scanRows(a, keyDeletedBuckets(bucket), func(_ []byte, d *record.DeletedBucket) bool {
 		if isWithin(v, tenuresOf(d)...) {
 			last = d
 		}
-		return last == nil && VersionFromPB(v).Less(VersionFromPB(d.Tenure.GetBegun()))
+		if last != nil || !VersionFromPB(v).Less(VersionFromPB(d.Tenure.GetBegun())) {
+			return false
+		}
+		newer++
+		return newer <= maxFormerScan
 	}))
-	return last
+	if newer > maxFormerScan {
+		return nil, protocol.Errorf(protocol.LimitExceeded, "more than %d buckets named %s were deleted since then, so that one cannot come back by itself; create the bucket, and as an operator use `ashlar undelete --former` or `ashlar cp -r --at`", maxFormerScan, bucket)
+	}
+	return last, nil
 }
 
 // ownVersions are the log versions at which a name belonged to the bucket that it shows now.
@@ -213,7 +226,8 @@ func FormerPastError(bucket string) error {
 
 // FormerAccess says who may use the trash or the past of a deleted bucket.
 type FormerAccess struct {
-	// Rules are those of the bucket at its deletion. They are nil if another bucket has the name.
+	// Rules are those of the bucket at its deletion. They are nil if another bucket has the name,
+	// or if more than maxFormerScan were deleted since.
 	Rules *access.Bucket
 	// IsShown is set if the name shows the trash of this bucket.
 	IsShown bool
@@ -228,7 +242,7 @@ func FindFormerAccess(r Reader, c *record.Cluster, bucket string, at *pb.Version
 		if d, former.IsShown = a.findShownDeleted(bucket), true; d == nil {
 			return nil, a.err
 		}
-	} else if d = a.findLastDeletion(bucket, at); d == nil || !a.isAbsent(bucket) {
+	} else if d, _ = a.findLastDeletion(bucket, at); d == nil || !a.isAbsent(bucket) { // too far back: no rules either
 		return former, a.err
 	}
 	former.Rules = &access.Bucket{Owner: BucketOwner(d.Row), IsVersioned: HasVersioning(d.Row)}

@@ -383,6 +383,39 @@ func TestUndeleteOfFormerDoesNotReadThePresentTrash(t *testing.T) {
 	}
 }
 
+func TestScansOverFormerBucketsAreBounded(t *testing.T) {
+	l := newLifeTest(t, 4, ofAlice(0))
+	l.unchecked = true
+	live := func(name string) {
+		l.Put(name, name)
+		l.wipe(newestFirst)
+	}
+	l.Put("oldest", "oldest")
+	at := state.VersionFromPB(l.lookup("oldest", "").Version)
+	l.wipe(newestFirst)
+	l.mustApply(createBucketCommand("docs", ofAlice(0)))
+	l.Put("a", "own")
+	own := l.lookup("a", "").Version
+	live("within")
+	for range state.MaxFormerScan {
+		l.mustApply(createBucketCommand("docs", ofAlice(0)))
+		l.Put("a", "overwritten")
+		live("a")
+	}
+	l.refuses(protocol.LimitExceeded, undeleteDocsCommand("oldest", true))
+	l.refuses(protocol.LimitExceeded, restoreDocsCommand("", at))
+	l.mustApply(undeleteDocsCommand("within", true)) // its bucket is just within the limit, and comes back
+	l.mustApply(undeleteDocsCommand("oldest", true))
+
+	undelete := undeleteDocsCommand("a", false)
+	l.refuses(protocol.LimitExceeded, undelete)
+	undelete.GetUndelete().Version = own
+	l.mustApply(undelete)
+	if got := l.lookup("a", "").GetContentType(); got != "own" {
+		t.Errorf("the version that came back is %q", got)
+	}
+}
+
 func TestBucketComesBackWithItsLastSettings(t *testing.T) {
 	policy := func(text string) *pb.BucketChange {
 		return &pb.BucketChange{Settings: []*pb.BucketSetting{{Kind: pb.SettingKind_SETTING_KIND_POLICY, Value: []byte(text)}}}

@@ -19,7 +19,8 @@ func (a *applier) findReturning(bucket string, t *record.Trashed) (*record.Delet
 	if a.findDeletedAt(bucket, t.Ended) == nil || !a.isAbsent(bucket) {
 		return nil, nil
 	}
-	return a.findLastDeletion(bucket, t.Ended), a.guardReturn(bucket)
+	d, err := a.findLastDeletion(bucket, t.Ended)
+	return d, cmp.Or(err, a.guardReturn(bucket))
 }
 
 // findRestored returns the deleted bucket that comes back with a restore to a version, or nil if none does.
@@ -27,8 +28,10 @@ func (a *applier) findRestored(bucket string, at *pb.Version) (*record.DeletedBu
 	if a.level() < 4 {
 		return nil, nil
 	}
-	d, row := a.findLastDeletion(bucket, at), a.bucketRow(bucket)
-	switch isAbsent := a.isAbsent(bucket); {
+	d, err := a.findLastDeletion(bucket, at)
+	switch row, isAbsent := a.bucketRow(bucket), a.isAbsent(bucket); {
+	case isAbsent && err != nil:
+		return nil, err
 	case isAbsent && d != nil:
 		return d, a.guardReturn(bucket)
 	case !a.readOwnVersions(bucket).contains(at):

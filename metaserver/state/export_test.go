@@ -38,3 +38,6 @@ const (
 	MaxPastNames = maxPastNames
 	MaxDates     = maxDates
 )
+
+// MaxFormerScan is maxFormerScan.
+const MaxFormerScan = maxFormerScan

@@ -25,7 +25,10 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 	if err := a.guardOldWrite(q.Bucket, q.Name); err != nil {
 		return a.refuseWith(err)
 	}
-	trashed := a.findTrashed(q)
+	trashed, err := a.findTrashed(q)
+	if err != nil {
+		return a.refuseWith(err)
+	}
 	if trashed == nil {
 		return a.refuse(protocol.NotFound, "the trash of bucket %s has no %s", q.Bucket, protocol.Quote(q.Name))
 	}
@@ -132,8 +135,9 @@ func (a *applier) putBack(v *Stored) (isCurrent bool) {
 }
 
 // findTrashed returns the requested version of a trashed object, or the newest one of that
-// name. It returns nil if there is none.
-func (a *applier) findTrashed(q *pb.UndeleteRequest) (t *record.Trashed) {
+// name. It returns nil if there is none, and LimitExceeded if more than maxFormerScan newer ones
+// belong to other buckets of the same name.
+func (a *applier) findTrashed(q *pb.UndeleteRequest) (t *record.Trashed, err error) {
 	lower := append(keyTrashName(q.Bucket, q.Name), 0)
 	upper, own := prefixEnd(lower), a.readOwnVersions(q.Bucket)
 	if v := VersionFromPB(q.Version); !v.IsZero() {
@@ -142,11 +146,19 @@ func (a *applier) findTrashed(q *pb.UndeleteRequest) (t *record.Trashed) {
 	} else if q.Former { // All newer objects are of the present bucket.
 		lower = keyTrash(q.Bucket, q.Name, own.since)
 	}
+	others := 0
 	a.noteError(scanRowsBetween(a, lower, upper, func(_ []byte, row *record.Trashed) bool {
 		if own.contains(row.Ended) != q.Former {
 			t = row
 		}
-		return t == nil && (q.Former || !own.beginAfter(row.Object.GetVersion()))
+		if t != nil || !q.Former && own.beginAfter(row.Object.GetVersion()) {
+			return false
+		}
+		others++
+		return others <= maxFormerScan
 	}))
-	return t
+	if others > maxFormerScan {
+		return nil, protocol.Errorf(protocol.LimitExceeded, "the search for %s in the trash stopped after %d versions of other buckets named %s; find the version with `ashlar ls --deleted`, and name it with --version", protocol.Quote(q.Name), maxFormerScan, q.Bucket)
+	}
+	return t, nil
 }
