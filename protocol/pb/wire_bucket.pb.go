@@ -1352,6 +1352,9 @@ type BucketSetRequest struct {
 	Redundancy  *uint32 `protobuf:"varint,4,opt,name=redundancy,proto3,oneof" json:"redundancy,omitempty"`
 	// Change the settings only if they have this version; absent: always.
 	IfVersion *Version `protobuf:"bytes,3,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
+	// From feature level 4 on, a request with a call runs once, and a retry gets its first result.
+	// Lower levels ignore it.
+	Call *Call `protobuf:"bytes,5,opt,name=call,proto3" json:"call,omitempty"`
 	// A protocol.Code; 0 ends it. A code ends the bucket's own redundancy, and a redundancy its code.
 	Code *uint32 `protobuf:"varint,100,opt,name=code,proto3,oneof" json:"code,omitempty"`
 	// Allow a code that does not survive the loss of a zone.
@@ -1416,6 +1419,13 @@ func (x *BucketSetRequest) GetRedundancy() uint32 {
 func (x *BucketSetRequest) GetIfVersion() *Version {
 	if x != nil {
 		return x.IfVersion
+	}
+	return nil
+}
+
+func (x *BucketSetRequest) GetCall() *Call {
+	if x != nil {
+		return x.Call
 	}
 	return nil
 }
@@ -1747,7 +1757,7 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
 	"\n" +
 	"has_hidden\x18\xc8\x01 \x01(\bH\x00R\thasHidden\x88\x01\x01B\r\n" +
-	"\v_has_hidden\"\xb5\x02\n" +
+	"\v_has_hidden\"\xda\x02\n" +
 	"\x10BucketSetRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12'\n" +
 	"\rtrash_keep_ms\x18\x02 \x01(\x04H\x00R\vtrashKeepMs\x88\x01\x01\x12#\n" +
@@ -1755,7 +1765,8 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"redundancy\x18\x04 \x01(\rH\x01R\n" +
 	"redundancy\x88\x01\x01\x121\n" +
 	"\n" +
-	"if_version\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x12\x17\n" +
+	"if_version\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x12#\n" +
+	"\x04call\x18\x05 \x01(\v2\x0f.ashlar.v1.CallR\x04call\x12\x17\n" +
 	"\x04code\x18d \x01(\rH\x02R\x04code\x88\x01\x01\x12(\n" +
 	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\x12\x1b\n" +
 	"\tauto_code\x18f \x01(\bR\bautoCodeB\x10\n" +
@@ -1883,18 +1894,19 @@ var file_wire_bucket_proto_depIdxs = []int32{
 	4,  // 35: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
 	20, // 36: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
 	20, // 37: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
-	4,  // 38: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	20, // 39: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
-	28, // 40: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
-	20, // 41: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
-	2,  // 42: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
-	4,  // 43: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	20, // 44: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
-	45, // [45:45] is the sub-list for method output_type
-	45, // [45:45] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	26, // 38: ashlar.v1.BucketSetRequest.call:type_name -> ashlar.v1.Call
+	4,  // 39: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	20, // 40: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
+	28, // 41: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
+	20, // 42: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
+	2,  // 43: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
+	4,  // 44: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
+	20, // 45: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_wire_bucket_proto_init() }

@@ -34,6 +34,9 @@ type PutBucket struct {
 	// The row's version that this was decided on; zero: there was none.
 	IfVersion  *pb.Version `protobuf:"bytes,3,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
 	Redundancy uint32      `protobuf:"varint,4,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
+	// From feature level 4 on: the request, if it has a call. The other fields follow from it and from the
+	// settings that the leader has read, so they may differ in a retry.
+	Asked *pb.BucketSetRequest `protobuf:"bytes,5,opt,name=asked,proto3" json:"asked,omitempty"`
 	// From feature level 3 on, as in BucketSetRequest. With a code, redundancy is 0.
 	Code           uint32 `protobuf:"varint,100,opt,name=code,proto3" json:"code,omitempty"`
 	AcceptZoneLoss bool   `protobuf:"varint,101,opt,name=accept_zone_loss,json=acceptZoneLoss,proto3" json:"accept_zone_loss,omitempty"`
@@ -99,6 +102,13 @@ func (x *PutBucket) GetRedundancy() uint32 {
 		return x.Redundancy
 	}
 	return 0
+}
+
+func (x *PutBucket) GetAsked() *pb.BucketSetRequest {
+	if x != nil {
+		return x.Asked
+	}
+	return nil
 }
 
 func (x *PutBucket) GetCode() uint32 {
@@ -639,7 +649,7 @@ var File_record_bucket_proto protoreflect.FileDescriptor
 const file_record_bucket_proto_rawDesc = "" +
 	"\n" +
 	"\x13record_bucket.proto\x12\x10ashlar.record.v1\x1a\x16record_lifecycle.proto\x1a\n" +
-	"wire.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_lock.proto\x1a\x13wire_snapshot.proto\"\xf2\x01\n" +
+	"wire.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_lock.proto\x1a\x13wire_snapshot.proto\"\xa5\x02\n" +
 	"\tPutBucket\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\"\n" +
 	"\rtrash_keep_ms\x18\x02 \x01(\x04R\vtrashKeepMs\x121\n" +
@@ -647,7 +657,8 @@ const file_record_bucket_proto_rawDesc = "" +
 	"if_version\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x04 \x01(\rR\n" +
-	"redundancy\x12\x12\n" +
+	"redundancy\x121\n" +
+	"\x05asked\x18\x05 \x01(\v2\x1b.ashlar.v1.BucketSetRequestR\x05asked\x12\x12\n" +
 	"\x04code\x18d \x01(\rR\x04code\x12(\n" +
 	"\x10accept_zone_loss\x18e \x01(\bR\x0eacceptZoneLoss\x12\x18\n" +
 	"\aconvert\x18f \x01(\bR\aconvert\"\xdd\b\n" +
@@ -725,37 +736,39 @@ var file_record_bucket_proto_goTypes = []any{
 	(*DeletedBucket)(nil),       // 4: ashlar.record.v1.DeletedBucket
 	(*Setting)(nil),             // 5: ashlar.record.v1.Setting
 	(*pb.Version)(nil),          // 6: ashlar.v1.Version
-	(*LifecycleStart)(nil),      // 7: ashlar.record.v1.LifecycleStart
-	(pb.Versioning)(0),          // 8: ashlar.v1.Versioning
-	(*pb.DefaultRetention)(nil), // 9: ashlar.v1.DefaultRetention
-	(*pb.SnapshotRef)(nil),      // 10: ashlar.v1.SnapshotRef
-	(*pb.SnapshotSchedule)(nil), // 11: ashlar.v1.SnapshotSchedule
-	(*pb.BucketSetting)(nil),    // 12: ashlar.v1.BucketSetting
+	(*pb.BucketSetRequest)(nil), // 7: ashlar.v1.BucketSetRequest
+	(*LifecycleStart)(nil),      // 8: ashlar.record.v1.LifecycleStart
+	(pb.Versioning)(0),          // 9: ashlar.v1.Versioning
+	(*pb.DefaultRetention)(nil), // 10: ashlar.v1.DefaultRetention
+	(*pb.SnapshotRef)(nil),      // 11: ashlar.v1.SnapshotRef
+	(*pb.SnapshotSchedule)(nil), // 12: ashlar.v1.SnapshotSchedule
+	(*pb.BucketSetting)(nil),    // 13: ashlar.v1.BucketSetting
 }
 var file_record_bucket_proto_depIdxs = []int32{
 	6,  // 0: ashlar.record.v1.PutBucket.if_version:type_name -> ashlar.v1.Version
-	6,  // 1: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
-	6,  // 2: ashlar.record.v1.Bucket.adopted:type_name -> ashlar.v1.Version
-	6,  // 3: ashlar.record.v1.Bucket.created:type_name -> ashlar.v1.Version
-	7,  // 4: ashlar.record.v1.Bucket.lifecycle:type_name -> ashlar.record.v1.LifecycleStart
-	8,  // 5: ashlar.record.v1.Bucket.versioning:type_name -> ashlar.v1.Versioning
-	6,  // 6: ashlar.record.v1.Bucket.access_changed:type_name -> ashlar.v1.Version
-	9,  // 7: ashlar.record.v1.Bucket.default_retention:type_name -> ashlar.v1.DefaultRetention
-	10, // 8: ashlar.record.v1.Bucket.shows:type_name -> ashlar.v1.SnapshotRef
-	11, // 9: ashlar.record.v1.Bucket.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	2,  // 10: ashlar.record.v1.Bucket.returned:type_name -> ashlar.record.v1.Returned
-	3,  // 11: ashlar.record.v1.Returned.tenures:type_name -> ashlar.record.v1.Tenure
-	6,  // 12: ashlar.record.v1.Tenure.begun:type_name -> ashlar.v1.Version
-	6,  // 13: ashlar.record.v1.Tenure.ended:type_name -> ashlar.v1.Version
-	3,  // 14: ashlar.record.v1.DeletedBucket.tenure:type_name -> ashlar.record.v1.Tenure
-	1,  // 15: ashlar.record.v1.DeletedBucket.row:type_name -> ashlar.record.v1.Bucket
-	12, // 16: ashlar.record.v1.DeletedBucket.settings:type_name -> ashlar.v1.BucketSetting
-	6,  // 17: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	7,  // 1: ashlar.record.v1.PutBucket.asked:type_name -> ashlar.v1.BucketSetRequest
+	6,  // 2: ashlar.record.v1.Bucket.version:type_name -> ashlar.v1.Version
+	6,  // 3: ashlar.record.v1.Bucket.adopted:type_name -> ashlar.v1.Version
+	6,  // 4: ashlar.record.v1.Bucket.created:type_name -> ashlar.v1.Version
+	8,  // 5: ashlar.record.v1.Bucket.lifecycle:type_name -> ashlar.record.v1.LifecycleStart
+	9,  // 6: ashlar.record.v1.Bucket.versioning:type_name -> ashlar.v1.Versioning
+	6,  // 7: ashlar.record.v1.Bucket.access_changed:type_name -> ashlar.v1.Version
+	10, // 8: ashlar.record.v1.Bucket.default_retention:type_name -> ashlar.v1.DefaultRetention
+	11, // 9: ashlar.record.v1.Bucket.shows:type_name -> ashlar.v1.SnapshotRef
+	12, // 10: ashlar.record.v1.Bucket.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	2,  // 11: ashlar.record.v1.Bucket.returned:type_name -> ashlar.record.v1.Returned
+	3,  // 12: ashlar.record.v1.Returned.tenures:type_name -> ashlar.record.v1.Tenure
+	6,  // 13: ashlar.record.v1.Tenure.begun:type_name -> ashlar.v1.Version
+	6,  // 14: ashlar.record.v1.Tenure.ended:type_name -> ashlar.v1.Version
+	3,  // 15: ashlar.record.v1.DeletedBucket.tenure:type_name -> ashlar.record.v1.Tenure
+	1,  // 16: ashlar.record.v1.DeletedBucket.row:type_name -> ashlar.record.v1.Bucket
+	13, // 17: ashlar.record.v1.DeletedBucket.settings:type_name -> ashlar.v1.BucketSetting
+	6,  // 18: ashlar.record.v1.Setting.version:type_name -> ashlar.v1.Version
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_record_bucket_proto_init() }
