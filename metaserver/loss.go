@@ -61,14 +61,6 @@ type loss struct {
 	cost        damage.Count
 }
 
-// costPage is how many objects countCost reads at a time.
-const costPage = 10_000
-
-func countCost(r state.Reader, without []uint32) (damage.Count, error) {
-	return damage.CountAll(damage.Pages(func(after []byte) (*pb.DamagedAnswer, error) {
-		return state.FindDamage(r, &pb.DamagedRequest{After: after, Without: without}, state.Outage{}, costPage)
-	}).Objects())
-}
 
 func (l *loss) askMetaservers(ctx context.Context, cfg Config, own port, rows []*record.MetaMember) {
 	places := append([]string(nil), cfg.Join...)

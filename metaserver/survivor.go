@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/damage"
 	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -97,7 +98,7 @@ func (id identity) buildSuccessor(ctx context.Context, cfg Config, own ports) (l
 		}
 		l.askBlockservers(ctx, cfg, id.Cluster, nodes)
 		if len(l.silentNodes) > 0 && !cfg.RecoverAgain { // that caller knows what is lost
-			l.cost, err = countCost(r, l.silentNodes)
+			l.cost, err = damage.CountAll(damage.Pages(state.DamageWithout(r, l.silentNodes)).Objects())
 		}
 		return err
 	})

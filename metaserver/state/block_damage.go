@@ -102,6 +102,16 @@ func FindDamage(r Reader, q *pb.DamagedRequest, o Outage, limit int) (*pb.Damage
 	return &pb.DamagedAnswer{Objects: page.Holders, Next: page.Next, RowsScanned: uint64(page.Scanned)}, err
 }
 
+// damagePage is how many rows one page of DamageWithout reads.
+const damagePage = 10_000
+
+// DamageWithout returns a function that lists, page by page, the objects that could not be read without these nodes.
+func DamageWithout(r Reader, nodes []uint32) func(after []byte) (*pb.DamagedAnswer, error) {
+	return func(after []byte) (*pb.DamagedAnswer, error) {
+		return FindDamage(r, &pb.DamagedRequest{After: after, Without: nodes}, Outage{}, damagePage)
+	}
+}
+
 type damageJudge struct {
 	r       Reader
 	cluster *record.Cluster

@@ -15,12 +15,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-const (
-	// leaderPatience is how long a start with --lost looks for a leader, before it reads its own metadata.
-	leaderPatience = 3 * time.Second
-	// costPage is how many objects are read from the own metadata at a time.
-	costPage = 10_000
-)
+// leaderPatience is how long a start with --lost looks for a leader, before it reads its own metadata.
+const leaderPatience = 3 * time.Second
 
 // cost is what giving up Config.Lost would do.
 type cost struct {
@@ -146,9 +142,7 @@ func (m *Machine) readCost(r state.Reader) (c cost, err error) {
 	}
 	c.noteMachines(status, all)
 	if gone := m.listLostNodes(status); len(gone) > 0 {
-		c.Count, err = damage.CountAll(damage.Pages(func(after []byte) (*pb.DamagedAnswer, error) {
-			return state.FindDamage(r, &pb.DamagedRequest{After: after, Without: gone}, state.Outage{}, costPage)
-		}).Objects())
+		c.Count, err = damage.CountAll(damage.Pages(state.DamageWithout(r, gone)).Objects())
 	}
 	return c, err
 }
