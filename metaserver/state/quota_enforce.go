@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"math/bits"
 	"strconv"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -65,11 +65,11 @@ func changeQuota(a *applier, _ string, row *record.Bucket, c *pb.BucketChange) (
 		if wanted == nil || *wanted == *field {
 			return
 		}
-		text := "off"
+		shown := "off"
 		if *field = *wanted; *field > 0 {
-			text = strconv.FormatUint(*field, 10)
+			shown = strconv.FormatUint(*field, 10)
 		}
-		changed = append(changed, name+" "+text)
+		changed = append(changed, name+" "+shown)
 	}
 	set("quota", &row.QuotaBytes, c.QuotaBytes)
 	set("quota-objects", &row.QuotaObjects, c.QuotaObjects)
@@ -170,17 +170,8 @@ type quotaLimit struct {
 }
 
 var quotaLimits = []quotaLimit{
-	{func(x amount) uint64 { return x.bytes }, sizeText, "", "--quota"},
+	{func(x amount) uint64 { return x.bytes }, text.Size, "", "--quota"},
 	{func(x amount) uint64 { return x.objects }, func(n uint64) string { return strconv.FormatUint(n, 10) }, " objects", "--quota-objects"},
-}
-
-// sizeText returns a size for people, as in "1.5 GiB".
-func sizeText(n uint64) string {
-	if n < 1<<10 {
-		return fmt.Sprintf("%d B", n)
-	}
-	power := (bits.Len64(n) - 1) / 10
-	return fmt.Sprintf("%.4g %ciB", float64(n)/float64(uint64(1)<<(10*power)), "KMGTPE"[power-1])
 }
 
 func quotaOf(row *record.Bucket) amount { return amount{row.QuotaObjects, row.QuotaBytes} }

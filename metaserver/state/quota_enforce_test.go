@@ -172,7 +172,7 @@ func TestQuotaErrorSaysWhatUsesTheSpace(t *testing.T) {
 	b.mustApply(createBucketCommand("docs", &pb.BucketChange{QuotaBytes: new(uint64(4096)), QuotaObjects: new(uint64(3))}))
 	b.setTrash("docs", 1000)
 	b.apply(sizedCommit("docs", "a", 1536), sizedCommit("docs", "a", 2048))
-	if got, want := b.applyOne(sizedCommit("docs", "b", 513)).Detail, "bucket docs has a quota of 4 KiB and uses 3.5 KiB (current objects: 2 KiB, trash: 1.5 KiB), "+
+	if got, want := b.applyOne(sizedCommit("docs", "b", 513)).Detail, "bucket docs has a quota of 4.0 KiB and uses 3.5 KiB (current objects: 2.0 KiB, trash: 1.5 KiB), "+
 		"so 513 B more would not fit; delete objects, empty the trash, or raise the quota with `ashlar bucket set docs --quota`"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

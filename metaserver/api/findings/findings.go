@@ -19,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -252,17 +253,17 @@ func (j *judge) judgeBackup() {
 	age := j.Now.Sub(time.UnixMilli(made))
 	if every <= 0 {
 		if made != 0 && age > MaxAgeWithoutBackups {
-			j.add(note, "backup-off", "start "+j.advise("the metaservers", "`ashlar server`")+" without `--backup-every 0`", "the last backup of the metadata is %s old, and metaserver %s makes none", roundAge(age), shortID(j.Status.GetAnsweredBy()))
+			j.add(note, "backup-off", "start "+j.advise("the metaservers", "`ashlar server`")+" without `--backup-every 0`", "the last backup of the metadata is %s old, and metaserver %s makes none", text.Age(age), shortID(j.Status.GetAnsweredBy()))
 		}
 		return
 	}
-	next := fmt.Sprintf("the leading metaserver tries again every %s, and its log says why that fails; `ashlar cluster backup FILE` makes one by hand", roundAge(every/10))
+	next := fmt.Sprintf("the leading metaserver tries again every %s, and its log says why that fails; `ashlar cluster backup FILE` makes one by hand", text.Age(every/10))
 	late := every + max(every, MinBackupDelay)
 	switch {
 	case made != 0 && age > late:
-		j.add(warning, "backup-old", next, "the last backup of the metadata is %s old; there should be one every %s", roundAge(age), roundAge(every))
+		j.add(warning, "backup-old", next, "the last backup of the metadata is %s old; there should be one every %s", text.Age(age), text.Age(every))
 	case made == 0 && j.Led > late:
-		j.add(warning, "backup-missing", next, "the metadata was never backed up; there should be a backup every %s", roundAge(every))
+		j.add(warning, "backup-missing", next, "the metadata was never backed up; there should be a backup every %s", text.Age(every))
 	}
 }
 
@@ -273,7 +274,7 @@ func (j *judge) judgePinnedGarbage() {
 	}
 	j.add(warning, "backup-holds-garbage", "remove that cause; then `ashlar gc run` makes a backup and frees the space",
 		"garbage collection waits for a new backup of the metadata (%s unreferenced), and the last attempt failed: %s",
-		countOf(j.Status.GetCounters().GetUnreferencedBlocks(), "block"), j.BackupFailure)
+		text.Count(j.Status.GetCounters().GetUnreferencedBlocks(), "block"), j.BackupFailure)
 }
 
 // judgeKeys finds keys that limit nobody, because their holders can leave them out.
@@ -281,7 +282,7 @@ func (j *judge) judgeKeys() {
 	if j.OptionalKeys > 0 {
 		j.add(warning, "keys-not-required", "give each program with a client login a key, then start each metaserver with `--require-keys`",
 			"the cluster has %s, but metaserver %s does not require one: a program with a client login can leave its key out, and then read, write and delete all objects",
-			countOf(uint64(j.OptionalKeys), "key"), shortID(j.Status.GetAnsweredBy()))
+			text.Count(uint64(j.OptionalKeys), "key"), shortID(j.Status.GetAnsweredBy()))
 	}
 }
 
@@ -289,7 +290,7 @@ func (j *judge) judgeKeys() {
 func (j *judge) judgeLastResort() {
 	if left := time.UnixMilli(j.Status.GetLocks().GetLastResortUntilUnixMs()).Sub(j.Now); left > 0 {
 		j.add(warning, "last-resort", "`ashlar audit --kind last-resort` shows who began it; `ashlar cluster last-resort --dir DIR --end` ends it",
-			"the last resort is in force for %s: operators can lower the replication factor and accept the loss of locked versions", roundAge(left))
+			"the last resort is in force for %s: operators can lower the replication factor and accept the loss of locked versions", text.Age(left))
 	}
 }
 
@@ -297,7 +298,7 @@ func (j *judge) judgeLastResort() {
 func (j *judge) noteRecoveryKey() {
 	next := "`ashlar cluster backup FILE` makes a backup with them"
 	if j.BackupEvery > 0 {
-		next = fmt.Sprintf("the next backup has them, at the latest in %s; ", roundAge(j.BackupEvery)) + next
+		next = fmt.Sprintf("the next backup has them, at the latest in %s; ", text.Age(j.BackupEvery)) + next
 	}
 	switch {
 	case j.RecoveryKey == "" && j.MakesCertificates:
@@ -327,7 +328,7 @@ func (j *judge) noteAuthority() {
 func (j *judge) notePasses() {
 	if n := len(j.Unguarded); n > 0 && j.leads {
 		j.add(note, "no-passes", "if this lasts, give every metaserver the same file ashlar-secrets.key, and upgrade all servers",
-			"clients that know the hash of a block can read it without a pass from %s: %s", countOf(uint64(n), "blockserver"), strings.Join(j.Unguarded[:min(n, 5)], ", "))
+			"clients that know the hash of a block can read it without a pass from %s: %s", text.Count(uint64(n), "blockserver"), strings.Join(j.Unguarded[:min(n, 5)], ", "))
 	}
 }
 
@@ -337,7 +338,7 @@ func (j *judge) noteRefusedJoins() {
 		if j.countLost() > 0 && strings.HasSuffix(why, " was removed") {
 			next = "do not empty its disks yet: `ashlar heal --from-disk DIR` mends damaged objects from them"
 		}
-		j.add(note, "join-refused", next, "a %s was refused %s ago: %s", r.Server, roundAge(j.Now.Sub(r.At)), why)
+		j.add(note, "join-refused", next, "a %s was refused %s ago: %s", r.Server, text.Age(j.Now.Sub(r.At)), why)
 	}
 }
 

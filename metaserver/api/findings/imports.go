@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/internal/importrecord"
+	"github.com/ashlar/ashlar/internal/text"
 )
 
 // noteImports names the buckets that look usable, but have only a part of their source.
@@ -28,15 +29,15 @@ func (j *judge) noteImports() {
 	}
 	if buckets := slices.Compact(incomplete); len(buckets) > 0 {
 		j.add(warning, "import-incomplete", "the same `ashlar import`, without --quick, lists all of it and brings what it can; what only --verify finds stays until --verify passes; `ashlar import --forget BUCKET` accepts the rest",
-			"the import into %s has left something out: %s; for example %q", countOf(uint64(len(buckets)), "bucket"), nameBuckets(buckets), problem)
+			"the import into %s has left something out: %s; for example %q", text.Count(len(buckets), "bucket"), nameBuckets(buckets), problem)
 	}
 	if buckets := slices.Compact(warned); len(buckets) > 0 {
 		j.add(note, "import-warned", "the same `ashlar import` with --dry-run lists the warnings; `ashlar import --forget BUCKET` accepts them",
-			"the import into %s has ended with warnings: %s; for example %q", countOf(uint64(len(buckets)), "bucket"), nameBuckets(buckets), caution)
+			"the import into %s has ended with warnings: %s; for example %q", text.Count(len(buckets), "bucket"), nameBuckets(buckets), caution)
 	}
 	if buckets := slices.DeleteFunc(slices.Clone(j.Importing), func(bucket string) bool { return ended[bucket] }); len(buckets) > 0 {
 		j.add(note, "import-unfinished", "if it is not running, the same `ashlar import` resumes it; `ashlar import --forget BUCKET` gives it up",
-			"the import into %s is not finished: %s", countOf(uint64(len(buckets)), "bucket"), nameBuckets(buckets))
+			"the import into %s is not finished: %s", text.Count(len(buckets), "bucket"), nameBuckets(buckets))
 	}
 }
 

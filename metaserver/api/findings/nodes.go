@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -38,7 +39,7 @@ func (j *judge) judgeWrites() {
 	default:
 		why, next = "there is no free space on "+names(full), freeSpace
 	}
-	needs := countOf(uint64(quorum), "blockserver")
+	needs := text.Count(uint64(quorum), "blockserver")
 	if zones := j.Status.GetQuorumZones(); zones > 1 {
 		needs += fmt.Sprintf(" in %d zones", zones)
 	}
@@ -67,7 +68,7 @@ func (j *judge) judgeNodes() {
 			j.addSilent(n)
 		}
 		if bad := b.GetBadDisks(); bad > 0 {
-			j.add(warning, "disk-failed", "`ashlar disk list` shows which, and why; see \"A disk died\" in the documentation", "%s runs without %s that failed or is missing", nodeName(b), countOf(uint64(bad), "disk"))
+			j.add(warning, "disk-failed", "`ashlar disk list` shows which, and why; see \"A disk died\" in the documentation", "%s runs without %s that failed or is missing", nodeName(b), text.Count(uint64(bad), "disk"))
 		}
 	}
 	if placed := j.countPlaced(); placed < j.Status.GetRedundancy() {
@@ -75,7 +76,7 @@ func (j *judge) judgeNodes() {
 		if placed == 1 {
 			verb = "is"
 		}
-		j.add(warning, "too-few-blockservers", j.moreNodes(), "there %s %s for %d copies of each block", verb, countOf(uint64(placed), "blockserver"), j.Status.GetRedundancy())
+		j.add(warning, "too-few-blockservers", j.moreNodes(), "there %s %s for %d copies of each block", verb, text.Count(uint64(placed), "blockserver"), j.Status.GetRedundancy())
 	}
 }
 
@@ -167,7 +168,7 @@ func (j *judge) addSilent(n *pb.NodeInfo) {
 	case n.GetNode().GetState() == pb.NodeState_NODE_STATE_JOINING:
 		next = fmt.Sprintf("start it again; it holds nothing yet, so if it will not return: `ashlar node remove %d`", id)
 	case !j.hasPlaceForCopies():
-		next = fmt.Sprintf("start it again; if it will not return, start a new one: its copies can only be made again while %s answer", countOf(uint64(j.Status.GetRedundancy()), "blockserver"))
+		next = fmt.Sprintf("start it again; if it will not return, start a new one: its copies can only be made again while %s answer", text.Count(uint64(j.Status.GetRedundancy()), "blockserver"))
 	case n.GetAway():
 		what += "; its copies are made again elsewhere"
 		next = fmt.Sprintf("start it again; if it will not return: `ashlar node remove %d`", id)
@@ -183,7 +184,7 @@ func (j *judge) judgeRoom() {
 		case b.GetFull() || n.GetFull():
 			j.add(warning, "blockserver-full", freeSpace, "%s is full and takes no new blocks", nodeName(b))
 		case full > 0:
-			j.add(warning, "disk-full", "`ashlar disk list` shows which; free space on it, or add a disk", "%s has %s; new blocks go to its other disks", nodeName(b), countOf(uint64(full), "full disk"))
+			j.add(warning, "disk-full", "`ashlar disk list` shows which; free space on it, or add a disk", "%s has %s; new blocks go to its other disks", nodeName(b), text.Count(uint64(full), "full disk"))
 		}
 	}
 }
@@ -205,12 +206,12 @@ func (j *judge) judgeScrub() {
 			if s.GetPaused() {
 				next = "verifying is paused there: `ashlar scrub resume` continues it"
 			}
-			j.add(warning, "scrub-late", next, "%s has not verified some of its blocks for %s; it should verify all within %s", nodeName(b), roundAge(age), roundAge(within))
+			j.add(warning, "scrub-late", next, "%s has not verified some of its blocks for %s; it should verify all within %s", nodeName(b), text.Age(age), text.Age(within))
 		case s.GetPaused():
 			j.add(note, "scrub-paused", "`ashlar scrub resume`", "%s does not verify its blocks now: it is paused", nodeName(b))
 		}
 		if waiting := s.GetWaiting(); waiting > 0 {
-			j.add(warning, "copies-bad", "good copies replace them automatically; `ashlar resync list` shows the work", "%s found %s that no good copy has replaced yet", nodeName(b), badCopies(waiting))
+			j.add(warning, "copies-bad", "good copies replace them automatically; `ashlar resync list` shows the work", "%s found %s that no good copy has replaced yet", nodeName(b), text.Count(waiting, "bad copy"))
 		}
 	}
 }

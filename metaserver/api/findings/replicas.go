@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -32,20 +33,20 @@ func (j *judge) judgeReplicas() {
 		case r.GetPhase() == protocol.PhaseFailed:
 			failed = append(failed, fmt.Sprintf("%s (%s)", bucket, r.GetError()))
 		case silent > most:
-			late = append(late, fmt.Sprintf("%s (no replicator has reported for %s)", bucket, roundAge(silent)))
+			late = append(late, fmt.Sprintf("%s (no replicator has reported for %s)", bucket, text.Age(silent)))
 		case r.GetCurrentUnixMs() == 0:
 			first = append(first, bucket)
 		case lag > most:
-			late = append(late, fmt.Sprintf("%s (by %s)", bucket, roundAge(lag)))
+			late = append(late, fmt.Sprintf("%s (by %s)", bucket, text.Age(lag)))
 		}
 	}
 	const status = "`ashlar replicate status`"
 	if len(failed) > 0 {
-		j.add(warning, "replica-failed", status+" has the error of each bucket", "replication has stopped for %s: %s", countOf(uint64(len(failed)), "bucket"), nameSome(failed, 1))
+		j.add(warning, "replica-failed", status+" has the error of each bucket", "replication has stopped for %s: %s", text.Count(len(failed), "bucket"), nameSome(failed, 1))
 	}
 	if len(late) > 0 {
 		j.add(warning, "replica-behind", status+" shows why; start `ashlar replicate` again, or end the replication with `ashlar replicate promote`",
-			"replication is behind for %s: %s", countOf(uint64(len(late)), "bucket"), nameSome(late, maxNamed))
+			"replication is behind for %s: %s", text.Count(len(late), "bucket"), nameSome(late, maxNamed))
 	}
 	if len(incomplete) > 0 {
 		j.add(warning, "replica-incomplete", status+" names some, and says what helps", "replication has left out changes: %s", nameSome(incomplete, maxNamed))

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -15,7 +16,7 @@ import (
 func (j *judge) silence(sinceUnixMs int64, reason string) (what, next string) {
 	what = "does not answer"
 	if sinceUnixMs != 0 {
-		what = "has not answered for " + roundAge(j.Now.Sub(time.UnixMilli(sinceUnixMs)))
+		what = "has not answered for " + text.Age(j.Now.Sub(time.UnixMilli(sinceUnixMs)))
 	}
 	if reason == "" {
 		return what, ""
@@ -48,19 +49,6 @@ func (j *judge) startAgain(silent []*pb.NodeInfo) string {
 	return strings.Join(steps, "; ")
 }
 
-// roundAge prints an age in its largest units.
-func roundAge(age time.Duration) string {
-	switch age = max(age, 0); {
-	case age < time.Minute:
-		return age.Round(time.Second).String()
-	case age < time.Hour:
-		return countOf(uint64(age/time.Minute), "minute")
-	case age < 48*time.Hour:
-		return countOf(uint64(age/time.Hour), "hour")
-	}
-	return countOf(uint64(age/(24*time.Hour)), "day")
-}
-
 func nodeName(b *pb.BlockNode) string {
 	return fmt.Sprintf("blockserver %d (%s)", b.GetNode(), b.GetAddress())
 }
@@ -74,14 +62,14 @@ func names(nodes []*pb.NodeInfo) string {
 	for _, n := range nodes[:min(len(nodes), maxNamed)] {
 		numbers = append(numbers, strconv.FormatUint(uint64(n.GetNode().GetNode()), 10))
 	}
-	text := "blockserver " + numbers[0]
+	list := "blockserver " + numbers[0]
 	if len(numbers) > 1 {
-		text = "blockservers " + strings.Join(numbers, ", ")
+		list = "blockservers " + strings.Join(numbers, ", ")
 	}
 	if more := len(nodes) - len(numbers); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
+		list += fmt.Sprintf(" and %d more", more)
 	}
-	return text
+	return list
 }
 
 func doNotAnswer(n int) string {
@@ -98,23 +86,9 @@ func shortID(id string) string {
 	return id[:min(digits, len(id))]
 }
 
-func countOf(n uint64, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
-}
-
-func badCopies(n uint64) string {
-	if n == 1 {
-		return "1 bad copy"
-	}
-	return fmt.Sprintf("%d bad copies", n)
-}
-
 func countThatHave(n uint64, thing string) string {
 	if n == 1 {
 		return "1 " + thing + " has"
 	}
-	return countOf(n, thing) + " have"
+	return text.Count(n, thing) + " have"
 }
