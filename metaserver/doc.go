@@ -1,6 +1,8 @@
 // Package metaserver runs one metaserver: a member of the Raft group that holds the
 // cluster's metadata. It connects the packages below it, and it starts or joins a cluster.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // A metaserver has a data folder. The identity file in it names the cluster and this server
 // by random ids. A server that starts on a wiped folder is a new server, with a new id.
 // With Config.Bootstrap, an empty folder becomes the only voter of a new cluster. With

@@ -1,6 +1,8 @@
 // Package backup stores backups of a cluster's metadata in the cluster's own blocks. It
 // finds them again when only the folders of blockservers are left.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // [Run] runs beside every metaserver, but only the leader makes backups. A backup is the
 // stream of `ashlar cluster backup`, stored as an object in a reserved bucket
 // (protocol.BackupBucket). The object is treated like any other: it is cut by content and

@@ -1,6 +1,8 @@
 // Package inventory lists the blocks that blockservers have, and compares them with the
 // records of the log.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // A [Source] is a running blockserver, or the data folders of one that is not running.
 // [Compare] reads the records of the log and the inventories of all sources side by side,
 // in the order of hashes, so its memory does not grow with their number. Package backup

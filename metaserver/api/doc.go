@@ -2,12 +2,15 @@
 // command for the log or into a read of the state. The table in endpoints.go lists every
 // path with its handler, the roles and keys that may use it, and its checks.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // Each request is checked completely before anything is proposed: request_intent.go checks that it
 // can be meant, state.Validate checks commands (and apply checks them again),
 // and request_check.go checks reads. So whatever reaches the log is well formed and within every
-// limit. This package also does what the state machine must not do: it reads the wall
-// clock (for people, never for decisions), draws random ids of sessions and uploads, and
-// notes the request id for the audit. Then it proposes the command. If the result has an
+// limit. This package also does what the state machine must not do: it puts the wall
+// clock's time into the command, draws random ids of sessions and uploads, and notes the
+// request id for the audit. Keys, join tokens, locks and lifecycle rules use that clock together
+// with the time that the log counts. Then it proposes the command. If the result has an
 // error kind, the answer is a [protocol.Error] of that kind. A read gets a view of the
 // state that is as fresh as it asked for, and passes it to a pure function of package
 // state.

@@ -1,5 +1,7 @@
 // Package authority issues the certificates of a cluster that has an authority of its own.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // The authority is a key and a certificate. All metaservers have both, in a file of their folder, and
 // nobody else has the key. While the authority is being replaced, the file also has the certificates of the
 // old one. docs/internals/authority.md says why, and what happens when the file is lost.

@@ -1,6 +1,8 @@
 // Package dispatch does the work that only the leader does, apart from answering requests.
 // It has blocks copied, verified and deleted as the state requires.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // When a replica becomes leader, [Dispatcher.Run] starts with an empty memory. When it
 // loses leadership, that memory is dropped. Nothing is queued here. Each loop reads the
 // state, asks a pure function what to do, sends or proposes that, and reads the state

@@ -2,6 +2,8 @@
 // it use hashicorp/raft in a metaserver. Propose takes commands, View returns a view of the
 // state at one moment, and Leadership says when the leader's work may begin.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // # The steps of a command
 //
 //  1. Propose queues the command.

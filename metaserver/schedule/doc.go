@@ -4,6 +4,8 @@
 // returns a [Plan] and changes nothing itself. Package dispatch carries the plans out, a
 // dry run prints them, and the simulation runs thousands of them from one seed.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // There is no queue of work. The state has an index of the work that each block record
 // implies (state.ListDueWork), and NextPlan reads the beginning of this index each time.
 // Observation.InFlight lists the orders that were sent and have had no effect yet. If an

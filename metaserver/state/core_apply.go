@@ -18,8 +18,9 @@ type applier struct {
 	promisedRows int
 	// dirty lists the nodes whose rows the entry must write, as indexes of m.nodes.
 	dirty []int
-	// nowUnixMs is the proposer's clock, which the command carries. It is only shown to
-	// people.
+	// nowUnixMs is the proposer's clock, which the command carries. Most rows only show it.
+	// Locks, lifecycle rules and join tokens also decide by it, together with the counted time
+	// (core_elapsed.go), so a wrong clock cannot shorten a retention or prolong a token.
 	nowUnixMs int64
 	// asked says which request and session the command came from. audited is the version
 	// and sequence of the last audit row that the entry has written.

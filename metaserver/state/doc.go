@@ -1,6 +1,8 @@
 // Package state is the metadata state machine. It holds all metadata in one ordered table.
 // Only entries of the Raft log change the table, so all replicas hold the same rows.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // A log entry is a list of commands ([record.Entry]). [Machine.Apply] runs the commands in
 // order on an overlay of the table. Then it writes all changed rows as one sorted, atomic
 // batch, together with the entry's index and term, the counters and the running digest.
@@ -150,7 +152,7 @@
 //
 // # Purity
 //
-// The package has no I/O of its own, no clock, no randomness, no goroutine, no lock and no
+// The package has no I/O of its own, no clock (each command carries its time), no randomness, no goroutine, no lock and no
 // global variable that changes. It never iterates over a Go map. So two replicas that apply
 // the same entries hold the same rows, bit for bit, and the same digest. The digest covers
 // every changed row and the digest before it. Text for people (the detail of an error) is

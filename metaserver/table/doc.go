@@ -2,6 +2,8 @@
 // and [Memory] for tests and simulation. Both implement state.Table, and package tabletest
 // runs the same tests on both.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // Keys are byte strings in byte order. Write is atomic: a reader sees either the whole
 // batch or none of it. Scan reads the keys in [lower, upper). An empty upper means no
 // limit. A View is a snapshot that never changes. It is cheap to take and to keep.

@@ -1,5 +1,7 @@
 // Package retention has what clients and metaservers share about object lock: its limits, the checks of
 // requests, and the words for retentions and refusals. Package state decides.
+//
+// This package serves Ashlar's own servers. It is not part of the SDK.
 package retention
 
 import (

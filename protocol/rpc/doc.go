@@ -3,6 +3,8 @@
 // them. If no answer comes, the client says exactly what is known about the request. Both
 // speak HTTP/1.1, so curl works as a client too.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // A request passes these checks, in this order: connections per address, size and time of
 // the headers, size and rate of the body (before any of it is stored), form of the path,
 // origin (if a browser sends the request), role of the certificate (with TLS), cluster,

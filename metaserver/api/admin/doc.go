@@ -1,6 +1,8 @@
 // Package admin is the admin port of a metaserver, for operators, other metaservers and
 // monitoring. It uses net/http and plain JSON.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // A new metaserver sends hello to any member, which answers with the cluster's id and the
 // leader's admin address. Then it asks the leader to join. The leader adds it as a
 // non-voter, waits until it has caught up, makes it a voter and writes its addresses to the

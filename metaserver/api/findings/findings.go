@@ -2,6 +2,8 @@
 // it makes a list of what an operator should know. The worst finding comes first, and each
 // names the command that helps.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // The package does no I/O: [List] gets all facts as an argument. `ashlar doctor`, `ashlar
 // status` with and without -o json, and the metrics show what it returns, so they always
 // agree.

@@ -1,6 +1,8 @@
 // Package fleet answers operators' requests about blockservers, the layout, and the jobs
 // that move blocks.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // Requests that change nothing (nodes, plans, history, jobs) read the state. The leader
 // adds what it has observed, and the answer marks this as an observation. Changes are
 // compare-and-set. A plan names the layout version and the table that it was made for.

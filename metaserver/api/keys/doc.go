@@ -1,6 +1,8 @@
 // Package keys answers requests about the keys of clients, and checks the keys that requests come
 // with. Package access defines what a key is.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // # Where the secrets are
 //
 // Checking a proof or an S3 signature takes the secret itself, so its hash is not enough. The log has

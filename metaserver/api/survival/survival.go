@@ -1,6 +1,8 @@
 // Package survival works out what a cluster survives. It takes away each disk, each machine and each zone in turn, and
 // judges what is left by the rules of Raft and of the write quorum.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // The package does no I/O, and decides nothing about the safety of data: it informs `ashlar status` and `ashlar node
 // may-stop`.
 //

@@ -4,6 +4,8 @@
 // A draining node with nothing left on it is drained. If the settings say so, a joining
 // node is added to the layout.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // [Decide] makes the decision from the nodes' rows, from how long each node has been silent
 // by this leader's own timers, and from the settings. [Loop] reads the state, calls Decide
 // and proposes the result. Each proposal carries the state and incarnation that it was

@@ -2,6 +2,8 @@
 // answered, which orders are in progress, how many orders a node takes, until when a failed
 // node gets a pause, and how far the leader has read its inventory.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // The leader's loops (package dispatch) and the simulation (integration/sim) both use it,
 // so the simulation tests the code that runs in production. For this, the package does no
 // I/O: the time is an argument, and it returns what the caller should send or propose.

@@ -1,5 +1,7 @@
 // Package notify sends the events of change feeds to webhooks. Only the leader runs it.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // Each delivery, which is a pair of a bucket and a webhook, has a lane: a goroutine that reads the feed after the
 // delivery's cursor and posts what the rules select. The feed is the only queue, so a receiver that is down costs no
 // memory, delays no write and holds up no other lane.

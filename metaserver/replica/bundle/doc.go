@@ -2,6 +2,8 @@
 // is sent to a member that is too far behind. The folder is a Pebble checkpoint, and the
 // stream is made only when somebody needs it.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // The stream, big endian:
 //
 //	header   "ASHS" │ format uint16 │ level uint16 │ cluster 16 bytes │ index uint64 │ term uint64 │

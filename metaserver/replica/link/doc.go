@@ -1,6 +1,8 @@
 // Package link is the raft port. Every connection between metaservers begins here, on both
 // sides, and both sides first say who they are.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // The caller sends a [Hello] of fixed length, with its role, cluster and member id. The
 // other side answers with its own Hello and a status. Only then does the role's own traffic
 // follow:

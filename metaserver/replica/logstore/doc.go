@@ -2,6 +2,8 @@
 // vote. It uses hashicorp's raft-boltdb on bbolt, and adds rules that raft relies on but
 // does not check.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 //   - *torn vote*: raft saves a vote as two keys, term and candidate, in two transactions.
 //     A crash between them would leave the new term with the old candidate, and the member
 //     could vote twice. Here the term waits in memory, and both are written as one key.

@@ -1,5 +1,7 @@
 // Package sealed puts the secrets of a cluster into its backups, readable only with a recovery key.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // An operator has the recovery key, on paper or in a safe. Nobody else stores it. The metadata has its public
 // half, with which each metaserver can seal the secrets that are valid at the moment, for each backup anew.
 // Only the recovery key opens them.

@@ -1,5 +1,7 @@
 // Package snapshots is raft's SnapshotStore: a folder of Pebble checkpoints.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // A snapshot of this member's own state costs only hard links, whatever its size. The
 // applier makes a checkpoint in the store's folder, and [Sink.AddCheckpoint] renames it. A
 // leader's snapshot comes as a stream (package bundle), which the Sink unpacks and verifies

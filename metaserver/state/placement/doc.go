@@ -3,6 +3,8 @@
 // each partition: first the wanted nodes, one for each copy, and then some spares. Each
 // entry in the table is called a place.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // The table is computed from the nodes that may hold blocks and from the previous table.
 // The state machine calls [Compute] on every replica when it changes the layout, and all
 // replicas must get the same table. So the package is pure, and this algorithm, number 1,

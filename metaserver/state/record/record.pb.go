@@ -74,7 +74,8 @@ func (x *Entry) GetCommands() []*Command {
 }
 
 // Command is one step of the state machine. Time arrives as data: now_unix_ms
-// is the proposer's wall clock, kept for people and never decided on.
+// is the proposer's wall clock. Locks, lifecycle rules and join tokens use it
+// together with the counted time.
 type Command struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	NowUnixMs int64                  `protobuf:"varint,1,opt,name=now_unix_ms,json=nowUnixMs,proto3" json:"now_unix_ms,omitempty"`

@@ -1,6 +1,8 @@
 // Package tabletest checks that a table keeps every promise of state.Table. [Run] runs the
 // same tests on each implementation. [CompareTables] makes the same random steps on two
 // tables and compares them.
+//
+// This package serves Ashlar's own tests. It is not part of the SDK.
 package tabletest
 
 import (

@@ -1,5 +1,7 @@
 // Package connlimit bounds the connections of a server: one client must not lock out the others by opening many.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // A new connection above a limit replaces the one that has waited longest for a request: a connection from the same
 // address if that address is at its limit, else one from the address that has the most. If no connection waits there,
 // the new one becomes a guest: its first request shows who it is from. Servers and operators may stay, so that a busy

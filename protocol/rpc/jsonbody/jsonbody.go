@@ -1,5 +1,7 @@
 // Package jsonbody encodes the wire's messages as JSON, for people with curl.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // It follows protobuf's JSON mapping, with the field names of the .proto files and every
 // field present, in order. One thing differs: hashes and ids are lower-case hexadecimal
 // digits, as everywhere in Ashlar. Content (a bytes field named "inline") stays base64.

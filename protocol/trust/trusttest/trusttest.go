@@ -1,6 +1,8 @@
 // Package trusttest issues certificates for tests. [New] makes an authority, and
 // [Authority.Issue] writes what it issues into files of a new folder, as users have them.
 // [Request] makes certificates that are wrong in one way.
+//
+// This package serves Ashlar's own tests. It is not part of the SDK.
 package trusttest
 
 import (

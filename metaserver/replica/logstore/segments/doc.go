@@ -1,6 +1,8 @@
 // Package segments stores a Raft log in files to which it only appends. An append needs one
 // sync, where a database such as bbolt needs two.
 //
+// This package serves Ashlar's own servers. It is not part of the SDK.
+//
 // A segment is a file of consecutive entries. It is named after the index of its first one,
 // with 20 digits: 00000000000000000001.log. All numbers are little endian:
 //
