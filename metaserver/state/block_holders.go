@@ -30,7 +30,7 @@ type HolderPage struct {
 // object is reported page by page, each with the references of that page.
 func FindHolders(r Reader, h protocol.Hash, after []byte, limit int) (HolderPage, error) {
 	s := &holderScan{r: r, limit: limit, wanted: func(other protocol.Hash) (bool, error) { return other == h, nil }}
-	return s.scanTables(after, holderTable{tableHistory, s.addNoncurrent}, holderTable{tableSpans, s.addSpan}, holderTable{tableHolds, s.addHold}, holderTable{tableJobs, s.addJob}, holderTable{tableObjects, s.addObject}, holderTable{tablePages, s.addPage}, holderTable{tableTrash, s.addTrashed})
+	return s.scanTables(after, holderTable{tableHistory, s.addContent}, holderTable{tableSpans, s.addContent}, holderTable{tableHolds, s.addHold}, holderTable{tableJobs, s.addJob}, holderTable{tableObjects, s.addContent}, holderTable{tablePages, s.addPage}, holderTable{tableTrash, s.addContent})
 }
 
 // FindObjectsWith looks for objects, also in the history and the trash, that have a block for which wanted
@@ -43,7 +43,7 @@ func FindObjectsWith(r Reader, after []byte, limit int, wanted func(protocol.Has
 
 func (s *holderScan) scanObjects(after []byte) (HolderPage, error) {
 	s.withPages = true
-	return s.scanTables(after, holderTable{tableHistory, s.addNoncurrent}, holderTable{tableSpans, s.addSpan}, holderTable{tableObjects, s.addObject}, holderTable{tableTrash, s.addTrashed})
+	return s.scanTables(after, holderTable{tableHistory, s.addContent}, holderTable{tableSpans, s.addContent}, holderTable{tableObjects, s.addContent}, holderTable{tableTrash, s.addContent})
 }
 
 // FindDamagedObjects does the same as FindObjectsWith for blocks of which no member has a
@@ -165,44 +165,15 @@ func (s *holderScan) addJob(key, value []byte) error {
 	return err
 }
 
-func (s *holderScan) addObject(key, value []byte) error {
-	var o record.Object
-	if err := decode(key, value, &o); err != nil {
+// addContent looks at a row of one of contentTables.
+func (s *holderScan) addContent(key, value []byte) error {
+	holder, object, err := decodeContentRow(key, value)
+	if err != nil || object == nil {
 		return err
 	}
-	bucket, name := splitObjectKey(key)
-	s.addHolder(&pb.Holder{Kind: "object", Bucket: bucket, Name: name, Version: o.Version, VersionId: ownID(&o), References: s.countInObject(&o)})
+	holder.References = s.countInObject(object)
+	s.addHolder(holder)
 	return nil
-}
-
-func (s *holderScan) addNoncurrent(key, value []byte) error {
-	var o record.Object
-	if err := decode(key, value, &o); err != nil {
-		return err
-	}
-	bucket, name, _, err := splitVersionKey(key)
-	s.addHolder(&pb.Holder{Kind: HolderNoncurrent, Bucket: bucket, Name: name, Version: o.Version, VersionId: VersionID(&o), References: s.countInObject(&o)})
-	return err
-}
-
-func (s *holderScan) addTrashed(key, value []byte) error {
-	var t record.Trashed
-	if err := decode(key, value, &t); err != nil {
-		return err
-	}
-	bucket, name, version, err := splitVersionKey(key)
-	s.addHolder(&pb.Holder{Kind: "trashed object", Bucket: bucket, Name: name, Version: VersionToPB(version), References: s.countInObject(trashedObject(&t))})
-	return err
-}
-
-func (s *holderScan) addSpan(key, value []byte) error {
-	var span record.Span
-	if err := decode(key, value, &span); err != nil || !span.Owns {
-		return err
-	}
-	bucket, name, version, err := splitVersionKey(key)
-	s.addHolder(&pb.Holder{Kind: HolderSnapshot, Bucket: bucket, Name: name, Version: VersionToPB(version), References: s.countInObject(spanObject(&span))})
-	return err
 }
 
 // addPage reports an upload by its id. No row says which object the upload belongs to.
