@@ -264,7 +264,7 @@ func TestDrainNamesWhatItWaitsFor(t *testing.T) {
 	away.Kill()
 	wait.Within(t, ctx, "the leader to miss it", func() bool { n := o.nodeInfo(away); return n != nil && !n.GetNode().GetReachable() })
 	o.changeLayout("drain", &pb.NodeChange{Node: o.nodeID(going), Kind: pb.NodeChange_DRAIN})
-	want := fmt.Sprintf("do not answer: %d", o.nodeID(away))
+	want := fmt.Sprintf("do not respond: %d", o.nodeID(away))
 	wait.Within(t, ctx, "the drain to name what it waits for", func() bool { return contains(o.nodeInfo(going).GetWaitsFor(), want) })
 	load.checkAll()
 	if text := o.runCommand("node", "show", fmt.Sprint(o.nodeID(going))); !contains(text, want) {

@@ -137,7 +137,7 @@ func (s *Server) makeAuthority(ctx context.Context) error {
 		}
 		h, err := s.admin.Hello(ctx, m.GetAdminAddress())
 		if err != nil {
-			return protocol.Errorf(protocol.Unavailable, "the metaserver at %s may have a CA already, and does not answer: %w", m.GetAdminAddress(), err)
+			return protocol.Errorf(protocol.Unavailable, "the metaserver at %s may have a CA already, and does not respond: %w", m.GetAdminAddress(), err)
 		}
 		if h.Authority {
 			return protocol.Errorf(protocol.PreconditionFailed, "the metaserver at %s has a CA already; make it the leader", m.GetAdminAddress())

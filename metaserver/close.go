@@ -96,7 +96,7 @@ func (s *Server) Wait() error {
 func (s *Server) fail(err error) {
 	s.failOnce.Do(func() {
 		if s.cfg.Machine != "" && errors.Is(err, ErrRemoved) {
-			s.cfg.Logger.Info("metaserver is no longer a member, and ends", "server", s.ID())
+			s.cfg.Logger.Info("metaserver is no longer a member, and stops", "server", s.ID())
 		} else {
 			s.cfg.Logger.Error("metaserver cannot go on", "error", err)
 		}
@@ -141,7 +141,7 @@ func (s *Server) closeParts(ctx context.Context) error {
 	s.pinger.Close()
 	s.orders.Close()
 	if errors.Is(requests, context.DeadlineExceeded) {
-		s.cfg.Logger.Warn("requests under way were cut", "error", requests)
+		s.cfg.Logger.Warn("requests in progress were aborted", "error", requests)
 	}
 	return errors.Join(closeError("requests", requests), closeError("replica", replica), closeError("admin port", admin))
 }

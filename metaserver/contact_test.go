@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// silentMembers returns the members that do not answer, according to both the status and
+// silentMembers returns the members that do not respond, according to both the status and
 // the list of members.
 func (g *group) silentMembers() (ids []string, since int64) {
 	g.t.Helper()

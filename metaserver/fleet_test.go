@@ -120,7 +120,7 @@ func testStopping(t *testing.T, g *group) {
 	g.wantError(protocol.NotFound, protocol.PathNodeSet, set(99, pb.NodeState_NODE_STATE_UP), &pb.NodeSetAnswer{})
 }
 
-// TestSilentNodeSpeaksAgainstAStop: no node may stop while another does not answer, even if
+// TestSilentNodeSpeaksAgainstAStop: no node may stop while another does not respond, even if
 // the log still says that the silent node is up.
 func TestSilentNodeSpeaksAgainstAStop(t *testing.T) {
 	g := startGroup(t, 1, nil)
@@ -138,7 +138,7 @@ func TestSilentNodeSpeaksAgainstAStop(t *testing.T) {
 	}
 	var ans *pb.NodeStopAnswer
 	wait.Until(g.t, "the leader hears nothing of node 3", func() bool { ans = stop(); return !ans.MayStop })
-	if !strings.Contains(ans.Why, "node 3 does not answer") {
+	if !strings.Contains(ans.Why, "node 3 does not respond") {
 		t.Errorf("the reason is %q", ans.Why)
 	}
 	maintain := &pb.NodeSetRequest{Node: nodes[0].number, State: pb.NodeState_NODE_STATE_MAINTENANCE}

@@ -30,7 +30,7 @@ func refuseUnmounted(dir string) error {
 	if mounted, err := mount.IsPoint(dir); err != nil || mounted {
 		return err
 	}
-	return protocol.Errorf(protocol.InvalidArgument, "%s exists and is empty, as the folder of a disk is that is not mounted, and a second cluster would begin there. "+
+	return protocol.Errorf(protocol.InvalidArgument, "%s exists and is empty, like the mount point of a disk that is not mounted, and a second cluster would begin there. "+
 		"If this server was in a cluster, mount its disk; if the disk is lost, start with --join and the admin address of another metaserver. "+
 		"If this is a new cluster, remove the empty folder, or start once with --format", dir)
 }

@@ -42,7 +42,7 @@ func loadOrCreateIdentity(ctx context.Context, cfg Config, own ports) (identity,
 	case !errors.Is(err, errNoIdentity):
 		return identity{}, err
 	case cfg.RestoreFrom != "" && (cfg.Bootstrap || len(cfg.Join) > 0):
-		return identity{}, protocol.Errorf(protocol.InvalidArgument, "an empty folder begins from a backup, or in a cluster; only one of them")
+		return identity{}, protocol.Errorf(protocol.InvalidArgument, "--restore-from cannot be combined with --bootstrap or --join; use only one of them")
 	}
 	if cfg.RecoverFromSurvivor {
 		return identity{}, protocol.Errorf(protocol.InvalidArgument, "%s holds no metadata to recover from; --dir names the folder of the metaserver that is left", cfg.Dir)
@@ -128,7 +128,7 @@ func (s *Server) makeAutomatic(ctx context.Context) error {
 	}}})
 	// Changed means that an earlier attempt has succeeded.
 	if kind := protocol.Kind(result.GetKind()); err == nil && kind != 0 && kind != protocol.Changed {
-		err = protocol.Errorf(kind, "making the redundancy automatic: %s", result.GetDetail())
+		err = protocol.Errorf(kind, "making the replication factor automatic: %s", result.GetDetail())
 	}
 	return err
 }
@@ -137,7 +137,7 @@ func (s *Server) makeAutomatic(ctx context.Context) error {
 func (s *Server) joinGroup(ctx context.Context) error {
 	err := s.askLeader(ctx, func(addr string) error { return s.admin.Join(ctx, addr, s.self()) })
 	if err != nil {
-		s.cfg.Logger.Info("not a member yet; asking on", "error", err)
+		s.cfg.Logger.Info("not a member yet; retrying", "error", err)
 	}
 	return err
 }

@@ -71,7 +71,7 @@ func loadIdentity(dir string) (identity, error) {
 		return identity{}, protocol.Errorf(protocol.Disk, "identity: %w", err)
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxIdentity {
-		return identity{}, protocol.Errorf(protocol.Corrupt, "%s is no identity file", path)
+		return identity{}, protocol.Errorf(protocol.Corrupt, "%s is not an identity file", path)
 	}
 	body, err := os.ReadFile(path)
 	if err != nil {
@@ -97,7 +97,7 @@ func parseIdentity(body []byte) (id identity, err error) {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&id); err != nil || d.More() {
-		return identity{}, protocol.Errorf(protocol.Corrupt, "%s does not read well (%v); restore it, or start on an empty folder as a new server", identityFile, err)
+		return identity{}, protocol.Errorf(protocol.Corrupt, "%s cannot be read (%v); restore it, or start on an empty folder as a new server", identityFile, err)
 	}
 	if id.Format < 1 || id.Format > identityFormat {
 		return identity{}, protocol.Errorf(protocol.Unsupported, "%s has format %d; this build knows 1 to %d: start the release that used the folder last, or a newer one", identityFile, id.Format, identityFormat)
@@ -123,7 +123,7 @@ func checkUnused(dir string) error {
 		case credentials.SecretsFile:
 		case calledFile, calledFile + durablefile.TempSuffix:
 		default:
-			return protocol.Errorf(protocol.Corrupt, "%s holds %s but no %s: it is not an empty folder, and nobody's", dir, protocol.Quote(e.Name()), identityFile)
+			return protocol.Errorf(protocol.Corrupt, "%s holds %s but no %s: it is neither empty nor a metaserver's folder; use another one", dir, protocol.Quote(e.Name()), identityFile)
 		}
 	}
 	return errNoIdentity

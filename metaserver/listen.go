@@ -69,7 +69,7 @@ func (p *port) checkAddresses(name string, anywhere bool) error {
 		return nil
 	}
 	if ok && tcp.IP.IsUnspecified() {
-		return protocol.Errorf(protocol.InvalidArgument, "the %s port listens on every address (%s); say which one others dial", name, p.Addr())
+		return protocol.Errorf(protocol.InvalidArgument, "the %s port listens on every address (%s); also give the address to advertise, at which others reach it", name, p.Addr())
 	}
 	p.advertise = p.Addr().String()
 	return nil

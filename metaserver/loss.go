@@ -130,7 +130,7 @@ func (l *loss) refuseRecovery(accepted bool) error {
 	case l.running != "":
 		return protocol.Errorf(protocol.PreconditionFailed, "nothing was done: the metaserver at %s knows a leader, so a majority is there and nothing is lost; start this one without --recover-from-survivor", l.running)
 	case here > voters/2:
-		return protocol.Errorf(protocol.PreconditionFailed, "nothing was done: %d of %d metaservers are here or answer (%s), which is a majority, and nothing is lost; start this one without --recover-from-survivor", here, voters, l.left())
+		return protocol.Errorf(protocol.PreconditionFailed, "nothing was done: %d of %d metaservers are here or respond (%s), which is a majority, and nothing is lost; start this one without --recover-from-survivor", here, voters, l.left())
 	case !accepted && l.whyNotLossless() != "":
 		return protocol.Errorf(protocol.InvalidArgument, "nothing was done; it needs --accept-loss, because %s.\n\n%s", l.whyNotLossless(), l)
 	}
@@ -187,7 +187,7 @@ func (l *loss) String() string {
 		b.WriteString("How far it reaches, up to when they were lost, nobody can know.\n")
 	}
 	if l.silent > 0 {
-		fmt.Fprintf(b, "Of the blockservers, %d do not answer; they may have met later versions.\n", l.silent)
+		fmt.Fprintf(b, "Of the blockservers, %d do not respond; they may have met later versions.\n", l.silent)
 	}
 	if l.cost.Damaged.Total() > 0 {
 		fmt.Fprintf(b, "%s\n\n", l.cost.Cost("If they are gone too, that"))
@@ -195,7 +195,7 @@ func (l *loss) String() string {
 	if len(l.answering) > 0 {
 		fmt.Fprintf(b, "Other metaservers that are left: %s. Stop each, run this command there too, and recover only from the one that has come furthest: the one with the highest term, and of several the one with the highest entry.\n", l.left())
 	}
-	b.WriteString("Then: a new generation begins, and a group of one that others join with --join, on empty folders. The lost ones are no members any more.\n" +
+	b.WriteString("Then: a new generation begins, and a group of one that others join with --join, on empty folders. The lost ones are no longer members.\n" +
 		"Nothing is deleted before `ashlar gc resume`: no block, no prefix, nothing in the trash.")
 	return b.String()
 }

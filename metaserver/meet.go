@@ -133,7 +133,7 @@ func askClusterID(ctx context.Context, cfg Config, own port) (cluster protocol.I
 	c := admin.NewTLSClient(protocol.ID{}, cfg.trust)
 	defer c.Close()
 	err = retryUntilDone(ctx, func() error {
-		last, second := error(protocol.Errorf(protocol.Unavailable, "none of %v has a cluster", places)), error(nil)
+		last, second := error(protocol.Errorf(protocol.Unavailable, "none of %v belongs to a cluster yet", places)), error(nil)
 		askAll(ctx, places, c.Hello, func(_ string, h admin.Hello, err error) bool {
 			if err != nil {
 				last = err
@@ -174,13 +174,13 @@ func refuseSecondCluster(ctx context.Context, cfg Config) error {
 	var found error
 	askAll(ctx, places, c.Hello, func(addr string, h admin.Hello, err error) bool {
 		if protocol.KindOf(err) == protocol.Unauthorized {
-			found = protocol.Errorf(protocol.InvalidArgument, "a cluster with TLS runs already: one of its metaservers answers at %s. To be a member of it, start without --bootstrap and with --join %s and a --token", addr, addr)
+			found = protocol.Errorf(protocol.InvalidArgument, "a cluster with TLS runs already: one of its metaservers responds at %s. To be a member of it, start without --bootstrap and with --join %s and a --token", addr, addr)
 			return true
 		}
 		if err != nil || h.Cluster.IsZero() {
 			return false
 		}
-		found = protocol.Errorf(protocol.InvalidArgument, "cluster %s runs already: its metaserver %s answers at %s. To be a member of it, start without --bootstrap and with --join %s", h.Cluster, h.Server, addr, addr)
+		found = protocol.Errorf(protocol.InvalidArgument, "cluster %s runs already: its metaserver %s responds at %s. To be a member of it, start without --bootstrap and with --join %s", h.Cluster, h.Server, addr, addr)
 		return true
 	})
 	return found

@@ -35,12 +35,12 @@ func checkBackup(path string) (b replica.CheckedBackup, err error) {
 // histories apart.
 func (cfg Config) checkRestoreGeneration() error {
 	if cfg.RestoreGeneration > protocol.MaxGeneration {
-		return protocol.Errorf(protocol.InvalidArgument, "--restore-generation is at most %d, not %d; a blockserver that has met a higher one is damaged or false, and has to be left out", uint32(protocol.MaxGeneration), cfg.RestoreGeneration)
+		return protocol.Errorf(protocol.InvalidArgument, "--restore-generation is at most %d, not %d; a blockserver that has met a higher one is damaged or reports a wrong number, and has to be left out", uint32(protocol.MaxGeneration), cfg.RestoreGeneration)
 	}
 	if cfg.RestoreGeneration > 0 {
 		return nil
 	}
-	return protocol.Errorf(protocol.InvalidArgument, "--restore-from needs --restore-generation: a number above every generation that this cluster has been in; \"highest_seen\" in each blockserver's /v1/status, and the version of `ashlar status`, begin with the present one")
+	return protocol.Errorf(protocol.InvalidArgument, "--restore-from needs --restore-generation: a number above every generation that this cluster has been in; \"highest_seen\" in each blockserver's /v1/status, and the version of `ashlar status`, begin with the current one")
 }
 
 // isRestoring reports whether this folder began from a backup and is not complete yet.

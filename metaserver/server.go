@@ -118,7 +118,7 @@ func (s *Server) identify(ctx context.Context) (err error) {
 		return err
 	}
 	if s.cfg.RequireKeys && (s.cfg.trust == nil && s.authority == nil || s.cfg.Insecure) {
-		return protocol.Errorf(protocol.InvalidArgument, "--require-keys needs TLS, and no --insecure: who uses no TLS cannot show a key")
+		return protocol.Errorf(protocol.InvalidArgument, "--require-keys needs TLS, and no --insecure: a client without TLS cannot show a key")
 	}
 	// A server that recovers its cluster asks the others before it has its new identity.
 	_, unused := loadIdentity(s.cfg.Dir)

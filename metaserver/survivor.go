@@ -48,7 +48,7 @@ func (id identity) beginRecovery(ctx context.Context, cfg Config, own ports) (id
 	case id.Generation > 0:
 		return id, nil
 	case id.Recovered && !cfg.RecoverAgain:
-		cfg.Logger.Warn("this server has recovered already and starts as ever; start it once without --recover-from-survivor")
+		cfg.Logger.Warn("this server has recovered already and starts normally; start it once without --recover-from-survivor")
 		return id, nil
 	case !id.Formed:
 		return id, protocol.Errorf(protocol.InvalidArgument, "%s never was a member of a group that runs: there is nothing to recover from it", cfg.Dir)
@@ -107,7 +107,7 @@ func (id identity) buildSuccessor(ctx context.Context, cfg Config, own ports) (l
 	}
 	l.askMetaservers(ctx, cfg, own.admin, metaservers)
 	if ctx.Err() != nil {
-		return l, protocol.Errorf(protocol.Canceled, "nothing was done: the start was asked to end before the other servers could answer: %w", context.Cause(ctx))
+		return l, protocol.Errorf(protocol.Canceled, "nothing was done: the start was asked to end before the other servers could respond: %w", context.Cause(ctx))
 	}
 	return l, errors.Join(durablefile.SyncDir(rc.Dir), durablefile.SyncDir(cfg.Dir))
 }

@@ -151,7 +151,7 @@ func ParseManifest(text []byte) (Manifest, error) {
 		m.IndexedSize = 0
 	}
 	if !bytes.Equal(m.Text(), text) || m.Cluster.IsZero() || m.Size() == 0 {
-		return Manifest{}, Errorf(Corrupt, "a manifest of metadata is not as it was written")
+		return Manifest{}, Errorf(Corrupt, "a manifest of metadata is damaged")
 	}
 	return m, nil
 }

@@ -31,7 +31,7 @@ type Code uint32
 // NewCode returns the code k+m, or an InvalidArgument error.
 func NewCode(k, m int) (Code, error) {
 	if k < MinDataBlocks || k > MaxDataBlocks || m < 1 || m > MaxParityBlocks {
-		return 0, Errorf(InvalidArgument, "a code has %d to %d data blocks and 1 to %d parity blocks, such as 6+3, not %d+%d", MinDataBlocks, MaxDataBlocks, MaxParityBlocks, k, m)
+		return 0, Errorf(InvalidArgument, "an erasure code has %d to %d data blocks and 1 to %d parity blocks, such as 6+3, not %d+%d", MinDataBlocks, MaxDataBlocks, MaxParityBlocks, k, m)
 	}
 	return Code(k<<8 | m), nil
 }
@@ -42,7 +42,7 @@ func ParseCode(text string) (Code, error) {
 	k, errData := strconv.ParseUint(data, 10, 16)
 	m, errParity := strconv.ParseUint(parity, 10, 16)
 	if errData != nil || errParity != nil {
-		return 0, Errorf(InvalidArgument, "%s is not a code; write data and parity blocks, such as 6+3", Quote(text))
+		return 0, Errorf(InvalidArgument, "%s is not an erasure code; write data and parity blocks, such as 6+3", Quote(text))
 	}
 	return NewCode(int(k), int(m))
 }

@@ -27,7 +27,7 @@ const (
 func CheckWebhookName(name string) error {
 	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
 	if name == "" || len(name) > MaxWebhookName || strings.Trim(name, allowed) != "" {
-		return Errorf(InvalidArgument, "the name of a webhook has 1 to %d letters, digits, dots, hyphens or underscores; %s is none", MaxWebhookName, Quote(name))
+		return Errorf(InvalidArgument, "the name of a webhook has 1 to %d letters, digits, dots, hyphens or underscores; %s is not valid", MaxWebhookName, Quote(name))
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ func Find(ctx context.Context, sources []inventory.Source) ([]protocol.Manifest,
 		if id := s.Cluster(); cluster.IsZero() {
 			cluster = id
 		} else if id != cluster && !id.IsZero() {
-			return nil, protocol.Errorf(protocol.WrongCluster, "%s is of cluster %s, others are of cluster %s; name those of one cluster", s.Name(), id, cluster)
+			return nil, protocol.Errorf(protocol.WrongCluster, "%s belongs to cluster %s, and others to cluster %s; name only blockservers of one cluster", s.Name(), id, cluster)
 		}
 		for slot := range protocol.BackupSlots {
 			text, err := s.ReadManifest(ctx, slot)
@@ -53,7 +53,7 @@ func Find(ctx context.Context, sources []inventory.Source) ([]protocol.Manifest,
 func Save(ctx context.Context, sources []inventory.Source, m protocol.Manifest, path string) (err error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "the backup is written to a new file: %w", err)
+		return protocol.Errorf(protocol.InvalidArgument, "cannot create the backup file, which must not exist yet: %w", err)
 	}
 	defer func() {
 		if err = errors.Join(err, f.Close()); err != nil {
@@ -79,7 +79,7 @@ func Save(ctx context.Context, sources []inventory.Source, m protocol.Manifest, 
 	}
 	checked, err := replica.CheckBackup(f)
 	if err == nil && checked.Cluster != m.Cluster {
-		err = protocol.Errorf(protocol.WrongCluster, "the backup is of cluster %s, its manifest of %s", checked.Cluster, m.Cluster)
+		err = protocol.Errorf(protocol.WrongCluster, "the backup belongs to cluster %s, but its manifest to %s; use another backup", checked.Cluster, m.Cluster)
 	}
 	return errors.Join(err, f.Sync())
 }
@@ -114,5 +114,5 @@ func (f *fetcher) fetchBlock(ctx context.Context, b protocol.ManifestBlock) ([]b
 			last = err
 		}
 	}
-	return nil, protocol.Errorf(protocol.NotFound, "no node that was named has a good copy of block %s: %w", b.Hash, last)
+	return nil, protocol.Errorf(protocol.NotFound, "none of the named blockservers has a good copy of block %s; name more of them, or use an older backup: %w", b.Hash, last)
 }

@@ -60,7 +60,7 @@ func (f *fetcher) listBackupBlocks(ctx context.Context, m protocol.Manifest) ([]
 		}
 	}
 	if len(text) > 0 || listed.Size() != m.Size() {
-		return nil, protocol.Errorf(protocol.Corrupt, "the index of the backup lists %d bytes, and its manifest says %d", listed.Size(), m.Size())
+		return nil, protocol.Errorf(protocol.Corrupt, "the backup is damaged: its index lists %d bytes, and its manifest says %d; use an older backup", listed.Size(), m.Size())
 	}
 	return listed.Blocks, nil
 }

@@ -277,7 +277,7 @@ func sendManifests(ctx context.Context, source *trust.Source, status *pb.Cluster
 	}
 	group.Wait()
 	if needed := min(int(status.GetQuorum()), len(status.GetNodes())); told < max(needed, 1) {
-		return told, protocol.Errorf(protocol.Unavailable, "%d blockservers took the manifest of the backup, %d are needed: %w", told, max(needed, 1), last)
+		return told, protocol.Errorf(protocol.Unavailable, "%d blockservers stored the manifest of the backup, but %d are needed: %w", told, max(needed, 1), last)
 	}
 	return told, nil
 }

@@ -82,7 +82,7 @@ func readIdentity(folder string) (protocol.ID, error) {
 		err = json.Unmarshal(content, &marker)
 	}
 	if err != nil {
-		return marker.Identity, protocol.Errorf(protocol.InvalidArgument, "%s is no data folder of a blockserver: %w", protocol.Quote(folder), err)
+		return marker.Identity, protocol.Errorf(protocol.InvalidArgument, "%s is not a blockserver's data folder: %w", protocol.Quote(folder), err)
 	}
 	return marker.Identity, nil
 }
@@ -168,7 +168,7 @@ func OpenNode(ctx context.Context, addr string, node protocol.NodeID, certificat
 		return nil, err
 	}
 	if other := s.Node(); other != 0 && other != node {
-		return nil, errors.Join(protocol.Errorf(protocol.Unavailable, "node %s answers at its address %s", other, addr), s.Close())
+		return nil, errors.Join(protocol.Errorf(protocol.Unavailable, "another node, %s, responds at its address %s", other, addr), s.Close())
 	}
 	return s, nil
 }

@@ -201,7 +201,7 @@ func TestTombstonesStayForTheNodeThatIsDown(t *testing.T) {
 		t.Errorf("pending %v, node %s is down", b.GetPending(), node)
 	}
 	wait.Until(s.t, "an explanation", func() bool {
-		return strings.Contains(s.explainBlock(contents[0]).GetWaitsFor(), fmt.Sprintf("node %s does not answer", node))
+		return strings.Contains(s.explainBlock(contents[0]).GetWaitsFor(), fmt.Sprintf("node %s does not respond", node))
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), generous)
 	defer cancel()

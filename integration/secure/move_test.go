@@ -109,7 +109,7 @@ func turnOnTLS(t *testing.T, ctx context.Context, c *cluster.Cluster) trust.File
 	if out, err := o.try(inTheClear + "member transfer " + leader.Address); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if out, err := o.try(inTheClear + "token create --role meta"); err == nil || !strings.Contains(out, "only who has a certificate") {
+	if out, err := o.try(inTheClear + "token create --role meta"); err == nil || !strings.Contains(out, "only a client with a certificate") {
 		t.Errorf("a token for somebody without a certificate: %v: %s", err, out)
 	}
 	o.must("ashlar login " + leader.Admin + " --dir " + leader.Data)

@@ -55,7 +55,7 @@ func TestStolenCertificate(t *testing.T) {
 	})
 	wait.Within(t, o.ctx, "the metaserver to refuse the blockserver too", func() bool {
 		o.last, _ = o.try("ashlar status")
-		return strings.Contains(o.last, "that answers: objects that need them cannot be read") && strings.Contains(o.last, o.load("stolen.pem").ID.String()+" was revoked")
+		return strings.Contains(o.last, "no reachable copy: objects that need them cannot be read") && strings.Contains(o.last, o.load("stolen.pem").ID.String()+" was revoked")
 	})
 	kill()
 	line := withoutToken + " --token " + strings.TrimSpace(o.must("ashlar token create --role block"))

@@ -76,7 +76,7 @@ func parseQuestion(q *pb.KeyCanRequest) (r access.Request, facts access.Facts, e
 	case r.Action == 0:
 		err = invalidArgument("there is no action %s; actions have names such as s3:GetObject", protocol.Quote(q.GetAction()))
 	case len(q.GetFacts()) > maxFacts:
-		err = invalidArgument("a question has at most %d facts, not %d", maxFacts, len(q.GetFacts()))
+		err = invalidArgument("a request has at most %d condition keys, not %d", maxFacts, len(q.GetFacts()))
 	case r.Action == access.ListAllMyBuckets:
 		r.Bucket, r.Name = "", ""
 	case !r.Action.IsOnObject() && !r.Action.IsListing() && r.Name != "":
@@ -96,7 +96,7 @@ func parseQuestion(q *pb.KeyCanRequest) (r access.Request, facts access.Facts, e
 			continue
 		}
 		if facts = append(facts, access.Fact{Key: key, Value: f.GetValue()}); err == nil && !access.IsFact(key) {
-			err = invalidArgument("%s is no condition key that a request can set", protocol.Quote(f.GetKey()))
+			err = invalidArgument("%s is not a condition key that a request can set", protocol.Quote(f.GetKey()))
 		}
 	}
 	return r, facts, err

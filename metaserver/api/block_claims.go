@@ -91,7 +91,7 @@ func (a *API) checkBlocks(ctx context.Context, q claimant) error {
 // servers are upgraded one by one.
 func (a *API) believesUnsealed(node protocol.NodeID) (bool, error) {
 	if leader := a.cfg.Group().Leader; leader != a.cfg.Self {
-		return false, protocol.Errorf(protocol.NotLeader, "the leader takes claims")
+		return false, protocol.Errorf(protocol.NotLeader, "only the leader accepts claims")
 	}
 	switch seen := a.cfg.Observed(node); {
 	case !seen.Reachable: // what it said before may have changed, perhaps for ever

@@ -24,10 +24,10 @@ const (
 // limited number of rows. In a cluster without such blocks the answer is empty at once.
 func (a *API) damaged(ctx context.Context, q *pb.DamagedRequest) (*pb.DamagedAnswer, error) {
 	if len(q.GetAfter()) > maxDamagedAfter {
-		return nil, invalidArgument("after is what the page before gave as next, not %d bytes", len(q.GetAfter()))
+		return nil, invalidArgument("\"after\" must be the \"next\" of the previous page; these %d bytes are not", len(q.GetAfter()))
 	}
 	if len(q.GetWithout()) > maxDamagedWithout {
-		return nil, invalidArgument("without has %d nodes, and the limit is %d", len(q.GetWithout()), maxDamagedWithout)
+		return nil, invalidArgument("\"without\" lists %d nodes, and the limit is %d", len(q.GetWithout()), maxDamagedWithout)
 	}
 	level := pb.Level_LEVEL_STALE
 	if q.GetBlocks() || q.GetUnreachable() || len(q.GetWithout()) > 0 {

@@ -46,7 +46,7 @@ func (a *API) report(_ context.Context, q *pb.ReportRequest) (*pb.ReportAnswer, 
 		return nil, err
 	}
 	if a.cfg.Group().Leader != a.cfg.Self {
-		return nil, protocol.Errorf(protocol.NotLeader, "the leader takes reports")
+		return nil, protocol.Errorf(protocol.NotLeader, "only the leader accepts reports")
 	}
 	a.reports.add(Report{
 		Hash: protocol.Hash(q.GetHash()), Node: protocol.NodeID(q.GetNode()), Cause: protocol.Kind(q.GetCause()), Times: 1,
@@ -79,7 +79,7 @@ func (r *reports) add(c Report, now time.Time) {
 	if now.Sub(r.logged) < reportLogPause {
 		return
 	}
-	r.logger.Warn("a reader complains about a copy", "hash", c.Hash, "node", c.Node, "cause", c.Cause.String(), "complaints", r.quiet)
+	r.logger.Warn("a reader reports a bad or missing copy", "hash", c.Hash, "node", c.Node, "cause", c.Cause.String(), "complaints", r.quiet)
 	r.logged, r.quiet = now, 0
 }
 

@@ -67,7 +67,7 @@ func (a *API) bucketSet(ctx context.Context, q *pb.BucketSetRequest) (*pb.Bucket
 func (a *API) requireCodes(ctx context.Context) error {
 	cluster, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, clusterRow)
 	if level := cluster.GetSettings().GetFeatureLevel(); err == nil && level < 3 {
-		return protocol.Errorf(protocol.Unsupported, "codes need feature level 3, and the cluster is at %d; upgrade all metaservers", level)
+		return protocol.Errorf(protocol.Unsupported, "erasure codes need feature level 3, and the cluster is at %d; upgrade all metaservers", level)
 	}
 	return err
 }

@@ -59,7 +59,7 @@ func (a *API) admit(ctx context.Context, q *pb.RegisterRequest) (*pb.RegisterAns
 // blockservers were revoked.
 func (a *API) layout(ctx context.Context, q *pb.LayoutRequest) (*pb.Layout, error) {
 	if leader := a.cfg.Group().Leader; leader != "" && leader != a.cfg.Self {
-		return nil, protocol.Errorf(protocol.NotLeader, "the leader answers layout")
+		return nil, protocol.Errorf(protocol.NotLeader, "only the leader returns the layout")
 	}
 	ans, err := read(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, readLayout)
 	if err != nil {

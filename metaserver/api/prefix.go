@@ -62,7 +62,7 @@ func (a *API) checkOwnJob(ctx context.Context, job *pb.Version) error {
 	}
 	seen, err := a.prefixList(ctx, &pb.PrefixListRequest{Job: job})
 	if err == nil && (job == nil || len(seen.GetJobs()) == 0) {
-		err = protocol.Errorf(protocol.NotFound, "the key sees no such job on a prefix")
+		err = protocol.Errorf(protocol.NotFound, "there is no such job on a prefix, or the key may not see it")
 	}
 	return err
 }

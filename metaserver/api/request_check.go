@@ -32,7 +32,7 @@ func checkHash(b []byte) error {
 		return err
 	}
 	if h.IsZero() {
-		return invalidArgument("the zero hash names nothing")
+		return invalidArgument("the hash is all zeros, which no block has")
 	}
 	return nil
 }
@@ -42,7 +42,7 @@ func checkLevel(l pb.Level) error {
 	case pb.Level_LEVEL_LINEARIZABLE, pb.Level_LEVEL_SESSION, pb.Level_LEVEL_STALE:
 		return nil
 	}
-	return invalidArgument("level %d is unknown", l)
+	return invalidArgument("consistency level %d is unknown", l)
 }
 
 func checkLookup(q *pb.LookupRequest) error {
@@ -103,11 +103,11 @@ func checkReport(q *pb.ReportRequest) error {
 		return err
 	}
 	if q.GetNode() == 0 {
-		return invalidArgument("a report names a node")
+		return invalidArgument("a report must name a node")
 	}
 	cause := protocol.Kind(q.GetCause())
 	if q.GetCause() == 0 || uint32(cause) != q.GetCause() || protocol.ParseKind(cause.String()) != cause {
-		return invalidArgument("cause %d is no kind", q.GetCause())
+		return invalidArgument("the cause %d is not a known kind of error", q.GetCause())
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func checkNodeListLevel(_ context.Context, q *pb.NodeListRequest) error {
 func checkAuditKinds(_ context.Context, q *pb.AuditRequest) error {
 	for _, kind := range q.GetKinds() {
 		if pb.AuditKind_name[int32(kind)] == "" {
-			return invalidArgument("the audit knows no kind %d", kind)
+			return invalidArgument("the audit log has no kind %d", kind)
 		}
 	}
 	return nil

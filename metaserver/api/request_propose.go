@@ -140,7 +140,7 @@ func (a *API) explainNotLeader(ctx context.Context, err error) error {
 	case "":
 		return protocol.Errorf(protocol.Unavailable, "metaserver %s knows no leader: an election is under way, or it does not reach a majority of the group; try again, or ask another metaserver", a.cfg.Self)
 	case a.cfg.Self:
-		return protocol.Errorf(protocol.Unavailable, "metaserver %s is taking up leadership; try again", a.cfg.Self)
+		return protocol.Errorf(protocol.Unavailable, "metaserver %s is just becoming the leader; try again", a.cfg.Self)
 	default:
 		e := protocol.Errorf(protocol.NotLeader, "metaserver %s leads", leader)
 		e.Leader = a.clientAddress(ctx, leader)

@@ -14,7 +14,7 @@ import (
 // blockserver is known to lack the orders for stripes.
 func (a *API) chooseCode(ctx context.Context, q *pb.BucketSetRequest, present *pb.BucketInfo) (uint32, error) {
 	if q.GetAutoCode() && (q.GetCode() != 0 || q.GetRedundancy() != 0) {
-		return 0, protocol.Errorf(protocol.InvalidArgument, "ask for the cheapest code, for a certain one or for copies, not for two of these")
+		return 0, protocol.Errorf(protocol.InvalidArgument, "ask for only one of these: the cheapest erasure code, a certain one, or a replication factor")
 	}
 	if err := a.requireCodes(ctx); err != nil {
 		return 0, err

@@ -152,7 +152,7 @@ func Parse(text []byte) (*Authority, error) {
 		}
 	}
 	if len(a.certs) == 0 || a.key == nil || !a.key.PublicKey.Equal(a.certs[0].PublicKey) {
-		return nil, protocol.Errorf(protocol.Corrupt, "the CA lacks a certificate and its key")
+		return nil, protocol.Errorf(protocol.Corrupt, "the CA's file must have a certificate and its key")
 	}
 	return a, nil
 }

@@ -257,7 +257,7 @@ func (b *bed) SendOrders(ctx context.Context, addr string, q *pb.OrdersRequest) 
 		err, after = fault(q)
 	}
 	if ctx.Err() != nil {
-		return nil, protocol.Errorf(protocol.UnknownOutcome, "no answer came")
+		return nil, protocol.Errorf(protocol.UnknownOutcome, "no response came")
 	}
 	ans := &pb.OrdersAnswer{FreeSlots: 8, Node: n.id}
 	n.mu.Lock()

@@ -57,7 +57,7 @@ func TestDeletesTellWhatTheyWaitFor(t *testing.T) {
 		t.Error(jobs[0].WaitsFor)
 	}
 	new(leading).explainPrefixJobs(&record.Cluster{Settings: &record.Settings{PausedClasses: state.HeldByRestore}, First: &pb.Version{Generation: 2, Counter: 1}}, jobs)
-	if want := "`ashlar gc resume`, for it began before the metadata was put back; `ashlar job cancel delete-1.7` ends it"; jobs[0].WaitsFor != want {
+	if want := "`ashlar gc resume`, because it began before the metadata was restored; `ashlar job cancel delete-1.7` ends it"; jobs[0].WaitsFor != want {
 		t.Error(jobs[0].WaitsFor)
 	}
 	if jobs[1].WaitsFor+jobs[2].WaitsFor != "" {

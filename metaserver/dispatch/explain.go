@@ -171,7 +171,7 @@ func (l *leading) explainPrefixJobs(c *record.Cluster, jobs []*pb.JobInfo) {
 		switch {
 		case !ok || !health.IsRunning(j):
 		case state.IsPrefixJobPaused(c, begun):
-			j.WaitsFor = "`ashlar gc resume`, for it began before the metadata was put back; `ashlar job cancel " + j.Id + "` ends it"
+			j.WaitsFor = "`ashlar gc resume`, because it began before the metadata was restored; `ashlar job cancel " + j.Id + "` ends it"
 		case isBacklogFull(n):
 			j.WaitsFor = fmt.Sprintf("what is deleted already to give its references back: %d objects, %d references, of which at most %d and %d may wait",
 				n.GetUnreferenceJobs(), n.GetUnreferenceLeft(), MaxPendingJobs, MaxPendingReferences)

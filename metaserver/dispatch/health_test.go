@@ -18,7 +18,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// silence has the addresses that do not answer pings.
+// silence has the addresses that do not respond to pings.
 type silence struct {
 	mu sync.Mutex
 	at map[string]bool

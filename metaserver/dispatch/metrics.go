@@ -35,7 +35,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	}
 	m := &metrics{
 		steps:         counter("unreference_steps_total", "Steps that removed references of deleted or replaced objects."),
-		emptied:       counter("trash_emptied_total", "Objects that this server has deleted from the trash as the leader, because their time was over."),
+		emptied:       counter("trash_emptied_total", "Objects that this server has deleted from the trash as the leader, because they had expired."),
 		prefixSteps:   counter("prefix_steps_total", "Steps of jobs that delete a prefix."),
 		prefixObjects: counter("prefix_objects_total", "Objects deleted by jobs that delete a prefix."),
 		prefixCopied:  counter("prefix_copied_total", "Objects copied or moved by jobs on a prefix."),
@@ -44,21 +44,21 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		strays:        counter("strays_total", "Files seen in inventories that no record counts."),
 		unreachable: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "ashlar_meta_unreachable_nodes",
-			Help: "Blockservers that do not answer the pings of this server as the leader.",
+			Help: "Blockservers that do not respond to the pings of this server as the leader.",
 		}),
 		atRisk: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "ashlar_meta_at_risk_blocks",
-			Help: "Blocks in use with fewer copies on answering blockservers than there should be. Only the leader counts them; other metaservers report 0.",
+			Help: "Blocks in use with fewer copies on responding blockservers than there should be. Only the leader counts them; other metaservers report 0.",
 		}),
 		unreadable: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "ashlar_meta_unreadable_blocks",
-			Help: "Blocks in use without a copy, or enough pieces of a stripe, on answering blockservers. Only the leader counts them; other metaservers report 0.",
+			Help: "Blocks in use without a copy, or enough pieces of a stripe, on responding blockservers. Only the leader counts them; other metaservers report 0.",
 		}),
 		examined:  counter("lifecycle_examined_total", "Objects, versions and uploads that this server has examined for lifecycle rules as the leader."),
 		expiries:  by("lifecycle_expired_total", "What lifecycle rules have expired while this server was the leader: object, hide (a new delete marker), noncurrent, marker or upload.", "action"),
 		scheduled: by("scheduled_snapshots_total", "Snapshots that schedules have taken or pruned while this server was the leader.", "action"),
 		orders:    by("orders_total", "Orders sent to blockservers.", "kind"),
-		answers:   by("order_answers_total", "Answers of blockservers to orders.", "outcome"),
+		answers:   by("order_answers_total", "Responses of blockservers to orders.", "outcome"),
 		batches:   by("order_batches_total", "Batches of orders, by the error that ended them.", "error"),
 		commands:  by("work_commands_total", "Commands of reclamation and repair that this leader proposed.", "command"),
 	}

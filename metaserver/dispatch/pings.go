@@ -245,7 +245,7 @@ func (l *leading) pingNode(ctx context.Context, p ping) {
 		return
 	}
 	if n := protocol.NodeID(st.GetNode()); err == nil && st.GetRegistered() && n != p.node {
-		err = protocol.Errorf(protocol.NotFound, "node %s answers at the address of node %s; start the right one there, or if the new one replaces it: `ashlar node remove %s`", n, p.node, p.node)
+		err = protocol.Errorf(protocol.NotFound, "node %s responds at the address of node %s; start the right one there, or if the new one replaces it: `ashlar node remove %s`", n, p.node, p.node)
 	}
 	if err == nil {
 		err = checkDisks(st)
@@ -264,8 +264,8 @@ func (l *leading) pingNode(ctx context.Context, p ping) {
 		return
 	}
 	if reachable {
-		l.cfg.Logger.Info("blockserver answers pings again", "node", p.node, "address", p.address)
+		l.cfg.Logger.Info("blockserver responds to pings again", "node", p.node, "address", p.address)
 	} else {
-		l.cfg.Logger.Warn("blockserver does not answer pings", "node", p.node, "address", p.address, "error", err)
+		l.cfg.Logger.Warn("blockserver does not respond to pings", "node", p.node, "address", p.address, "error", err)
 	}
 }

@@ -116,7 +116,7 @@ func TestDeadDisksAreSilence(t *testing.T) {
 	}
 }
 
-// TestAnotherNodeAtTheAddress: if another node answers at a node's address, that is no
+// TestAnotherNodeAtTheAddress: if another node responds at a node's address, that is no
 // answer of the node.
 func TestAnotherNodeAtTheAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

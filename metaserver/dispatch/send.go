@@ -29,7 +29,7 @@ func (l *leading) sendBatch(ctx context.Context, b *nodememory.Batch, pace int, 
 	ans, err := l.cfg.Nodes.SendOrders(timed, b.Node.Address, q)
 	cancel()
 	if err == nil && protocol.NodeID(ans.GetNode()) != b.Node.ID {
-		err = protocol.Errorf(protocol.Unavailable, "node %d answers at the address of node %s", ans.GetNode(), b.Node.ID)
+		err = protocol.Errorf(protocol.Unavailable, "node %d responds at the address of node %s", ans.GetNode(), b.Node.ID)
 	}
 	l.metrics.countBatch(q, ans, err)
 	if err == nil {

@@ -25,7 +25,7 @@ func explainSilence(err error) string {
 	case protocol.Unauthorized:
 		return "it refuses this metaserver: " + protocol.AsError(err).Detail
 	case protocol.WrongCluster:
-		return "a server of another cluster answers at its address; start the right one there"
+		return "a server of another cluster responds at its address; start the right one there"
 	case protocol.Unsupported:
 		return "it runs another release, which this metaserver does not understand; install the same release everywhere"
 	case protocol.NotFound, protocol.Disk, protocol.Removed:

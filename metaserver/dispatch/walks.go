@@ -177,7 +177,7 @@ func (l *leading) runErrands(ctx context.Context, id protocol.NodeID, orders []*
 			}
 		})
 		if !reachable {
-			return protocol.Errorf(protocol.Unavailable, "node %s does not answer", id)
+			return protocol.Errorf(protocol.Unavailable, "node %s does not respond", id)
 		}
 		if !sleep.OrWake(ctx, l.cfg.Timing.RoundTick, ended) {
 			return ctx.Err()

@@ -91,7 +91,7 @@ func (r *Replica) readBackup(backup io.Reader) error {
 	in := bufio.NewReader(backup)
 	head, err := in.Peek(bundle.HeaderSize)
 	if err != nil {
-		return protocol.Errorf(protocol.Corrupt, "restore: this is no backup: %w", err)
+		return protocol.Errorf(protocol.Corrupt, "restore: this is not a backup: %w", err)
 	}
 	h, err := bundle.ReadHeader(bytes.NewReader(head))
 	if err != nil {

@@ -58,7 +58,7 @@ func (r *Replica) startRaft() error {
 // replaceRaft is called by the applier of the present raft. That raft must not reach other
 // members any more, so the port is closed until the next one runs.
 func (r *Replica) replaceRaft() {
-	r.cfg.Logger.Warn("the log here is of another history than the leader's snapshot; raft starts anew from the snapshot")
+	r.cfg.Logger.Warn("the local log has diverged from the leader's snapshot; raft restarts from the snapshot")
 	unmute := r.layer.Mute()
 	r.engine.replacing.Go(func() {
 		r.engine.mu.Lock()
@@ -98,4 +98,4 @@ func clearForeignLog(logs *logstore.Store, index, term uint64) (stale bool, err 
 }
 
 // errReplaced is the error for a leader whose snapshot makes this member replace raft.
-var errReplaced = errors.New("the snapshot is installed; raft starts anew from it")
+var errReplaced = errors.New("the snapshot is installed; raft restarts from it")

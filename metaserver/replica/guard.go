@@ -43,7 +43,7 @@ func checkHistory(e evidence) (restore bool, err error) {
 		return true, nil
 	}
 	if e.applied > covered && e.logTerm != e.appliedTerm {
-		return false, corruptFolder("the state has applied entry %d of term %d, but the log's is of term %d: they are not of one history", e.applied, e.appliedTerm, e.logTerm)
+		return false, corruptFolder("the state has applied entry %d of term %d, but the log's is of term %d: they have diverged", e.applied, e.appliedTerm, e.logTerm)
 	}
 	return false, nil
 }

@@ -32,7 +32,7 @@ func TestCheckHistory(t *testing.T) {
 		"a log without its beginning":          {with(evidence{}, 5, 20, 10, 1, 1), false, "begins at entry 5"},
 		"a state newer than the log":           {with(evidence{}, 1, 9, 10, 1, 0), false, "ends at 9"},
 		"a state and no log":                   {with(evidence{}, 0, 0, 10, 1, 0), false, "ends at 0"},
-		"a log of another history":             {with(evidence{}, 1, 20, 10, 1, 2), false, "not of one history"},
+		"a log of another history":             {with(evidence{}, 1, 20, 10, 1, 2), false, "have diverged"},
 		"a snapshot and what follows":          {with(snap(10, 9), 11, 20, 15, 2, 2), false, ""},
 		"a snapshot and all before":            {with(snap(10, 9), 1, 20, 9, 2, 2), false, ""},
 		"a snapshot and nothing else":          {with(snap(10, 9), 0, 0, 9, 2, 0), false, ""},
@@ -41,7 +41,7 @@ func TestCheckHistory(t *testing.T) {
 		"a gap after the snapshot":             {with(snap(10, 9), 12, 20, 15, 2, 2), false, "no snapshot covers"},
 		"a log that ends before the state":     {with(snap(10, 9), 5, 12, 13, 2, 0), false, "ends at 12"},
 		"a longer, different log under it":     {with(snap(10, 9), 1, 20, 9, 2, 1), false, ""},
-		"a state beyond it of another history": {with(snap(10, 9), 1, 20, 12, 2, 1), false, "not of one history"},
+		"a state beyond it of another history": {with(snap(10, 9), 1, 20, 12, 2, 1), false, "have diverged"},
 	} {
 		restore, err := checkHistory(c.e)
 		switch {

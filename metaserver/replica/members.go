@@ -81,7 +81,7 @@ func (r *Replica) awaitCommitted(ctx context.Context, term uint64) error {
 		return err
 	}
 	if now := r.raftNode().CurrentTerm(); now != term {
-		return protocol.Errorf(protocol.UnknownOutcome, "the group was in question: term %d has become %d; ask again", term, now)
+		return protocol.Errorf(protocol.UnknownOutcome, "leadership changed: term %d has become %d; try again", term, now)
 	}
 	return nil
 }
@@ -275,7 +275,7 @@ func (r *Replica) RemoveMember(ctx context.Context, id string) error {
 	case !there:
 		return r.awaitCommitted(ctx, term)
 	case voters == 0:
-		return protocol.Errorf(protocol.InvalidArgument, "member %q is the last voter", id)
+		return protocol.Errorf(protocol.InvalidArgument, "member %q is the last voter; add another metaserver first", id)
 	case id == r.id:
 		if err := r.TransferLeadership(ctx); err != nil {
 			return err

@@ -71,7 +71,7 @@ func (r *Replica) checkAnswersAt(ctx context.Context, id, address string) error 
 	c, err := r.layer.DialTerm(ctx, id, address)
 	switch {
 	case errors.Is(err, link.ErrAnother):
-		return protocol.Errorf(protocol.InvalidArgument, "metaserver %s says that others reach its Raft port at %s, and another one answers there: give each an address of its own (--raft-listen, --raft-advertise): %w", id, address, err)
+		return protocol.Errorf(protocol.InvalidArgument, "metaserver %s says that others reach its Raft port at %s, and another one responds there: give each an address of its own (--raft-listen, --raft-advertise): %w", id, address, err)
 	case err != nil && id == r.id:
 		return nil
 	case err != nil:

@@ -193,7 +193,7 @@ func TestMayRemove(t *testing.T) {
 		t.Errorf("the last but one that answers: %+v, %v", e, err)
 	}
 	if e, err := l.CheckRemoval(testContext(t), dead.name); err != nil || e != (Electorate{2, 2}) {
-		t.Errorf("the one that does not answer: %+v, %v", e, err)
+		t.Errorf("the one that does not respond: %+v, %v", e, err)
 	}
 }
 
@@ -312,7 +312,7 @@ func TestACopyOfAMemberTakesNoPlace(t *testing.T) {
 	}
 }
 
-// One process that answers at its old and its new address is not treated as a copy.
+// One process that responds at its old and its new address is not treated as a copy.
 func TestAMemberMayHaveTwoAddresses(t *testing.T) {
 	skipRaftsRace(t)
 	t.Parallel()

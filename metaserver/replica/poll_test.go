@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// A member that has not reached the present mark answers with an earlier one. If an older
+// A member that has not reached the present mark responds with an earlier one. If an older
 // build has set that one, it has no index, and its version does not show which entry it
 // was. So it must not count as an answer. Otherwise two such members could be a majority
 // for a digest from an earlier mark, and stop members with the right state for ever.
@@ -70,7 +70,7 @@ func TestOnlyVotersAreCounted(t *testing.T) {
 		if kind := protocol.KindOf(err); (kind == protocol.Corrupt) != tc.parts || (kind == protocol.Unavailable) == tc.parts {
 			t.Errorf("%v: %v", tc.voters, err)
 		}
-		if tc.parts && !strings.Contains(err.Error(), "replace no member") {
+		if tc.parts && !strings.Contains(err.Error(), "do not replace a member") {
 			t.Errorf("no step is named: %v", err)
 		}
 	}

@@ -59,7 +59,7 @@ func (r *Replica) Propose(ctx context.Context, cmd *record.Command) (*record.Res
 	select {
 	case r.batcher.queue <- p:
 	default:
-		return nil, protocol.Errorf(protocol.Busy, "%d proposals wait already", MaxQueued)
+		return nil, protocol.Errorf(protocol.Busy, "%d proposals are queued already; try again later", MaxQueued)
 	}
 	select {
 	case o := <-p.done:
@@ -81,12 +81,12 @@ func (p *proposal) withdraw(kind protocol.Kind, cause error) (*record.Result, er
 	case o := <-p.done:
 		return o.result, o.err
 	default:
-		return nil, protocol.Errorf(protocol.UnknownOutcome, "nobody waited for the command's outcome: %w", cause)
+		return nil, protocol.Errorf(protocol.UnknownOutcome, "the caller stopped waiting for the command's outcome: %w", cause)
 	}
 }
 
 func errNotLeader() error {
-	return protocol.Errorf(protocol.NotLeader, "this metaserver does not lead")
+	return protocol.Errorf(protocol.NotLeader, "this metaserver is not the leader")
 }
 
 // applyError translates raft's error about a command.

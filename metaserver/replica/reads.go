@@ -44,7 +44,7 @@ func (r *Replica) View(ctx context.Context, level pb.Level, min protocol.Version
 func (r *Replica) viewAfter(ctx context.Context, wait func(context.Context) error) (state.View, error) {
 	if r.reads.Add(1) > MaxReads {
 		r.reads.Add(-1)
-		return nil, protocol.Errorf(protocol.Busy, "%d reads wait already", MaxReads)
+		return nil, protocol.Errorf(protocol.Busy, "%d reads are queued already; try again later", MaxReads)
 	}
 	defer r.reads.Add(-1)
 	ctx, cancel := context.WithTimeoutCause(ctx, r.cfg.ReadTimeout, errReadTimeout)
@@ -58,7 +58,7 @@ func (r *Replica) viewAfter(ctx context.Context, wait func(context.Context) erro
 	return r.states.view()
 }
 
-var errReadTimeout = protocol.Errorf(protocol.Unavailable, "this metaserver could not answer the read in time")
+var errReadTimeout = protocol.Errorf(protocol.Unavailable, "this metaserver could not serve the read in time; try again")
 
 // readError turns the error of an ended context into a protocol.Error.
 func readError(err error) error {

@@ -56,7 +56,7 @@ func TestIsolatedLeaderServesNothing(t *testing.T) {
 	g.checkSameState()
 }
 
-// A round first asks only as many members as it needs. If they do not answer, it asks the
+// A round first asks only as many members as it needs. If they do not respond, it asks the
 // others.
 func TestReadsGoOnWithoutOneMember(t *testing.T) {
 	t.Parallel()

@@ -56,7 +56,7 @@ type rounds struct {
 const promptly = 2 * time.Millisecond
 
 // errNotPrompt means that members did not answer promptly, or have no connection yet.
-var errNotPrompt = errors.New("not enough members answered promptly")
+var errNotPrompt = errors.New("not enough members responded promptly")
 
 // round is one check whether this member still leads, shared by all reads that wait for it.
 // err is set before done is closed.
@@ -262,7 +262,7 @@ func (r *rounds) askAllMembers(q question) error {
 		case <-q.moved:
 			return errNotLeader()
 		case <-limit.C:
-			return protocol.Errorf(protocol.Unavailable, "a majority of metaservers did not answer within %v", r.limit)
+			return protocol.Errorf(protocol.Unavailable, "a majority of metaservers did not respond within %v", r.limit)
 		case <-r.stop:
 			return errClosed()
 		}

@@ -300,11 +300,11 @@ func (p *poll) majority(voters int) (link.Mark, bool) {
 // decideBy says what an operator can do if states differ and nobody knows which one is
 // right. Other errors advise to replace a member, but here that could delete the right
 // state.
-const decideBy = "replace no member: start those that do not answer, then this one again, and the majority tells; if all have answered, restore a backup"
+const decideBy = "do not replace a member: start those that do not respond, then this one again, and the majority decides; if all have responded, restore a backup"
 
 func (p *poll) undecidedError(mine link.Mark, cause error) error {
 	if len(p.votes) > 1 {
-		return protocol.Errorf(protocol.Corrupt, "the metaservers that answer hold %d different states at %v, and no majority agrees; %s", len(p.votes), mine.At, decideBy)
+		return protocol.Errorf(protocol.Corrupt, "the metaservers that respond hold %d different states at %v, and no majority agrees; %s", len(p.votes), mine.At, decideBy)
 	}
 	return protocol.Errorf(protocol.Unavailable, "digests: no majority has told its own at %v: %v", mine.At, cause)
 }

@@ -141,7 +141,7 @@ func (c *coder) groupLane(lane uint32) error {
 			return c.waitForLayout(code, w.Hash, b)
 		}
 		if len(c.sourcesOf(&c.obs, b, 0, 0)) == 0 {
-			c.addWaiting(state.ClassCode, 0, 1, "no node that holds them answers")
+			c.addWaiting(state.ClassCode, 0, 1, "no node that holds them responds")
 			return blocked
 		}
 		if c.offer(lane, member{hash: w.Hash, row: b, since: w.DueUnixMs}) != acted {

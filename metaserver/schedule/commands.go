@@ -95,7 +95,7 @@ func (p *planner) planReap() error {
 		if p.watermark.Less(upto) {
 			p.addReap(upto, nil)
 		} else if why != "" {
-			p.addWaiting(state.ClassReap, 0, 1, "a stray file waits for W: "+why)
+			p.addWaiting(state.ClassReap, 0, 1, "a stray file waits for the low-water mark of uploads: "+why)
 		}
 	}
 	return err

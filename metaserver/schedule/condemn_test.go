@@ -30,6 +30,6 @@ func TestFullNodesEndTheGrace(t *testing.T) {
 	b.mustApply(p.Commands[0])
 	obs.Nodes[0].Reachable = false
 	if p := b.plan(obs); len(p.Commands) != 0 {
-		t.Errorf("for a node that does not answer:\n%s", p)
+		t.Errorf("for a node that does not respond:\n%s", p)
 	}
 }

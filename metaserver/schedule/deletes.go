@@ -26,7 +26,7 @@ func (p *planner) whyNoDelete(node uint32) string {
 	case !p.isMember(node):
 		return fmt.Sprintf("node %d was removed and its mentions are being cleaned", node)
 	case at == nil || !at.node.Reachable:
-		return fmt.Sprintf("node %d does not answer", node)
+		return fmt.Sprintf("node %d does not respond", node)
 	}
 	return ""
 }

@@ -39,7 +39,7 @@ func ExplainBlock(r state.Reader, obs Observation, h protocol.Hash) (string, err
 }
 
 func (p *planner) explainUnreferenced(h protocol.Hash, b *record.Block) (string, error) {
-	text, err := p.explainRow(h, state.ClassCondemn, 0, "nothing refers to it; it is to be condemned")
+	text, err := p.explainRow(h, state.ClassCondemn, 0, "nothing refers to it; it is to be garbage collected")
 	if state.IsPinned(p.cluster, b) {
 		text += "; first it waits for " + p.backupText()
 	}
@@ -52,7 +52,7 @@ func (p *planner) explainLive(h protocol.Hash, b *record.Block) (string, error) 
 		if err != nil {
 			return "", err
 		}
-		text := fmt.Sprintf("%d of %d trusted copies stand", p.countTrustedCopies(b), want)
+		text := fmt.Sprintf("%d of %d trusted copies exist", p.countTrustedCopies(b), want)
 		if !ok {
 			return text + "; copies that are not trusted are looked at when their nodes' inventories are taken", nil
 		}

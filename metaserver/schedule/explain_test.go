@@ -22,11 +22,11 @@ func TestExplainEachPhase(t *testing.T) {
 	b := newBed(t, 3, func(s *record.Settings) { s.GraceMs = 5000 })
 	b.wantExplanation("a", "no record of it is kept")
 	b.commitBlock("a", 1, 2)
-	b.wantExplanation("a", "2 of 3 trusted copies stand; it is due now")
+	b.wantExplanation("a", "2 of 3 trusted copies exist; it is due now")
 	b.down[3] = true
-	b.wantExplanation("a", "these nodes do not answer: 3")
+	b.wantExplanation("a", "these nodes do not respond: 3")
 	b.down[1], b.down[2] = true, true
-	b.wantExplanation("a", "no node that holds it answers: 1, 2")
+	b.wantExplanation("a", "no node that holds it responds: 1, 2")
 	clear(b.down)
 	b.runRounds(5)
 	b.wantExplanation("a", "it is live and whole")
@@ -38,7 +38,7 @@ func TestExplainEachPhase(t *testing.T) {
 	}
 	b.wantExplanation("a", "node 1 has to delete its file; it is due now")
 	b.down[2] = true
-	b.wantExplanation("a", "node 2 has to delete its file, but node 2 does not answer")
+	b.wantExplanation("a", "node 2 has to delete its file, but node 2 does not respond")
 	b.runRounds(5)
 	clear(b.down)
 	b.mustApply(&record.Command{Body: &record.Command_OpenSession{OpenSession: &record.OpenSession{Session: idOf("session", 1)}}})

@@ -32,10 +32,10 @@ func (p *planner) explainStripes(h protocol.Hash, b *record.Block) (string, erro
 
 func (p *planner) explainWaitForCode(w state.DueWork, b *record.Block) (string, error) {
 	code, _ := state.SplitCodeLane(w.Lane)
-	text := fmt.Sprintf("it is to join a stripe of the code %s", code)
+	text := fmt.Sprintf("it is to join a stripe of the erasure code %s", code)
 	switch {
 	case state.BlockCode(b) == 0:
-		text = fmt.Sprintf("some objects want it as copies and others in the code %s, so it is to get %d copies", code, state.CopiesLike(code))
+		text = fmt.Sprintf("some objects want it as copies and others in the erasure code %s, so it is to get %d copies", code, state.CopiesLike(code))
 		if p.mustWait(w) {
 			text += " in " + p.waitText(w)
 		}

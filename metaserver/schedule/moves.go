@@ -129,7 +129,7 @@ func (p *planner) whyTargetsLackCopies(b *record.Block, s *state.Standing) strin
 		}
 	}
 	if len(silent) > 0 {
-		return "these nodes do not answer: " + strings.Join(silent, ", ")
+		return "these nodes do not respond: " + strings.Join(silent, ", ")
 	}
 	if len(full) > 0 {
 		return "these nodes are full: " + strings.Join(full, ", ")
@@ -198,10 +198,10 @@ func (b *batch) hasCopyOrder(h protocol.Hash) bool {
 // explainMove says what a marked block waits for.
 func (p *planner) explainMove(h protocol.Hash, b *record.Block) (string, error) {
 	s := p.standingOf(h, b)
-	text := fmt.Sprintf("it stands on nodes %s and is to stand on %s", formatHolders(b.Copies), formatTargets(&s))
+	text := fmt.Sprintf("it is on nodes %s and belongs on %s", formatHolders(b.Copies), formatTargets(&s))
 	switch node, suspect := p.findSuspectTarget(b, &s); {
 	case s.IsInPlace():
-		text = "it stands where it is to stand; its mark is to be taken off"
+		text = "it is where it belongs; its mark is to be removed"
 	case len(s.Misplaced) > 0:
 		text = fmt.Sprintf("its piece is to leave node %d", s.Misplaced[0].Node)
 		if why := p.whyPiecesStay(b, s.Misplaced); why != "" {
@@ -238,7 +238,7 @@ func (p *planner) explainUnmarked(b *record.Block, s *state.Standing) (string, e
 	if err != nil {
 		return "", err
 	}
-	text := fmt.Sprintf("it stands on nodes %s, and the layout has it on %s", formatHolders(b.Copies), formatTargets(s))
+	text := fmt.Sprintf("it is on nodes %s, and the layout has it on %s", formatHolders(b.Copies), formatTargets(s))
 	if sweep != nil && !sweep.Walked {
 		return fmt.Sprintf("%s; sweep %d has not come to it yet", text, number), nil
 	}

@@ -292,9 +292,9 @@ func TestExplainMoves(t *testing.T) {
 		b.mustApply(c)
 	}
 	target := b.standing(text).Lacking[0]
-	b.wantExplanation(text, fmt.Sprintf("is to stand on %s; it is due now", strings.Trim(strings.ReplaceAll(fmt.Sprint(b.standing(text).Targets), " ", ", "), "[]")))
+	b.wantExplanation(text, fmt.Sprintf("belongs on %s; it is due now", strings.Trim(strings.ReplaceAll(fmt.Sprint(b.standing(text).Targets), " ", ", "), "[]")))
 	b.down[protocol.NodeID(target)] = true
-	b.wantExplanation(text, fmt.Sprintf("these nodes do not answer: %d", target))
+	b.wantExplanation(text, fmt.Sprintf("these nodes do not respond: %d", target))
 	clear(b.down)
 	obs := b.observe()
 	obs.InFlight = []schedule.Ref{{Hash: hashOf(text), Node: protocol.NodeID(target)}}
@@ -351,7 +351,7 @@ func TestWaits(t *testing.T) {
 	}
 	b.wantNodeWait(2, "")
 	b.down[1], b.down[3], b.down[4] = true, true, true
-	b.wantNodeWait(2, "these nodes do not answer: ")
+	b.wantNodeWait(2, "these nodes do not respond: ")
 	clear(b.down)
 	for range 4 {
 		obs := b.observe()
@@ -370,7 +370,7 @@ func TestWaits(t *testing.T) {
 	}
 	b.wantNodeWait(2, "")
 	b.down[2] = true
-	b.wantNodeWait(2, "node 2 does not answer")
+	b.wantNodeWait(2, "node 2 does not respond")
 	clear(b.down)
 	b.runRounds(5)
 	b.wantNodeWait(2, "")

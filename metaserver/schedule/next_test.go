@@ -78,11 +78,11 @@ func TestWaitingNamesTheNode(t *testing.T) {
 	b.commitBlock("a", 1, 2)
 	b.now += 3_600_000
 	b.down[3] = true
-	if p := b.plan(b.observe()); !p.IsEmpty() || !hasWaiting(p, state.ClassRedundancy, "do not answer: 3") {
+	if p := b.plan(b.observe()); !p.IsEmpty() || !hasWaiting(p, state.ClassRedundancy, "do not respond: 3") {
 		t.Errorf("planned\n%s", p)
 	}
 	b.down[1], b.down[2], b.down[3] = true, true, false
-	if p := b.plan(b.observe()); !p.IsEmpty() || !hasWaiting(p, state.ClassRedundancy, "no node that holds it answers: 1, 2") {
+	if p := b.plan(b.observe()); !p.IsEmpty() || !hasWaiting(p, state.ClassRedundancy, "no node that holds it responds: 1, 2") {
 		t.Errorf("planned\n%s", p)
 	}
 }
@@ -119,7 +119,7 @@ func TestGraceThenCondemnThenDeleteThenReap(t *testing.T) {
 	if len(b.files[0])+len(b.files[2]) != 0 || len(b.files[1]) != 1 {
 		t.Errorf("files %v", b.files)
 	}
-	if p := b.plan(b.observe()); !hasWaiting(p, state.ClassDelete, "node 2 does not answer") {
+	if p := b.plan(b.observe()); !hasWaiting(p, state.ClassDelete, "node 2 does not respond") {
 		t.Errorf("waits for\n%s", p)
 	}
 	b.down[2] = false

@@ -149,7 +149,7 @@ func (p *picture) whyDropWaits(obs *Observation, b *record.Block, targets []uint
 	if len(doubtful) == 0 || len(targets)-len(doubtful) >= state.CopiesUpAfterDrop(p.cluster.Settings, p.placing.RedundancyOf(b)) {
 		return ""
 	}
-	return "the copies that would stay are on nodes that are not up, do not answer or lack a disk: " + strings.Join(formatNodes(doubtful), ", ")
+	return "the copies that would stay are on nodes that are not up, do not respond or lack a disk: " + strings.Join(formatNodes(doubtful), ", ")
 }
 
 // isPaused reports whether the settings pause the class.

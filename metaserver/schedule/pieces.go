@@ -133,7 +133,7 @@ func (p *planner) whyNoPiece(s *stripe) string {
 	if len(p.placing.WantedForStripe(s.code, s.Partition)) < s.code.Pieces() {
 		return fmt.Sprintf("more nodes: a stripe of the code %s needs %d", s.code, s.code.Pieces())
 	}
-	return fmt.Sprintf("fewer than %d pieces of the stripe are on nodes that answer", s.code.Data())
+	return fmt.Sprintf("fewer than %d pieces of the stripe are on nodes that respond", s.code.Data())
 }
 
 // whyNodesTakeNoPiece names the nodes that take no new piece, or returns "" if all do.
@@ -155,7 +155,7 @@ func (p *planner) whyNodesTakeNoPiece(nodes []uint32) string {
 	}
 	switch {
 	case len(silent) > 0:
-		return "these nodes do not answer: " + list(silent)
+		return "these nodes do not respond: " + list(silent)
 	case len(old) > 0:
 		return "these nodes run a release without erasure coding: " + list(old)
 	case len(filled) > 0:

@@ -180,7 +180,7 @@ func (p *planner) whyNoCopy(b *record.Block, w state.DueWork) string {
 		}
 	}
 	if len(silent) > 0 {
-		return "these nodes do not answer: " + strings.Join(silent, ", ")
+		return "these nodes do not respond: " + strings.Join(silent, ", ")
 	}
 	return fmt.Sprintf("fewer than %d nodes can hold it", p.redundancy(b))
 }
@@ -196,7 +196,7 @@ func (p *planner) whyNoSource(b *record.Block) string {
 	case len(b.Copies) == 0:
 		return "no copy is counted anywhere"
 	}
-	return "no node that holds it answers: " + formatHolders(b.Copies)
+	return "no node that holds it responds: " + formatHolders(b.Copies)
 }
 
 func formatHolders(held []*record.Held) string {

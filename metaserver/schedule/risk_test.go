@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// TestAtRisk: only copies on nodes that answer count. The quick upper bounds are never
+// TestAtRisk: only copies on nodes that respond count. The quick upper bounds are never
 // below the exact numbers.
 func TestAtRisk(t *testing.T) {
 	b := newBed(t, 4)

@@ -122,7 +122,7 @@ func (p *picture) whyStripeKeepsCopies(obs *Observation, b *record.Block) (why s
 		if reliable >= state.CopiesUpAfterDrop(p.cluster.Settings, state.CopiesLike(s.code)) {
 			return ""
 		}
-		why = "too many pieces of the stripe are on nodes that do not answer or lack a disk"
+		why = "too many pieces of the stripe are on nodes that do not respond or lack a disk"
 	}
 	return why
 }

@@ -19,7 +19,7 @@ func TestBlocksWaitAndAreGroupedByCommit(t *testing.T) {
 	b.pass(codeAfterMs / 2)
 	b.wantCopies(3, texts...)
 	b.wantWaiting("--code-after")
-	b.wantExplanation(texts[0], "it is to join a stripe of the code 4+3 in ")
+	b.wantExplanation(texts[0], "it is to join a stripe of the erasure code 4+3 in ")
 	if wait, waits, err := state.TimeToNextDue(b.table, b.elapsed); err != nil || !waits || wait > codeAfterMs/2 {
 		t.Errorf("the log counts time for %d ms: %v, %v", wait, waits, err)
 	}
@@ -165,7 +165,7 @@ func TestWhatKeepsCodingFromBeginning(t *testing.T) {
 	b.commitBlocks(4)
 	b.elapsed += 2 * codeAfterMs
 	for why, change := range map[string]func(*schedule.Node){
-		"do not answer: 2":          func(n *schedule.Node) { n.Reachable = false },
+		"do not respond: 2":          func(n *schedule.Node) { n.Reachable = false },
 		"are full: 2":               func(n *schedule.Node) { n.Full = true },
 		"without erasure coding: 2": func(n *schedule.Node) { n.LacksPieces = true },
 	} {

@@ -21,7 +21,7 @@ func validateAudit(q *pb.AuditRequest) error {
 	}
 	if q.Bucket == "" {
 		if q.Name != "" {
-			return protocol.Errorf(protocol.InvalidArgument, "an object is asked for by its bucket and name")
+			return protocol.Errorf(protocol.InvalidArgument, "to select an object, give both its bucket and its name")
 		}
 		return nil
 	}

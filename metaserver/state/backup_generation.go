@@ -34,7 +34,7 @@ func (a *applier) startGeneration(q *record.StartGeneration) *record.Result {
 	}
 	// The estimate of the rows leaves out the join tokens, which the first release does not know.
 	if a.level() >= 2 && !a.hasRoom(protocol.MaxNodes+protocol.MaxJoinTokens+1) {
-		return a.refuse(protocol.Busy, "the entry touches too many rows; send the request again")
+		return a.refuse(protocol.Busy, "the log entry is full; send the request again")
 	}
 	a.cluster.RecoveredAt = nil
 	if q.Lossless {

@@ -19,7 +19,7 @@ func validateDeleted(q *record.Deleted) error {
 		}
 		kept := item.Kept
 		if kept != nil && (kept.Node != item.Order.Node || !bytes.Equal(kept.Hash, item.Order.Hash)) {
-			return protocol.Errorf(protocol.InvalidArgument, "an answer speaks of another copy than its order")
+			return protocol.Errorf(protocol.InvalidArgument, "a response is about another copy than its order")
 		}
 	}
 	return nil

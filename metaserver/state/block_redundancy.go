@@ -156,7 +156,7 @@ func (a *applier) bucketRedundancy(bucket string) uint32 {
 // validateRedundancy accepts a redundancy that a bucket may ask for.
 func validateRedundancy(r uint32) error {
 	if r > protocol.MaxRedundancy {
-		return protocol.Errorf(protocol.InvalidArgument, "a bucket's blocks have 1 to %d copies, or 0 for as many as the cluster's, not %d", protocol.MaxRedundancy, r)
+		return protocol.Errorf(protocol.InvalidArgument, "a bucket's replication factor is 1 to %d, or 0 for the cluster's, not %d", protocol.MaxRedundancy, r)
 	}
 	return nil
 }

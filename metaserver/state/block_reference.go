@@ -206,7 +206,7 @@ func (a *applier) guardRoom(groups []mention) *record.Result {
 }
 
 func (a *applier) refuseFullEntry() *record.Result {
-	return a.refuse(protocol.Busy, "the entry touches too many rows; send the request again")
+	return a.refuse(protocol.Busy, "the log entry is full; send the request again")
 }
 
 // countMentionedNodes counts the nodes whose rows the groups may touch, except those whose

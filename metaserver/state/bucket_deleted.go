@@ -221,7 +221,7 @@ func (a *applier) argumentsToEmpty(bucket string) string {
 
 // FormerPastError refuses a moment at which the name of a bucket belonged to another one.
 func FormerPastError(bucket string) error {
-	return protocol.Errorf(protocol.BeyondHorizon, "at that moment, %s was another bucket, which has been deleted since. To bring that back, delete the present one with `ashlar bucket rm %[1]s`, and then restore. An operator can also copy from it with `ashlar cp -r --at`", bucket)
+	return protocol.Errorf(protocol.BeyondHorizon, "at that moment, %s was another bucket, which has been deleted since. To bring that back, delete the current one with `ashlar bucket rm %[1]s`, and then restore. An operator can also copy from it with `ashlar cp -r --at`", bucket)
 }
 
 // FormerAccess says who may use the trash or the past of a deleted bucket.

@@ -46,7 +46,7 @@ func (a *applier) findRestored(bucket string, at *pb.Version) (*record.DeletedBu
 
 func (a *applier) guardReturn(bucket string) error {
 	if !a.hasRoom(2 * rowsOfBucket) {
-		return protocol.Errorf(protocol.Busy, "the entry touches too many rows; send the request again")
+		return protocol.Errorf(protocol.Busy, "the log entry is full; send the request again")
 	}
 	return a.guardLeftUploads(bucket)
 }

@@ -87,7 +87,7 @@ func bucketVersion(c *record.Cluster, row *record.Bucket) protocol.Version {
 
 func (a *applier) checkBucketVersion(row *record.Bucket, expected *pb.Version) error {
 	if present := bucketVersion(a.cluster, row); VersionFromPB(expected) != present {
-		return protocol.Errorf(protocol.Changed, "the bucket's settings are at version %s, not %s", present, VersionFromPB(expected))
+		return protocol.Errorf(protocol.Changed, "the bucket's settings are at version %s, not %s; read them again", present, VersionFromPB(expected))
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func (a *applier) putJoinToken(q *record.PutJoinToken) *record.Result {
 		return true
 	}))
 	if valid >= protocol.MaxJoinTokens {
-		return a.refuse(protocol.LimitExceeded, "there are %d join tokens, which is the limit; revoke one, or wait until one ends", valid)
+		return a.refuse(protocol.LimitExceeded, "there are %d join tokens, which is the limit; revoke one, or wait until one expires", valid)
 	}
 	for _, key := range ended {
 		a.delete(key)
@@ -111,7 +111,7 @@ func (a *applier) useJoinToken(q *record.UseJoinToken) *record.Result {
 	case !a.load(key, t) || !bytes.Equal(t.SecretHash, q.SecretHash):
 		return a.refuse(protocol.Unauthorized, "there is no such join token; it may have been revoked")
 	case a.hasEnded(t):
-		return a.refuse(protocol.Unauthorized, "the time of the join token is over")
+		return a.refuse(protocol.Unauthorized, "the join token has expired; `ashlar token create` makes a new one")
 	case slices.ContainsFunc(t.Keys, func(used []byte) bool { return bytes.Equal(used, q.Key) }):
 		return a.success()
 	case len(t.Keys) >= int(t.Uses):
@@ -134,7 +134,7 @@ func (a *applier) useJoinToken(q *record.UseJoinToken) *record.Result {
 func (a *applier) removeJoinToken(q *record.RemoveJoinToken) *record.Result {
 	key, t := keyJoinToken(q.Id), &record.JoinToken{}
 	if !a.load(key, t) {
-		return a.refuse(protocol.NotFound, "there is no join token %x", q.Id)
+		return a.refuse(protocol.NotFound, "there is no join token %x; `ashlar token list` shows them", q.Id)
 	}
 	a.delete(key)
 	a.takeVersion()

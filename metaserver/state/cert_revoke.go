@@ -38,7 +38,7 @@ func (a *applier) revokeCertificate(q *pb.CertificateRevokeRequest) *record.Resu
 		if a.cluster.Revoked >= protocol.MaxRevoked {
 			// The estimate of the rows leaves these out, because level 2 depends on it.
 			if !a.hasRoom(forgetAtOnce + protocol.MaxJoinTokens + 2*fewRows) {
-				return a.refuse(protocol.Busy, "the entry touches too many rows; send the request again")
+				return a.refuse(protocol.Busy, "the log entry is full; send the request again")
 			}
 			a.forgetNeedless()
 		}

@@ -24,7 +24,7 @@ func validatePutMetaMember(q *record.PutMetaMember) error {
 // ValidateMachine accepts the label of a machine, which is the zone of its nodes, or no label.
 func ValidateMachine(label string) error {
 	if label != "" && (len(label) > protocol.MaxZoneLength || validateAddress(label) != nil) {
-		return protocol.Errorf(protocol.InvalidArgument, "the name of a machine is at most %d bytes of printable ASCII without blanks; %s is not", protocol.MaxZoneLength, protocol.Quote(label))
+		return protocol.Errorf(protocol.InvalidArgument, "the name of a machine is at most %d bytes of printable ASCII without spaces; %s is not", protocol.MaxZoneLength, protocol.Quote(label))
 	}
 	return nil
 }
@@ -36,7 +36,7 @@ func validateAddress(s string) error {
 	}
 	for i := range len(s) {
 		if s[i] <= 0x20 || s[i] > 0x7e {
-			return protocol.Errorf(protocol.InvalidArgument, "an address is printable ASCII without blanks; %s is not", protocol.Quote(s))
+			return protocol.Errorf(protocol.InvalidArgument, "an address is printable ASCII without spaces; %s is not", protocol.Quote(s))
 		}
 	}
 	return nil
@@ -58,7 +58,7 @@ func (a *applier) putMetaMember(q *record.PutMetaMember) *record.Result {
 	a.noteError(err)
 	known := slices.IndexFunc(members, func(m *record.MetaMember) bool { return m.Id == member.Id })
 	if known < 0 && len(members) >= protocol.MaxMetaservers {
-		return a.refuse(protocol.LimitExceeded, "there are %d metaservers, which is the limit", len(members))
+		return a.refuse(protocol.LimitExceeded, "there are %d metaservers, which is the limit; remove one with `ashlar member remove`", len(members))
 	}
 	if known >= 0 && sameMember(members[known], member) {
 		return a.success()

@@ -144,7 +144,7 @@ func (a *applier) runCommand(c *record.Command) *record.Result {
 		return a.refuseWith(err)
 	}
 	if a.countRows()+len(a.dirty)+k.estimateRows(c)+a.rowsOfVersions()+protocol.SessionWindow > protocol.MaxEntryRows {
-		return a.refuse(protocol.Busy, "the entry touches too many rows; send the request again")
+		return a.refuse(protocol.Busy, "the log entry is full; send the request again")
 	}
 	if a.cluster.Met != nil && !evenRolledBack {
 		return a.refuseRolledBack()

@@ -157,7 +157,7 @@ func describePlacement(m *machine, out *strings.Builder) error {
 	for node := range uint32(someNodes + 1) {
 		_, silent := state.PlanRemoval(m.table, node, false)
 		_, answering := state.PlanRemoval(m.table, node, true)
-		fmt.Fprintf(out, "node %d may go: %v, while it answers %v\n", node, protocol.KindOf(silent), protocol.KindOf(answering))
+		fmt.Fprintf(out, "node %d may go: %v, while it responds %v\n", node, protocol.KindOf(silent), protocol.KindOf(answering))
 	}
 	return err
 }

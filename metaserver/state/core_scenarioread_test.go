@@ -155,7 +155,7 @@ func (s *scenario) printResult(r *record.Result) string {
 		s.lastMark = body.Digest
 		out += " mark " + versionText(body.Digest.Mark)
 	}
-	if r.Kind != 0 && strings.HasPrefix(r.Detail, "as answered") {
+	if r.Kind != 0 && strings.HasPrefix(r.Detail, "the stored result") {
 		out += " (as before)"
 	}
 	return out + "\n"

@@ -13,7 +13,7 @@ func validateID(what string, b []byte) error {
 		return err
 	}
 	if id.IsZero() {
-		return protocol.Errorf(protocol.InvalidArgument, "%s has the zero id, which names nothing", what)
+		return protocol.Errorf(protocol.InvalidArgument, "%s has an id of all zeros, which is not valid", what)
 	}
 	return nil
 }
@@ -28,7 +28,7 @@ func validateCall(c *pb.Call) error {
 		return err
 	}
 	if VersionFromPB(c.Opened).IsZero() {
-		return protocol.Errorf(protocol.InvalidArgument, "a call carries the version that opened its session, as the answer to the opening tells it")
+		return protocol.Errorf(protocol.InvalidArgument, "a call needs the version that opened its session; the response to the opening has it")
 	}
 	if c.Sequence == 0 || c.LowestUnacked > c.Sequence {
 		return protocol.Errorf(protocol.InvalidArgument, "sequences count from 1, and the lowest unacknowledged one (%d) is not above the request's (%d)", c.LowestUnacked, c.Sequence)
@@ -68,7 +68,7 @@ func validateClaims(claims []*pb.Claim, blocks int) error {
 	}
 	for i, c := range claims {
 		if uint64(c.Block) >= uint64(blocks) {
-			return protocol.Errorf(protocol.InvalidArgument, "claim %d speaks of block %d of %d", i, c.Block, blocks)
+			return protocol.Errorf(protocol.InvalidArgument, "claim %d refers to block %d of %d", i, c.Block, blocks)
 		}
 	}
 	return nil

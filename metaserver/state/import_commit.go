@@ -68,7 +68,7 @@ func (a *applier) admitImport(bucket, name string, m *pb.Import, o *record.Objec
 		o.Imported.Id = id
 	}
 	if !HasVersioning(row) && (o.DeleteMarker || o.Imported.Id != "") {
-		return nil, protocol.Errorf(protocol.NeedsVersioning, "bucket %s has no place for version ids and delete markers; enable its versioning first", bucket)
+		return nil, protocol.Errorf(protocol.NeedsVersioning, "bucket %s cannot keep version ids and delete markers; enable its versioning first", bucket)
 	}
 	namesake := a.findVersion(bucket, name, id)
 	switch {

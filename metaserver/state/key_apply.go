@@ -28,7 +28,7 @@ func validateSealed(sealed []byte) error {
 
 func validateKeyTime(ms uint64) error {
 	if ms > protocol.MaxKeyKeepMs {
-		return protocol.Errorf(protocol.InvalidArgument, "a key or its old secret ends after at most %d ms, not %d", uint64(protocol.MaxKeyKeepMs), ms)
+		return protocol.Errorf(protocol.InvalidArgument, "a key or its old secret expires after at most %d ms, not %d", uint64(protocol.MaxKeyKeepMs), ms)
 	}
 	return nil
 }
@@ -185,7 +185,7 @@ func (a *applier) rotateKey(q *record.RotateKey) *record.Result {
 		return a.refuseMissingKey(q.Id)
 	}
 	if q.IfVersion != nil && VersionFromPB(q.IfVersion) != VersionFromPB(row.Version) {
-		return a.refuse(protocol.Changed, "the key %s has got another secret in the meantime", q.Id)
+		return a.refuse(protocol.Changed, "the key %s was rotated in the meantime; try again", q.Id)
 	}
 	row.OldSealed, row.OldDueUnixMs, row.OldDueElapsedMs = nil, 0, 0
 	if q.KeepOldMs > 0 {

@@ -56,7 +56,7 @@ func (a *applier) importKey(q *record.ImportKey) *record.Result {
 	row := &record.Key{}
 	exists := a.load(keyClientKey(q.Id), row)
 	if exists != (q.IfVersion != nil) || VersionFromPB(q.IfVersion) != VersionFromPB(row.Version) {
-		return a.refuse(protocol.Changed, "the key %s was changed in the meantime", q.Id)
+		return a.refuse(protocol.Changed, "the key %s was changed in the meantime; try again", q.Id)
 	}
 	if exists {
 		return a.changeKey(q, row)

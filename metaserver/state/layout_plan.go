@@ -76,7 +76,7 @@ func tooFewNodesError(cluster *record.Cluster, left int) error {
 	highest := HighestRedundancy(cluster)
 	ways := "add nodes first"
 	if asked := cluster.Counters.GetReferencesByRedundancy(); highest > cluster.Settings.GetRedundancy() {
-		ways += fmt.Sprintf(", or have the buckets of the %d references that ask for %d ask for less (`ashlar bucket set --copies`, then `ashlar bucket renew`)", asked[highest], highest)
+		ways += fmt.Sprintf(", or lower the replication factor of the buckets whose %d block references ask for %d copies (`ashlar bucket set --copies`, then `ashlar bucket renew`)", asked[highest], highest)
 	}
 	return protocol.Errorf(protocol.PreconditionFailed, "%d nodes would be left to hold %d copies of a block; %s", left, highest, ways)
 }

@@ -394,6 +394,6 @@ func (w *twin) printPlacement(out *strings.Builder) {
 		fmt.Fprintf(out, "layout %d %s\n", w.layouts[i].version, w.layouts[i].state)
 	}
 	for node := range uint32(someNodes + 1) {
-		fmt.Fprintf(out, "node %d may go: %v, while it answers %v\n", node, w.checkRemoval(node, false), w.checkRemoval(node, true))
+		fmt.Fprintf(out, "node %d may go: %v, while it responds %v\n", node, w.checkRemoval(node, false), w.checkRemoval(node, true))
 	}
 }

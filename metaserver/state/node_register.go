@@ -39,7 +39,7 @@ func validateRegister(q *pb.RegisterRequest) error {
 			return err
 		}
 		if slices.ContainsFunc(q.Disks[:i], func(other *pb.DiskInfo) bool { return bytes.Equal(other.Disk, d.Disk) }) {
-			return protocol.Errorf(protocol.InvalidArgument, "disk %x stands twice", d.Disk)
+			return protocol.Errorf(protocol.InvalidArgument, "disk %x is listed twice", d.Disk)
 		}
 	}
 	return nil

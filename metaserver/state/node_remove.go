@@ -81,7 +81,7 @@ func guardRemoval(r Reader, cluster *record.Cluster, nodes []*record.Node, id ui
 	if quorum := settingsWithout(cluster, nodes, id).Quorum; quorum < cluster.Settings.Quorum {
 		return cmp.Or(guardLowerQuorum(cluster, nodes, id, quorum), guardSurplusCopies(r, nodes[id-1], id, quorum))
 	}
-	return protocol.Errorf(protocol.PreconditionFailed, "%s; drain it first if it answers, wait for its copies to be made again elsewhere if it does not, or accept the loss", protocol.AsError(err).Detail)
+	return protocol.Errorf(protocol.PreconditionFailed, "%s; drain it first if it responds, wait for its copies to be made again elsewhere if it does not, or accept the loss", protocol.AsError(err).Detail)
 }
 
 // guardLowerQuorum is the end of guardRemoval if an automatic Q falls with the removal, as when one
@@ -118,7 +118,7 @@ func guardRunningNode(cluster *record.Cluster, nodes []*record.Node, id uint32) 
 	if n.Copies == 0 && !tooFew {
 		return nil
 	}
-	facts := fmt.Sprintf("node %d answers", id)
+	facts := fmt.Sprintf("node %d responds", id)
 	if n.Copies > 0 {
 		facts += fmt.Sprintf(" and holds %d copies", n.Copies)
 	}
@@ -135,7 +135,7 @@ func guardRunningNode(cluster *record.Cluster, nodes []*record.Node, id uint32) 
 // guardCritical returns an error if a block needs this node's copy.
 func guardCritical(cluster *record.Cluster, n *record.Node, id uint32) error {
 	if n.CriticalBlocks > 0 {
-		return protocol.Errorf(protocol.PreconditionFailed, "%d referenced blocks would keep fewer copies than writes wait for (%d, or the redundancy of their buckets where that is less) without node %d", n.CriticalBlocks, cluster.Settings.GetQuorum(), id)
+		return protocol.Errorf(protocol.PreconditionFailed, "%d referenced blocks would keep fewer copies than the write quorum (%d, or the replication factor of their buckets where that is less) without node %d", n.CriticalBlocks, cluster.Settings.GetQuorum(), id)
 	}
 	return guardWeakStripes(n, id, cluster.Settings.GetQuorum())
 }
@@ -143,7 +143,7 @@ func guardCritical(cluster *record.Cluster, n *record.Node, id uint32) error {
 // guardTrustedCopies returns an error unless all counted copies on other nodes are trusted.
 func guardTrustedCopies(cluster *record.Cluster, nodes []*record.Node, id uint32) error {
 	if cluster.Indexed != nil {
-		return protocol.Errorf(protocol.Unavailable, "a change of the quorum is still being carried through; try again")
+		return protocol.Errorf(protocol.Unavailable, "a change of the quorum is still being applied; try again")
 	}
 	for i, other := range nodes {
 		switch {

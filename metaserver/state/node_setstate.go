@@ -76,7 +76,7 @@ func (a *applier) guardStateChange(n *record.Node, q *record.SetNodeState) error
 		}
 	case step{draining, drained, false}:
 		if (n.Copies > 0 || n.OwedDeletes > 0) && a.m.enforces(DrainedGuard) {
-			return protocol.Errorf(protocol.PreconditionFailed, "node %d still holds %d copies and owes %d deletes", q.Node, n.Copies, n.OwedDeletes)
+			return protocol.Errorf(protocol.PreconditionFailed, "node %d still holds %d copies and has %d pending deletes", q.Node, n.Copies, n.OwedDeletes)
 		}
 		return nil
 	case step{up, maintenance, false}:
@@ -85,7 +85,7 @@ func (a *applier) guardStateChange(n *record.Node, q *record.SetNodeState) error
 		}
 		return guardStop(a.cluster, a.m.nodes, q.Node)
 	}
-	return protocol.Errorf(protocol.PreconditionFailed, "node %d is %s and does not become %s", q.Node, NodeStateName(n.State), NodeStateName(q.State))
+	return protocol.Errorf(protocol.PreconditionFailed, "node %d is %s and cannot become %s", q.Node, NodeStateName(n.State), NodeStateName(q.State))
 }
 
 // guardStop returns an error if an operator may not stop this node. Every referenced block

@@ -104,7 +104,7 @@ func validateMetadata(metadata []*pb.Meta) error {
 	}
 	slices.Sort(keys)
 	if len(slices.Compact(keys)) < len(metadata) {
-		return protocol.Errorf(protocol.InvalidArgument, "a user metadata key is there twice")
+		return protocol.Errorf(protocol.InvalidArgument, "a user metadata key appears twice")
 	}
 	return nil
 }
@@ -304,7 +304,7 @@ func (a *applier) attachContent(object *record.Object, q *pb.CommitRequest) *rec
 // refuseClaims lists the refused hashes. The client must store or touch these blocks again,
 // at the version in the result.
 func (a *applier) refuseClaims(refused []byte) *record.Result {
-	r := a.refuse(protocol.ClaimsRefused, "%d blocks lack believed claims of a quorum; store or touch them at version %s and send a new request", len(refused)/protocol.HashSize, a.version())
+	r := a.refuse(protocol.ClaimsRefused, "%d blocks lack valid claims from a write quorum of nodes; store or touch them at version %s and send a new request", len(refused)/protocol.HashSize, a.version())
 	r.Body = &record.Result_Commit{Commit: &pb.CommitAnswer{Refused: refused}}
 	return r
 }

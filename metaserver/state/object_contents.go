@@ -29,7 +29,7 @@ func ListContents(r Reader, q *pb.ContentsRequest) (*pb.ContentsAnswer, error) {
 	tables := contentTables
 	if len(q.After) > 0 {
 		if len(q.After) <= 8 || !slices.Contains(tables, q.After[8]) {
-			return nil, protocol.Errorf(protocol.InvalidArgument, "after is what the page before gave as next")
+			return nil, protocol.Errorf(protocol.InvalidArgument, "\"after\" must be the \"next\" of the previous page")
 		}
 		l.offset, l.resumed = binary.BigEndian.Uint64(q.After), q.After[8:]
 		tables = tables[slices.Index(tables, l.resumed[0]):]

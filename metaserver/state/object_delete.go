@@ -49,7 +49,7 @@ func (a *applier) deleteObjects(q *pb.DeleteRequest) *record.Result {
 	}
 	versioning := a.versioningOf(q.Bucket)
 	if !a.hasRoomToDelete(q, a.rowsOfCostlyEnd(q.Bucket, versioning)) {
-		return a.refuse(protocol.Busy, "the entry touches too many rows; send the request again")
+		return a.refuse(protocol.Busy, "the log entry is full; send the request again")
 	}
 	d := &deletion{applier: a, q: q, versioning: versioning, answer: &pb.DeleteAnswer{}}
 	for i, item := range q.Items {

@@ -43,14 +43,14 @@ func (a *applier) putHold(q *pb.HoldRequest) *record.Result {
 	var refusal *record.Result
 	switch {
 	case exists && !isHoldOn(hold, q.Bucket, q.Name, q.Version):
-		refusal = a.refuse(protocol.PreconditionFailed, "the hold is on another object; draw another id")
+		refusal = a.refuse(protocol.PreconditionFailed, "the hold is on another object; choose another random id")
 	case exists:
 		hold.Renewals++
 		if hold.Own {
 			refusal = a.addHeldBlocks(hold, blocksNotIn(hold.Content.GetBlocks(), q.Blocks))
 		}
 	case a.cluster.Counters.Holds >= protocol.MaxHolds:
-		refusal = a.refuse(protocol.LimitExceeded, "%d reads and puts hold blocks, which is the limit", protocol.MaxHolds)
+		refusal = a.refuse(protocol.LimitExceeded, "%d reads and puts hold blocks, which is the limit; try again later", protocol.MaxHolds)
 	default:
 		hold = &record.Hold{Bucket: q.Bucket, Name: q.Name, Version: VersionToPB(VersionFromPB(q.Version))}
 		refusal = a.beginHold(hold, q)

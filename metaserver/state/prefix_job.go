@@ -47,7 +47,7 @@ func (a *applier) guardNewJob(job *record.PrefixJob) error {
 		return protocol.Errorf(protocol.Busy, "the settings in %s cannot change while a bucket is adopted; try again, or finish that with `ashlar s3 adopt --all`", protocol.GatewayBucket)
 	}
 	if a.cluster.Counters.PrefixJobs >= protocol.MaxPrefixJobs {
-		return protocol.Errorf(protocol.LimitExceeded, "%d deletes, copies and moves of prefixes run, which is the limit", protocol.MaxPrefixJobs)
+		return protocol.Errorf(protocol.LimitExceeded, "%d deletes, copies and moves of prefixes are running, which is the limit; wait for one that `ashlar job list` shows", protocol.MaxPrefixJobs)
 	}
 	return nil
 }
@@ -188,7 +188,7 @@ func (a *applier) cancelPrefixJob(q *record.CancelPrefixJob) *record.Result {
 	job := &record.PrefixJob{}
 	switch {
 	case !a.load(keyPrefixJob(VersionFromPB(q.Job)), job):
-		return a.refuse(protocol.NotFound, "no job on a prefix has the number %s, or it ended long ago", VersionFromPB(q.Job))
+		return a.refuse(protocol.NotFound, "no job on a prefix has the number %s, or it ended long ago; `ashlar job list` lists the running ones", VersionFromPB(q.Job))
 	case job.State == record.PrefixJob_CANCELED:
 		return a.success()
 	case job.State != record.PrefixJob_RUNNING:
@@ -200,7 +200,7 @@ func (a *applier) cancelPrefixJob(q *record.CancelPrefixJob) *record.Result {
 func (a *applier) cancelRunningJob(job *record.PrefixJob) *record.Result {
 	if job.Copy != nil {
 		if !a.hasRoom(rowsOfAbandon * int(job.Copy.Pending)) {
-			return a.refuse(protocol.Busy, "the entry touches too many rows; send the request again")
+			return a.refuse(protocol.Busy, "the log entry is full; send the request again")
 		}
 		a.abandonPendingCopies(job)
 	}

@@ -27,7 +27,7 @@ func (a *applier) openSession(q *record.OpenSession) *record.Result {
 		if session.Highest == 0 && session.Opened != nil {
 			return &record.Result{Version: session.Opened}
 		}
-		return a.refuse(protocol.PreconditionFailed, "the session is open and in use; draw another id")
+		return a.refuse(protocol.PreconditionFailed, "the session is open and in use; choose another random id")
 	}
 	if a.cluster.Counters.Sessions >= protocol.MaxSessions {
 		return a.refuse(protocol.LimitExceeded, "%d sessions are open, which is the limit", protocol.MaxSessions)
@@ -78,10 +78,10 @@ func (a *applier) runOnce(call *pb.Call, describe func(*request), rule func() *r
 	key := keySession(call.Session)
 	session := a.findSession(key)
 	if session == nil {
-		return a.refuse(protocol.SessionExpired, "the session is not open; nothing of it will run")
+		return a.refuse(protocol.SessionExpired, "the session is not open, so this request did not run; open a new one")
 	}
 	if opened := VersionFromPB(session.Opened); opened != VersionFromPB(call.Opened) && a.m.enforces(SessionOpening) {
-		return a.refuse(protocol.SessionExpired, "the session that was opened at version %s has ended, and its id was opened again at %s; nothing of it will run", VersionFromPB(call.Opened), opened)
+		return a.refuse(protocol.SessionExpired, "the session that was opened at version %s has ended, and its id was opened again at %s, so this request did not run; open a new one", VersionFromPB(call.Opened), opened)
 	}
 	asked := uint64(0)
 	if a.level() >= 2 {
@@ -143,7 +143,7 @@ func (a *applier) repeatResult(call *pb.Call, asked uint64) *record.Result {
 	}
 	result.Asked = 0
 	if result.Kind != 0 {
-		result.Detail = "as answered before to this sequence; new facts need a new one"
+		result.Detail = "the stored result of this sequence number; to try again, use a new one"
 	}
 	return result
 }

@@ -212,7 +212,7 @@ func TestRemovalThatLowersTheQuorumKeepsEnoughPieces(t *testing.T) {
 		t.Fatalf("a node of a whole stripe: %v", err)
 	}
 	b.lose(s.Pieces[2])
-	if r := b.applyOne(removeNodeCommand(s.Pieces[0].Node, false)); !strings.Contains(r.Detail, "1 stripes would be worth fewer copies than writes wait for (1)") || b.cluster().Settings.Quorum != 2 {
+	if r := b.applyOne(removeNodeCommand(s.Pieces[0].Node, false)); !strings.Contains(r.Detail, "1 stripes would be worth fewer copies than the write quorum (1)") || b.cluster().Settings.Quorum != 2 {
 		t.Fatalf("a node with one of the last two pieces: %v, with %v", r, b.cluster().Settings)
 	}
 }

@@ -30,7 +30,7 @@ func (a *applier) undeleteObject(q *pb.UndeleteRequest) *record.Result {
 		return a.refuseWith(err)
 	}
 	if trashed == nil {
-		return a.refuse(protocol.NotFound, "the trash of bucket %s has no %s", q.Bucket, protocol.Quote(q.Name))
+		return a.refuse(protocol.NotFound, "the trash of bucket %s has no %s; `ashlar ls --deleted %[1]s/` lists what it has", q.Bucket, protocol.Quote(q.Name))
 	}
 	deleted, err := a.findReturning(q.Bucket, trashed)
 	if err != nil {

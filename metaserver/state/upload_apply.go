@@ -21,7 +21,7 @@ import (
 // end an upload that its client has abandoned.
 func validateCreateUpload(q *record.CreateUpload) error {
 	if q.Call == nil {
-		return protocol.Errorf(protocol.InvalidArgument, "an upload lives in a session; open one and name it")
+		return protocol.Errorf(protocol.InvalidArgument, "an upload needs a session; open one and name it")
 	}
 	if err := validateCall(q.Call); err != nil {
 		return err
@@ -57,11 +57,11 @@ func (a *applier) createUpload(q *record.CreateUpload) *record.Result {
 	session := &record.Session{}
 	a.load(keySession(q.Call.Session), session)
 	if session.Uploads >= protocol.MaxUploadsPerSession {
-		return a.refuse(protocol.LimitExceeded, "the session has %d uploads open, which is the limit", session.Uploads)
+		return a.refuse(protocol.LimitExceeded, "the session has %d uploads open, which is the limit; commit or abort one first", session.Uploads)
 	}
 	key := keyUpload(q.Upload)
 	if a.load(key, &record.Upload{}) {
-		return a.refuse(protocol.PreconditionFailed, "the upload exists; draw another id")
+		return a.refuse(protocol.PreconditionFailed, "the upload exists; choose another random id")
 	}
 	session.Uploads++
 	a.store(keySession(q.Call.Session), session)
@@ -145,7 +145,7 @@ func (a *applier) abortUpload(q *pb.UploadAbortRequest) *record.Result {
 func (a *applier) findOpenUpload(id []byte) (*record.Upload, *record.Result) {
 	upload := &record.Upload{}
 	if !a.load(keyUpload(id), upload) || upload.Closed {
-		return nil, a.refuse(protocol.NotFound, "no such upload is open; its session may have ended")
+		return nil, a.refuse(protocol.NotFound, "no such upload is open; its session may have expired")
 	}
 	return upload, nil
 }
@@ -157,7 +157,7 @@ func (a *applier) attachUpload(object *record.Object, q *pb.CommitRequest) *reco
 		return refusal
 	}
 	if upload.Bucket != q.Bucket {
-		return a.refuse(protocol.InvalidArgument, "the upload was made for bucket %s, whose redundancy its blocks ask for, not for %s; commit it to its own bucket, or create one for this",
+		return a.refuse(protocol.InvalidArgument, "the upload was made for bucket %s, whose replication factor its blocks have, not for %s; commit it to its own bucket, or create one for this",
 			protocol.Quote(upload.Bucket), protocol.Quote(q.Bucket))
 	}
 	if upload.Size != q.Size {

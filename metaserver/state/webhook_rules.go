@@ -112,7 +112,7 @@ func changeNotifications(a *applier, bucket string, row *record.Bucket, c *pb.Bu
 			return nil, protocol.Errorf(protocol.InvalidArgument, "bucket %s has no webhook %s to send to; an operator registers one with `ashlar webhook set %[2]s URL`", bucket, name)
 		}
 		if len(a.planDelivery(bucket, name, rules).Periods) > maxRulePeriods {
-			return nil, protocol.Errorf(protocol.PreconditionFailed, "events of bucket %s wait for the webhook %s under %d sets of rules already; mend the receiver, or run `ashlar webhook skip %[2]s %[1]s --all`", bucket, name, maxRulePeriods)
+			return nil, protocol.Errorf(protocol.PreconditionFailed, "events of bucket %s wait for the webhook %s under %d sets of rules already; repair the receiver, or run `ashlar webhook skip %[2]s %[1]s --all`", bucket, name, maxRulePeriods)
 		}
 	}
 	if more := len(names) - len(a.deliveriesOf(bucket)); more > 0 && len(a.allDeliveries())+more > protocol.MaxDeliveries {

@@ -13,7 +13,7 @@ import (
 func validateSettings(s *record.Settings) error {
 	q, r := s.GetQuorum(), s.GetRedundancy()
 	if q < 1 || q > r || r > protocol.MaxRedundancy {
-		return protocol.Errorf(protocol.InvalidArgument, "quorum and redundancy hold 1 <= quorum (%d) <= redundancy (%d) <= %d", q, r, protocol.MaxRedundancy)
+		return protocol.Errorf(protocol.InvalidArgument, "the write quorum (%d) must be at least 1 and at most the replication factor (%d), which is at most %d", q, r, protocol.MaxRedundancy)
 	}
 	if s.TranquilityPercent > MaxTranquilityPercent || s.OrdersPerNode > MaxOrdersPerNode || s.PausedClasses>>classEnd != 0 {
 		return protocol.Errorf(protocol.InvalidArgument, "tranquility is at most %d percent, orders for one node at most %d, and paused classes are bits below %d", MaxTranquilityPercent, MaxOrdersPerNode, classEnd)
@@ -25,7 +25,7 @@ func validateSettings(s *record.Settings) error {
 		return protocol.Errorf(protocol.InvalidArgument, "blocks and stripes wait for at most %d ms", uint64(protocol.MaxGraceMs))
 	}
 	if s.DownAfterMs > MaxDownAfterMs || s.AwayAfterMs > MaxDownAfterMs {
-		return protocol.Errorf(protocol.InvalidArgument, "a node is taken for down, or away, after at most %d ms", uint64(MaxDownAfterMs))
+		return protocol.Errorf(protocol.InvalidArgument, "a node is marked down, or away, after at most %d ms", uint64(MaxDownAfterMs))
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func (a *applier) putSettings(q *record.PutSettings) *record.Result {
 	wider := after.Redundancy != before.Redundancy
 	recounted := wider || after.Quorum != before.Quorum
 	if recounted && a.cluster.Indexed != nil {
-		return a.refuse(protocol.Unavailable, "an earlier change of redundancy or quorum is still being carried through; try again")
+		return a.refuse(protocol.Unavailable, "an earlier change of the replication factor or write quorum is still being applied; try again")
 	}
 	if err := cmp.Or(a.guardLockedRedundancy(after), a.guardLockedResume(after)); err != nil {
 		return a.refuseWith(err)

@@ -30,7 +30,7 @@ func (h *health) recordFailure(what string, err error) error {
 	h.once.Do(func() {
 		err := fmt.Errorf("metadata table: %s: %w", what, err)
 		h.failed.Store(&err)
-		h.log.Error("the metadata table failed and answers nothing any more", "error", err.Error())
+		h.log.Error("the metadata table failed and no longer responds", "error", err.Error())
 		if h.onFatal != nil {
 			go h.onFatal(err)
 		}

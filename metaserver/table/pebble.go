@@ -98,7 +98,7 @@ func OpenPebble(cfg PebbleConfig) (*Pebble, error) {
 
 func openError(dir string, err error) error {
 	if IsOutOfSpace(err) {
-		return protocol.Errorf(protocol.Full, "the disk of %s is full, and opening what lies there needs some space: %w", protocol.Quote(dir), err)
+		return protocol.Errorf(protocol.Full, "the disk of %s is full, and opening the metadata needs some space: %w", protocol.Quote(dir), err)
 	}
 	return fmt.Errorf("table %s: %w", dir, err)
 }

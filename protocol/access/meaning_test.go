@@ -102,7 +102,7 @@ func TestMistakesAreNotStored(t *testing.T) {
 		`Deny Action=* Resource=* {"StringEquals":{"aws:SecureTransport":"False"}}`:                   "true, false",
 		`Deny Action=* Resource=* {"StringEquals":{"s3:object-lock-mode":"governance"}}`:              "GOVERNANCE",
 		`Deny Action=* Resource=* {"StringEquals":{"aws:PrincipalType":"anonymous"}}`:                 "Anonymous",
-		`Deny Action=* Resource=* {"NumericGreaterThan":{"s3:prefix":"5"}}`:                           "no number",
+		`Deny Action=* Resource=* {"NumericGreaterThan":{"s3:prefix":"5"}}`:                           "not a number",
 		`Deny Action=* Resource=* {"Bool":{"s3:x-amz-server-side-encryption":"false"}}`:               "Null asks",
 		`Deny Action=GetObject Resource=books/* {"StringLike":{"s3:prefix":"secret/*"}}`:              "only listings",
 		`Deny Action=ListBucket Resource=books {"StringEquals":{"s3:ExistingObjectTag/a":"b"}}`:       "about objects",

@@ -50,7 +50,7 @@ func (c *condition) findWrongOperator() error {
 	isTag := strings.HasPrefix(c.key, keyExistingTag) || strings.HasPrefix(c.key, KeyRequestTag)
 	switch {
 	case c.kind == compareNumber && !isTag && !slices.Contains(numericKeys, c.key):
-		return fmt.Errorf("%s is no number, so %s never matches it; use a String operator", c.key, c.name)
+		return fmt.Errorf("%s is not a number, so %s never matches it; use a String operator", c.key, c.name)
 	case c.kind == equalBool && !isTag && !slices.Contains(booleanKeys, c.key):
 		return fmt.Errorf("%s is neither true nor false, so Bool never matches it; Null asks whether a request has it", c.key)
 	}

@@ -124,7 +124,7 @@ func (k *NodeKeys) Admit(pass string, verb Verbs, h protocol.Hash, now time.Time
 	}
 	p, period, ok := readPass(pass, h)
 	if !ok {
-		return protocol.RefusedPass.Errorf("the pass has a form that this blockserver does not know")
+		return protocol.RefusedPass.Errorf("the pass has a format that this blockserver does not know; run the same release on all servers")
 	}
 	key := k.keyOf(k.sent.Pass, period)
 	switch {

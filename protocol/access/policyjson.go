@@ -93,7 +93,7 @@ func (r jsonReader) readValue(depth int) (*node, error) {
 		n.text = strconv.FormatBool(t)
 	case json.Delim:
 		if n.kind = byte(t); depth == maxPolicyDepth {
-			return nil, errorAt(n.at, "no policy has lists or objects so deep")
+			return nil, errorAt(n.at, "lists or objects are nested too deeply")
 		}
 		return n, r.readItems(n, depth+1)
 	default:

@@ -11,7 +11,7 @@ import (
 // maxInterim bounds the 1xx answers before the final one.
 const maxInterim = 10
 
-var errNoLength = errors.New("the answer has neither a length nor chunks, so a truncated answer would go unnoticed")
+var errNoLength = errors.New("the response has neither a length nor chunks, so a truncated response would go unnoticed")
 
 // readAnswer reads an answer. The argument most bounds its length in bytes. readAnswer
 // refuses a successful answer that has no length and so ends when the connection closes. If
@@ -25,7 +25,7 @@ func readAnswer(resp *fasthttp.Response, br *bufio.Reader, most int) error {
 			break
 		}
 		if n == maxInterim {
-			return errors.New("too many interim answers")
+			return errors.New("too many interim responses")
 		}
 	}
 	status, length := resp.StatusCode(), resp.Header.ContentLength()

@@ -101,7 +101,7 @@ func deferSurplus(outcomes []*pb.BatchOutcome) {
 	size := 0
 	for i, o := range outcomes {
 		if size += len(o.GetAnswer()); size > maxBatchAnswers && len(o.GetAnswer()) > 0 {
-			outcomes[i] = &pb.BatchOutcome{Kind: uint32(protocol.Busy), Detail: "the answers of the batch are too large; send the request again"}
+			outcomes[i] = &pb.BatchOutcome{Kind: uint32(protocol.Busy), Detail: "the responses of the batch are too large; send the request again"}
 		}
 	}
 }

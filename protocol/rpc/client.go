@@ -121,7 +121,7 @@ func (c *Client) Call(ctx context.Context, addr, path string, req, ans Message) 
 	}
 	f := bodyForm(hresp.Header.ContentType(), len(hresp.Body()))
 	if err := decode(f, hresp.Body(), ans); err != nil {
-		return unknownOutcome(string(hreq.Header.Peek(protocol.HeaderRequest)), "the answer cannot be decoded", err)
+		return unknownOutcome(string(hreq.Header.Peek(protocol.HeaderRequest)), "the response cannot be decoded", err)
 	}
 	return nil
 }
@@ -208,13 +208,13 @@ func explainFailure(ctx context.Context, end deadline, id string, sent int64, er
 	case sent == 0:
 		return &protocol.Error{Kind: protocol.Unavailable, Detail: "nothing was sent: " + err.Error(), RequestID: id, Err: err}
 	case ended != nil:
-		return unknownOutcome(id, "the caller canceled before the answer came", ended)
+		return unknownOutcome(id, "the caller canceled before the response came", ended)
 	case errors.Is(err, fasthttp.ErrBodyTooLarge):
-		return unknownOutcome(id, "the answer is larger than this client's limit", err)
+		return unknownOutcome(id, "the response is larger than this client's limit", err)
 	case errors.Is(err, io.EOF), errors.Is(err, fasthttp.ErrConnectionClosed):
-		return unknownOutcome(id, "the connection closed before the answer", err)
+		return unknownOutcome(id, "the connection closed before the response", err)
 	}
-	return unknownOutcome(id, "no answer came", err)
+	return unknownOutcome(id, "no response came", err)
 }
 
 func unknownOutcome(id, detail string, err error) error {
@@ -239,7 +239,7 @@ func (c *Client) checkAnswer(addr string, resp *fasthttp.Response, id []byte) er
 	success := status >= 200 && status < 300
 	echoed := resp.Header.Peek(protocol.HeaderRequest)
 	if string(echoed) != string(id) && (success || len(echoed) > 0) && !mayLackRequestID(resp) {
-		return unknownOutcome(string(id), "the answer is for another request", errors.New(protocol.Quote(string(echoed))))
+		return unknownOutcome(string(id), "the response is for another request", errors.New(protocol.Quote(string(echoed))))
 	}
 	named := resp.Header.Peek(protocol.HeaderCluster)
 	if !success {
@@ -261,7 +261,7 @@ func (c *Client) checkAnswer(addr string, resp *fasthttp.Response, id []byte) er
 	}
 	theirs, err := protocol.ParseID(string(named))
 	if err != nil {
-		return unknownOutcome(string(id), "the answer has no valid cluster id", err)
+		return unknownOutcome(string(id), "the response has no valid cluster id", err)
 	}
 	c.pinCluster(theirs)
 	if own := c.Cluster(); own != theirs {

@@ -138,7 +138,7 @@ func encodeProtobuf(buf []byte, m Message) ([]byte, error) {
 	}
 	buf = buf[:n]
 	if _, err := m.MarshalToSizedBufferVT(buf); err != nil {
-		return buf, protocol.Errorf(protocol.Internal, "could not encode the answer as protobuf: %w", err)
+		return buf, protocol.Errorf(protocol.Internal, "could not encode the response as protobuf: %w", err)
 	}
 	return buf, nil
 }

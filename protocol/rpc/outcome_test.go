@@ -104,7 +104,7 @@ func hangUp(net.Conn, *http.Request) bool { return false }
 // neverAnswer keeps the connection open without an answer.
 func neverAnswer(net.Conn, *http.Request) bool { return true }
 
-// answerText answers with text, in which %ID% stands for the request's id.
+// answerText responds with text, in which %ID% stands for the request's id.
 func answerText(text string, stay bool) func(net.Conn, *http.Request) bool {
 	return func(conn net.Conn, req *http.Request) bool {
 		_, _ = io.WriteString(conn, strings.ReplaceAll(text, "%ID%", req.Header.Get(protocol.HeaderRequest)))

@@ -109,7 +109,7 @@ func readProblem(resp *fasthttp.Response) *protocol.Error {
 		return e
 	}
 	e.Kind = kindOfStatus(resp.StatusCode())
-	e.Detail = "the answer is " + fasthttp.StatusMessage(resp.StatusCode()) + " without a reason"
+	e.Detail = "the response is " + fasthttp.StatusMessage(resp.StatusCode()) + " without a reason"
 	return e
 }
 

@@ -107,11 +107,11 @@ func (s *Source) explainDial(err error) error {
 	)
 	switch {
 	case errors.As(err, &plain):
-		return errors.New("the server speaks without TLS; start it with --tls-cert, --tls-key and --tls-ca")
+		return errors.New("the server does not use TLS; start it with --tls-cert, --tls-key and --tls-ca")
 	case errors.As(err, &judged):
 		return &refusedServer{judged}
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("no answer in time, as from a server that was started without --tls-cert: %w", err)
+		return fmt.Errorf("no response in time, as from a server that was started without --tls-cert: %w", err)
 	}
 	return err
 }
@@ -136,7 +136,7 @@ func WhyRefused(err error) string {
 func (id *identity) admit(cert *x509.Certificate) (Name, error) {
 	n, err := nameOf(cert)
 	if err == nil && n.Cluster != id.name.Cluster {
-		err = protocol.RefusedForeign.Errorf("the certificate is of cluster %s, not of %s", protocol.Quote(n.Cluster), protocol.Quote(id.name.Cluster))
+		err = protocol.RefusedForeign.Errorf("the certificate belongs to cluster %s, not to %s", protocol.Quote(n.Cluster), protocol.Quote(id.name.Cluster))
 	}
 	return n, err
 }

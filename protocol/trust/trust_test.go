@@ -310,7 +310,7 @@ func TestInTheClear(t *testing.T) {
 		}
 	}()
 	defer func() { _ = plain.Close() }()
-	if got := ask(t, trusttest.Open(t, a.Issue(trust.Meta)), plain.Addr().String()); !strings.Contains(got, "without TLS") {
+	if got := ask(t, trusttest.Open(t, a.Issue(trust.Meta)), plain.Addr().String()); !strings.Contains(got, "does not use TLS") {
 		t.Errorf("a server in the clear: %q", got)
 	}
 }

@@ -34,7 +34,7 @@ func (m Membership) Remove(ctx context.Context, id string, acceptRisk bool) (*pb
 	case id == "":
 		return nil, protocol.Errorf(protocol.InvalidArgument, "name the member to remove in \"id\"")
 	case group.Leader != s.cfg.Self:
-		return nil, protocol.Errorf(protocol.NotLeader, "the leader removes members")
+		return nil, protocol.Errorf(protocol.NotLeader, "only the leader removes members")
 	}
 	ans := &pb.MemberRemoveAnswer{Absent: !slices.Contains(group.Members, id)}
 	left, err := s.cfg.Replica.CheckRemoval(ctx, id)
@@ -43,7 +43,7 @@ func (m Membership) Remove(ctx context.Context, id string, acceptRisk bool) (*pb
 		return nil, err
 	}
 	if !ans.Absent && !acceptRisk && left.Spare() == 0 && s.cfg.Replica.CountVoters(ctx, "").Spare() > 0 {
-		return nil, protocol.Errorf(protocol.PreconditionFailed, "without metaserver %s the group has %d voters and stands still as soon as one of them stops, which it can bear now: let a new metaserver join first, or accept the risk (--accept-risk)", id, left.Voters)
+		return nil, protocol.Errorf(protocol.PreconditionFailed, "without metaserver %s the group has %d voters, and would lose its quorum as soon as one of them stops: let a new metaserver join first, or accept the risk (--accept-risk)", id, left.Voters)
 	}
 	if err := s.cfg.Replica.RemoveMember(ctx, id); err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ const transferPoll = 20 * time.Millisecond
 func (m Membership) Transfer(ctx context.Context, to string) (*pb.MemberTransferAnswer, error) {
 	s := m.s
 	if s.cfg.Group().Leader != s.cfg.Self {
-		return nil, protocol.Errorf(protocol.NotLeader, "only the leader can hand over")
+		return nil, protocol.Errorf(protocol.NotLeader, "only the leader can transfer leadership")
 	}
 	ans := &pb.MemberTransferAnswer{From: s.cfg.Self}
 	if to == s.cfg.Self {

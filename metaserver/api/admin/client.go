@@ -225,17 +225,17 @@ func readAnswer(resp *http.Response, addr string, a any) error {
 		return protocol.Errorf(protocol.UnknownOutcome, "admin port %s: %w", addr, err)
 	}
 	if len(body) > maxAnswer {
-		return protocol.Errorf(protocol.TooLarge, "admin port %s answers with more than %d bytes", addr, maxAnswer)
+		return protocol.Errorf(protocol.TooLarge, "admin port %s responds with more than %d bytes; check that this is a metaserver's admin address", addr, maxAnswer)
 	}
 	if resp.StatusCode/100 == 2 {
 		if err := json.Unmarshal(body, a); err != nil {
-			return protocol.Errorf(protocol.Internal, "admin port %s does not answer in JSON: %w", addr, err)
+			return protocol.Errorf(protocol.Internal, "admin port %s does not respond in JSON; check that this is a metaserver's admin address: %w", addr, err)
 		}
 		return nil
 	}
 	var p problem
 	if err := json.Unmarshal(body, &p); err != nil || p.Kind == "" {
-		return protocol.Errorf(protocol.Internal, "admin port %s answers with status %d", addr, resp.StatusCode)
+		return protocol.Errorf(protocol.Internal, "admin port %s responds with status %d", addr, resp.StatusCode)
 	}
 	return &protocol.Error{Kind: protocol.ParseKind(p.Kind), Detail: p.Detail, Leader: p.Leader}
 }

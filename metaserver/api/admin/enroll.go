@@ -36,7 +36,7 @@ func (s *server) needAuthority() error {
 // one authority.
 func (s *server) makeAuthority(ctx context.Context, _ struct{}) (Done, error) {
 	if s.cfg.Group().Leader != s.cfg.Self {
-		return Done{}, protocol.Errorf(protocol.NotLeader, "the leader makes the CA")
+		return Done{}, protocol.Errorf(protocol.NotLeader, "only the leader creates the CA")
 	}
 	return Done{By: s.cfg.Self}, s.cfg.MakeAuthority(ctx)
 }
@@ -53,7 +53,7 @@ func (s *server) enroll(ctx context.Context, q join.Request) (a join.Answer, err
 		return a, err
 	}
 	if s.cfg.Group().Leader != s.cfg.Self {
-		return a, protocol.Errorf(protocol.NotLeader, "the leader accepts join tokens")
+		return a, protocol.Errorf(protocol.NotLeader, "only the leader accepts join tokens")
 	}
 	role, key, err := checkRequest(q)
 	if err != nil {
@@ -100,7 +100,7 @@ func checkRequest(q join.Request) (role trust.Roles, key crypto.PublicKey, err e
 	}
 	isServer := role == trust.Meta || role == trust.Block
 	if isServer && len(q.Hosts) == 0 || !isServer && len(q.Hosts) > 0 {
-		return 0, nil, protocol.Errorf(protocol.InvalidArgument, "a server needs the hosts at which others reach it, and nobody else has any")
+		return 0, nil, protocol.Errorf(protocol.InvalidArgument, "a server's certificate needs the hosts at which others reach it, and other certificates must have none")
 	}
 	for _, host := range q.Hosts {
 		if !join.IsHost(host) {
@@ -139,7 +139,7 @@ func (s *server) checkToken(ctx context.Context, q join.Request, secret []byte, 
 	})
 	switch {
 	case at < 0:
-		return protocol.RefusedToken.Errorf("there is no such join token; its time may be over, or it was revoked, perhaps with the key or the console sign-in that made it. `ashlar token create` makes a new one")
+		return protocol.RefusedToken.Errorf("there is no such join token; it may have expired, or it was revoked, perhaps with the key or the console sign-in that made it. `ashlar token create` makes a new one")
 	case revoked:
 		return protocol.RefusedRevoked.Errorf("the certificate %s of this key was revoked, so every other one for the same key would be refused too; use a new key", certificate)
 	case tokens[at].Role != q.Role:
@@ -202,7 +202,7 @@ func (s *server) revive(ctx context.Context, _ join.Request) (a join.Answer, err
 	}
 	// A follower may not know the newest authority, and would refuse for good.
 	if s.cfg.Group().Leader != s.cfg.Self {
-		return a, protocol.Errorf(protocol.NotLeader, "the leader renews expired certificates")
+		return a, protocol.Errorf(protocol.NotLeader, "only the leader renews expired certificates")
 	}
 	conn, ok := ctx.Value(connKey{}).(*trust.Conn)
 	if !ok {

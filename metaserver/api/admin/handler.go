@@ -259,7 +259,7 @@ func decodeBody(w http.ResponseWriter, r *http.Request, into any) error {
 		err = d.Decode(into)
 	}
 	if err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "the body is not the JSON that this verb takes: %s", protocol.AsError(err).Detail)
+		return protocol.Errorf(protocol.InvalidArgument, "the body is not the JSON that this path takes: %s", protocol.AsError(err).Detail)
 	}
 	return nil
 }

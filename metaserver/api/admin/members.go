@@ -40,7 +40,7 @@ func (s *server) join(ctx context.Context, m Member) (done Done, err error) {
 	}
 	group := s.cfg.Group()
 	if group.Leader != s.cfg.Self {
-		return Done{}, protocol.Errorf(protocol.NotLeader, "the leader adds members")
+		return Done{}, protocol.Errorf(protocol.NotLeader, "only the leader adds members")
 	}
 	var shown []*x509.Certificate
 	if c, _ := ctx.Value(connKey{}).(*trust.Conn); c.Holder() != "" {
@@ -139,7 +139,7 @@ func (s *server) announce(ctx context.Context, m Member) (done Done, err error) 
 	}
 	switch {
 	case s.cfg.Replica.IsRemoved(m.ID):
-		return Done{}, protocol.Errorf(protocol.Removed, "%s is no member of this group", protocol.Quote(m.ID))
+		return Done{}, protocol.Errorf(protocol.Removed, "%s is not a member of this Raft group; `ashlar member list` shows the members", protocol.Quote(m.ID))
 	case !slices.Contains(s.cfg.Group().Members, m.ID):
 		return Done{}, protocol.Errorf(protocol.Unavailable, "%s is being removed, and that is not committed yet; ask again", protocol.Quote(m.ID))
 	}

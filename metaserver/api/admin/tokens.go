@@ -18,7 +18,7 @@ func hexOf(id []byte) string { return hex.EncodeToString(id) }
 func needCertificate(ctx context.Context, what string) error {
 	c, _ := ctx.Value(connKey{}).(*trust.Conn)
 	if c == nil || c.Name().Role == 0 {
-		return protocol.RefusedNobody.Errorf("only who has a certificate can make a %s, also while the servers run with --insecure; on the machine of the metaserver with the CA, `ashlar login ADMIN-ADDRESS --dir DIR` gets one", what)
+		return protocol.RefusedNobody.Errorf("only a client with a certificate can make a %s, even while the servers run with --insecure; on the machine of the metaserver with the CA, `ashlar login ADMIN-ADDRESS --dir DIR` gets one", what)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ func (j *judge) judgeUnreadable() {
 		if j.Status.GetAtRiskAtMost() {
 			atLeast = "at least "
 		}
-		j.add(critical, "blocks-lost", "`ashlar scrub damaged` lists them; `ashlar heal` mends them from a second site, a disk that was given up, or the original files",
+		j.add(critical, "blocks-lost", "`ashlar scrub damaged` lists them; `ashlar heal` repairs them from a second site, a disk that was given up, or the original files",
 			"%s%s no copy left: objects that need them are damaged", atLeast, countThatHave(lost, "block"))
 	}
 	unreadable := j.Status.GetUnreadableBlocks()
@@ -33,7 +33,7 @@ func (j *judge) judgeUnreadable() {
 		next = "the leader is still counting them"
 	}
 	j.add(critical, "blocks-unreadable", next+"; `ashlar scrub damaged` lists the objects",
-		"%s%s no copy that answers: objects that need them cannot be read", j.upTo(), countThatHave(unreadable-lost, "block"))
+		"%s%s no reachable copy: objects that need them cannot be read", j.upTo(), countThatHave(unreadable-lost, "block"))
 }
 
 // countLost returns the number of blocks that no node or disk can bring back. Until the leader has counted them, it

@@ -21,11 +21,11 @@ func TestAdviceAfterALoss(t *testing.T) {
 		"blocks of sealed stripes are lost": {
 			func(f *Facts) { lose(f, 248, 248, 248) },
 			[]string{"248 blocks have no copy left", "`ashlar heal`"},
-			[]string{"bring back", "that answers", "automatically"},
+			[]string{"bring back", "no reachable copy", "automatically"},
 		},
 		"some are lost, and a node is silent": {
 			func(f *Facts) { lose(f, 20, 7, 2); silence(f, 1) },
-			[]string{"2 blocks have no copy left", "5 blocks have no copy that answers", "start blockserver 1 again", "includes the 2"},
+			[]string{"2 blocks have no copy left", "5 blocks have no reachable copy", "start blockserver 1 again", "includes the 2"},
 			[]string{"disk list"},
 		},
 		"the count is not ready": {

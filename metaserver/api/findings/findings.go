@@ -190,7 +190,7 @@ func (j *judge) judgeService() {
 		j.add(critical, "no-leader", next,
 			"there is no leader: nothing can be written. The rest is what metaserver %s knows", who)
 	case !j.leads:
-		j.add(note, "not-the-leader", "leave --stale out to ask the leader", "metaserver %s has answered, which does not see the blockservers", who)
+		j.add(note, "not-the-leader", "leave --stale out to ask the leader", "metaserver %s has responded, which is not the leader and does not see the blockservers", who)
 	}
 }
 
@@ -338,7 +338,7 @@ func (j *judge) noteRefusedJoins() {
 	for _, r := range j.RefusedJoins {
 		why, next, _ := strings.Cut(r.Why, "; ")
 		if j.countLost() > 0 && strings.HasSuffix(why, " was removed") {
-			next = "do not empty its disks yet: `ashlar heal --from-disk DIR` mends damaged objects from them"
+			next = "do not empty its disks yet: `ashlar heal --from-disk DIR` repairs damaged objects from them"
 		}
 		j.add(note, "join-refused", next, "a %s was refused %s ago: %s", r.Server, text.Age(j.Now.Sub(r.At)), why)
 	}

@@ -97,16 +97,16 @@ func TestList(t *testing.T) {
 		{"no-leader", func(f *Facts) { f.Status.AnsweredBy, f.Status.Members[0].Leader = "b", false }, critical, "there is no leader", "--recover-from-survivor"},
 		{"metadata-full", func(f *Facts) { f.Refused = "metaserver b: 5 of 400 MiB are left" }, critical, "new objects are refused: metaserver b: 5 of", "free space on that disk"},
 		{"metaserver-full", func(f *Facts) { f.WithoutRoom = map[string]string{"b": "0 of 400 MiB are left"} }, warning, "metaserver b () has almost no space left, and may stay behind: 0 of", "catches up"},
-		{"not-the-leader", func(f *Facts) { f.Status.AnsweredBy = "b" }, note, "metaserver b has answered", "--stale"},
+		{"not-the-leader", func(f *Facts) { f.Status.AnsweredBy = "b" }, note, "metaserver b has responded", "--stale"},
 		{"blocks-lost", func(f *Facts) { f.Status.Counters.ReferencedByCopies[0] = 2 }, critical, "2 blocks have no copy left", "ashlar scrub damaged"},
-		{"blocks-unreadable", func(f *Facts) { f.Status.UnreadableBlocks = 1 }, critical, "1 block has no copy that answers", "ashlar disk list"},
+		{"blocks-unreadable", func(f *Facts) { f.Status.UnreadableBlocks = 1 }, critical, "1 block has no reachable copy", "ashlar disk list"},
 		{"blocks-unreadable", func(f *Facts) { silence(f, 1, 3); f.Status.UnreadableBlocks = 1 }, critical, "cannot be read", "start blockservers 1, 3 again"},
 		{"blocks-at-risk", func(f *Facts) { f.Status.AtRiskBlocks, f.Status.AtRiskAtMost = 5, true }, warning, "up to 5 blocks have fewer copies than wanted; all can still be read", "automatically"},
-		{"blocks-at-risk", func(f *Facts) { silence(f, 2); f.Status.AtRiskBlocks = 5 }, warning, "5 blocks have fewer copies than wanted, because blockserver 2 does not answer; all", "start blockserver 2 again"},
+		{"blocks-at-risk", func(f *Facts) { silence(f, 2); f.Status.AtRiskBlocks = 5 }, warning, "5 blocks have fewer copies than wanted, because blockserver 2 does not respond; all", "start blockserver 2 again"},
 		{"blocks-at-risk", func(f *Facts) {
 			silence(f, 1, 2)
 			f.Status.AtRiskBlocks, f.Status.UnreadableBlocks = 5, 1
-		}, warning, "because blockservers 1, 2 do not answer", "start blockservers 1, 2 again"},
+		}, warning, "because blockservers 1, 2 do not respond", "start blockservers 1, 2 again"},
 		{"blocks-at-risk", func(f *Facts) { silence(f, 2); f.Status.AtRiskBlocks, f.Nodes[1].Away = 5, true }, warning, "because blockserver 2 does", "start blockserver 2 again"},
 		{"blocks-at-risk", func(f *Facts) {
 			silence(f, 2)
@@ -116,13 +116,13 @@ func TestList(t *testing.T) {
 		{"blocks-at-risk", func(f *Facts) { f.Status.AtRiskBlocks, f.Nodes[2].Node.BadDisks = 5, 1 }, warning, "missing disks on blockserver 3", "automatically"},
 		{"blocks-at-risk", func(f *Facts) { f.Status.AtRiskBlocks, f.Nodes = 5, f.Nodes[:2] }, warning, "too few blockservers", "start more"},
 		{"blocks-at-risk", func(f *Facts) { f.Status.AtRiskBlocks, f.Status.PausedClasses = 5, 1<<1 }, warning, "5 blocks", "ashlar resync resume"},
-		{"no-spare-metaserver", func(f *Facts) { f.Status.Members[2].Silent = true }, warning, "2 of 3 answer, and the quorum is 2", "start those"},
-		{"no-spare-metaserver", func(f *Facts) { spread(f); f.Status.Members = f.Status.Members[:1] }, warning, "1 of 1 answer", "--join"},
-		{"no-spare-metaserver", func(f *Facts) { f.Status.Members = f.Status.Members[:1] }, note, "1 of 1 answer", "with three machines"},
-		{"no-spare-metaserver", func(f *Facts) { spread(f); label(f); f.Status.Members = f.Status.Members[:2] }, warning, "2 of 2 answer", "`ashlar server` adds voters"},
+		{"no-spare-metaserver", func(f *Facts) { f.Status.Members[2].Silent = true }, warning, "2 of 3 respond, and the quorum is 2", "start those"},
+		{"no-spare-metaserver", func(f *Facts) { spread(f); f.Status.Members = f.Status.Members[:1] }, warning, "1 of 1 respond", "--join"},
+		{"no-spare-metaserver", func(f *Facts) { f.Status.Members = f.Status.Members[:1] }, note, "1 of 1 respond", "with three machines"},
+		{"no-spare-metaserver", func(f *Facts) { spread(f); label(f); f.Status.Members = f.Status.Members[:2] }, warning, "2 of 2 respond", "`ashlar server` adds voters"},
 		{"no-write-quorum", func(f *Facts) { f.Nodes = f.Nodes[:1] }, critical, "a write needs 2 blockservers, and the cluster has 1", "`ashlar cluster set --copies 1 --quorum 1`"},
 		{"no-write-quorum", func(f *Facts) { label(f); f.Nodes = f.Nodes[:1] }, critical, "the cluster has 1", "give `ashlar server` another disk"},
-		{"no-write-quorum", func(f *Facts) { silence(f, 1, 2) }, critical, "blockservers 1, 2 do not answer", "start blockservers 1, 2 again"},
+		{"no-write-quorum", func(f *Facts) { silence(f, 1, 2) }, critical, "blockservers 1, 2 do not respond", "start blockservers 1, 2 again"},
 		{"no-write-quorum", func(f *Facts) { f.Nodes[0].Full, f.Nodes[2].Full = true, true }, critical, "no free space on blockservers 1, 3", "ashlar gc run"},
 		{"no-write-quorum", func(f *Facts) { silence(f, 3); f.Nodes[2].Node.Zone, f.Status.QuorumZones = "b", 2 }, critical, "2 blockservers in 2 zones, and blockserver 3 does not", "start"},
 		{"no-leader", func(f *Facts) { label(f); f.Status.Members[0].Leader = false }, critical, "there is no leader", "`ashlar server --lost`"},
@@ -133,19 +133,19 @@ func TestList(t *testing.T) {
 		}, warning, "(7 blocks unreferenced), and the last attempt failed: it is full", "ashlar gc run"},
 		{"metaserver-silent", func(f *Facts) {
 			f.Status.Members[2].Silent, f.Status.Members[2].SilentSinceUnixMs = true, ago(5*time.Minute)
-		}, warning, "metaserver c () has not answered for 5 minutes", "ashlar member remove c"},
+		}, warning, "metaserver c () has not responded for 5 minutes", "ashlar member remove c"},
 		{"metaserver-silent", func(f *Facts) {
 			f.Status.Members[2].Silent, f.WithoutRoom = true, map[string]string{"c": "0 of 400 MiB are left"}
-		}, warning, "metaserver c () does not answer", "free space on its disk; then start it again if it does not run; if it will not return: `ashlar member remove c`"},
+		}, warning, "metaserver c () does not respond", "free space on its disk; then start it again if it does not run; if it will not return: `ashlar member remove c`"},
 		{"metaserver-silent", func(f *Facts) {
 			f.Status.AnsweredBy, f.Status.Members[0].Leader, f.Status.Members[0].Silent, f.Status.Members[2].Silent = "b", false, true, true
-		}, warning, "metaserver a () does not answer", "nothing can remove it without a leader"},
+		}, warning, "metaserver a () does not respond", "nothing can remove it without a leader"},
 		{"blockserver-silent", func(f *Facts) {
 			silence(f, 2)
 			f.Nodes[1].Node.SilentSinceUnixMs = ago(3 * time.Hour)
-		}, warning, "blockserver 2 (x:2) has not answered for 3 hours", "while 3 blockservers answer"},
-		{"blockserver-silent", func(f *Facts) { silence(f, 2); f.Nodes = append(f.Nodes, reachableNode(4)) }, warning, "blockserver 2 (x:2) does not answer", "made again elsewhere"},
-		{"blockserver-silent", func(f *Facts) { silence(f, 2); f.Nodes[1].Away = true }, warning, "does not answer", "start a new one"},
+		}, warning, "blockserver 2 (x:2) has not responded for 3 hours", "while 3 blockservers answer"},
+		{"blockserver-silent", func(f *Facts) { silence(f, 2); f.Nodes = append(f.Nodes, reachableNode(4)) }, warning, "blockserver 2 (x:2) does not respond", "made again elsewhere"},
+		{"blockserver-silent", func(f *Facts) { silence(f, 2); f.Nodes[1].Away = true }, warning, "does not respond", "start a new one"},
 		{"blockserver-silent", func(f *Facts) {
 			silence(f, 2)
 			f.Nodes[1].Away, f.Nodes = true, append(f.Nodes, reachableNode(4))
@@ -153,7 +153,7 @@ func TestList(t *testing.T) {
 		{"blockserver-silent", func(f *Facts) {
 			silence(f, 2)
 			f.Nodes[1].Node.WhySilent = "the certificate 12 was revoked; start it with a new --token"
-		}, warning, "blockserver 2 (x:2) does not answer: the certificate 12 was revoked", "start it with a new --token"},
+		}, warning, "blockserver 2 (x:2) does not respond: the certificate 12 was revoked", "start it with a new --token"},
 		{"blockserver-silent", func(f *Facts) { silence(f, 2); f.Nodes[1].Node.WhySilent = "it is odd" }, warning, "it is odd", "its log says more"},
 		{"blocks-unreadable", func(f *Facts) {
 			silence(f, 1, 3)
@@ -161,7 +161,7 @@ func TestList(t *testing.T) {
 		}, critical, "cannot be read", "start blockserver 1 again; blockserver 3: the certificate 12 was revoked; start it with a new --token"},
 		{"metaserver-silent", func(f *Facts) {
 			f.Status.Members[2].Silent, f.Status.Members[2].WhySilent = true, `"c" belongs to another cluster`
-		}, warning, `metaserver c () does not answer: "c" belongs`, "its log says more; if it will not return"},
+		}, warning, `metaserver c () does not respond: "c" belongs`, "its log says more; if it will not return"},
 		{"join-refused", func(f *Facts) {
 			f.RefusedJoins = []RefusedJoin{{"blockserver at x", "there is no such join token; make one", now.Add(-time.Minute)}}
 		}, note, "a blockserver at x was refused 1 minute ago: there is no such join token", "make one"},
@@ -235,7 +235,7 @@ func TestList(t *testing.T) {
 		{"blockserver-joined", join, note, "blockservers 2, 3 have joined", "`ashlar layout plan --add 2 --add 3`"},
 		{"too-few-blockservers", join, warning, "1 blockserver for 3 copies", "`ashlar layout plan --add 2 --add 3`"},
 		{"blocks-at-risk", func(f *Facts) { join(f); f.Status.AtRiskBlocks = 5 }, warning, "too few blockservers", "`ashlar layout plan --add 2 --add 3`"},
-		{"blockserver-silent", func(f *Facts) { join(f); silence(f, 3) }, warning, "blockserver 3 (x:3) does not answer", "`ashlar node remove 3`"},
+		{"blockserver-silent", func(f *Facts) { join(f); silence(f, 3) }, warning, "blockserver 3 (x:3) does not respond", "`ashlar node remove 3`"},
 		{"blockserver-drained", func(f *Facts) {
 			f.Nodes = append(f.Nodes, reachableNode(4))
 			f.Nodes[3].Node.State = pb.NodeState_NODE_STATE_DRAINED

@@ -51,11 +51,11 @@ func (j *judge) judgeQuorum() {
 			}
 		}
 	}
-	const code, what = "no-spare-metaserver", "if one more metaserver fails, nothing can be written: %d of %d answer, and the quorum is %d"
+	const code, what = "no-spare-metaserver", "if one more metaserver fails, nothing can be written: %d of %d respond, and the quorum is %d"
 	switch needed := voters/2 + 1; {
 	case answering != needed:
 	case answering < voters:
-		j.add(warning, code, "start those that do not answer", what, answering, voters, needed)
+		j.add(warning, code, "start those that do not respond", what, answering, voters, needed)
 	case j.countMachines() >= spareMachines:
 		next := j.advise("start another one: `ashlar metaserver --join`", "`ashlar server` adds voters on three machines by itself; if this lasts, its log says why")
 		j.add(warning, code, next, what, answering, voters, needed)

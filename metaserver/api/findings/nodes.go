@@ -168,7 +168,7 @@ func (j *judge) addSilent(n *pb.NodeInfo) {
 	case n.GetNode().GetState() == pb.NodeState_NODE_STATE_JOINING:
 		next = fmt.Sprintf("start it again; it holds nothing yet, so if it will not return: `ashlar node remove %d`", id)
 	case !j.hasPlaceForCopies():
-		next = fmt.Sprintf("start it again; if it will not return, start a new one: its copies can only be made again while %s answer", text.Count(uint64(j.Status.GetRedundancy()), "blockserver"))
+		next = fmt.Sprintf("start it again; if it will not return, start a new one: its copies can only be made again while %s respond", text.Count(uint64(j.Status.GetRedundancy()), "blockserver"))
 	case n.GetAway():
 		what += "; its copies are made again elsewhere"
 		next = fmt.Sprintf("start it again; if it will not return: `ashlar node remove %d`", id)

@@ -57,7 +57,7 @@ func (j *judge) judgeStripes() {
 	j.add(warning, "stripes-degraded", next, "%s lost pieces; all their blocks can still be computed", countThatHave(degraded-broken, "stripe"))
 }
 
-const moreNodesForCode = "add blockservers; or give these buckets a smaller code with `ashlar bucket set`"
+const moreNodesForCode = "add blockservers; or give these buckets a smaller erasure code with `ashlar bucket set`"
 
 // lacksNodesForStripes reports whether pieces are lost while a code has too few nodes to rebuild them.
 func (j *judge) lacksNodesForStripes() bool {
@@ -75,10 +75,10 @@ func (j *judge) judgeCodes() {
 		switch fit := FitOf(code, j.Status.GetNodes()); {
 		case fit.Nodes < code.Pieces():
 			j.add(warning, "code-needs-nodes", moreNodesForCode,
-				"buckets have the code %s, which needs %d blockservers, and the layout has %d: no block is coded, and lost pieces are not rebuilt", code, code.Pieces(), fit.Nodes)
+				"buckets have the erasure code %s, which needs %d blockservers, and the layout has %d: no block is coded, and lost pieces are not rebuilt", code, code.Pieces(), fit.Nodes)
 		case fit.LosesZone() && !use.GetAcceptsZoneLoss():
 			j.add(warning, "code-needs-zones", fmt.Sprintf("add blockservers to other zones; or run `ashlar bucket set BUCKET --code %s --accept-zone-loss`", code),
-				"buckets have the code %s, which would not survive the loss of one of the %d zones: new blocks keep their copies", code, fit.Zones)
+				"buckets have the erasure code %s, which would not survive the loss of one of the %d zones: new blocks keep their copies", code, fit.Zones)
 		}
 	}
 }

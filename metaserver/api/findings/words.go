@@ -14,9 +14,9 @@ import (
 // silence says that a server does not answer, for how long, and why, as far as that is known. reason is that of a
 // BlockNode. next says what helps; it is empty unless there is a reason.
 func (j *judge) silence(sinceUnixMs int64, reason string) (what, next string) {
-	what = "does not answer"
+	what = "does not respond"
 	if sinceUnixMs != 0 {
-		what = "has not answered for " + text.Age(j.Now.Sub(time.UnixMilli(sinceUnixMs)))
+		what = "has not responded for " + text.Age(j.Now.Sub(time.UnixMilli(sinceUnixMs)))
 	}
 	if reason == "" {
 		return what, ""
@@ -74,9 +74,9 @@ func names(nodes []*pb.NodeInfo) string {
 
 func doNotAnswer(n int) string {
 	if n == 1 {
-		return "does not answer"
+		return "does not respond"
 	}
-	return "do not answer"
+	return "do not respond"
 }
 
 // shortID returns the beginning of a metaserver's id, which is enough to recognize the

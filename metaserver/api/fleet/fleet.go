@@ -86,7 +86,7 @@ func nodeRow(r state.Reader, id uint32) (*record.Node, error) {
 		return nil, err
 	}
 	if id == 0 || int(id) > len(nodes) {
-		return nil, protocol.Errorf(protocol.NotFound, "no node has number %d; `ashlar node list` shows those there are", id)
+		return nil, protocol.Errorf(protocol.NotFound, "no node has number %d; `ashlar node list` lists the nodes", id)
 	}
 	if n := nodes[id-1]; n.GetState() != pb.NodeState_NODE_STATE_REMOVED {
 		return n, nil
@@ -116,11 +116,11 @@ func (v *Verbs) NodeList(ctx context.Context, q *pb.NodeListRequest) (*pb.NodeLi
 		case pb.NodeState_NODE_STATE_JOINING:
 			n.WaitsFor = fmt.Sprintf("an operator's `ashlar layout apply --add %d`", n.GetNode().GetNode())
 			if isAutomatic {
-				n.WaitsFor = "its place in the layout, which it gets automatically while it answers"
+				n.WaitsFor = "its place in the layout, which it gets automatically while it responds"
 			}
 		case pb.NodeState_NODE_STATE_DOWN:
 			if !n.GetAway() {
-				n.WaitsFor = "its answer, or the time after which its copies are made again elsewhere"
+				n.WaitsFor = "its response, or the time after which its copies are made again elsewhere"
 			}
 		case pb.NodeState_NODE_STATE_UP:
 			if n.GetNode().GetBadDisks() > 0 && n.GetNode().GetReachable() && n.WaitsFor == "" {
@@ -184,7 +184,7 @@ func (v *Verbs) checkStop(r state.Reader, node uint32) error {
 		if other == node || n.GetAway() || n.GetState() == pb.NodeState_NODE_STATE_REMOVED || v.cfg.Leader.IsAnswering(protocol.NodeID(other)) {
 			continue
 		}
-		return protocol.Errorf(protocol.PreconditionFailed, "node %d does not answer (it is %s by the log)", other, state.NodeStateName(n.GetState()))
+		return protocol.Errorf(protocol.PreconditionFailed, "node %d does not respond (its recorded state is %s)", other, state.NodeStateName(n.GetState()))
 	}
 	return v.cfg.CheckKeepsRunning(r, node)
 }
@@ -214,7 +214,7 @@ func (v *Verbs) criticalBlocks(ctx context.Context, node uint32, limit int) (pac
 func (v *Verbs) NodeSet(ctx context.Context, q *pb.NodeSetRequest) (*pb.NodeSetAnswer, error) {
 	to := q.GetState()
 	if to != pb.NodeState_NODE_STATE_MAINTENANCE && to != pb.NodeState_NODE_STATE_UP {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "an operator sets a node to maintenance, or back to up; draining is a change of layout, and down is what the leader sees")
+		return nil, protocol.Errorf(protocol.InvalidArgument, "a node can only be set to maintenance or up; to drain it, use `ashlar node drain`; the leader marks it down by itself")
 	}
 	var n *record.Node
 	var refused error

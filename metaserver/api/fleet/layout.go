@@ -23,7 +23,7 @@ func (v *Verbs) LayoutPlan(ctx context.Context, q *pb.LayoutPlanRequest) (*pb.La
 		}
 		ans = plan.LayoutPlanAnswer
 		if plan.Restored {
-			ans.Risks = append(ans.Risks, "the table is the very one from before the drain")
+			ans.Risks = append(ans.Risks, "the placement is the same as before the drain")
 		}
 		ans.Risks = append(ans.Risks, redundancyRisks(plan.Before, plan.After)...)
 		nodes, err = state.NodeInfos(r, false)
@@ -67,14 +67,14 @@ func layoutRisks(p *pb.LayoutPlanAnswer, nodes []*pb.NodeInfo) (lines []string) 
 		switch {
 		case s == nil:
 		case !n.GetNode().GetReachable():
-			say("node %d gains blocks and does not answer: moving them waits for it", id)
+			say("node %d gains blocks and does not respond: moving them waits for it", id)
 		case n.GetFull():
 			say("node %d gains blocks and is full", id)
 		case s.GetCapacityBytes() > 0 && s.GetBytesAfter() > s.GetCapacityBytes()/10*9:
 			say("node %d would hold %d of its %d bytes", id, s.GetBytesAfter(), s.GetCapacityBytes())
 		}
 		if n.GetNode().GetSuspect() {
-			say("the inventory of node %d is outstanding: its copies are no sources yet", id)
+			say("the inventory of node %d is outstanding: nothing is copied from it yet", id)
 		}
 	}
 	holders := uint32(0)

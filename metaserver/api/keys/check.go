@@ -78,7 +78,7 @@ func (v *Verbs) findAt(ctx context.Context, level pb.Level, id string, check fun
 		case err != nil:
 			return err
 		case k.HasEnded(now):
-			return protocol.RefusedKey.Errorf("the key %s has ended: it was valid until %s, and this metaserver's clock says %s", id, stamp(k.DueUnixMs), stamp(now.UnixMs))
+			return protocol.RefusedKey.Errorf("the key %s has expired: it was valid until %s, and this metaserver's clock says %s; use another key", id, stamp(k.DueUnixMs), stamp(now.UnixMs))
 		}
 		if err := check(k, now); err != nil {
 			return err

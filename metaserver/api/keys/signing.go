@@ -71,7 +71,7 @@ func refuseForOldGateway(k state.ClientKey) error {
 	return protocol.Errorf(protocol.Unsupported, "the key %s has an owner or a policy, which this gateway would ignore; upgrade the gateway", k.ID)
 }
 
-var errNotSigned = errors.New("the key has not made this signature")
+var errNotSigned = errors.New("the signature does not match the key; check the secret")
 
 // Verify says whether a key has made an S3 signature of version 2. It returns Unauthorized if the key has ended
 // or does not exist.

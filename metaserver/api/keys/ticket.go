@@ -98,7 +98,7 @@ func (v *Verbs) CheckTicket(ctx context.Context, t access.Ticket, gateway string
 	id, until, ok := t.Read()
 	switch {
 	case !ok:
-		return nil, protocol.Errorf(protocol.TicketRefused, "the gateway's ticket has a form that this metaserver does not know")
+		return nil, protocol.Errorf(protocol.TicketRefused, "the gateway's ticket has a format that this metaserver does not know; run the same release on both")
 	case now.After(until):
 		return nil, protocol.Errorf(protocol.TicketRefused, "the gateway's ticket for the key %s was valid until %s, and this metaserver's clock says %s", id, stamp(until.UnixMilli()), stamp(now.UnixMilli()))
 	}
@@ -113,7 +113,7 @@ func (v *Verbs) CheckTicket(ctx context.Context, t access.Ticket, gateway string
 	h, err := v.find(ctx, strings.Clone(id), func(k state.ClientKey, now state.KeyTimes) error {
 		secrets, err := v.openSecrets(k, now)
 		if err == nil && !slices.ContainsFunc(secrets, func(s access.Key) bool { return s.HasGiven(t, gateway) }) {
-			err = protocol.Errorf(protocol.Unauthorized, "the ticket for the key %s is for another gateway, or for a secret that has ended", id)
+			err = protocol.Errorf(protocol.Unauthorized, "the ticket for the key %s is for another gateway, or for a secret that has expired", id)
 		}
 		return err
 	})

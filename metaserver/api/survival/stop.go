@@ -36,7 +36,7 @@ func (c *Cluster) nameSilentNodes() string {
 	var text strings.Builder
 	for _, n := range c.Nodes {
 		if n.Down {
-			fmt.Fprintf(&text, "; node %d does not answer", n.ID)
+			fmt.Fprintf(&text, "; node %d does not respond", n.ID)
 		}
 	}
 	return text.String()
@@ -47,7 +47,7 @@ func (c *Cluster) nameSilentVoters() string {
 	var text strings.Builder
 	for _, m := range c.Metaservers {
 		if m.Down && m.Voter {
-			fmt.Fprintf(&text, "; a metaserver on %s does not answer", cmp.Or(m.Machine, m.Host))
+			fmt.Fprintf(&text, "; a metaserver on %s does not respond", cmp.Or(m.Machine, m.Host))
 		}
 	}
 	return text.String()

@@ -153,10 +153,10 @@ func TestWhyNotStop(t *testing.T) {
 		{"VN MN", 2, 1, nil, 2, ""},
 		{"VN MN,N", 3, 2, nil, 2, "too few blockservers"},
 		{"VN,N VN,N VN,N", 3, 2, nil, 1, ""},
-		{"VN,N VN,N vN,N", 3, 2, nil, 1, "the metaservers have no quorum; a metaserver on c does not answer"},
-		{"VN N n", 3, 2, withoutLabels, 1, "the write quorum of 2; node 3 does not answer"},
-		{"VN N n n", 3, 2, withoutLabels, 1, "; node 3 does not answer; node 4 does not answer"},
-		{"VN,N VN,N VN,n", 3, 2, withStored([]uint32{1, 6}), 1, "some blocks cannot be read; node 6 does not answer"},
+		{"VN,N VN,N vN,N", 3, 2, nil, 1, "the metaservers have no quorum; a metaserver on c does not respond"},
+		{"VN N n", 3, 2, withoutLabels, 1, "the write quorum of 2; node 3 does not respond"},
+		{"VN N n n", 3, 2, withoutLabels, 1, "; node 3 does not respond; node 4 does not respond"},
+		{"VN,N VN,N VN,n", 3, 2, withStored([]uint32{1, 6}), 1, "some blocks cannot be read; node 6 does not respond"},
 		{"VN,N VN,N VN,N", 3, 2, withStored([]uint32{1, 2}), 1, "some blocks cannot be read"},
 		{"VN VN VN", 3, 2, func(c *Cluster) {
 			for i := range 3 {

@@ -114,7 +114,7 @@ func TestDefaultsAndJoining(t *testing.T) {
 	}
 	v.See = func(protocol.NodeID) Sight { return unasked }
 	if got := PlanJoins(v); got != nil {
-		t.Errorf("one that does not answer: %v", got)
+		t.Errorf("one that does not respond: %v", got)
 	}
 }
 

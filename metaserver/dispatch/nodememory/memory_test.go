@@ -237,7 +237,7 @@ func TestWalks(t *testing.T) {
 	row, cluster := &record.Node{Incarnation: 1}, &record.Cluster{Settings: &record.Settings{PausedClasses: 1 << state.ClassDelete}}
 	begin := func(now time.Time) *Walk { return m.BeginWalk(now, 1, row, cluster) }
 	if begin(start) != nil {
-		t.Fatal("a node that has not answered this leader is walked")
+		t.Fatal("a node that has not responded this leader is walked")
 	}
 	at.met = true
 	w := begin(start)

@@ -169,7 +169,7 @@ func (w *Walk) IsSuspect() bool { return w.due != nil }
 // stays, and the same page is read and compared again, up to pageTries times.
 func (w *Walk) JudgePage(r state.Reader, obs schedule.Observation, page *pb.InventoryPage) (schedule.Walk, error) {
 	if protocol.NodeID(page.GetNode()) != w.Node || page.GetIncarnation() != w.incarnation {
-		return schedule.Walk{}, protocol.Errorf(protocol.Unavailable, "node %d, incarnation %d, answers at the address of node %s, incarnation %d", page.GetNode(), page.GetIncarnation(), w.Node, w.incarnation)
+		return schedule.Walk{}, protocol.Errorf(protocol.Unavailable, "node %d, incarnation %d, responds at the address of node %s, incarnation %d", page.GetNode(), page.GetIncarnation(), w.Node, w.incarnation)
 	}
 	to := schedule.LastHash()
 	if len(page.GetNext()) > 0 {

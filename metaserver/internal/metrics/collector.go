@@ -98,7 +98,7 @@ func (c Collector) collectState(out chan<- prometheus.Metric) {
 }
 
 var (
-	expiryDesc   = prometheus.NewDesc("ashlar_meta_certificate_expiry_timestamp_seconds", "When a certificate ends, in Unix seconds: that of the server, or of its ca.", []string{"certificate"}, nil)
+	expiryDesc   = prometheus.NewDesc("ashlar_meta_certificate_expiry_timestamp_seconds", "When a certificate expires, in Unix seconds: that of the server, or of its CA.", []string{"certificate"}, nil)
 	findingsDesc = prometheus.NewDesc("ashlar_meta_findings", "Findings of the leader, by severity and code.", []string{"severity", "code"}, nil)
 )
 
@@ -121,7 +121,7 @@ func (c Collector) groupGauges() []gauge {
 		{"ashlar_meta_raft_last_index", "Index of the last log entry stored.", float64(st.LastLog)},
 		{"ashlar_meta_raft_is_leader", "1 while this server is the leader.", oneIf(c.IsLeader())},
 		{"ashlar_meta_raft_has_leader", "1 while a leader is known.", oneIf(st.LeaderID != "")},
-		{"ashlar_meta_raft_silent_members", "Members of the Raft group that do not answer this server.", float64(c.SilentMembers())},
+		{"ashlar_meta_raft_silent_members", "Members of the Raft group that do not respond to this server.", float64(c.SilentMembers())},
 		{"ashlar_meta_raft_members", "Members of the Raft group.", float64(len(st.Members))},
 		{"ashlar_meta_raft_snapshot_index", "Index that the newest snapshot covers.", float64(st.Snapshot.Index)},
 	}

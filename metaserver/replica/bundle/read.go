@@ -121,7 +121,7 @@ func (v *verified) readFile(root *os.Root, previous string) (string, error) {
 	if said, err := v.readBytes(hashSize); err != nil {
 		return "", err
 	} else if !bytes.Equal(said, sum) {
-		return "", corruptStream("%q does not have its hash", name)
+		return "", corruptStream("%q does not match its hash", name)
 	}
 	return name, nil
 }
@@ -165,7 +165,7 @@ func (v *verified) readTrailer() error {
 		return err
 	}
 	if string(b) != trailerMagic || !bytes.Equal(said, sum) {
-		return corruptStream("the whole does not have its hash")
+		return corruptStream("the stream does not match its hash")
 	}
 	return nil
 }

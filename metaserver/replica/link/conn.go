@@ -91,7 +91,7 @@ func (m *meter) countRead(p []byte) error {
 	}
 	m.left -= int64(len(p))
 	if m.left < 0 {
-		return protocol.Errorf(protocol.TooLarge, "raft port: a call of more bytes than its limit")
+		return protocol.Errorf(protocol.TooLarge, "raft port: a call exceeds its size limit")
 	}
 	return nil
 }

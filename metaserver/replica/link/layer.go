@@ -326,7 +326,7 @@ func (l *Layer) dialMember(ctx context.Context, addr, id string, role Role) (*co
 	if addr != "" {
 		return l.dial(ctx, addr, id, role)
 	}
-	err := error(protocol.Errorf(protocol.Unavailable, "raft port: nobody knows where member %q is", id))
+	err := error(protocol.Errorf(protocol.Unavailable, "raft port: the address of member %q is unknown", id))
 	places := l.cfg.Places(id)
 	for i, place := range places {
 		share := time.Until(l.exchangeDeadline(ctx))

@@ -92,7 +92,7 @@ func (t *TermConn) Receive() (TermAnswer, error) {
 		case seq == t.seq:
 			return a, nil
 		case seq > t.seq:
-			return TermAnswer{}, protocol.Errorf(protocol.Internal, "raft port: answer %d to question %d", seq, t.seq)
+			return TermAnswer{}, protocol.Errorf(protocol.Internal, "raft port: response %d to request %d", seq, t.seq)
 		}
 	}
 }

@@ -178,7 +178,7 @@ func (s *Store) fail(what string, err error) error {
 		s.mu.Lock()
 		s.failed = err
 		s.mu.Unlock()
-		s.cfg.Logger.Error("the raft log failed; this member answers nothing any more", "error", err)
+		s.cfg.Logger.Error("the raft log failed; this member no longer responds", "error", err)
 		if s.cfg.OnFatal != nil {
 			go s.cfg.OnFatal(err)
 		}

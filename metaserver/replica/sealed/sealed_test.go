@@ -58,7 +58,7 @@ func TestParseKey(t *testing.T) {
 		}
 	}
 	for name, one := range map[string]string{"nothing": "", "too short": text[:len(text)-1], "too long": text + "0", "a letter that no key has": strings.Repeat("U", 30), "something else": "ashlar-join.abc"} {
-		if _, err := sealed.ParseKey(one); protocol.KindOf(err) != protocol.InvalidArgument || !strings.Contains(err.Error(), "no recovery key") {
+		if _, err := sealed.ParseKey(one); protocol.KindOf(err) != protocol.InvalidArgument || !strings.Contains(err.Error(), "not a recovery key") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

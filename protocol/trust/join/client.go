@@ -131,13 +131,13 @@ func post(ctx context.Context, client *http.Client, addr, path string, q Request
 	}
 	if resp.StatusCode == http.StatusOK {
 		if err := json.Unmarshal(text, a); err != nil {
-			return protocol.Errorf(protocol.Internal, "admin port %s does not answer in JSON: %w", addr, err)
+			return protocol.Errorf(protocol.Internal, "admin port %s does not respond in JSON; check that this is a metaserver's admin address: %w", addr, err)
 		}
 		return nil
 	}
 	var refused struct{ Kind, Detail, Leader string }
 	if err := json.Unmarshal(text, &refused); err != nil || refused.Kind == "" {
-		return protocol.Errorf(protocol.Unavailable, "admin port %s answers with status %d", addr, resp.StatusCode)
+		return protocol.Errorf(protocol.Unavailable, "admin port %s responds with status %d", addr, resp.StatusCode)
 	}
 	return &protocol.Error{Kind: protocol.ParseKind(refused.Kind), Detail: fmt.Sprintf("%s: %s", addr, refused.Detail), Leader: refused.Leader}
 }

@@ -18,7 +18,7 @@ func ParseKey(der []byte) (crypto.PublicKey, error) {
 	}
 	// Others have to verify with this key, and a huge one of another kind would cost them much time.
 	if _, ok := key.(*ecdsa.PublicKey); !ok {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "the public key is not one of ECDSA")
+		return nil, protocol.Errorf(protocol.InvalidArgument, "the public key is not an ECDSA key")
 	}
 	return key, nil
 }

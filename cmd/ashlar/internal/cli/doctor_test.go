@@ -108,7 +108,7 @@ func TestDoctor(t *testing.T) {
 	// The leader counts again when it notices the next silent node.
 	if !wait.For(func() bool {
 		code, stdout, stderr = runCommand(t, nil, "status", "--endpoints", at)
-		return strings.HasPrefix(stdout, "WRONG   1 block has no copy that answers")
+		return strings.HasPrefix(stdout, "WRONG   1 block has no reachable copy")
 	}) || code != 0 || !strings.Contains(stdout, "`ashlar doctor` shows ") || strings.Count(stdout, "WRONG") != 1 {
 		t.Errorf("status: exit %d, %s%s", code, stdout, stderr)
 	}

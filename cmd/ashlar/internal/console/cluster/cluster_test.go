@@ -100,7 +100,7 @@ func TestPages(t *testing.T) {
 		operator.Await("/cluster", fmt.Sprintf(`href="/cluster/nodes/%d" data-state="silent"`, killed)).Expect(200, "No answer", "Nodes to watch")
 		operator.Get(fmt.Sprint("/cluster/nodes/", killed)).Expect(200, "fell silent")
 
-		plan := operator.Get(drain).Expect(200, fmt.Sprintf("Node %d gains blocks and does not answer", killed))
+		plan := operator.Get(drain).Expect(200, fmt.Sprintf("Node %d gains blocks and does not respond", killed))
 		operator.Post(drain, "plan", stampOf(t, plan)).Expect(200, fmt.Sprint("Drain of node ", first), "Cancel the drain")
 		operator.Await(page, "<strong>Waits for</strong>")
 		operator.Get("/cluster").Expect(200, fmt.Sprint("Moves all copies off node ", first))
