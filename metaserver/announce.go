@@ -55,7 +55,7 @@ func (s *Server) memberRows(ctx context.Context) ([]*record.MetaMember, error) {
 }
 
 // isAnnounced reports whether the log and the configuration of the group have this server's
-// present addresses. A server without a machine label must also have its vote.
+// current addresses. A server without a machine label must also have its vote.
 func (s *Server) isAnnounced(ctx context.Context) bool {
 	me := s.self()
 	inGroup := slices.ContainsFunc(s.replica.Status().Members, func(m replica.Member) bool {
@@ -110,7 +110,7 @@ func (s *Server) isReady() bool {
 	}
 }
 
-// warnNoLeader logs which members do not answer, and what an operator can do.
+// warnNoLeader logs which members do not respond, and what an operator can do.
 func (s *Server) warnNoLeader(err error) {
 	st := s.replica.Status()
 	missing := []string{}

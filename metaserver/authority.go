@@ -12,12 +12,12 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
-// A cluster can have an authority of its own (package credentials). This file decides where a server gets it.
+// A cluster can have a CA of its own (package credentials). This file decides where a server gets it.
 
-// moveTimeout bounds how long a server of an open cluster waits for the authority at its start.
+// moveTimeout bounds how long a server of an open cluster waits for the CA at its start.
 const moveTimeout = 15 * time.Second
 
-// wantsAuthority reports whether the cluster has an authority of its own, or gets one if the server
+// wantsAuthority reports whether the cluster has a CA of its own, or gets one if the server
 // listens beyond loopback. Otherwise the user decides about TLS.
 func (cfg Config) wantsAuthority() bool {
 	if cfg.TLS.IsSet() {
@@ -37,8 +37,8 @@ func (cfg Config) wantsAuthority() bool {
 
 func (cfg Config) hasAuthority() bool { return credentials.HasAuthority(cfg.Dir) }
 
-// findAuthority returns the authority in the folder. If there is none, it takes the one in the backup, gets it with
-// the join token, or makes one for a new cluster. It returns nil if the cluster has no authority of its own.
+// findAuthority returns the CA in the folder. If there is none, it takes the one in the backup, gets it with
+// the join token, or makes one for a new cluster. It returns nil if the cluster has no CA of its own.
 func (s *Server) findAuthority(ctx context.Context) (*credentials.Keeper, error) {
 	cfg := s.cfg
 	if !cfg.wantsAuthority() {
@@ -80,7 +80,7 @@ func (s *Server) findAuthority(ctx context.Context) (*credentials.Keeper, error)
 	return found, nil
 }
 
-// enroll gets the authority and the id of a running cluster from its metaservers. It asks until one answers.
+// enroll gets the CA and the id of a running cluster from its metaservers. It asks until one responds.
 func (s *Server) enroll(ctx context.Context, own credentials.Config) (found *credentials.Keeper, cluster protocol.ID, err error) {
 	token, err := join.ParseToken(s.cfg.Token)
 	if err != nil {
@@ -103,7 +103,7 @@ func (s *Server) enroll(ctx context.Context, own credentials.Config) (found *cre
 	return found, cluster, err
 }
 
-// openOwnTrust starts to use TLS with a certificate from the cluster's authority. The folder must have an identity.
+// openOwnTrust starts to use TLS with a certificate from the cluster's CA. The folder must have an identity.
 func (s *Server) openOwnTrust() error {
 	source, err := s.authority.Open()
 	if err == nil {
@@ -112,7 +112,7 @@ func (s *Server) openOwnTrust() error {
 	return err
 }
 
-// makeAuthority makes an authority for an open cluster. This server uses it after its next start, and
+// makeAuthority makes a CA for an open cluster. This server uses it after its next start, and
 // the others get it with tokens. Nobody else may have one, because their servers would refuse each other.
 func (s *Server) makeAuthority(ctx context.Context) error {
 	s.making.Lock()
@@ -146,7 +146,7 @@ func (s *Server) makeAuthority(ctx context.Context) error {
 	return credentials.SaveNew(s.cfg.Dir)
 }
 
-// takeAuthority accepts the key of the next authority from the leader.
+// takeAuthority accepts the key of the next CA from the leader.
 func (s *Server) takeAuthority(ctx context.Context, text string) error {
 	if s.authority == nil {
 		return protocol.Errorf(protocol.Unsupported, "metaserver %s has the certificate of a CA that you manage", s.ID())
@@ -155,9 +155,9 @@ func (s *Server) takeAuthority(ctx context.Context, text string) error {
 }
 
 // CertificateIn returns the files of the certificate that a metaserver keeps in its folder, if the cluster has
-// its own authority.
+// its own CA.
 func CertificateIn(dir string) trust.Files { return join.Names(filepath.Join(dir, join.FileName)) }
 
-// IssueAdmin returns a certificate of the role admin from the authority in the folder of a metaserver.
+// IssueAdmin returns a certificate of the role admin from the CA in the folder of a metaserver.
 // It is valid for an hour.
 func IssueAdmin(dir string) (*join.File, error) { return credentials.IssueAdmin(dir) }

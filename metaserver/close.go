@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// startPatience is how long Run waits for Start to return after ctx has ended. Start may
+// startPatience is how long Run waits for Start to return after ctx is done. Start may
 // take longer, for example if it waits for a disk.
 const startPatience = 5 * time.Second
 
@@ -45,7 +45,7 @@ func Run(ctx context.Context, cfg Config) error {
 	return cause
 }
 
-// awaitStart calls start and returns its result. After ctx has ended, it waits only for the
+// awaitStart calls start and returns its result. After ctx is done, it waits only for the
 // time patience and then returns Canceled. If start still succeeds later, the new server is
 // closed.
 func awaitStart(ctx context.Context, patience time.Duration, start func() (*Server, error)) (*Server, error) {

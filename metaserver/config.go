@@ -56,7 +56,7 @@ type Config struct {
 	// loopback. So the cluster can move to other addresses later.
 	OwnAuthority bool
 	// Token is a join token of the role meta. A server with an empty folder gets with it the
-	// authority of a cluster that has one of its own, from the metaservers in Join.
+	// CA of a cluster that has one of its own, from the metaservers in Join.
 	Token string
 	// CertificateLifetime is how long the certificates are valid that this server issues; 0
 	// means the default.
@@ -73,8 +73,8 @@ type Config struct {
 	RestoreFrom       string
 	RestoreGeneration uint32
 	// RecoveryKey, if it is set, returns the recovery key that opens the secrets in the backup. It is called only if
-	// the folder begins from the backup. With the key, the new group has the same authority as the old one, and
-	// the keys of clients have the same secrets. Without it, the group makes a new authority.
+	// the folder begins from the backup. With the key, the new group has the same CA as the old one, and
+	// the keys of clients have the same secrets. Without it, the group makes a new CA.
 	RecoveryKey func(ctx context.Context) (string, error)
 	// RecoverFromSurvivor is for a server whose group has lost its majority for ever. The
 	// server starts a new group with the metadata in its folder. Changes that only the
@@ -96,7 +96,7 @@ type Config struct {
 	Grace time.Duration
 
 	// TLS names the files of a certificate with the role meta. Without them, a new cluster
-	// makes an authority of its own if a port can be reached from other machines. A cluster
+	// makes a CA of its own if a port can be reached from other machines. A cluster
 	// with only loopback ports does not use TLS. Insecure allows ports that other machines can reach without TLS. With TLS,
 	// it also accepts others without TLS, for the time in which a cluster moves to TLS.
 	TLS      trust.Files
@@ -117,13 +117,13 @@ type Config struct {
 	// leads; 0 means that there are none. The function Beside has to make the backups, and
 	// garbage waits for them. The server itself reports when the last backup is too old.
 	BackupEvery time.Duration
-	// Invite, if it is set, gets join tokens when this server has started a cluster with an
-	// authority of its own, and a recovery key for a new authority. They are not stored anywhere.
+	// Invite, if it is set, gets join tokens when this server has started a cluster with a
+	// CA of its own, and a recovery key for a new CA. They are not stored anywhere.
 	Invite func(Invitation)
 	// NoRecoveryKey makes no recovery key for Invite, because somebody else could read it there.
 	NoRecoveryKey bool
 	// Beside, if it is set, is called when the server has started, and runs as long as the
-	// server. It must return soon after ctx has ended.
+	// server. It must return soon after ctx is done.
 	Beside func(ctx context.Context, s *Server)
 	// OnReady, if it is set, is called by [Run] when [Server.Ready] is closed.
 	OnReady func()

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 )
 
-// contacts says which other members answer this server. The server asks each one now and
+// contacts says which other members respond to this server. The server asks each one now and
 // then, whether it leads or not. This is only shown to people and decides nothing.
 type contacts struct {
 	mu sync.Mutex
@@ -18,19 +18,19 @@ type contacts struct {
 }
 
 type contact struct {
-	// answered is the time of the last answer, or the time when the member was added. It is
+	// answered is the time of the last response, or the time when the member was added. It is
 	// zero if the member has been silent since before this server started.
 	answered time.Time
 	misses   int
-	// why says why the last answer is missing (dispatch.WhySilent).
+	// why says why the last response is missing (dispatch.WhySilent).
 	why string
 }
 
 const (
-	// contactEvery is the pause between two rounds, contactTimeout bounds one answer.
+	// contactEvery is the pause between two rounds, contactTimeout bounds one response.
 	contactEvery   = time.Second
 	contactTimeout = 2 * time.Second
-	// silentMisses is how many answers in a row must be missing before a member counts as
+	// silentMisses is how many responses in a row must be missing before a member counts as
 	// silent. One may be missing while it starts again.
 	silentMisses = 2
 )
@@ -90,7 +90,7 @@ func (c *contacts) lastRound() map[string]contact {
 	return c.of
 }
 
-// silent returns the members that do not answer.
+// silent returns the members that do not respond.
 func (c *contacts) silent() map[string]api.Silence {
 	out := map[string]api.Silence{}
 	for id, one := range c.lastRound() {

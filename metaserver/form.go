@@ -119,7 +119,7 @@ func (s *Server) bootstrap(ctx context.Context) error {
 	return s.makeAutomatic(ctx)
 }
 
-// makeAutomatic lets the redundancy and quorum of a new cluster follow its nodes. Bootstrap cannot
+// makeAutomatic lets the replication factor and quorum of a new cluster follow its nodes. Bootstrap cannot
 // say that: it is decoded before there is a feature level, so only with the fields of the first.
 func (s *Server) makeAutomatic(ctx context.Context) error {
 	result, err := s.replica.Propose(ctx, &record.Command{Body: &record.Command_SetRedundancy{SetRedundancy: &record.SetRedundancy{

@@ -20,7 +20,7 @@ import (
 //
 //   - From its metaservers, if these use addresses of the old group. Then the old
 //     metaservers stop.
-//   - From blockservers that have met it. Then the old metaservers answer only stale reads.
+//   - From blockservers that have met it. Then the old metaservers serve only stale reads.
 //   - From clients that have met it and send it with each request. The old metaservers
 //     refuse such a request.
 
@@ -40,7 +40,7 @@ func (s *Server) failIfSuperseded(ctx context.Context) (ended bool) {
 		if later && !slices.Contains(leaders, h.LeaderAdmin) {
 			leaders = append(leaders, h.LeaderAdmin)
 		}
-		return later // others may be on a machine that is dead, and never answer
+		return later // others may be on a machine that is dead, and never respond
 	})
 	for _, leader := range leaders {
 		if err := s.admin.Announce(ctx, leader, s.self()); protocol.KindOf(err) == protocol.Removed && ctx.Err() == nil {
@@ -54,13 +54,13 @@ func (s *Server) failIfSuperseded(ctx context.Context) (ended bool) {
 const (
 	// At its start, this server asks others whether the cluster has gone on without it, and
 	// serves no clients before that is done. successorPatience bounds the wait for others
-	// that do not answer.
+	// that do not respond.
 	successorPatience = time.Second
-	// mostAsked bounds the blockservers that are asked. enoughAnswers is how many answers
+	// mostAsked bounds the blockservers that are asked. enoughResponses is how many responses
 	// are enough. Few are needed, because every blockserver that has worked for the later
 	// generation has met it.
-	mostAsked     = 64
-	enoughAnswers = 3
+	mostAsked       = 64
+	enoughResponses = 3
 )
 
 // failIfSupersededAtStart returns when this server may serve clients. If a majority of the
@@ -116,7 +116,7 @@ func (s *Server) askMetGeneration(ctx context.Context) (highest uint32) {
 		}
 		answers++
 		highest = max(highest, st.GetHighestSeen().GetGeneration())
-		return highest > own || answers >= enoughAnswers
+		return highest > own || answers >= enoughResponses
 	})
 	return highest
 }

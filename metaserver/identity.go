@@ -109,7 +109,7 @@ func parseIdentity(body []byte) (id identity, err error) {
 }
 
 // checkUnused returns errNoIdentity if dir is missing or empty, apart from lost+found, the
-// rest of an interrupted save, the authority of the cluster, the file that protects the
+// rest of an interrupted save, the CA of the cluster, the file that protects the
 // secrets of keys and the note of refuseWiped.
 func checkUnused(dir string) error {
 	entries, err := os.ReadDir(dir)
@@ -144,7 +144,7 @@ func (id identity) save(dir string) error {
 	return nil
 }
 
-// raiseFormat changes the identity file of an older release to the present format, durably.
+// raiseFormat changes the identity file of an older release to the current format, durably.
 // The server announces the feature level of that format only afterwards.
 func (id identity) raiseFormat(dir string) (identity, error) {
 	if id.Format == identityFormat {

@@ -62,8 +62,8 @@ func (s *Server) invite(ctx context.Context) {
 	s.cfg.Invite(i)
 }
 
-// makeRecoveryKey makes the recovery key of a new authority, and adds it to i. It does nothing if there is one for
-// this authority.
+// makeRecoveryKey makes the recovery key of a new CA, and adds it to i. It does nothing if there is one for
+// this CA.
 func (s *Server) makeRecoveryKey(ctx context.Context, i *Invitation) error {
 	v, err := s.replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
 	if err != nil {

@@ -40,9 +40,9 @@ import (
 // loss is what an operator must know before a recovery.
 type loss struct {
 	survivor replica.Survivor
-	// answering are the admin addresses of other voters of the old group that answer, by id.
-	answering map[string]string
-	// unpromoted has the ids of the non-voters that answer, and know no later configuration.
+	// responding are the admin addresses of other voters of the old group that respond, by id.
+	responding map[string]string
+	// unpromoted has the ids of the non-voters that respond, and know no later configuration.
 	unpromoted map[string]bool
 	// votingMachines has the labels of the voters' machines, each once.
 	votingMachines []string
@@ -52,7 +52,7 @@ type loss struct {
 	// earlier generation, do not count. Both are empty if there is none.
 	successor, running string
 	// highest is the highest generation that any server knows. met is the highest version
-	// that a blockserver has met. heard and silent count the blockservers that answer and that do not.
+	// that a blockserver has met. heard and silent count the blockservers that respond and that do not.
 	highest       uint32
 	met           protocol.Version
 	heard, silent int
@@ -60,7 +60,6 @@ type loss struct {
 	silentNodes []uint32
 	cost        damage.Count
 }
-
 
 func (l *loss) askMetaservers(ctx context.Context, cfg Config, own port, rows []*record.MetaMember) {
 	places := append([]string(nil), cfg.Join...)
@@ -75,7 +74,7 @@ func (l *loss) askMetaservers(ctx context.Context, cfg Config, own port, rows []
 	c := admin.NewTLSClient(l.survivor.Cluster, cfg.trust)
 	defer c.Close()
 	generation := l.survivor.Version.Generation
-	l.answering, l.unpromoted = map[string]string{}, map[string]bool{}
+	l.responding, l.unpromoted = map[string]string{}, map[string]bool{}
 	askAll(ctx, withoutOwnAddress(places, own), c.Hello, func(addr string, h admin.Hello, err error) bool {
 		if err != nil || h.Cluster != l.survivor.Cluster {
 			return false
@@ -88,7 +87,7 @@ func (l *loss) askMetaservers(ctx context.Context, cfg Config, own port, rows []
 			l.running = addr
 		}
 		if member {
-			l.answering[h.Server] = addr
+			l.responding[h.Server] = addr
 		} else if h.Configuration > 0 && h.Configuration <= l.survivor.Index {
 			l.unpromoted[h.Server] = true
 		}
@@ -120,7 +119,7 @@ func (l *loss) askBlockservers(ctx context.Context, cfg Config, cluster protocol
 // refuseRecovery returns why the recovery is refused: it is not needed, or the operator has
 // not accepted the loss.
 func (l *loss) refuseRecovery(accepted bool) error {
-	voters, here := l.survivor.Voters(), len(l.answering)
+	voters, here := l.survivor.Voters(), len(l.responding)
 	if l.isVoter(l.survivor.ID) {
 		here++
 	}
@@ -167,8 +166,8 @@ func (l *loss) mayCollectGarbage() bool {
 	return l.whyNotLossless() == "" && l.silent <= min(1, l.heard)
 }
 
-// left lists the admin addresses of the other metaservers that still answer.
-func (l *loss) left() string { return strings.Join(slices.Sorted(maps.Values(l.answering)), ", ") }
+// left lists the admin addresses of the other metaservers that still respond.
+func (l *loss) left() string { return strings.Join(slices.Sorted(maps.Values(l.responding)), ", ") }
 
 // String says what is kept, what may be lost, and what happens next.
 func (l *loss) String() string {
@@ -192,7 +191,7 @@ func (l *loss) String() string {
 	if l.cost.Damaged.Total() > 0 {
 		fmt.Fprintf(b, "%s\n\n", l.cost.Cost("If they are gone too, that"))
 	}
-	if len(l.answering) > 0 {
+	if len(l.responding) > 0 {
 		fmt.Fprintf(b, "Other metaservers that are left: %s. Stop each, run this command there too, and recover only from the one that has come furthest: the one with the highest term, and of several the one with the highest entry.\n", l.left())
 	}
 	b.WriteString("Then: a new generation begins, and a group of one that others join with --join, on empty folders. The lost ones are no longer members.\n" +

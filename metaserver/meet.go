@@ -18,10 +18,10 @@ import (
 
 const (
 	// meetTimeout bounds one request to an admin port, because a port may accept
-	// connections and never answer.
+	// connections and never respond.
 	meetTimeout = 3 * time.Second
-	// meetGrace is how long to wait for more answers after one has named the leader. The
-	// answer of the leader itself is more reliable.
+	// meetGrace is how long to wait for more responses after one has named the leader. The
+	// response of the leader itself is more reliable.
 	meetGrace = 200 * time.Millisecond
 )
 
@@ -48,8 +48,8 @@ func withoutOwnAddress(addresses []string, own port) (out []string) {
 	return out
 }
 
-// askAll asks all addresses at the same time. It calls enough with each answer, one at a
-// time, until that returns true or all have answered. Then it cancels the other requests.
+// askAll asks all addresses at the same time. It calls enough with each response, one at a
+// time, until that returns true or all have responded. Then it cancels the other requests.
 func askAll[A any](ctx context.Context, addresses []string, ask func(ctx context.Context, addr string) (A, error), enough func(addr string, a A, err error) bool) {
 	ctx, cancel := context.WithTimeout(ctx, meetTimeout)
 	defer cancel()
@@ -160,7 +160,7 @@ func askClusterID(ctx context.Context, cfg Config, own port) (cluster protocol.I
 // refuseSecondCluster refuses to start a new cluster if one of the join addresses belongs
 // to a running cluster. This server should join that one.
 //
-// This runs before the server listens, so that it cannot get an answer from itself.
+// This runs before the server listens, so that it cannot get a response from itself.
 func refuseSecondCluster(ctx context.Context, cfg Config) error {
 	if _, err := loadIdentity(cfg.Dir); !cfg.Bootstrap || !errors.Is(err, errNoIdentity) {
 		return nil

@@ -11,9 +11,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
-// maxNodeAnswer bounds a blockserver's answer to orders, or a page of its
+// maxNodeResponse bounds a blockserver's response to orders, or a page of its
 // inventory, in bytes.
-const maxNodeAnswer = 4 << 20
+const maxNodeResponse = 4 << 20
 
 // nodes sends the leader's orders to blockservers.
 type nodes struct{ client *rpc.Client }

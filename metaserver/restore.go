@@ -15,7 +15,7 @@ import (
 )
 
 // This file starts a cluster from a backup of its metadata. Until that is complete, the
-// server answers no client, and no other server can join. So the new group starts a new
+// server serves no client, and no other server can join. So the new group starts a new
 // generation before it does anything else (reclamation.md, Generation). If the start is
 // interrupted, the next one begins again from the backup: nothing was acknowledged yet.
 
@@ -79,7 +79,7 @@ func (s *Server) restore(rc replica.Config) error {
 }
 
 // lostWithoutKey says what a restored cluster lacks if the secrets in its backup stay closed; "" if it lacks nothing.
-// isNew: the cluster makes a new authority. protectsKeys: the folder has what protects the secrets of keys.
+// isNew: the cluster makes a new CA. protectsKeys: the folder has what protects the secrets of keys.
 func lostWithoutKey(isNew, hasTLS, protectsKeys bool) string {
 	switch {
 	case isNew:

@@ -27,7 +27,7 @@ import (
 //     with or without the flags, and the old member never runs again.
 //  3. The successor's folder replaces the old one.
 //  4. As after a restore from a backup, the new group starts its generation before it
-//     answers any client.
+//     serves any client.
 //
 // The new id excludes the lost members: if one comes back, it looks for the old id.
 const (

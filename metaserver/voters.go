@@ -115,7 +115,7 @@ func (s *Server) countDisks(ctx context.Context) (map[string]int, error) {
 	return disks, errors.Join(err, v.Close())
 }
 
-// describeRoles returns the members as if all answered and had caught up. It returns none while
+// describeRoles returns the members as if all responded and had caught up. It returns none while
 // the machine of a voter is unknown.
 func describeRoles(group replica.Configuration, rows []*record.MetaMember, leader string) (out []suffrage.Member) {
 	for _, m := range group.Members {

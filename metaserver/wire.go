@@ -29,7 +29,7 @@ func (s *Server) wire() {
 		Cluster: s.identity.Cluster, MaxConnsPerHost: 2, MaxAnswer: 64 << 10,
 		Timeout: dispatch.DefaultPingTimeout, Trust: s.cfg.trust, Servers: trust.Block | trust.Meta,
 	})
-	s.orders = rpc.NewClient(rpc.ClientConfig{Cluster: s.Cluster(), Timeout: dispatch.DefaultOrderTimeout, MaxConnsPerHost: 4, MaxAnswer: maxNodeAnswer, Trust: s.cfg.trust, Servers: trust.Block})
+	s.orders = rpc.NewClient(rpc.ClientConfig{Cluster: s.Cluster(), Timeout: dispatch.DefaultOrderTimeout, MaxConnsPerHost: 4, MaxAnswer: maxNodeResponse, Trust: s.cfg.trust, Servers: trust.Block})
 	s.dispatcher = dispatch.New(dispatch.Config{
 		Log: s.replica, Ping: s.ping, Agreed: s.replica.MajorityDigest, Diverged: s.replica.FailWith, Members: func() []string { return s.group().Members }, Nodes: nodes{s.orders}, Registry: s.registry, Logger: s.cfg.Logger, Timing: s.cfg.Timing, Now: s.cfg.now,
 		TellFirstLock: s.tellFirstLock, OpenToken: s.openToken, MakesBackups: s.cfg.BackupEvery > 0 && s.cfg.Beside != nil,
@@ -118,8 +118,8 @@ func (s *Server) whyNotReady() error {
 	return nil
 }
 
-// askClock returns the time of another server's wall clock. Every HTTP answer has it, exact
-// to a second. The answer of a metaserver also names its disk.
+// askClock returns the time of another server's wall clock. Every HTTP response has it, exact
+// to a second. The response of a metaserver also names its disk.
 func (s *Server) askClock(ctx context.Context, role api.Role, addr string) (time.Time, uint64, error) {
 	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)

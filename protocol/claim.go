@@ -1,6 +1,6 @@
 package protocol
 
-// Claim is a blockserver's answer to a store, touch or copy: "node, in this incarnation,
+// Claim is a blockserver's response to a store, touch or copy: "node, in this incarnation,
 // durably holds good bytes of hash at version" (docs/internals/reclamation.md). It also
 // carries the disk and how many acknowledgements that disk has made, including this one.
 // A disk that was restored from an old copy is recognized by a count that is too low.

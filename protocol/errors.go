@@ -100,7 +100,7 @@ const (
 	NoObjectLock Kind = 40
 	// NeedsVersioning: object lock, and imports of version ids, need a bucket with versioning.
 	NeedsVersioning Kind = 41
-	// TicketRefused: the ticket of a gateway has ended, or its key has. The gateway asks for another one.
+	// TicketRefused: the ticket of a gateway has expired, or its key has. The gateway asks for another one.
 	TicketRefused Kind = 42
 	// QuotaExceeded: the write would take a bucket above its quota. The detail says what uses the space.
 	QuotaExceeded Kind = 43
@@ -215,7 +215,7 @@ type Error struct {
 	// Refused lists the refused hashes; only with ClaimsRefused.
 	Refused []Hash
 	// Cluster is the cluster of the other side, if known; only with WrongCluster. It is
-	// not part of the body, because every answer has it in a header.
+	// not part of the body, because every response has it in a header.
 	Cluster ID
 	// RequestID is the id of the failed request in the server's log, if known.
 	RequestID string

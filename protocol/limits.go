@@ -111,7 +111,7 @@ const (
 	DefaultAuditRows = 100_000
 	// MaxAuditBytes bounds the size of the audit log; the oldest rows are deleted first.
 	MaxAuditBytes = 64 << 20
-	// MaxAuditPage bounds the audit rows of one answer.
+	// MaxAuditPage bounds the audit rows of one response.
 	MaxAuditPage = 1000
 	// MaxTouchBatch bounds the hashes of one touch or prepare request.
 	MaxTouchBatch = 1000
@@ -142,10 +142,10 @@ const (
 	MaxKeyNameLength = 128
 	// MaxKeyKeepMs bounds the time after which a key ends, in milliseconds: ten years.
 	MaxKeyKeepMs = 10 * 365 * 24 * 60 * 60 * 1000
-	// MaxKeyPage bounds the keys of one answer.
+	// MaxKeyPage bounds the keys of one response.
 	MaxKeyPage = 100
 	// MaxRevoked bounds the list of revoked certificates below feature level 3. From that level on, a list of this
-	// length sheds the certificates of authorities that were replaced.
+	// length sheds the certificates of CAs that were replaced.
 	MaxRevoked = 10_000
 	// MaxRevokedLevel3 bounds the list of revoked certificates from feature level 3 on.
 	MaxRevokedLevel3 = 100_000
@@ -155,7 +155,7 @@ const (
 	MaxMetaservers = 7
 	// MaxMetaRequest bounds the body of a request to a metaserver.
 	MaxMetaRequest = 1 << 20
-	// MaxMetaAnswer bounds the body of a metaserver's answer at feature level 1.
+	// MaxMetaAnswer bounds the body of a metaserver's response at feature level 1.
 	MaxMetaAnswer = 8 << 20
 	// MaxMetaAnswerLevel2 is that bound from feature level 2 on.
 	MaxMetaAnswerLevel2 = 16 << 20

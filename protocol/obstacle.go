@@ -8,11 +8,11 @@ type Obstacle struct {
 	// Lasting means that a retry is not expected to help until an operator acts. It is false for what may be a start, an
 	// election or a restart.
 	Lasting bool
-	// Err is what the servers have answered, or nil.
+	// Err is what the servers have responded, or nil.
 	Err error
 }
 
-// Error returns Why, and in further lines what the servers have answered.
+// Error returns Why, and in further lines what the servers have responded.
 func (o *Obstacle) Error() string {
 	if o.Err == nil {
 		return o.Why

@@ -31,9 +31,9 @@ const (
 	RefusedKey
 	// RefusedGrant: the key does not allow the request.
 	RefusedGrant
-	// RefusedPass: the pass is missing, has ended, or is for something else.
+	// RefusedPass: the pass is missing, has expired, or is for something else.
 	RefusedPass
-	// RefusedToken: the join token is unknown, has ended, or is for another role.
+	// RefusedToken: the join token is unknown, has expired, or is for another role.
 	RefusedToken
 	// RefusedPage: a web page could have sent the request.
 	RefusedPage

@@ -4,26 +4,26 @@ package protocol
 // that names another cluster is refused with WrongCluster.
 const (
 	// HeaderCluster carries the cluster's ID. A request may leave it out, as curl and a
-	// client's first request do. An answer always has it once the server knows its
+	// client's first request do. A response always has it once the server knows its
 	// cluster. A client that names the cluster checks the hashes of compressed blocks itself.
 	HeaderCluster = "Ashlar-Cluster"
-	// HeaderGeneration has a generation of versions. In a metaserver's answer it is the
+	// HeaderGeneration has a generation of versions. In a metaserver's response it is the
 	// metaserver's own. In a request it is the highest that the client has met. A
 	// metaserver in a lower generation refuses the request: it lags behind, or the cluster
 	// has continued without it.
 	HeaderGeneration = "Ashlar-Generation"
-	// HeaderAuthorities is in an answer if the client should get a new certificate, because the
-	// cluster has replaced its authority. Its value is the hash of the present authorities.
+	// HeaderAuthorities is in a response if the client should get a new certificate, because the
+	// cluster has replaced its CA. Its value is the hash of the current authorities.
 	HeaderAuthorities = "Ashlar-Authorities"
 	// HeaderRequest carries a request id of up to 64 printable ASCII bytes. The client
-	// chooses it, or else the server; the answer repeats it.
+	// chooses it, or else the server; the response repeats it.
 	HeaderRequest = "Ashlar-Request"
 	// HeaderVersion carries a Version. In a request to store a block, it is the version
-	// that the claim will have. In an answer, it is the version of the stored copy.
+	// that the claim will have. In a response, it is the version of the stored copy.
 	HeaderVersion = "Ashlar-Version"
 	// HeaderPlainSize carries the length of a block in plain bytes.
 	HeaderPlainSize = "Ashlar-Plain-Size"
-	// HeaderKind repeats the name of an error's kind, for answers without a body (HEAD).
+	// HeaderKind repeats the name of an error's kind, for responses without a body (HEAD).
 	HeaderKind = "Ashlar-Kind"
 	// HeaderNode carries the blockserver's number.
 	HeaderNode = "Ashlar-Node"
@@ -179,11 +179,11 @@ const (
 
 	// PathCertificateRevoke ends a certificate before its time.
 	PathCertificateRevoke = "/v1/certificate/revoke"
-	// PathCertificateUpdate returns the certificate of the connection anew, from the present authority.
+	// PathCertificateUpdate returns the certificate of the connection anew, from the current CA.
 	PathCertificateUpdate = "/v1/certificate/update"
 	// PathCertificateHTTPS issues a certificate for the HTTPS port of an S3 gateway.
 	PathCertificateHTTPS = "/v1/certificate/https"
-	// PathAuthorityReplace makes a new authority for the certificates.
+	// PathAuthorityReplace makes a new CA for the certificates.
 	PathAuthorityReplace = "/v1/authority/replace"
 
 	// PathBatch takes several requests for PathCommit, or several for PathLookup.

@@ -10,7 +10,7 @@
 //
 // Files of blocks are named by their hashes, so they do not show which blocks belong to a
 // backup. Therefore the list of the backup's blocks, a protocol.Manifest, is then sent to
-// every blockserver that answers. Last, an entry in the same bucket records that the
+// every blockserver that responds. Last, an entry in the same bucket records that the
 // backup is complete. The list of a large backup is an object too, the index, and the
 // manifest names only the blocks of that.
 //

@@ -205,7 +205,7 @@ func (k *keeper) store(ctx context.Context, c *client.Client, name string, write
 	return listBlocks(q, func(q *pb.LookupRequest) (*pb.LookupAnswer, error) { return k.server.Lookup(ctx, q) })
 }
 
-// renew gives the last backup the present time if it lacks no change, and reports whether it has.
+// renew gives the last backup the current time if it lacks no change, and reports whether it has.
 // That writes to no blockserver, because the object LatestBackup is stored in the metadata.
 func (k *keeper) renew(ctx context.Context, last api.Backup) bool {
 	if changed, err := k.server.Backups().HasChanged(ctx, last.Baseline); err != nil || changed {
@@ -244,7 +244,7 @@ func listBlocks(q *pb.LookupRequest, lookup func(*pb.LookupRequest) (*pb.LookupA
 	}
 }
 
-// sendManifests sends the manifest to every blockserver that answers, and returns how many
+// sendManifests sends the manifest to every blockserver that responds, and returns how many
 // have stored it. It fails if they are fewer than the cluster's quorum, or not all nodes in
 // a cluster that is smaller than that.
 func sendManifests(ctx context.Context, source *trust.Source, status *pb.ClusterStatus, slot int, m protocol.Manifest) (int, error) {

@@ -132,7 +132,7 @@ func (g *Gaps) stripeOf(described parity.Stripe) *stripe {
 }
 
 // Judge yields the gaps with their fates, in the order of hashes. An error ends the iteration. A source that stops
-// answering is an error, so that no block is called lost for that reason.
+// responding is an error, so that no block is called lost for that reason.
 func (g *Gaps) Judge(ctx context.Context) iter.Seq2[Gap, error] {
 	return func(yield func(Gap, error) bool) {
 		err := g.locatePieces(ctx)

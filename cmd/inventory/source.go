@@ -160,7 +160,7 @@ func OpenServer(ctx context.Context, addr string, certificate *trust.Source) (So
 }
 
 // OpenNode opens the running blockserver at addr, and checks that it is the expected node.
-// It returns Unavailable if another node answers there, for example because a new machine
+// It returns Unavailable if another node responds there, for example because a new machine
 // has got this address.
 func OpenNode(ctx context.Context, addr string, node protocol.NodeID, certificate *trust.Source) (Source, error) {
 	s, err := OpenServer(ctx, addr, certificate)

@@ -78,7 +78,7 @@ type Sums struct {
 // number of copies is a problem only if it stays wrong for some seconds.
 type Verifier struct {
 	Records Records
-	// Nodes are the nodes that answer. Copies on other nodes are not checked.
+	// Nodes are the nodes that respond. Copies on other nodes are not checked.
 	Nodes map[protocol.NodeID]Source
 	// Read: read every file and compare its bytes with the hash, instead of checking only
 	// the header. It also compares the pieces of stripes with their forms.

@@ -38,7 +38,7 @@ type Group struct {
 	// Voters are the server ids that count in quorums. Members also has the members without
 	// a vote.
 	Voters, Members []string
-	// Silent has the members that do not answer this server.
+	// Silent has the members that do not respond to this server.
 	Silent map[string]Silence
 	// Syncs says how long a write to each member's log took lately. Only the leader knows
 	// this about other members.
@@ -55,14 +55,14 @@ type Group struct {
 	Term uint64
 }
 
-// Silence says since when a member does not answer, and why (dispatch.WhySilent). The zero time means that it was silent
+// Silence says since when a member does not respond, and why (dispatch.WhySilent). The zero time means that it was silent
 // before this server started.
 type Silence struct {
 	Since time.Time
 	Why   string
 }
 
-// Membership changes the group. Only the leader can; other members answer not-leader.
+// Membership changes the group. Only the leader can; other members respond with not-leader.
 type Membership interface {
 	Remove(ctx context.Context, id string, acceptRisk bool) (*pb.MemberRemoveAnswer, error)
 	Transfer(ctx context.Context, to string) (*pb.MemberTransferAnswer, error)
@@ -76,9 +76,9 @@ type Config struct {
 	// Self is this server's id in the group.
 	Self string
 	// Observed returns what the leader's pings have shown about a blockserver. nil means
-	// that all answer.
+	// that all respond.
 	Observed func(protocol.NodeID) dispatch.Sighting
-	// Ended, if it is set, is called after commands that may have ended an object or
+	// Ended, if it is set, is called after commands that may have deleted or replaced an object or
 	// upload.
 	Ended func()
 	// Users counts commits, lookups and listings, so that background work can yield to them. It may be nil.
@@ -89,7 +89,7 @@ type Config struct {
 	Metrics *Metrics
 	Logger  *slog.Logger
 	// WhyBehind, if it is set, returns an error while this replica may belong to a group that
-	// the cluster has left behind. Then only stale reads are answered. cmd is the command to
+	// the cluster has left behind. Then only stale reads are served. cmd is the command to
 	// propose; nil for a read.
 	WhyBehind func(ctx context.Context, cmd *record.Command) error
 	// Clock asks the server at addr for its time, which is exact to a second. If it is nil,
@@ -132,7 +132,7 @@ const (
 	RoleBlockserver
 )
 
-// API answers the requests of clients. Make it with New.
+// API serves the requests of clients. Make it with New.
 type API struct {
 	cfg     Config
 	reports *reports

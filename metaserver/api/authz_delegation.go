@@ -13,7 +13,7 @@ import (
 
 // This file has what the grant gateway is for: to act for clients, and to look after buckets that are not adopted.
 
-// keyTicket answers every client, so that a gateway can ask whether it may act for others. Another client that
+// keyTicket serves every client, so that a gateway can ask whether it may act for others. Another client that
 // names no key learns its own grants, which every refusal tells it too.
 func (a *API) keyTicket(ctx context.Context, q *pb.KeyTicketRequest) (ans *pb.KeyTicketAnswer, err error) {
 	for _, level := range []pb.Level{pb.Level_LEVEL_STALE, pb.Level_LEVEL_LINEARIZABLE} {

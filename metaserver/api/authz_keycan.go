@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// maxFacts bounds the facts of one question.
+// maxFacts bounds the facts of one request.
 const maxFacts = 64
 
 // sourceNames has the names of pb.KeyCanAnswer.by.
@@ -22,21 +22,21 @@ var sourceNames = map[access.Source]string{
 
 // keyCan says whether a key may do something, and why. It takes the way of a real request.
 func (a *API) keyCan(ctx context.Context, q *pb.KeyCanRequest) (*pb.KeyCanAnswer, error) {
-	request, facts, err := parseQuestion(q)
+	request, facts, err := parseKeyCan(q)
 	if err != nil {
 		return nil, err
 	}
 	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *pb.KeyCanRequest) (ans *pb.KeyCanAnswer, err error) {
 		d := &decider{Context: ctx, api: a}
 		err = d.run(r, func() error {
-			ans, err = d.answerQuestion(q.GetId(), request, facts)
+			ans, err = d.decideRequest(q.GetId(), request, facts)
 			return err
 		})
 		return ans, err
 	})
 }
 
-func (d *decider) answerQuestion(id string, q access.Request, facts access.Facts) (*pb.KeyCanAnswer, error) {
+func (d *decider) decideRequest(id string, q access.Request, facts access.Facts) (*pb.KeyCanAnswer, error) {
 	present := state.PresentVersion(d.cluster)
 	ans := &pb.KeyCanAnswer{Version: versionToWire(present)}
 	if id != "" {
@@ -69,8 +69,8 @@ func (d *decider) answerQuestion(id string, q access.Request, facts access.Facts
 	return ans, err
 }
 
-// parseQuestion returns facts that are never nil, so those of the operator's own connection do not take their place.
-func parseQuestion(q *pb.KeyCanRequest) (r access.Request, facts access.Facts, err error) {
+// parseKeyCan returns facts that are never nil, so those of the operator's own connection do not take their place.
+func parseKeyCan(q *pb.KeyCanRequest) (r access.Request, facts access.Facts, err error) {
 	r = access.Request{Action: access.FindAction(q.GetAction()), Bucket: q.GetBucket(), Name: q.GetName(), VersionID: q.GetVersionId(), IsPrefix: q.GetIsPrefix()}
 	switch {
 	case r.Action == 0:

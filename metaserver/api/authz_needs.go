@@ -129,7 +129,7 @@ func (d *decider) requireOrMissing(r access.Request) error {
 	return refusal
 }
 
-// hideAttributes removes from the answer to a lookup the tags and the ACL, unless the caller may read them.
+// hideAttributes removes from the response to a lookup the tags and the ACL, unless the caller may read them.
 func (d *decider) hideAttributes(q *pb.LookupRequest, o *pb.ObjectInfo) {
 	at := o.GetAttributes()
 	if at.GetTags() == nil && at.GetAcl() == nil || o.GetBucket() == protocol.GatewayBucket || d.seesAttributes {

@@ -43,7 +43,7 @@ func (d *decider) factsOfLock(c *pb.LockChange) access.Facts {
 	return retention.Facts(c, d.api.cfg.Now().UnixMilli())
 }
 
-// hideLock removes from the answer to a lookup the parts of the lock that the caller may not read. It comes before
+// hideLock removes from the response to a lookup the parts of the lock that the caller may not read. It comes before
 // hideAttributes, because conditions may need the tags.
 func (d *decider) hideLock(q *pb.LookupRequest, o *pb.ObjectInfo) {
 	lock := o.GetLock()

@@ -9,9 +9,9 @@ import (
 )
 
 // prepare returns which hashes need no upload, and the version that the client should send
-// with its uploads. Any replica may answer: if its state is old, a commit may be refused,
+// with its uploads. Any replica may respond: if its state is old, a commit may be refused,
 // but nothing is lost. A replica that knows that the metadata was rolled back does not
-// answer, because nodes have already met higher versions than its own.
+// respond, because nodes have already met higher versions than its own.
 func (a *API) prepare(ctx context.Context, q *pb.PrepareRequest) (*pb.PrepareAnswer, error) {
 	if err := checkPrepare(q); err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (a *API) blockInfo(ctx context.Context, q *pb.BlockInfoRequest) (*pb.BlockI
 	return read(ctx, a, q.GetLevel(), nil, q, state.BlockInfo)
 }
 
-// blockList returns a page of block records. The leader answers, unless the request accepts
+// blockList returns a page of block records. The leader responds, unless the request accepts
 // a weaker level.
 func (a *API) blockList(ctx context.Context, q *pb.BlockListRequest) (*pb.BlockListAnswer, error) {
 	if err := checkLevel(q.GetLevel()); err != nil {

@@ -21,7 +21,7 @@ const (
 )
 
 // damaged lists the objects or blocks that cannot be read. There is no index for them, so each request examines a
-// limited number of rows. In a cluster without such blocks the answer is empty at once.
+// limited number of rows. In a cluster without such blocks the response is empty at once.
 func (a *API) damaged(ctx context.Context, q *pb.DamagedRequest) (*pb.DamagedAnswer, error) {
 	if len(q.GetAfter()) > maxDamagedAfter {
 		return nil, invalidArgument("\"after\" must be the \"next\" of the previous page; these %d bytes are not", len(q.GetAfter()))

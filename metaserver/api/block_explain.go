@@ -17,12 +17,12 @@ const (
 	MaxExplainScan     = 1_000_000
 	// explainPage is how many of these rows are read from one view.
 	explainPage = 2_000
-	// maxHolders bounds the holders in an answer: the objects and uploads that refer to the
+	// maxHolders bounds the holders in a response: the objects and uploads that refer to the
 	// block.
 	maxHolders = 100
 )
 
-// explainBlock returns everything that is known about one block. The leader answers,
+// explainBlock returns everything that is known about one block. The leader responds,
 // because only it knows the work that is in progress. A bounded scan finds the holders. It
 // reads the state in pages, which may show different moments.
 func (a *API) explainBlock(ctx context.Context, q *pb.ExplainRequest) (*pb.ExplainAnswer, error) {

@@ -40,7 +40,7 @@ type reports struct {
 func newReports(logger *slog.Logger) *reports { return &reports{logger: logger} }
 
 // report records a reader's report and makes the node verify its copy. Only the leader does
-// this. A follower answers not-leader.
+// this. A follower responds with not-leader.
 func (a *API) report(_ context.Context, q *pb.ReportRequest) (*pb.ReportAnswer, error) {
 	if err := checkReport(q); err != nil {
 		return nil, err

@@ -56,7 +56,7 @@ func (d *decider) seesName(bucket string) (bool, error) {
 	return err == nil && d.caller.Sees(bucket, rules.Owner), err
 }
 
-// listBucketNames answers the older form of the list of buckets.
+// listBucketNames serves the older form of the list of buckets.
 func (d *decider) listBucketNames(r state.Reader, q *pb.ListRequest) (ans *pb.ListAnswer, err error) {
 	pager := bucketPager[string]{name: itself}
 	pager.read = func(after string, limit uint32) (_ []string, _ string, err error) {
@@ -79,7 +79,7 @@ func (d *decider) listBucketNames(r state.Reader, q *pb.ListRequest) (ans *pb.Li
 	return ans, err
 }
 
-// listTrashedBuckets answers a request for the buckets that have a trash.
+// listTrashedBuckets responds to a request for the buckets that have a trash.
 func (d *decider) listTrashedBuckets(r state.Reader, q *pb.TrashListRequest) (ans *pb.TrashListAnswer, err error) {
 	pager := bucketPager[string]{name: itself}
 	pager.read = func(after string, limit uint32) (_ []string, _ string, err error) {

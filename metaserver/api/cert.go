@@ -24,10 +24,10 @@ func (a *API) revokeCertificate(ctx context.Context, q *pb.CertificateRevokeRequ
 
 // Authority is that of a cluster which makes its own certificates.
 type Authority interface {
-	// MakeSuccessor makes another authority for the cluster. It returns what the log needs to name it: the certificates,
-	// and the id of the authority in those that it issues.
+	// MakeSuccessor makes another CA for the cluster. It returns what the log needs to name it: the certificates,
+	// and the id of the CA in those that it issues.
 	MakeSuccessor() (certificates [][]byte, issuer []byte, err error)
-	// IssueLike returns a certificate like old from the present authority, in PEM.
+	// IssueLike returns a certificate like old from the current CA, in PEM.
 	IssueLike(ctx context.Context, old *x509.Certificate) ([]byte, error)
 	// IssueHTTPS returns a certificate without a role for a public key in PKIX form, unless that is empty, and the
 	// certificates that S3 clients should trust. All are in DER.
@@ -44,8 +44,8 @@ func (a *API) needAuthority() error {
 	return nil
 }
 
-// replaceAuthority begins to replace the authority. If that has begun already, it only changes whether the old
-// one is kept. Whether all must log in again is decided at the beginning: later, the new authority may have renewed a
+// replaceAuthority begins to replace the CA. If that has begun already, it only changes whether the old
+// one is kept. Whether all must log in again is decided at the beginning: later, the new CA may have renewed a
 // stolen certificate, and without it, it would renew one now.
 func (a *API) replaceAuthority(ctx context.Context, q *pb.AuthorityReplaceRequest) (*pb.AuthorityReplaceAnswer, error) {
 	if err := a.needAuthority(); err != nil {
@@ -80,7 +80,7 @@ func readAuthorities(r state.Reader, _ struct{}) (*record.Authorities, error) {
 	return state.Authorities(r)
 }
 
-// updateCertificate renews the client's certificate, from the present authority. This metaserver may not have heard
+// updateCertificate renews the client's certificate, from the current CA. This metaserver may not have heard
 // yet that the old one was revoked. Then the new one is refused too, because it has the same key and thus the same id.
 func (a *API) updateCertificate(ctx context.Context, _ *pb.CertificateUpdateRequest) (*pb.CertificateUpdateAnswer, error) {
 	if err := a.needAuthority(); err != nil {
@@ -98,7 +98,7 @@ func (a *API) updateCertificate(ctx context.Context, _ *pb.CertificateUpdateRequ
 		a.cfg.Logger.Warn("a certificate was not renewed; its holder asks again", "certificate", trust.IDOf(old), "name", rpc.CertificateOf(ctx), "error", err)
 		return nil, err
 	}
-	// Not earlier: this metaserver could begin to use another authority between the two.
+	// Not earlier: this metaserver could begin to use another CA between the two.
 	if err := a.checkLogin(ctx, old); err != nil {
 		return nil, err
 	}
@@ -128,7 +128,7 @@ func (a *API) issueHTTPS(ctx context.Context, q *pb.CertificateHttpsRequest) (*p
 	return &pb.CertificateHttpsAnswer{Certificate: certificate, Authorities: roots}, nil
 }
 
-// checkLogin returns Unauthorized for a certificate from an old authority if an operator wants all to log in again.
+// checkLogin returns Unauthorized for a certificate from an old CA if an operator wants all to log in again.
 func (a *API) checkLogin(ctx context.Context, old *x509.Certificate) error {
 	row, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, readAuthorities)
 	if err != nil || !row.GetLogInAgain() {

@@ -17,9 +17,9 @@ import (
 
 const (
 	// clocksFor is how long the result of a comparison of clocks is used again, if all
-	// servers have answered.
+	// servers have responded.
 	clocksFor = time.Minute
-	// clockTimeout bounds one answer. clocksAtOnce bounds how many servers are asked at the
+	// clockTimeout bounds one response. clocksAtOnce bounds how many servers are asked at the
 	// same time.
 	clockTimeout = time.Second
 	clocksAtOnce = 32
@@ -153,7 +153,7 @@ type clocks struct {
 	until time.Time
 	asked []clockSource
 	known []findings.Clock
-	// devices has the disk of each metaserver that has answered, by its id. It comes with the time.
+	// devices has the disk of each metaserver that has responded, by its id. It comes with the time.
 	devices sync.Map
 }
 
@@ -165,7 +165,7 @@ type clockSource struct {
 	member string
 }
 
-// clockSources lists the other servers that answer.
+// clockSources lists the other servers that respond.
 func clockSources(self string, s *pb.ClusterStatus) (out []clockSource) {
 	for _, m := range s.GetMembers() {
 		if m.GetId() != self && !m.GetSilent() && m.GetClientAddress() != "" {
@@ -184,7 +184,7 @@ func metaserverName(m *pb.MetaMember) string {
 	return fmt.Sprintf("metaserver %.12s (%s)", m.GetId(), m.GetClientAddress())
 }
 
-// compare asks every server that answers for its time. It does so at most once in
+// compare asks every server that responds for its time. It does so at most once in
 // clocksFor, unless these servers have changed.
 func (c *clocks) compare(ctx context.Context, cfg Config, s *pb.ClusterStatus) []findings.Clock {
 	if cfg.Clock == nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // describeMembers adds to each member what this server observes: whether it leads, has a
-// vote, and answers.
+// vote, and responds.
 func (g Group) describeMembers(members []*pb.MetaMember) {
 	for _, m := range members {
 		m.Leader = m.GetId() == g.Leader

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// clusterSet changes the cluster's redundancy and quorum. An empty request only reads them. It
+// clusterSet changes the cluster's replication factor and quorum. An empty request only reads them. It
 // returns Changed if the settings change at the same time.
 func (a *API) clusterSet(ctx context.Context, q *pb.ClusterSetRequest) (*pb.ClusterSetAnswer, error) {
 	cluster, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, clusterRow)

@@ -7,7 +7,7 @@ import (
 )
 
 // status returns what the state says about the cluster, even if the metadata was rolled
-// back. It adds what only this server observes: who leads, which nodes answer pings, and
+// back. It adds what only this server observes: who leads, which nodes respond to pings, and
 // how many reports came in.
 func (a *API) status(ctx context.Context, q *pb.ClusterStatusRequest) (*pb.ClusterStatus, error) {
 	if err := checkLevel(q.GetLevel()); err != nil {

@@ -42,7 +42,7 @@ type request[Q any] interface {
 // forClients returns an endpoint that every role may use. needs decides about a request before the handler runs, and
 // the command that this proposes names what the decision has read. If needs is nil, the client must be allowed the
 // action on some object. The checks run before the handler. If the route changes nothing, needs decides on the view that the
-// handler answers from.
+// handler reads from.
 func forClients[Q any, PQ request[Q], A rpc.Message](
 	path string, handler func(*API, context.Context, PQ) (A, error),
 	action access.Action, does effects, needs func(*decider, access.Action, PQ) error, checks ...func(context.Context, PQ) error,
@@ -76,13 +76,13 @@ func forClients[Q any, PQ request[Q], A rpc.Message](
 		}
 		ans, err := handler(a, d, q)
 		if err == nil {
-			err = d.decideNow() // a handler that has read nothing must not answer without a decision
+			err = d.decideNow() // a handler that has read nothing must not respond without a decision
 		}
 		return ans, err
 	}
 	var response A
 	return endpoint{path: path, roles: trust.Anybody, action: action, namesObjects: needs != nil, effects: does, response: response, mount: func(a *API, s *rpc.Server) {
-		count := a.cfg.Metrics.answerCounter(strings.TrimPrefix(path, "/v1/"))
+		count := a.cfg.Metrics.responseCounter(strings.TrimPrefix(path, "/v1/"))
 		rpc.Handle(s, path, func(ctx context.Context, q PQ) (A, error) {
 			ans, err := answer(a, ctx, q)
 			if err != nil {

@@ -20,7 +20,7 @@ const (
 	feedPoll = 50 * time.Millisecond
 )
 
-// feedRead returns the next events of a bucket. Only the leader answers, because it alone can tell a cursor that is new
+// feedRead returns the next events of a bucket. Only the leader responds, because it alone can tell a cursor that is new
 // from one that is false.
 func (a *API) feedRead(ctx context.Context, q *pb.FeedRequest) (*pb.FeedAnswer, error) {
 	if err := checkList(&pb.ListRequest{Prefix: q.GetPrefix(), Limit: q.GetLimit()}); err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// lifecyclePreview returns one page of what lifecycle rules would delete. The leader answers, because its count
+// lifecyclePreview returns one page of what lifecycle rules would delete. The leader responds, because its count
 // of time and its clock decide.
 func (a *API) lifecyclePreview(ctx context.Context, q *pb.LifecyclePreviewRequest) (*pb.LifecyclePreviewAnswer, error) {
 	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *pb.LifecyclePreviewRequest) (*pb.LifecyclePreviewAnswer, error) {
@@ -21,7 +21,7 @@ func (a *API) lifecyclePreview(ctx context.Context, q *pb.LifecyclePreviewReques
 	})
 }
 
-// needsOfLifecyclePreview asks for the rights to list what the answer can name. A request with its own rules also needs
+// needsOfLifecyclePreview asks for the rights to list what the response can name. A request with its own rules also needs
 // the right to set them, because a filter reveals tags.
 func needsOfLifecyclePreview(d *decider, action access.Action, q *pb.LifecyclePreviewRequest) error {
 	if err := onBucket(d, action, q); err != nil {

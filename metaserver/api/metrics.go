@@ -39,9 +39,9 @@ func (a *API) countKeyRefusal(err error) {
 	a.cfg.Metrics.requests.WithLabelValues("key", protocol.KindOf(err).String()).Inc()
 }
 
-// answerCounter returns a function that counts one answer to the named request. The counter
+// responseCounter returns a function that counts one response to the named request. The counter
 // of successes, the common case, is looked up only once.
-func (m *Metrics) answerCounter(name string) func(error) {
+func (m *Metrics) responseCounter(name string) func(error) {
 	done := m.requests.WithLabelValues(name, "ok")
 	return func(err error) {
 		if err == nil {

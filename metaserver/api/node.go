@@ -53,8 +53,8 @@ func (a *API) admit(ctx context.Context, q *pb.RegisterRequest) (*pb.RegisterAns
 	return ans, nil
 }
 
-// layout returns the placement table. The leader answers, because only it observes which
-// nodes can be reached. If no leader is known, any replica answers from its own state, so
+// layout returns the placement table. The leader responds, because only it observes which
+// nodes can be reached. If no leader is known, any replica responds from its own state, so
 // that stale reads still work. With the layout, clients learn which certificates of
 // blockservers were revoked.
 func (a *API) layout(ctx context.Context, q *pb.LayoutRequest) (*pb.Layout, error) {
@@ -90,7 +90,7 @@ func (a *API) isSettled() bool {
 
 func readLayout(r state.Reader, _ struct{}) (*pb.Layout, error) { return state.Layout(r) }
 
-// addObservations adds which nodes answer pings. It also replaces the disk usage that a
+// addObservations adds which nodes respond to pings. It also replaces the disk usage that a
 // node reported at its registration with the latest one. Why a node is silent stays out: only people need
 // that, and every client asks for the layout again and again.
 func (a *API) addObservations(nodes []*pb.BlockNode) {

@@ -77,7 +77,7 @@ func (a *API) list(ctx context.Context, q *pb.ListRequest) (*pb.ListAnswer, erro
 	return read(ctx, a, q.GetLevel(), q.GetMinVersion(), q, deciderOf(ctx).listObjects)
 }
 
-// delete deletes objects by name. Each item of the answer has an error kind of its own.
+// delete deletes objects by name. Each item of the response has an error kind of its own.
 func (a *API) delete(ctx context.Context, q *pb.DeleteRequest) (*pb.DeleteAnswer, error) {
 	return a.proposeDelete(ctx, &record.Command{Body: &record.Command_Delete{Delete: q}})
 }

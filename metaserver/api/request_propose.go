@@ -69,7 +69,7 @@ func resultError(res *record.Result) error {
 	return e
 }
 
-// view returns a view of the state at a consistency level, unless the client's key has ended or that state
+// view returns a view of the state at a consistency level, unless the client's key has expired or was revoked or that state
 // does not allow its request. The caller closes it.
 func (a *API) view(ctx context.Context, level pb.Level, min *pb.Version) (state.View, error) {
 	span := trace.Begin(ctx, trace.Raft)
@@ -88,7 +88,7 @@ func (a *API) view(ctx context.Context, level pb.Level, min *pb.Version) (state.
 }
 
 // read runs fn on a view of the state at level. If the metadata is known to be rolled back,
-// it lacks changes that were acknowledged. Then only stale reads are answered, because they
+// it lacks changes that were acknowledged. Then only stale reads are served, because they
 // promise no more than an old state.
 func read[Q, A any](ctx context.Context, a *API, level pb.Level, min *pb.Version, q Q, fn func(state.Reader, Q) (A, error)) (A, error) {
 	if level == pb.Level_LEVEL_STALE {
@@ -187,7 +187,7 @@ func splitHashes(packed []byte) []protocol.Hash {
 	return hashes
 }
 
-// noBody is the error for a result that lacks the answer to its command, which means that
+// noBody is the error for a result that lacks the response to its command, which means that
 // the state machine is broken.
 func noBody(what string) error {
 	return protocol.Errorf(protocol.Internal, "the result of %s has no body", what)

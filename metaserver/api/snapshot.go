@@ -45,7 +45,7 @@ func (a *API) pastVersion(ctx context.Context, q *pb.PastVersionRequest) (*pb.Pa
 }
 
 // requirePastObject decides about a read of an object at a version. The past has an action of its own, so
-// no grant, policy or ACL from before opens it. What a policy denies in the present, it denies in the past
+// no grant, policy or ACL from before opens it. What a policy denies for current objects, it denies in the past
 // too.
 func (d *decider) requirePastObject(o namesObject, at *pb.Version) error {
 	return d.inPast(o.GetBucket(), at, func() error { return d.requireObjectAt(o, at) })
@@ -75,7 +75,7 @@ func (d *decider) requireObjectAt(o namesObject, at *pb.Version) error {
 }
 
 // findPastAccess returns the id of the object that was current at a version, and what it says about access. If that
-// version is still in its bucket, its present tags count. Otherwise those do that it had at its end.
+// version is still in its bucket, its current tags count. Otherwise those do that it had at its end.
 func (d *decider) findPastAccess(bucket, name string, at protocol.Version) (id string, object *access.Object, err error) {
 	findStored := func(id string) (*access.Object, error) {
 		checked := &record.CheckedObject{Bucket: bucket, Name: name, VersionId: id}

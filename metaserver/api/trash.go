@@ -42,8 +42,8 @@ func checkTrashList(q *pb.TrashListRequest) error {
 
 // trashEmpty deletes the next objects with a prefix from the trash, as many as one command
 // may name. An object that is gone or has changed when the command is applied is left
-// alone. A repeated request gets the first answer again, so that nothing is missing in the
-// client's count if an answer is lost.
+// alone. A repeated request gets the first response again, so that nothing is missing in the
+// client's count if a response is lost.
 func (a *API) trashEmpty(ctx context.Context, q *pb.TrashEmptyRequest) (*pb.TrashEmptyAnswer, error) {
 	if err := protocol.CheckBucket(q.GetBucket()); err != nil {
 		return nil, err

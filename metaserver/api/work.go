@@ -25,7 +25,7 @@ type Work interface {
 	AskForBackup(v protocol.Version, again bool) (failure string, err error)
 	// VerifyCopy makes node verify its copy of h.
 	VerifyCopy(h protocol.Hash, node protocol.NodeID)
-	// DescribeCluster adds to s which nodes answer, and how many blocks have too few copies on
+	// DescribeCluster adds to s which nodes respond, and how many blocks have too few copies on
 	// these. It returns NotLeader if level is linearizable and this server does not lead.
 	DescribeCluster(ctx context.Context, level pb.Level, s *pb.ClusterStatus) error
 	// Leader is what the requests about nodes, layout and jobs need.
@@ -34,11 +34,11 @@ type Work interface {
 
 // Limits of the requests about background work.
 const (
-	// MaxWorkList bounds the rows of one answer, maxWorkScan the rows that are examined for
+	// MaxWorkList bounds the rows of one response, maxWorkScan the rows that are examined for
 	// it.
 	MaxWorkList = 1000
 	maxWorkScan = 20_000
-	// DefaultWorkList is how many rows an answer lists by default. MaxWorkRetry is how many
+	// DefaultWorkList is how many rows a response lists by default. MaxWorkRetry is how many
 	// rows one request can make due.
 	DefaultWorkList = 100
 	MaxWorkRetry    = 500

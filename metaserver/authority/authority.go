@@ -1,9 +1,9 @@
-// Package authority issues the certificates of a cluster that has an authority of its own.
+// Package authority issues the certificates of a cluster that has a CA of its own.
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
 //
-// The authority is a key and a certificate. All metaservers have both, in a file of their folder, and
-// nobody else has the key. While the authority is being replaced, the file also has the certificates of the
+// The CA is a key and a certificate. All metaservers have both, in a file of their folder, and
+// nobody else has the key. While the CA is being replaced, the file also has the certificates of the
 // old one. docs/internals/authority.md says why, and what happens when the file is lost.
 package authority
 
@@ -43,14 +43,14 @@ type Authority struct {
 	Lifetime time.Duration
 
 	// certs are shown after each certificate that it issues. The first is its own. The others are those of
-	// the authorities that are being replaced, and with which they have made the next one their successor.
+	// the CAs that are being replaced, and with which they have made the next one their successor.
 	certs []*x509.Certificate
 	key   *ecdsa.PrivateKey
 	// secret: see Secret.
 	secret []byte
 }
 
-// New makes an authority with a random name. The authority itself never expires, so that a cluster
+// New makes a CA with a random name. The CA itself never expires, so that a cluster
 // that was off for years still starts.
 func New() (*Authority, error) {
 	return newNamed(hex.EncodeToString(draw.Bytes(8)))
@@ -82,7 +82,7 @@ func sign(template, parent *x509.Certificate, key crypto.PublicKey, signer *ecds
 	return x509.ParseCertificate(raw)
 }
 
-// NewSuccessor makes another authority for the same cluster. Who trusts a trusts it too, until Alone.
+// NewSuccessor makes another CA for the same cluster. Who trusts a trusts it too, until Alone.
 func (a *Authority) NewSuccessor() (*Authority, error) {
 	name := a.certs[0].Subject.CommonName
 	next, err := newNamed(name)
@@ -101,7 +101,7 @@ func (a *Authority) NewSuccessor() (*Authority, error) {
 	return next, err
 }
 
-// Alone returns a without the authorities before it.
+// Alone returns a without the CAs before it.
 func (a *Authority) Alone() *Authority {
 	alone := *a
 	alone.certs = a.certs[:1]
@@ -122,7 +122,7 @@ func (a *Authority) Secret() ([]byte, error) {
 // newSerial returns 128 random bits.
 func newSerial() *big.Int { return new(big.Int).SetBytes(draw.IDBytes()) }
 
-// A file of an authority has its certificates, and then its key. The file of a successor also has the
+// A file of a CA has its certificates, and then its key. The file of a successor also has the
 // secret.
 const (
 	blockCert   = "CERTIFICATE"
@@ -178,7 +178,7 @@ func (a *Authority) CertPEM() (text []byte) {
 // Pin returns the hash by which a new server recognizes the cluster.
 func (a *Authority) Pin() trust.Pin { return trust.PinOf(a.certs[0]) }
 
-// Issue returns a certificate in PEM, followed by those of the authority. id may be empty. hosts are
+// Issue returns a certificate in PEM, followed by those of the CA. id may be empty. hosts are
 // those at which others reach the server; others than servers have none.
 func (a *Authority) Issue(key crypto.PublicKey, role trust.Roles, id string, hosts []string, now time.Time) ([]byte, error) {
 	name := trust.Name{Cluster: a.certs[0].Subject.CommonName, Role: role, ID: id}

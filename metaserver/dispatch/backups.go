@@ -154,7 +154,7 @@ func (b *Backups) Pin(ctx context.Context) (pin *record.BackupPin, logged bool, 
 	return pin, logged, err
 }
 
-// Baseline describes the present metadata. A snapshot that is taken afterwards has all of it.
+// Baseline describes the current metadata. A snapshot that is taken afterwards has all of it.
 func (b *Backups) Baseline(ctx context.Context) (base state.Baseline, err error) {
 	err = b.d.readState(ctx, func(r state.Reader) error {
 		base, err = state.TakeBaseline(r)

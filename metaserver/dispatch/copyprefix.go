@@ -73,7 +73,7 @@ func (l *leading) stepCopies(ctx context.Context, last *copyTry) (more bool, pac
 		l.metrics.prefixCopied.Add(float64(res.GetPrefixStep().GetEnded()))
 		more = more || !res.GetPrefixStep().GetStale()
 	}
-	if more { // the steps may have ended objects, and asked for more copies of blocks
+	if more { // the steps may have deleted objects, and asked for more copies of blocks
 		signal(l.wake)
 		l.StartRound()
 	}

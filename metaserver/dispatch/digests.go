@@ -12,7 +12,7 @@ import (
 
 // isMarkDue reports whether a new digest mark is due. That is the case in a new generation,
 // and when there were as many versions since the last mark as every says. mark is the
-// version of the last mark, and now is the present version.
+// version of the last mark, and now is the current version.
 func isMarkDue(mark, now protocol.Version, every uint64) bool {
 	if mark.Generation != now.Generation {
 		return true
@@ -77,7 +77,7 @@ func (l *leading) markAndCompare(ctx context.Context) error {
 // majorityDigest returns the digest that the majority has at the mark. own is this leader's
 // digest. If another replica differs and there is no majority, nobody knows which state is
 // right. Then this leader stops, because its next log entries could stop correct replicas
-// for good. If too few replicas answer and none differs, nothing is compared this time.
+// for good. If too few replicas respond and none differs, nothing is compared this time.
 func (l *leading) majorityDigest(ctx context.Context, own *record.DigestResult) (*record.DigestResult, error) {
 	if l.cfg.Agreed == nil {
 		return own, nil

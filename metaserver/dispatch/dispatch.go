@@ -45,7 +45,7 @@ const (
 	DefaultAgreeWithin = 10 * time.Second
 	// DefaultRoundTick is how often orders are planned when nothing happens.
 	DefaultRoundTick = time.Second
-	// DefaultOrderTimeout is how long to wait for the answer to a batch of orders.
+	// DefaultOrderTimeout is how long to wait for the response to a batch of orders.
 	DefaultOrderTimeout = 25 * time.Second
 	// DefaultEffectWait is how long the effect of an answered order may take to appear in
 	// the state. After that, the order is sent again.
@@ -67,7 +67,7 @@ const (
 )
 
 const (
-	// DefaultPingTimeout is how long to wait for the answer to a ping.
+	// DefaultPingTimeout is how long to wait for the response to a ping.
 	DefaultPingTimeout = time.Second
 	// orderSlice is a time limit for a batch: after it, the node begins no more orders of
 	// that batch.
@@ -85,7 +85,7 @@ type Log interface {
 
 // Nodes is what the loops need of blockservers. It must be safe for concurrent use.
 type Nodes interface {
-	// SendOrders sends one batch to the node at addr and returns its answers.
+	// SendOrders sends one batch to the node at addr and returns its responses.
 	SendOrders(ctx context.Context, addr string, batch *pb.OrdersRequest) (*pb.OrdersAnswer, error)
 	// ReadInventoryPage reads one page of the inventory of the node at addr: the blocks
 	// with hashes above after.
@@ -191,7 +191,7 @@ type Dispatcher struct {
 	// stopped means that this server has found the metadata to be rolled back, and has
 	// already logged a line about that.
 	stopped atomic.Bool
-	// leading has what this server has learnt as the present leader; nil if it does not
+	// leading has what this server has learnt as the current leader; nil if it does not
 	// lead.
 	leading  atomic.Pointer[leading]
 	backups  Backups
@@ -379,7 +379,7 @@ func (d *Dispatcher) readUnlessRolledBack(ctx context.Context, fn func(state.Rea
 
 // runSteps runs the steps of some long work. A step returns whether there is more to do.
 // Then the next step follows after a pause that the settings determine. Otherwise it waits
-// for wake or for a tick. runSteps returns when ctx has ended.
+// for wake or for a tick. runSteps returns when ctx is done.
 func (l *leading) runSteps(ctx context.Context, what string, wake <-chan struct{}, tick time.Duration, step func() (more bool, pace int, err error)) {
 	for ctx.Err() == nil {
 		begun := time.Now()

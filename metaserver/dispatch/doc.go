@@ -1,4 +1,4 @@
-// Package dispatch does the work that only the leader does, apart from answering requests.
+// Package dispatch does the work that only the leader does, apart from serving requests.
 // It has blocks copied, verified and deleted as the state requires.
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
@@ -12,9 +12,9 @@
 //
 // The loops, one file each:
 //
-//   - unreference takes back the references of ended objects, which were deleted or
+//   - unreference takes back the references of deleted or replaced objects, which were deleted or
 //     replaced. Its commands have a bounded size (reclamation.md, Unreference). It runs
-//     when a commit may have ended an object, and on a slow tick.
+//     when a commit may have deleted or replaced an object, and on a slow tick.
 //   - trash deletes objects from the trash for good when their time has passed.
 //   - lifecycle walks the buckets that have lifecycle rules, and proposes what has expired. It
 //     rests between walks, and waits like deleteprefix.
@@ -25,7 +25,7 @@
 //   - copyprefix copies or moves all objects with a prefix in the same way. A job that waits
 //     for more copies of blocks is tried again when the leader has made some, and on a
 //     slow tick.
-//   - pings asks every blockserver whether it answers. The result is shown to clients and
+//   - pings asks every blockserver whether it responds. The result is shown to clients and
 //     never written to the log.
 //   - sessions closes sessions that were idle for some of the leader's own rounds.
 //   - crowd ends unused and idle sessions earlier when almost as many are open as allowed,
@@ -34,11 +34,11 @@
 //     digests with the majority's.
 //   - levels raises the feature level once every metaserver announces it.
 //   - rounds asks package schedule for a plan and sends each node its orders (send.go). It
-//     turns the answers into commands, and proposes these and the plan's own commands. A
+//     turns the responses into commands, and proposes these and the plan's own commands. A
 //     round begins when something has happened, when postponed work is due, or on a tick.
 //     Only some rounds look at new and spent stripes (codingpace.go), or take a step over
 //     the block records (recordsteps.go).
-//   - risks counts the blocks with too few copies on nodes that answer, while some node is
+//   - risks counts the blocks with too few copies on nodes that respond, while some node is
 //     silent or lacks a disk.
 //   - walks reads every node's inventory, page by page. While a node is suspect, it reads
 //     at once and without pauses. When every copy that the records count on that node was
@@ -55,10 +55,10 @@
 //   - Clocks only decide when to try. Apply checks every proposal against replicated state.
 //   - A slow node delays no other one: each has at most one ping, one batch of orders and
 //     one walk in progress.
-//   - The leader forgets an order when its batch ends without an answer, and a while after
-//     its answer. If the state still requires the order, it is planned and sent again. Only
+//   - The leader forgets an order when its batch ends without a response, and a while after
+//     its response. If the state still requires the order, it is planned and sent again. Only
 //     the log says that something is done.
 //   - While the metadata knows that it was rolled back, nothing is planned, sent or
 //     proposed until an operator starts a generation. The server's log says so once.
-//   - An answer or a page counts only if it comes from the node that was asked.
+//   - A response or a page counts only if it comes from the node that was asked.
 package dispatch

@@ -15,9 +15,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Bounds of a dry run's answer.
+// Bounds of a dry run's response.
 const (
-	// MaxPlanSteps bounds the steps that an answer lists. Waiting work is counted up to
+	// MaxPlanSteps bounds the steps that a response lists. Waiting work is counted up to
 	// MaxPlanCount.
 	MaxPlanSteps = 1000
 	MaxPlanCount = 10_000
@@ -74,7 +74,7 @@ func (d *Dispatcher) Plan(ctx context.Context, q *pb.WorkPlanRequest) (*pb.WorkP
 }
 
 // ExplainBlock fills in what the leader knows about a block: the nodes that have an order
-// for it in progress, the nodes that do not answer, and the one thing that progress waits
+// for it in progress, the nodes that do not respond, and the one thing that progress waits
 // for.
 func (d *Dispatcher) ExplainBlock(ctx context.Context, h protocol.Hash, ans *pb.ExplainAnswer) error {
 	return d.readWithObservation(ctx, func(r state.Reader, obs schedule.Observation) (err error) {
@@ -102,8 +102,8 @@ func (l *leading) healthSight(n protocol.NodeID) health.Sight {
 	return health.Sight{Silent: l.cfg.Now().Sub(s.Since)}
 }
 
-// IsAnswering reports whether a node answers the pings of this leadership. A node that was
-// not asked yet counts as answering, and so does every node on a server that is not the
+// IsAnswering reports whether a node responds to the pings of this leadership. A node that was
+// not asked yet counts as responding, and so does every node on a server that is not the
 // leader.
 func (d *Dispatcher) IsAnswering(node protocol.NodeID) bool { return d.Observed(node).Reachable }
 

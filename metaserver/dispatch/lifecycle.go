@@ -63,7 +63,7 @@ type walkProgress struct {
 	running bool
 	rules   *state.Lifecycle
 	cursor  *pb.LifecycleCursor
-	// partial says that the present rules have not seen the rows before the cursor.
+	// partial says that the current rules have not seen the rows before the cursor.
 	partial bool
 	// isSaved says that the log has a cursor. saveAt, by the monotonic clock, is when it gets the next one.
 	isSaved bool
@@ -120,7 +120,7 @@ func (w *bucketWalk) addCursor(q *record.Expire, next *pb.LifecycleCursor) *reco
 	return &record.Expire{Bucket: w.bucket, Items: q.GetItems(), Cursor: cmp.Or(next, &pb.LifecycleCursor{})}
 }
 
-// chooseWalk returns the walk whose turn it is, with the bucket's present rules, or nil if none may take a step.
+// chooseWalk returns the walk whose turn it is, with the bucket's current rules, or nil if none may take a step.
 func (l *leading) chooseWalk(r state.Reader, cluster *record.Cluster, elapsed int64) (*bucketWalk, error) {
 	e := &l.expiry
 	e.mu.Lock()

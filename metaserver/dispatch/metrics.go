@@ -21,7 +21,7 @@ type metrics struct {
 	expiries *prometheus.CounterVec
 	// scheduled counts the snapshots that schedules have taken and pruned.
 	scheduled *prometheus.CounterVec
-	// Orders are counted by kind, answers by outcome, batches by the kind of their error,
+	// Orders are counted by kind, responses by outcome, batches by the kind of their error,
 	// and commands by name.
 	orders, answers, batches, commands *prometheus.CounterVec
 }
@@ -66,7 +66,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	return m
 }
 
-// countBatch counts one batch and its answers.
+// countBatch counts one batch and its responses.
 func (m *metrics) countBatch(q *pb.OrdersRequest, ans *pb.OrdersAnswer, err error) {
 	m.batches.WithLabelValues(protocol.KindOf(err).String()).Inc()
 	for _, o := range q.Orders {

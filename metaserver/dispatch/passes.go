@@ -34,7 +34,7 @@ type pass struct {
 	// from is the hash after which the next section begins, and ready are the walks that wait for it.
 	from  protocol.Hash
 	ready []*nodememory.Walk
-	// busy counts the walks that have been in the present section since begun. Each then sends itself to
+	// busy counts the walks that have been in the current section since begun. Each then sends itself to
 	// back, or nil if it has left the pass.
 	busy  int
 	begun time.Time
@@ -94,7 +94,7 @@ func (l *leading) followSection(ctx context.Context, w *nodememory.Walk, back ch
 	}
 }
 
-// gatherWalks waits until the next section is due. It returns false if the pass has ended.
+// gatherWalks waits until the next section is due. It returns false if the pass has expired.
 func (p *pass) gatherWalks(ctx context.Context) bool {
 	var late <-chan time.Time
 	for p.busy > 0 || len(p.joins) > 0 || len(p.ready) == 0 && p.joins != nil {

@@ -46,7 +46,7 @@ func planPings(nodes []*pb.BlockNode, open func(protocol.NodeID) bool) []ping {
 // Sighting is what the pings of this leadership have shown of one node. It is an
 // observation, good for people and for deciding what to try.
 type Sighting struct {
-	// Reachable: the node answers. One that was not asked yet counts as reachable.
+	// Reachable: the node responds. One that was not asked yet counts as reachable.
 	Reachable bool
 	// Since is when Reachable last changed. If it never did, Since is when the node was
 	// first asked, and zero before that.
@@ -69,7 +69,7 @@ type Sighting struct {
 	Devices []uint64
 	// SealsClaims means that the node proves which claims are its own (package access).
 	SealsClaims bool
-	// LacksPieces means that the node has answered, and does not know the orders for stripes.
+	// LacksPieces means that the node has responded, and does not know the orders for stripes.
 	LacksPieces bool
 	// Scrub says how far the working disks are verified; nil if the node has not reported
 	// it.
@@ -117,7 +117,7 @@ func (s *Sighting) Describe(n *pb.BlockNode) {
 }
 
 // checkDisks returns an error if no disk of the node works. Then the node can store and
-// read nothing, although it answers.
+// read nothing, although it responds.
 func checkDisks(st *pb.BlockserverStatus) error {
 	for _, d := range st.GetDisks() {
 		if d.GetFailure() == "" {
@@ -170,7 +170,7 @@ func (s *sight) beginPing(n protocol.NodeID, now time.Time) {
 	s.seen[n].open = true
 }
 
-// endPing records an answer, or that none came. It returns whether the node is reachable
+// endPing records a response, or that none came. It returns whether the node is reachable
 // and whether that has changed.
 func (s *sight) endPing(n protocol.NodeID, st *pb.BlockserverStatus, err error, now time.Time) (changed, reachable bool) {
 	s.mu.Lock()
@@ -193,7 +193,7 @@ func (s *sight) endPing(n protocol.NodeID, st *pb.BlockserverStatus, err error, 
 	return before != at.Reachable, at.Reachable
 }
 
-// countUnreachable counts the nodes that do not answer.
+// countUnreachable counts the nodes that do not respond.
 func (s *sight) countUnreachable() (count int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -206,7 +206,7 @@ func (s *sight) countUnreachable() (count int) {
 }
 
 // pingNodes pings all nodes once in each round. A slow node is pinged again only after its
-// answer, and does not delay others.
+// response, and does not delay others.
 func (l *leading) pingNodes(ctx context.Context) {
 	var asking sync.WaitGroup
 	defer asking.Wait()

@@ -204,9 +204,9 @@ func (l *leading) currentRisk(r state.Reader) (schedule.Risk, error) {
 	return schedule.BoundRisk(c, nodes, append(obs.UnreliableNodes(), listUncleaned(nodes)...)), err
 }
 
-// DescribeCluster adds to s what this leader has observed: which nodes answer, and the number
+// DescribeCluster adds to s what this leader has observed: which nodes respond, and the number
 // of blocks with too few readable copies. Both come from the same leadership, because the
-// number says nothing before the nodes have answered. A server that does not lead has observed
+// number says nothing before the nodes have responded. A server that does not lead has observed
 // nothing, and only knows the blocks with too few counted copies. It returns NotLeader if
 // level is linearizable.
 func (d *Dispatcher) DescribeCluster(ctx context.Context, level pb.Level, s *pb.ClusterStatus) error {

@@ -17,7 +17,7 @@ import (
 const failuresBeforeWarning = 3
 
 // sendBatch sends one batch to its node, proposes the commands that follow from the
-// answers, and makes the node free for the next batch. If there is no answer, the batch is
+// responses, and makes the node free for the next batch. If there is no response, the batch is
 // forgotten, and its orders are planned again.
 func (l *leading) sendBatch(ctx context.Context, b *nodememory.Batch, pace int, mayYield bool) {
 	q := &pb.OrdersRequest{
@@ -46,7 +46,7 @@ func (l *leading) sendBatch(ctx context.Context, b *nodememory.Batch, pace int, 
 	l.StartRound()
 }
 
-// proposeResults turns answers into log commands, proposes them, and queues suspect copies
+// proposeResults turns responses into log commands, proposes them, and queues suspect copies
 // for verification.
 func (l *leading) proposeResults(ctx context.Context, n protocol.NodeID, sent []*pb.Order, answers []*pb.OrderAnswer) error {
 	if len(answers) == 0 {

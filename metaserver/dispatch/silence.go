@@ -11,7 +11,7 @@ import (
 const maxWhySilent = 1 << 10
 
 // WhySilent says why a server counts as silent, and after "; " what helps. err is that of a request to it. The result is
-// empty if err only says that no answer came.
+// empty if err only says that no response came.
 func WhySilent(err error) string {
 	why := explainSilence(err)
 	return strings.ToValidUTF8(why[:min(len(why), maxWhySilent)], "")

@@ -43,7 +43,7 @@ func planUnreference(work []state.UnreferenceWork) *record.Unreference {
 	return &plan
 }
 
-// unreference takes back the references of ended objects until none are left, then waits
+// unreference takes back the references of deleted or replaced objects until none are left, then waits
 // for more.
 func (l *leading) unreference(ctx context.Context) {
 	var from protocol.Version

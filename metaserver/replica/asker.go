@@ -13,8 +13,8 @@ import (
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 )
 
-// asker asks one member. The round that runs does so itself, or sets a question for the
-// asker's goroutine. A new question replaces one that waits.
+// asker asks one member. The round that runs does so itself, or sets a request for the
+// asker's goroutine. A new request replaces one that waits.
 type asker struct {
 	server raft.Server
 	next   chan uint64
@@ -22,12 +22,12 @@ type asker struct {
 
 	mu sync.Mutex
 	// conn is the connection to the member, unless the asker's goroutine uses it. asked is the
-	// round of a question on it that is not answered yet.
+	// round of a request on it that is not answered yet.
 	conn  *link.TermConn
 	asked uint64
 }
 
-// ask sends the question of a round to a member that has an unused connection.
+// ask sends the request of a round to a member that has an unused connection.
 func (a *asker) ask(serial uint64) (sent bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -42,7 +42,7 @@ func (a *asker) ask(serial uint64) (sent bool) {
 	return true
 }
 
-// receive returns the answer to the question that ask has sent. If the answer takes too long, the
+// receive returns the response to the request that ask has sent. If the response takes too long, the
 // connection stays, and the asker's goroutine can still receive it.
 func (a *asker) receive() (link.TermAnswer, error) {
 	a.mu.Lock()
@@ -67,7 +67,7 @@ func (a *asker) dropConn() {
 	}
 }
 
-// takeConn returns the connection, or nil, and the round of its open question.
+// takeConn returns the connection, or nil, and the round of its open request.
 func (a *asker) takeConn() (conn *link.TermConn, asked uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -75,7 +75,7 @@ func (a *asker) takeConn() (conn *link.TermConn, asked uint64) {
 	return conn, a.asked
 }
 
-// keepConn gives back a connection whose questions were answered.
+// keepConn gives back a connection whose requests were answered.
 func (a *asker) keepConn(conn *link.TermConn) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -103,8 +103,8 @@ func (r *rounds) stopGoneAskers(others []raft.Server) {
 	}
 }
 
-// setQuestion sets the next question, and replaces one that waits.
-func (a *asker) setQuestion(serial uint64) {
+// setRequest sets the next request, and replaces one that waits.
+func (a *asker) setRequest(serial uint64) {
 	select {
 	case <-a.next:
 	default:
@@ -112,7 +112,7 @@ func (a *asker) setQuestion(serial uint64) {
 	a.next <- serial
 }
 
-// runAsker asks one member every question that is set. It uses one connection until that
+// runAsker asks one member every request that is set. It uses one connection until that
 // breaks.
 func (r *rounds) runAsker(a *asker) {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -133,15 +133,15 @@ func (r *rounds) runAsker(a *asker) {
 	for {
 		select {
 		case serial := <-a.next:
-			r.askUntilAnswered(ctx, a, serial)
+			r.askUntilResponse(ctx, a, serial)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// askUntilAnswered repeats a question until the member answers or a newer question waits.
-func (r *rounds) askUntilAnswered(ctx context.Context, a *asker, serial uint64) {
+// askUntilResponse repeats a request until the member responds or a newer request waits.
+func (r *rounds) askUntilResponse(ctx context.Context, a *asker, serial uint64) {
 	conn, asked := a.takeConn()
 	for first := true; ctx.Err() == nil && (first || len(a.next) == 0); first = false {
 		if !first {

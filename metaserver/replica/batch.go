@@ -18,7 +18,7 @@ const commandTag = 1<<3 | 2
 const (
 	// maxBatchRows bounds the rows of one entry, as state.EstimateRows counts them. That
 	// estimate leaves out the requests that a session remembers, so the bound leaves room for
-	// them. If an entry still touches too many rows, apply answers Busy.
+	// them. If an entry still touches too many rows, apply returns Busy.
 	maxBatchRows = protocol.MaxEntryRows - protocol.SessionWindow
 	// maxGather bounds how long commands wait for those of callers that were just answered.
 	maxGather = 10 * time.Millisecond
@@ -29,13 +29,13 @@ const (
 // batcher packs commands into log entries. Every entry costs each member several syncs and
 // the same processor time however few commands it has, so commands share entries:
 //
-//   - While raft has an entry, commands gather for the next one. It goes before the answer
+//   - While raft has an entry, commands gather for the next one. It goes before the response
 //     only if it is half full.
 //   - Callers that were just answered often have their next command ready at once. An entry
 //     waits for them, but never longer than half the time that the last one took. Without
 //     that, callers split into two groups that take turns, and each waits for the other.
 //
-// The outcome of a command is unknown only if raft has got its entry and has not answered.
+// The outcome of a command is unknown only if raft has got its entry and has not responded.
 type batcher struct {
 	apply    func(entry []byte) raft.ApplyFuture
 	inFlight int

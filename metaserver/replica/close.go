@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// fail takes the replica out of service, because its answers can no longer be trusted. Its port
+// fail takes the replica out of service, because its responses can no longer be trusted. Its port
 // closes, so that the others elect a leader, and OnFatal is called once. Only Close remains to be
 // done.
 func (r *Replica) fail(err error) {

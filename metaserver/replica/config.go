@@ -101,7 +101,7 @@ type Config struct {
 	LogInSegments bool
 
 	// OnFatal is called once, on a goroutine of its own, when this replica has stopped
-	// answering for good. The reason is a failed write or sync, or a state that differs
+	// responding for good. The reason is a failed write or sync, or a state that differs
 	// from the majority's. The process should exit then; a new start reads the disk again.
 	OnFatal func(error)
 	// OnRemoved is called once, on a goroutine of its own, when the group has removed this

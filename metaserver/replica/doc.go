@@ -9,7 +9,7 @@
 //  1. Propose queues the command.
 //  2. The batcher packs the waiting commands into one log entry (record.Entry, which is a
 //     sequence of commands) and hands it to raft. Commands gather for the next entry until
-//     raft has answered, unless they fill half of it earlier.
+//     raft has responded, unless they fill half of it earlier.
 //  3. Raft stores the entry on this member (package logstore) and on a majority of members
 //     (package link is the port).
 //  4. The applier, a single goroutine, gives the entry to state.Machine, which writes one
@@ -34,7 +34,7 @@
 //
 // # Linearizable reads
 //
-// A leader of term T may answer a read if two conditions hold. First, it has applied an
+// A leader of term T may serve a read if two conditions hold. First, it has applied an
 // entry of its own term; Leadership says that it leads only after that. Second, after the
 // read has arrived, a majority of voters, the leader included, says that its current term
 // is still not higher than T. This is why:
@@ -52,10 +52,10 @@
 //     which it has applied.
 //
 // Therefore the leader's applied state is new enough at any moment after the voters have
-// answered. No clock is used, and nothing is written. Raft's own VerifyLeader is not
+// responded. No clock is used, and nothing is written. Raft's own VerifyLeader is not
 // enough, because it also counts acknowledgements that were given before the read arrived.
-// Asking voters until a majority has answered is called a round. Reads that arrive together
-// share a round, and a round never counts an answer to an older question.
+// Asking voters until a majority has responded is called a round. Reads that arrive together
+// share a round, and a round never counts a response to an older request.
 //
 // # Invariants
 //
@@ -64,17 +64,17 @@
 //   - *seen before told*: a proposer gets its result only when every later View on this
 //     member shows the effect.
 //   - *fail-stop*: after a failed write or sync, or if its state differs from the
-//     majority's, this member answers nobody any more. Its port is closed, and OnFatal is
+//     majority's, this member responds to nobody any more. Its port is closed, and OnFatal is
 //     called once.
 //   - *removed by the log*: a member is told that it was removed only if a committed
 //     configuration shows it. That is the configuration in the member's own log, or the one
-//     of a leader that has confirmed its leadership after the question (watch.go). A member
+//     of a leader that has confirmed its leadership after the request (watch.go). A member
 //     that is told so ends, and its folder is wiped. So a change that may still be lost is
 //     not enough. A member is told the same if it lacks entries that it has acknowledged to
 //     this leader in the leader's term. Its folder is an older copy, and it has forgotten
 //     votes as well (link.Ledger).
 //   - *a member is its id*: a member is known by its id, and never by its address. Votes,
-//     answers and calls name ids. So a member may come back at any address (places.go,
+//     responses and calls name ids. So a member may come back at any address (places.go,
 //     move.go), and a server that comes back without its folder is a new member
 //     (replace.go).
 //   - *bounded*: proposals, reads, entries in flight, connections, calls and snapshots have
@@ -82,7 +82,7 @@
 //
 // These choices differ from raft's defaults, or must stay as they are:
 //
-//   - There is no pipelining (MaxRPCsInFlight is 1), because calls and answers would
+//   - There is no pipelining (MaxRPCsInFlight is 1), because calls and responses would
 //     interleave.
 //   - Heartbeats change the term only on raft's main loop, and a deposed leader sends no
 //     entries (package link).

@@ -28,7 +28,7 @@ type engine struct {
 	replacing sync.WaitGroup
 }
 
-// raftNode returns the present raft.
+// raftNode returns the current raft.
 func (r *Replica) raftNode() *raft.Raft { return r.engine.raft.Load() }
 
 // startRaft starts raft on the folder as it is now.
@@ -55,7 +55,7 @@ func (r *Replica) startRaft() error {
 	return nil
 }
 
-// replaceRaft is called by the applier of the present raft. That raft must not reach other
+// replaceRaft is called by the applier of the current raft. That raft must not reach other
 // members any more, so the port is closed until the next one runs.
 func (r *Replica) replaceRaft() {
 	r.cfg.Logger.Warn("the local log has diverged from the leader's snapshot; raft restarts from the snapshot")

@@ -29,7 +29,7 @@ type fsm struct {
 	// fatal ends the replica. healthy returns the error afterwards.
 	fatal   func(error)
 	healthy func() error
-	// replace stops the present raft and starts a new one. Until that runs, the port is
+	// replace stops the current raft and starts a new one. Until that runs, the port is
 	// closed.
 	replace func()
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft's Shutdown leaves two kinds of futures without an answer: those of committed entries
+// Raft's Shutdown leaves two kinds of futures without a response: those of committed entries
 // that still wait for the applier, barriers and changes of the group included, and a transfer
 // of leadership that the main loop has not taken yet. Their Error blocks for ever. So every
 // wait for a future goes through await or endWith. The exceptions are the futures that raft
@@ -15,7 +15,7 @@ import (
 
 // endWith makes f.Error return raft.ErrRaftShutdown when ended closes. Raft's futures have the
 // field ShutdownCh for that. Raft 1.7.3 sets it only in those that it waits for itself, and
-// does not export their types. A future without the field has its answer already.
+// does not export their types. A future without the field has its response already.
 func endWith[F raft.Future](f F, ended chan struct{}) F {
 	if v := reflect.Indirect(reflect.ValueOf(f)); v.Kind() == reflect.Struct {
 		if field := v.FieldByName("ShutdownCh"); field.CanSet() {

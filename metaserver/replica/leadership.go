@@ -124,7 +124,7 @@ func (l *leadership) set(to Leadership) {
 	l.out <- to
 }
 
-// current returns the present Leadership and a channel that closes when it changes.
+// current returns the current Leadership and a channel that closes when it changes.
 func (l *leadership) current() (Leadership, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

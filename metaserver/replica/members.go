@@ -47,7 +47,7 @@ type Status struct {
 	// Entries and Commands count what this member has proposed: commands divided
 	// by entries is the mean batch.
 	Entries, Commands uint64
-	// Fatal is why the replica has stopped answering; empty while it works.
+	// Fatal is why the replica has stopped responding; empty while it works.
 	Fatal string
 }
 
@@ -63,7 +63,7 @@ type SnapshotStatus struct {
 // caughtUp is how many entries a new member may still lack when it gets its vote.
 const caughtUp = 64
 
-// askAgain bounds the pause between two questions to a member.
+// askAgain bounds the pause between two requests to a member.
 const askAgain = 100 * time.Millisecond
 
 // spreadShare limits how long a request waits until the other voters know a new voter. The
@@ -170,7 +170,7 @@ func (r *Replica) addVoter(ctx context.Context, id, raftAddress string, prev uin
 	return nil
 }
 
-// awaitEntryAtVoters waits until every voter that answers has the entry at index, which
+// awaitEntryAtVoters waits until every voter that responds has the entry at index, which
 // makes a new voter. In raft, a voter rejects a candidate that is not a voter according to
 // the rejecting voter's log. So if only the leader and the new voter have the entry, and
 // the leader is lost, the others could elect nobody until the leader is back. Nothing would
@@ -193,7 +193,7 @@ func (r *Replica) awaitEntryAtVoters(ctx context.Context, index uint64) {
 }
 
 // awaitEntryAt asks a member until its log has the entry at index. It returns an error if
-// the member does not answer.
+// the member does not respond.
 func (r *Replica) awaitEntryAt(ctx context.Context, s raft.Server, index uint64) error {
 	for {
 		if err := r.checkLeading(); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// MoveMember writes a member's new address to the configuration. The member has to answer
+// MoveMember writes a member's new address to the configuration. The member has to respond
 // at that address. This excludes mistakes and other servers. The change leaves the set of
 // voters as it is. So a majority is the same for members that know the new address and for
 // those that do not.
@@ -33,7 +33,7 @@ func (r *Replica) giveAddress(ctx context.Context, id, address string) error {
 	if string(member.Address) == address || member.ID == "" && holder.ID == "" {
 		return nil
 	}
-	if err := r.checkAnswersAt(ctx, id, address); err != nil {
+	if err := r.checkRespondsAt(ctx, id, address); err != nil {
 		return err
 	}
 	if member.ID != "" && r.isRunningTwice(ctx, id, address, string(member.Address)) {
@@ -58,10 +58,10 @@ func (r *Replica) giveAddress(ctx context.Context, id, address string) error {
 	return r.changeAddress(ctx, member, address, index)
 }
 
-// checkAnswersAt checks that member id answers at address, and not another server. If id is
-// this leader itself, it may also get no answer, because not every network lets a server
+// checkRespondsAt checks that member id responds at address, and not another server. If id is
+// this leader itself, it may also get no response, because not every network lets a server
 // call itself.
-func (r *Replica) checkAnswersAt(ctx context.Context, id, address string) error {
+func (r *Replica) checkRespondsAt(ctx context.Context, id, address string) error {
 	limit := r.cfg.DialTimeout
 	if id == r.id {
 		limit = r.cfg.HeartbeatTimeout
@@ -80,7 +80,7 @@ func (r *Replica) checkAnswersAt(ctx context.Context, id, address string) error 
 	return c.Close()
 }
 
-// isRunningTwice reports whether two processes answer for a member, one at each address. A single
+// isRunningTwice reports whether two processes respond for a member, one at each address. A single
 // process may have both addresses.
 func (r *Replica) isRunningTwice(ctx context.Context, id, now, before string) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.HeartbeatTimeout)

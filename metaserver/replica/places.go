@@ -13,7 +13,7 @@ import (
 // a new configuration. So members tell each other their addresses (LearnAddress) until
 // there is a leader.
 //
-// A wrong address does no harm: whoever dials a member by its id accepts no answer from
+// A wrong address does no harm: whoever dials a member by its id accepts no response from
 // another one (package link, *the right member*).
 type places struct {
 	mu   sync.Mutex
@@ -30,7 +30,7 @@ type place struct {
 }
 
 // AddressesOf lists the known addresses of a member's Raft port. The configured one comes
-// first, because a copy of the member's folder that was started elsewhere must not answer
+// first, because a copy of the member's folder that was started elsewhere must not respond
 // for the member.
 func (r *Replica) AddressesOf(id string) (out []string) {
 	p := r.knownPlace(id)
@@ -57,7 +57,7 @@ func (r *Replica) LearnAddress(id, address string) {
 	r.places.last[id] = p
 }
 
-// CheckAnswers returns nil if a member answers before ctx ends. It keeps the connection for the
+// CheckAnswers returns nil if a member responds before ctx ends. It keeps the connection for the
 // next check, because a TLS handshake each time would be most of the work of an idle group.
 func (r *Replica) CheckAnswers(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.DialTimeout)

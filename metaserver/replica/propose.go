@@ -34,7 +34,7 @@ type outcome struct {
 //	Busy            not done: the queue is full
 //	Full            not done: a metaserver's disk has no room for it (room.go)
 //	TooLarge        not done, ever: the command alone is above MaxEntrySize
-//	Canceled        not done: ctx ended before the command was handed to raft
+//	Canceled        not done: ctx was done before the command was handed to raft
 //	Unavailable     not done: leadership is moving, or the replica is closing
 //	UnknownOutcome  perhaps done, now or later
 func (r *Replica) Propose(ctx context.Context, cmd *record.Command) (*record.Result, error) {

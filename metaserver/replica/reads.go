@@ -60,7 +60,7 @@ func (r *Replica) viewAfter(ctx context.Context, wait func(context.Context) erro
 
 var errReadTimeout = protocol.Errorf(protocol.Unavailable, "this metaserver could not serve the read in time; try again")
 
-// readError turns the error of an ended context into a protocol.Error.
+// readError turns the error of a context that is done into a protocol.Error.
 func readError(err error) error {
 	switch {
 	case errors.Is(err, context.Canceled):

@@ -15,11 +15,11 @@ import (
 // has lost its entries and votes, so it must not act as the old member. The leader lets it
 // replace the old one in four steps, each committed before the next begins:
 //
-//   1. The newcomer answers at the address, so the old member does not. The old member
+//   1. The newcomer responds at the address, so the old member does not. The old member
 //      loses the address and gets a placeholder (addressNowhere), which also names the
 //      newcomer.
 //   2. The newcomer follows without a vote until it has caught up.
-//   3. The old member is removed if it still answers at no address. If it has only moved,
+//   3. The old member is removed if it still responds at no address. If it has only moved,
 //      it has told the leader so by now, has its new address, and stays.
 //   4. The newcomer gets its vote.
 //
@@ -60,7 +60,7 @@ func replacedBy(servers []raft.Server, id string) (out []raft.Server) {
 // Safety does not depend on this wait.
 const silentBefore = 3
 
-// RemoveReplaced removes the members whose address id has taken, unless they answer elsewhere.
+// RemoveReplaced removes the members whose address id has taken, unless they respond elsewhere.
 func (r *Replica) RemoveReplaced(ctx context.Context, id string) error {
 	for _, old := range replacedBy(r.servers(), id) {
 		gone, err := r.isSilentFor(ctx, string(old.ID), silentBefore*r.cfg.Pace)
@@ -81,7 +81,7 @@ func (r *Replica) RemoveReplaced(ctx context.Context, id string) error {
 	return nil
 }
 
-// isSilentFor reports whether a member answers at none of its known addresses for this
+// isSilentFor reports whether a member responds at none of its known addresses for this
 // long.
 func (r *Replica) isSilentFor(ctx context.Context, id string, long time.Duration) (bool, error) {
 	if id == r.id {
@@ -101,7 +101,7 @@ func (r *Replica) isSilentFor(ctx context.Context, id string, long time.Duration
 	return true, nil
 }
 
-// Electorate is how many voters a group has, and how many of them answer.
+// Electorate is how many voters a group has, and how many of them respond.
 type Electorate struct{ Voters, Answering int }
 
 // Spare returns how many more voters may stop before the group cannot work any more. If it
@@ -109,7 +109,7 @@ type Electorate struct{ Voters, Answering int }
 func (e Electorate) Spare() int { return e.Answering - (e.Voters/2 + 1) }
 
 // CheckRemoval counts the voters that would be left without member id. It returns
-// PreconditionFailed if those that answer are not a majority.
+// PreconditionFailed if those that respond are not a majority.
 func (r *Replica) CheckRemoval(ctx context.Context, id string) (Electorate, error) {
 	e := r.CountVoters(ctx, id)
 	if e.Spare() < 0 {
@@ -118,7 +118,7 @@ func (r *Replica) CheckRemoval(ctx context.Context, id string) (Electorate, erro
 	return e, nil
 }
 
-// CountVoters asks all voters whether they answer. It leaves out one member, whose id is
+// CountVoters asks all voters whether they respond. It leaves out one member, whose id is
 // the argument without.
 func (r *Replica) CountVoters(ctx context.Context, without string) (e Electorate) {
 	ctx, cancel := context.WithTimeout(ctx, 2*r.cfg.HeartbeatTimeout)

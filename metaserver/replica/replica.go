@@ -42,7 +42,7 @@ type Replica struct {
 	watcher   watcher
 	places    places
 
-	// failure is the reason why the replica answers nothing any more. ended is closed
+	// failure is the reason why the replica no longer responds. ended is closed
 	// together with it, and at the end of Close.
 	failure atomic.Pointer[error]
 	closing atomic.Bool
@@ -264,7 +264,7 @@ func (r *Replica) startPortAndRaft() (err error) {
 	return nil
 }
 
-// termAnswer returns this member's answer for the rounds of other members. The term in the
+// termAnswer returns this member's response for the rounds of other members. The term in the
 // log store is never below raft's own, and is durable before this member votes in it.
 func (r *Replica) termAnswer() link.TermAnswer {
 	last, _ := r.logs.LastIndex()

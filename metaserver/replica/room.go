@@ -19,7 +19,7 @@ import (
 //
 //   - Short of space: the leader refuses commands that make the state grow. Reads and
 //     deletes still work, and deletes free space. The leader considers every member that
-//     answers, because the smallest disk limits the group.
+//     responds, because the smallest disk limits the group.
 //   - No space: the member writes only what it must. A leader proposes nothing, and hands
 //     leadership to a member that has space. A follower closes its connections before its
 //     disk is full, and catches up when it has space again. The group goes on without it,
@@ -175,7 +175,7 @@ func (r *Replica) explainShortage(now *rooms) string {
 	return ""
 }
 
-// watchRoom checks the disk on a goroutine of its own, because a disk may answer slowly.
+// watchRoom checks the disk on a goroutine of its own, because a disk may respond slowly.
 func (r *Replica) watchRoom() {
 	w := &r.watcher.room
 	if r.checkServing() != nil || !w.measuring.TryLock() {

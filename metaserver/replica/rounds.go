@@ -19,7 +19,7 @@ import (
 // share the next one, so that every round starts after its reads have arrived.
 //
 // One of the reads runs the round itself, because waking other goroutines takes longer than
-// the question. If not enough members answer at once, runSlowRounds takes over.
+// the request. If not enough members respond at once, runSlowRounds takes over.
 type rounds struct {
 	id     string
 	layer  *link.Layer
@@ -27,8 +27,8 @@ type rounds struct {
 	voters func() []raft.Server
 	// ownTerm is this member's current term.
 	ownTerm func() uint64
-	// limit bounds a round, and ask bounds one question. redial is the pause before a
-	// question is repeated.
+	// limit bounds a round, and ask bounds one request. redial is the pause before a
+	// request is repeated.
 	limit, ask, redial time.Duration
 
 	mu sync.Mutex
@@ -47,15 +47,15 @@ type rounds struct {
 	askers  map[string]*asker
 	answers chan answer
 	serial  uint64
-	// prompt has the ids of the members that were the first to answer, when all were asked.
+	// prompt has the ids of the members that were the first to respond, when all were asked.
 	prompt []string
 }
 
 // promptly is how long a round waits for the members that it asks first, before it asks
-// all. Most answers take well under a millisecond.
+// all. Most responses take well under a millisecond.
 const promptly = 2 * time.Millisecond
 
-// errNotPrompt means that members did not answer promptly, or have no connection yet.
+// errNotPrompt means that members did not respond promptly, or have no connection yet.
 var errNotPrompt = errors.New("not enough members responded promptly")
 
 // round is one check whether this member still leads, shared by all reads that wait for it.
@@ -67,7 +67,7 @@ type round struct {
 	turn chan struct{}
 }
 
-// answer is a member's answer to the question of the round with the number serial.
+// answer is a member's response to the request of the round with the number serial.
 type answer struct {
 	id     string
 	serial uint64
@@ -162,9 +162,9 @@ func (r *rounds) runSlowRounds() {
 	}
 }
 
-// question is what a round asks: whether need of the other voters have no term above term.
+// termRequest is what a round asks: whether need of the other voters have no term above term.
 // moved closes when this member's leadership changes.
-type question struct {
+type termRequest struct {
 	term   uint64
 	others []raft.Server
 	need   int
@@ -173,7 +173,7 @@ type question struct {
 
 // confirmLeadership runs one round. It succeeds if this member leads, has applied an entry
 // of its term, and a majority of voters, itself included, has no higher term.
-func (r *rounds) confirmLeadership(ask func(question) error) error {
+func (r *rounds) confirmLeadership(ask func(termRequest) error) error {
 	lead, moved := r.lead.current()
 	if !lead.Leader {
 		return errNotLeader()
@@ -183,7 +183,7 @@ func (r *rounds) confirmLeadership(ask func(question) error) error {
 		return err
 	}
 	r.stopGoneAskers(others)
-	if err := ask(question{lead.Term, others, need, moved}); err != nil {
+	if err := ask(termRequest{lead.Term, others, need, moved}); err != nil {
 		return err
 	}
 	if r.ownTerm() != lead.Term {
@@ -213,10 +213,10 @@ func (r *rounds) otherVoters() (others []raft.Server, need int, err error) {
 	return others, voters / 2, nil
 }
 
-// askPromptMembers asks only as many members as it needs, because each question costs
-// processor time on both members. It begins with those that were the first to answer, and
+// askPromptMembers asks only as many members as it needs, because each request costs
+// processor time on both members. It begins with those that were the first to respond, and
 // asks and waits on this goroutine. Its error is errNotPrompt if that is not enough.
-func (r *rounds) askPromptMembers(q question) error {
+func (r *rounds) askPromptMembers(q termRequest) error {
 	slices.SortStableFunc(q.others, func(x, y raft.Server) int {
 		return cmp.Compare(slices.Index(r.prompt, string(y.ID)), slices.Index(r.prompt, string(x.ID)))
 	})
@@ -240,11 +240,11 @@ func (r *rounds) askPromptMembers(q question) error {
 	return nil
 }
 
-// askAllMembers asks all members at the same time until enough have answered. It counts each
+// askAllMembers asks all members at the same time until enough have responded. It counts each
 // member once.
-func (r *rounds) askAllMembers(q question) error {
+func (r *rounds) askAllMembers(q termRequest) error {
 	for _, s := range q.others {
-		r.askerFor(s).setQuestion(r.serial)
+		r.askerFor(s).setRequest(r.serial)
 	}
 	limit := time.NewTimer(r.limit)
 	defer limit.Stop()

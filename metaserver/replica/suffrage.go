@@ -43,7 +43,7 @@ func membersOf(servers []raft.Server) (out []Member) {
 	return out
 }
 
-// AskCaughtUp asks all members of c at once. The result has those that answer, and says whether each has
+// AskCaughtUp asks all members of c at once. The result has those that respond, and says whether each has
 // caught up with this member.
 func (r *Replica) AskCaughtUp(ctx context.Context, c Configuration) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*r.cfg.HeartbeatTimeout)

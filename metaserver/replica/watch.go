@@ -219,11 +219,11 @@ func markOf(d *record.DigestResult) (link.Mark, error) {
 
 // MajorityDigest returns the digest that a majority of voters had at a mark. own is this
 // member's digest. The others apply the mark a little later, so it asks them until a
-// majority has given the same answer. Errors:
+// majority has given the same response. Errors:
 //
-//	Corrupt      the answers differ and none has a majority, although all have answered or
-//	             ctx has ended
-//	Unavailable  ctx has ended and no answer differs, or there is another mark now, or the
+//	Corrupt      the responses differ and none has a majority, although all have responded or
+//	             ctx is done
+//	Unavailable  ctx is done and no response differs, or there is another mark now, or the
 //	             builds of too many members do not support this request
 //
 // Marks are compared by the index of their entry, because a state that differs may have
@@ -261,16 +261,16 @@ func (r *Replica) MajorityDigest(ctx context.Context, own *record.DigestResult) 
 	}
 }
 
-// poll has the members' answers about one mark.
+// poll has the members' responses about one mark.
 type poll struct {
 	said map[string]link.Mark
 	// mute are members whose build does not support this request.
 	mute map[string]bool
-	// votes counts the answers of members that are voters now.
+	// votes counts the responses of members that are voters now.
 	votes map[link.Mark]int
 }
 
-// countVotes counts the answers. It returns the voters that may still answer, and the
+// countVotes counts the responses. It returns the voters that may still respond, and the
 // number of all voters. Answers of members that are not voters any more do not count.
 func (p *poll) countVotes(servers []raft.Server) (silent []raft.Server, voters int) {
 	p.votes = map[link.Mark]int{}
@@ -313,7 +313,7 @@ func (p *poll) undecidedError(mine link.Mark, cause error) error {
 // build, and so older than any with one.
 func compareMarks(a, b link.Mark) int { return cmp.Compare(a.Index, b.Index) }
 
-// told is one member's answer to the question for its mark.
+// told is one member's response to the request for its mark.
 type told struct {
 	mark link.Mark
 	err  error

@@ -10,8 +10,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// InterpretAnswers turns a node's answers to orders into commands of limited size. It
-// ignores answers that match no order, and answers that would not change the state. A node
+// InterpretAnswers turns a node's responses to orders into commands of limited size. It
+// ignores responses that match no order, and responses that would not change the state. A node
 // may return orders undone, or fail as a whole. Then there is no command either, and the
 // work is planned again.
 func InterpretAnswers(r state.Reader, obs Observation, node protocol.NodeID, sent []*pb.Order, answers []*pb.OrderAnswer) ([]*record.Command, error) {
@@ -27,7 +27,7 @@ func InterpretAnswers(r state.Reader, obs Observation, node protocol.NodeID, sen
 		if o == nil {
 			continue
 		}
-		if err := s.interpretAnswer(o, a); err != nil {
+		if err := s.interpretResponse(o, a); err != nil {
 			return nil, err
 		}
 	}
@@ -39,7 +39,7 @@ func InterpretAnswers(r state.Reader, obs Observation, node protocol.NodeID, sen
 }
 
 // takeOrder returns the order with this id and removes it from the list, so that only its
-// first answer counts.
+// first response counts.
 func takeOrder(orders []*pb.Order, id uint64) *pb.Order {
 	for i, o := range orders {
 		if o != nil && o.Id == id {
@@ -68,7 +68,7 @@ type interpreter struct {
 	pieces  []*record.PieceClaim
 }
 
-func (s *interpreter) interpretAnswer(o *pb.Order, a *pb.OrderAnswer) error {
+func (s *interpreter) interpretResponse(o *pb.Order, a *pb.OrderAnswer) error {
 	h, err := protocol.HashFromBytes(o.Hash)
 	if err != nil {
 		return err
@@ -103,9 +103,9 @@ func (s *interpreter) interpretAnswer(o *pb.Order, a *pb.OrderAnswer) error {
 	return err
 }
 
-// recordDelete handles the answer to a delete order: the node has no file of the block
+// recordDelete handles the response to a delete order: the node has no file of the block
 // below the order's version t any more. It records this if the block's record still waits
-// for exactly this delete. The answer "kept" also says that the node has a copy at t or
+// for exactly this delete. The response "kept" also says that the node has a copy at t or
 // above. This is a claim, so it may add a copy to the record.
 func (s *interpreter) recordDelete(b *record.Block, o *pb.Order, a *pb.OrderAnswer) {
 	t, due := owedDelete(b, s.node)
@@ -218,7 +218,7 @@ func (s *interpreter) postponeWork(w state.DueWork, a *pb.OrderAnswer) {
 
 // IsNodeFailure reports whether an order failed because of the node that received it, or
 // for a passing reason, and not because of the block. The work of such an order is not
-// postponed. A copy order that gets no answer is not a node failure: the nodes to copy from
+// postponed. A copy order that gets no response is not a node failure: the nodes to copy from
 // are taken to be the cause, so its work is postponed.
 func IsNodeFailure(o pb.OrderKind, k protocol.Kind) bool {
 	switch k {

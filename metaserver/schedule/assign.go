@@ -102,7 +102,7 @@ func (p *planner) usableFreeNodes(s *stripe) []uint32 {
 	return slices.DeleteFunc(p.placing.FreeNodes(s.Stripe), func(node uint32) bool { return !p.makesPieces(node) })
 }
 
-// makesPieces reports whether the node answers, and knows the orders for stripes.
+// makesPieces reports whether the node responds, and knows the orders for stripes.
 func (p *planner) makesPieces(node uint32) bool {
 	n := p.obs.node(node)
 	return n != nil && n.Reachable && !n.LacksPieces && p.isMember(node)

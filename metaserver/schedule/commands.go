@@ -116,7 +116,7 @@ func (p *planner) hasWaitingStray() bool {
 // claims are below W, so W should not pass the version of an upload in flight. Each open
 // session reports a low-water mark: the session has no upload in flight below that version.
 //
-// Without open sessions the limit is the present version. Otherwise it is the lowest mark
+// Without open sessions the limit is the current version. Otherwise it is the lowest mark
 // of the sessions that may have uploads in flight, but at most YoungFrom, the version of a
 // short while ago. So a session without uploads can begin one, and has that long to commit
 // it. If the marks of all open sessions are higher than this, the lowest of them is the

@@ -14,7 +14,7 @@
 //
 // The classes of work are:
 //
-//   - redundancy: a live block has fewer counted copies than its redundancy. A node without
+//   - redundancy: a live block has fewer counted copies than its replication factor. A node without
 //     a copy gets an order to copy the block. Blocks with the fewest copies come first.
 //     Those with three or more take turns with the class move.
 //   - move: a sweep has found copies that are not where they belong. The nodes that lack a
@@ -33,7 +33,7 @@
 // Buckets with a code add four classes (docs/internals/stripes.md):
 //
 //   - code: a block has waited long enough. With k-1 others of its size it goes into a
-//     survey, whose answer begins a stripe. A block without partners is left over.
+//     survey, whose response begins a stripe. A block without partners is left over.
 //   - seal: a stripe is forming. Its nodes make their pieces. It is sealed once the newest
 //     backup knows them, or dissolved if it cannot be completed.
 //   - rebuild: a stripe lacks pieces. It takes turns with the class redundancy by strength.
@@ -44,7 +44,7 @@
 // Each plan also takes one limited step to remove the mentions of removed nodes from
 // records.
 //
-// [InterpretAnswers] turns the nodes' answers to orders into commands: what was deleted,
+// [InterpretAnswers] turns the nodes' responses to orders into commands: what was deleted,
 // copied or lost. Failed work is postponed for a time that grows with each failure and has
 // some randomness from the observation. [CompareInventory] compares a page of a node's
 // inventory with the records (reclamation.md, Stray); with a [Section], all nodes share one scan.
@@ -54,11 +54,11 @@
 //
 //   - Safe whatever is observed. A delete order (h, t) has a t at or below the block's
 //     floor, and a copy order has the version of the state that was read. A wrong clock,
-//     observation or answer costs time, never data.
+//     observation or response costs time, never data.
 //   - One at a time. No order is planned for a block on a node while another order for the
 //     same block and node is in flight.
 //   - Credit. No node gets more orders than its free slots or than the settings allow. A
-//     node that does not answer gets no orders and does not delay other nodes.
+//     node that does not respond gets no orders and does not delay other nodes.
 //   - New work before retries. Within a lane, work that has never failed comes first.
 //   - Bounded. There are named limits (Limits) for the rows that a plan reads, its orders,
 //     its commands and their items. If a plan reads only rows that cannot proceed, a cursor

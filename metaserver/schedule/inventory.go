@@ -297,7 +297,7 @@ func (w *walker) flush() {
 
 // PlanVerification makes orders to verify copies that may be bad, for example because a
 // reader got bad bytes. It leaves out copies that are not counted, copies with an order in
-// flight, and nodes that do not answer. refs must be sorted.
+// flight, and nodes that do not respond. refs must be sorted.
 func PlanVerification(r state.Reader, obs Observation, refs []Ref) ([]NodeOrders, error) {
 	pic, err := readPicture(r)
 	if err != nil {

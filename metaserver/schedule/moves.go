@@ -41,7 +41,7 @@ func (m *mover) tryMove(w state.DueWork) (verdict, error) {
 
 // moveBlock takes the next step for one marked block. First, each target without a copy
 // gets an order to copy the block (a target is a node where the block belongs). When all
-// targets have trusted copies and enough of them answer, the copies elsewhere are dropped. When the copies are in
+// targets have trusted copies and enough of them respond, the copies elsewhere are dropped. When the copies are in
 // place, a command removes the mark.
 func (m *mover) moveBlock(w state.DueWork) (verdict, error) {
 	b, ok, err := state.BlockRow(m.r, w.Hash)
@@ -227,7 +227,7 @@ func (p *planner) explainMove(h protocol.Hash, b *record.Block) (string, error) 
 	return p.explainRow(h, state.ClassMove, b.Moving-1, text)
 }
 
-// anyTakesBlocks reports whether any of the nodes answers and is not full.
+// anyTakesBlocks reports whether any of the nodes responds and is not full.
 func (p *planner) anyTakesBlocks(nodes []uint32) bool {
 	return slices.ContainsFunc(nodes, func(node uint32) bool { return p.anyReachable([]uint32{node}) && !p.isFull(node) })
 }

@@ -56,7 +56,7 @@ type batch struct {
 	recipes int
 }
 
-// openBatches sets the number of slots for each node that answers.
+// openBatches sets the number of slots for each node that responds.
 func (p *planner) openBatches() {
 	most := OrdersPerNode(p.cluster)
 	p.batches = make([]batch, len(p.obs.Nodes))
@@ -264,7 +264,7 @@ pages:
 }
 
 // canSkipGrace reports whether an unreferenced block may be condemned before its grace
-// period has ended. This is allowed while a node is full. Free space is then worth more
+// period has expired. This is allowed while a node is full. Free space is then worth more
 // than the chance that a client needs the block again and can save its upload.
 func (p *planner) canSkipGrace(w state.DueWork) bool {
 	return w.Class == state.ClassCondemn && w.Attempts == 0 && slices.ContainsFunc(p.obs.Nodes, isFullAndReachable)
@@ -295,7 +295,7 @@ func (p *planner) usesElapsedTime(class uint32) bool {
 	return class == state.ClassCondemn && p.cluster.GetSettings().GetFeatureLevel() >= 2
 }
 
-// elapsed returns the time in milliseconds that the log has counted: the leader's present
+// elapsed returns the time in milliseconds that the log has counted: the leader's current
 // value, or that of the state if it is higher.
 func (p *planner) elapsed() int64 { return max(p.obs.ElapsedMs, int64(p.cluster.GetElapsedMs())) }
 

@@ -58,7 +58,7 @@ type Node struct {
 	Incarnation protocol.Incarnation
 	// Address is where the node gets its orders, and where other nodes copy blocks from.
 	Address string
-	// Reachable says that the node answers.
+	// Reachable says that the node responds.
 	Reachable bool
 	// Full says that the node reports that it accepts no more blocks.
 	Full bool

@@ -119,8 +119,8 @@ func (p *picture) floor(b *record.Block) protocol.Version {
 }
 
 // canDrop reports whether the state machine would drop the copy on node n (reclamation.md,
-// Drop). There must be enough trusted copies for the block's redundancy on other nodes
-// where it belongs, and enough of these nodes must answer.
+// Drop). There must be enough trusted copies for the block's replication factor on other nodes
+// where it belongs, and enough of these nodes must respond.
 func (p *picture) canDrop(obs *Observation, h protocol.Hash, b *record.Block, n uint32) bool {
 	if b.GetPhase() != record.Block_LIVE || !p.isMember(n) {
 		return false

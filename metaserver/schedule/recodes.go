@@ -95,7 +95,7 @@ func (c *coder) replaceStripe(w state.DueWork) verdict {
 }
 
 // sortBlocks returns the blocks that need a stripe and can join another one now. underWay says that some other block
-// is about to get a new stripe, or may once its node answers.
+// is about to get a new stripe, or may once its node responds.
 func (c *coder) sortBlocks(s *stripe) (members []member, underWay bool) {
 	for at, b := range c.blocksOf(s)[:s.code.Data()] {
 		h, use := s.hashAt(at), s.Pieces[at].Use

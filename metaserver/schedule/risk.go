@@ -11,11 +11,11 @@ import (
 )
 
 // Risk counts the referenced blocks with fewer readable copies than wanted, and how many of
-// them cannot be read (state.Outage). A copy is readable if its node answers and it cannot be on a
+// them cannot be read (state.Outage). A copy is readable if its node responds and it cannot be on a
 // missing disk.
 type Risk struct {
 	Blocks, Unreadable uint64
-	// Lost counts those of Unreadable that stay so when all nodes and disks answer. It means nothing with AtMost.
+	// Lost counts those of Unreadable that stay so when all nodes and disks respond. It means nothing with AtMost.
 	Lost uint64
 	// OnLastCopy counts those of Blocks that one more loss would make unreadable. BoundRisk does not set it.
 	OnLastCopy uint64
@@ -38,18 +38,18 @@ func (k *Risk) AddBlocks(r state.Reader, obs *Observation, after protocol.Hash, 
 		if b.Phase != record.Block_LIVE || b.Refs == 0 {
 			return true
 		}
-		answering, wanted := p.readableStrength(obs, b)
+		responding, wanted := p.readableStrength(obs, b)
 		fate := state.Readable
-		if answering == 0 {
+		if responding == 0 {
 			fate, failed = outage.Judge(r, p.cluster, b)
 		}
-		k.add(fate, answering, wanted)
+		k.add(fate, responding, wanted)
 		return failed == nil
 	})
 	return last, seen == scan, cmp.Or(err, failed, p.failed)
 }
 
-func (k *Risk) add(fate state.Fate, answering, wanted int) {
+func (k *Risk) add(fate state.Fate, responding, wanted int) {
 	switch {
 	case fate != state.Readable:
 		k.Blocks++
@@ -57,9 +57,9 @@ func (k *Risk) add(fate state.Fate, answering, wanted int) {
 		if fate == state.Lost {
 			k.Lost++
 		}
-	case answering < wanted:
+	case responding < wanted:
 		k.Blocks++
-		if answering <= 1 {
+		if responding <= 1 {
 			k.OnLastCopy++
 		}
 	}
@@ -105,7 +105,7 @@ func (p *picture) countReadableCopies(obs *Observation, b *record.Block) (count 
 }
 
 // IsUnreliable reports whether copies on the node may not be readable, because it does not
-// answer or lacks a disk.
+// respond or lacks a disk.
 func (n *Node) IsUnreliable() bool { return !n.Reachable || n.Missing }
 
 // UnreliableNodes lists the nodes with copies that may not be readable, by number.

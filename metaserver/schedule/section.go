@@ -12,7 +12,7 @@ import (
 
 // Section lists the counted copies of each node in the range of hashes (From, To]. With it, the records are
 // read once for the inventories of all nodes. It only says which records to look at: every order rests on the
-// present record. A Section does not change, so it is safe for concurrent use.
+// current record. A Section does not change, so it is safe for concurrent use.
 type Section struct {
 	From, To protocol.Hash
 	// counted[n] has the copies of node n outside of runs[n]. Both are sorted by hash.

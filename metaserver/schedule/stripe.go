@@ -146,7 +146,7 @@ func (p *picture) newMakeOrder(obs *Observation, s seat, b *record.Block, node u
 	return o
 }
 
-// recipeFor returns the recipe of a stripe with the sources that answer, or nil if they are too few to compute the piece.
+// recipeFor returns the recipe of a stripe with the sources that respond, or nil if they are too few to compute the piece.
 func (p *picture) recipeFor(obs *Observation, s seat) *pb.Recipe {
 	recipe, others := &pb.Recipe{Stripe: s.id, Code: s.Code}, 0
 	for at, b := range p.blocksOf(s.stripe) {

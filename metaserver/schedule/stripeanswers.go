@@ -51,7 +51,7 @@ func (s *interpreter) handleOtherForm(h protocol.Hash, b *record.Block, o *pb.Or
 	return s.postponeMake(h, b, &pb.OrderAnswer{Kind: uint32(protocol.Changed), Detail: "the node has the block in another form"})
 }
 
-// addSurveyed begins the stripe of a survey. An answer that does not fit the order is a failure.
+// addSurveyed begins the stripe of a survey. A response that does not fit the order is a failure.
 func (s *interpreter) addSurveyed(o *pb.Order, a *pb.OrderAnswer) error {
 	asked, got := o.GetRecipe(), a.GetSurveyed()
 	stripe := &record.NewStripe{Recipe: got, Partition: state.PartitionOfStripe(asked.GetStripe()), Surveyor: s.node}
@@ -64,7 +64,7 @@ func (s *interpreter) addSurveyed(o *pb.Order, a *pb.OrderAnswer) error {
 	return nil
 }
 
-// postponeSurvey postpones the work of the block that the answer blames, or else of each block by another time.
+// postponeSurvey postpones the work of the block that the response blames, or else of each block by another time.
 // So a bad block does not hold up the same partners again.
 func (s *interpreter) postponeSurvey(o *pb.Order, a *pb.OrderAnswer) error {
 	hashes := SurveyedBlocks(o)

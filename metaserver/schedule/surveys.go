@@ -41,7 +41,7 @@ func (p *planner) orderSurvey(code protocol.Code, group []member) verdict {
 	if surveyor == nil {
 		return full
 	}
-	// The id begins with the partition, so the answer to the survey says where the stripe goes.
+	// The id begins with the partition, so the response to the survey says where the stripe goes.
 	recipe := &pb.Recipe{Stripe: uint64(partition)<<state.StripeIDRandomBits | seed>>(64-state.StripeIDRandomBits) | 1, Code: uint32(code)}
 	for i, m := range group {
 		// The form of the first source becomes that of the piece, so it is the copy that will stay.
@@ -81,7 +81,7 @@ func (p *planner) choosePartition(code protocol.Code, group []member, seed uint6
 	return partition, holders
 }
 
-// layoutFits reports whether the nodes that are not away can hold stripes of a code. It does not ask whether they answer.
+// layoutFits reports whether the nodes that are not away can hold stripes of a code. It does not ask whether they respond.
 func (p *planner) layoutFits(code protocol.Code) bool {
 	seed := p.obs.Chance
 	for range partitionTries {

@@ -11,7 +11,7 @@ import (
 
 // A metaserver decides whether a request is allowed before it proposes the command (access.Decide). The command names
 // the version of the state that it has decided on, and the buckets and objects whose rules it has read. If one of
-// them has changed since, apply answers Busy, and the next try is decided again. So once a Deny is acknowledged, no
+// them has changed since, apply returns Busy, and the next try is decided again. So once a Deny is acknowledged, no
 // write gets past it, and apply never evaluates a policy.
 
 // guardAccessCheck refuses a command that was allowed by rules which may no longer hold.

@@ -7,7 +7,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// checkAuditRows checks that rows have known kinds, no version is above the present one,
+// checkAuditRows checks that rows have known kinds, no version is above the current one,
 // and the cluster's row names the oldest audit row.
 func checkAuditRows(w *world) error {
 	var first []byte

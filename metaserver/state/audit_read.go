@@ -31,7 +31,7 @@ func validateAudit(q *pb.AuditRequest) error {
 	return protocol.CheckName(q.Name)
 }
 
-// ListAuditRows answers with one page of audit rows, oldest first. They come after the row
+// ListAuditRows returns one page of audit rows, oldest first. They come after the row
 // that the request names, and match its hash, bucket, name and kinds, as far as these are
 // given. If there are more rows, more is set and next says where to continue. A limit of
 // zero or above protocol.MaxAuditPage means protocol.MaxAuditPage.

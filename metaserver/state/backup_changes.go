@@ -19,7 +19,7 @@ type Baseline struct {
 	Digest  protocol.Hash
 }
 
-// TakeBaseline returns the baseline of the present metadata.
+// TakeBaseline returns the baseline of the current metadata.
 func TakeBaseline(r Reader) (Baseline, error) {
 	c, err := ClusterRow(r)
 	if err != nil {

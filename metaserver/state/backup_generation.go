@@ -27,7 +27,7 @@ func (a *applier) startGeneration(q *record.StartGeneration) *record.Result {
 		return a.refuse(protocol.PreconditionFailed, "generation %d was met already; start one above %d", q.Generation, highest)
 	}
 	// The last possible generation must not be started. Otherwise a node that reports a
-	// higher version than the present one would leave the cluster without a next
+	// higher version than the current one would leave the cluster without a next
 	// generation.
 	if last := max(highest, protocol.MaxMetGeneration) + protocol.MaxGenerationStep; q.Generation > last {
 		return a.refuse(protocol.PreconditionFailed, "generation %d is too near to the last that there can be; start one from %d to %d. A blockserver that has met a higher one is damaged or false: stop it first", q.Generation, highest+1, last)
@@ -118,7 +118,7 @@ func HighestGeneration(c *record.Cluster) uint32 {
 }
 
 // CheckServing returns Unavailable while the metadata is known to be rolled back, because
-// its answers could contradict earlier ones.
+// its responses could contradict earlier ones.
 func CheckServing(r Reader) error {
 	c, err := ClusterRow(r)
 	if err == nil && c.Met != nil {

@@ -14,9 +14,9 @@ import (
 type Fate int
 
 const (
-	// Readable blocks have that on nodes and disks that answer.
+	// Readable blocks have that on nodes and disks that respond.
 	Readable Fate = iota
-	// Unreachable blocks have it only with nodes or disks that do not answer.
+	// Unreachable blocks have it only with nodes or disks that do not respond.
 	Unreachable
 	// Lost blocks do not have it on the members of the cluster.
 	Lost
@@ -24,7 +24,7 @@ const (
 
 // Outage has the members that cannot give all their files now. The zero value says that all can.
 type Outage struct {
-	// silent nodes do not answer. On those that lackDisk, only trusted copies are known to be on the other disks.
+	// silent nodes do not respond. On those that lackDisk, only trusted copies are known to be on the other disks.
 	silent, lackDisk []uint32
 }
 
@@ -88,7 +88,7 @@ func MayHaveDamage(c *pb.Counters, nodes int) bool {
 	return someAreWeak(c.GetReferencedByCopies()) || someAreWeak(c.GetStripesByStrength())
 }
 
-// FindDamage answers with the objects or blocks that cannot be read. It reads up to limit rows, and none if the
+// FindDamage returns the objects or blocks that cannot be read. It reads up to limit rows, and none if the
 // counters rule damage out. Whether unreachable blocks count is up to o, not to q.
 func FindDamage(r Reader, q *pb.DamagedRequest, o Outage, limit int) (*pb.DamagedAnswer, error) {
 	j, err := newDamageJudge(r, o, q.GetWithout())

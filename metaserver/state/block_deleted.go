@@ -29,7 +29,7 @@ func validateDeleted(q *record.Deleted) error {
 // Deleted). An order (h, t) deletes the file of block h if its version is below t. Both
 // answers, "none below t" and "kept, at v", mean that the node has no file below t any
 // more. "Kept" is also a claim at v. If v is below t, the node has not carried out the
-// order, and its answer is ignored.
+// order, and its response is ignored.
 func (a *applier) acknowledgeDeletes(q *record.Deleted) *record.Result {
 	var e effect
 	rose := false

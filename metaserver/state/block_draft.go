@@ -15,7 +15,7 @@ type draft struct {
 	// row is the record; its phase is NONE if the block has no record.
 	row    *record.Block
 	before footprint
-	// placedFor is the R of the stored record by the present settings. During a reindex, before may have another.
+	// placedFor is the R of the stored record by the current settings. During a reindex, before may have another.
 	placedFor uint32
 	// swept says that a sweep is looking at the record. The sweep marks it if any copy is
 	// in the wrong place.
@@ -44,11 +44,11 @@ func (a *applier) openDraft(hash []byte) draft {
 
 func (a *applier) draftOf(key []byte, row *record.Block) draft {
 	hash := key[1:]
-	return draft{hash: hash, key: key, row: row, before: footprintOf(row, thresholdsFor(a.cluster, hash).forBlock(row)), placedFor: a.presentRedundancy(row)}
+	return draft{hash: hash, key: key, row: row, before: footprintOf(row, thresholdsFor(a.cluster, hash).forBlock(row)), placedFor: a.currentRedundancy(row)}
 }
 
-// presentRedundancy returns a block's R by the present settings, which also decide its wanted nodes.
-func (a *applier) presentRedundancy(b *record.Block) uint32 {
+// currentRedundancy returns a block's R by the current settings, which also decide its wanted nodes.
+func (a *applier) currentRedundancy(b *record.Block) uint32 {
 	return redundancyOf(b, a.cluster.Settings.GetRedundancy())
 }
 
@@ -71,13 +71,13 @@ func (a *applier) refreshFootprint(d *draft) footprint {
 	redundancy := limits.redundancy
 	if a.level() >= 3 {
 		// The sweep of a lower R may be over before the reindex has come here.
-		redundancy = a.presentRedundancy(d.row)
+		redundancy = a.currentRedundancy(d.row)
 	}
 	d.row.Moving = a.wantedMark(d, d.swept || a.hasNewSurplus(d, redundancy) || a.hasNewStray(d, redundancy) || a.lacksZones(d))
 	return footprintOf(d.row, limits)
 }
 
-// hasNewSurplus reports whether this change gives the block more copies than its redundancy
+// hasNewSurplus reports whether this change gives the block more copies than its replication factor
 // (R) asks for. The change may have added a copy, lowered R or made the block live. Such a
 // block is marked at once, because no sweep would come to drop the surplus copy. Surplus
 // copies arise when a writer finds a node slow and writes to another one instead.
@@ -223,7 +223,7 @@ func (a *applier) storeDraft(d *draft, c change) {
 	} else {
 		a.store(d.key, d.row)
 	}
-	d.before, d.placedFor = c.after, a.presentRedundancy(d.row)
+	d.before, d.placedFor = c.after, a.currentRedundancy(d.row)
 }
 
 // updateDerived updates the schedule index and the counts of each node.

@@ -38,7 +38,7 @@ func reliesOnSealed(b *record.Block) bool { return IsCoded(b) || b.Refs == 0 && 
 
 // isSurplus reports whether the block can do without a copy on this node. The block must be
 // live and have at least R trusted copies on other nodes where it belongs (layout_placing.go). R
-// is the block's redundancy. Enough of these nodes must be up (CopiesUpAfterDrop).
+// is the block's replication factor. Enough of these nodes must be up (CopiesUpAfterDrop).
 // A piece is never surplus, and a stripe counts only while it is whole (CopiesForDrop).
 func (a *applier) isSurplus(d *draft, node uint32) bool {
 	if d.row.Phase != record.Block_LIVE || HasPieceOn(d.row, node) && a.m.enforces(PieceStays) {
@@ -70,8 +70,8 @@ func (a *applier) isSurplus(d *draft, node uint32) bool {
 }
 
 // CopiesUpAfterDrop returns how many of the copies that a drop leaves must be on nodes that are up:
-// a quorum, and two unless the block's redundancy is one. The copies of a dead disk are counted until
-// its node is removed. Without this rule, a lower redundancy could leave only those.
+// a quorum, and two unless the block's replication factor is one. The copies of a dead disk are counted until
+// its node is removed. Without this rule, a lower replication factor could leave only those.
 func CopiesUpAfterDrop(s *record.Settings, redundancy uint32) int {
 	return int(min(max(s.GetQuorum(), 2), redundancy))
 }

@@ -21,7 +21,7 @@ func phaseName(p record.Block_Phase) string {
 	return "none"
 }
 
-// BlockInfo answers with one block record and the nodes where the block belongs
+// BlockInfo returns one block record and the nodes where the block belongs
 // (WantedNodes). The phase is "none" if the block has no record. The floor is fl(h) of
 // reclamation.md: claims below it are not believed.
 func BlockInfo(r Reader, q *pb.BlockInfoRequest) (*pb.BlockInfoAnswer, error) {
@@ -54,8 +54,8 @@ func blockCopies(cluster *record.Cluster, held []*record.Held) []*pb.BlockCopy {
 	return out
 }
 
-// ListBlocks answers with a page of block records in hash order. Each has the same fields
-// as the answer of BlockInfo, except the nodes where the block belongs. A limit of zero or
+// ListBlocks returns a page of block records in hash order. Each has the same fields
+// as the response of BlockInfo, except the nodes where the block belongs. A limit of zero or
 // above protocol.MaxInventoryPage means protocol.MaxInventoryPage.
 func ListBlocks(r Reader, q *pb.BlockListRequest) (*pb.BlockListAnswer, error) {
 	lower := []byte{tableBlocks}

@@ -9,15 +9,15 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Redundancy (R) is how many copies a block should have. Each reference to a block asks for
-// the redundancy that its bucket had when the reference was made, or 0 for the cluster's
-// present one. Only a conversion changes that (stripe_convert.go). Buckets share blocks, so a block's R is the highest that any of its
+// The replication factor (R, redundancy in names) is how many copies a block should have. Each reference to a block asks for
+// the replication factor that its bucket had when the reference was made, or 0 for the cluster's
+// current one. Only a conversion changes that (stripe_convert.go). Buckets share blocks, so a block's R is the highest that any of its
 // references asks for. It falls when the last such reference goes. A block's quorum (Q) is
 // the cluster's, or R if that is less, so 1 <= Q <= R holds for every block
 // (reclamation.md, Words). A reference may ask for a code instead (stripe_codes.go). R does not count the
 // pieces of stripes, so it is 0 for a block that needs nothing else.
 
-// thresholds are a redundancy (R) and a quorum (Q).
+// thresholds are a replication factor (R) and a quorum (Q).
 type thresholds struct{ redundancy, quorum uint32 }
 
 // forBlock returns the R and Q of a block. t holds the cluster's R and Q.
@@ -36,7 +36,7 @@ func (t thresholds) lacksCopies(b *record.Block) bool {
 }
 
 // forReference returns the R and Q of a block if all its references ask for this
-// redundancy. 0 means the cluster's. t holds the cluster's R and Q.
+// replication factor. 0 means the cluster's. t holds the cluster's R and Q.
 func (t thresholds) forReference(redundancy uint32) thresholds {
 	if _, code := SplitRedundancy(redundancy); code != 0 {
 		return thresholds{t.redundancy, min(t.quorum, CopiesLike(code))}
@@ -53,12 +53,12 @@ func (t thresholds) quorumOf(b *record.Block) uint32 {
 	return quorum
 }
 
-// settingsOf returns the cluster's present R and Q.
+// settingsOf returns the cluster's current R and Q.
 func settingsOf(c *record.Cluster) thresholds { return thresholdsOf(c.Settings) }
 
 func thresholdsOf(s *record.Settings) thresholds { return thresholds{s.GetRedundancy(), s.GetQuorum()} }
 
-// redundancyOf returns a block's R. The argument clusters is the redundancy of the cluster.
+// redundancyOf returns a block's R. The argument clusters is the replication factor of the cluster.
 func redundancyOf(b *record.Block, clusters uint32) uint32 {
 	highest := uint32(0)
 	if own := ownReferences(b); own < b.Refs || own == 0 && len(b.Stripes) == 0 {
@@ -74,7 +74,7 @@ func redundancyOf(b *record.Block, clusters uint32) uint32 {
 	return highest
 }
 
-// gainReferences adds count references to a record. Each asks for this redundancy; 0 means
+// gainReferences adds count references to a record. Each asks for this replication factor; 0 means
 // the cluster's.
 func gainReferences(b *record.Block, redundancy uint32, count uint64) {
 	b.Refs += count
@@ -88,7 +88,7 @@ func gainReferences(b *record.Block, redundancy uint32, count uint64) {
 	b.Levels[at].Refs += count
 }
 
-// loseReference removes one reference that asks for this redundancy, and reports whether
+// loseReference removes one reference that asks for this replication factor, and reports whether
 // the record had one.
 func loseReference(b *record.Block, redundancy uint32) bool {
 	if b.Refs == 0 || redundancy == 0 && b.Refs == ownReferences(b) {
@@ -111,7 +111,7 @@ func findLevel(b *record.Block, redundancy uint32) (at int, found bool) {
 	return slices.BinarySearchFunc(b.Levels, redundancy, func(l *record.Level, r uint32) int { return cmp.Compare(l.Redundancy, r) })
 }
 
-// ownReferences counts the references that ask for a redundancy of their own, not for the
+// ownReferences counts the references that ask for a replication factor of their own, not for the
 // cluster's.
 func ownReferences(b *record.Block) (own uint64) {
 	for _, l := range b.Levels {
@@ -120,7 +120,7 @@ func ownReferences(b *record.Block) (own uint64) {
 	return own
 }
 
-// byRedundancy counts references by the redundancy that they ask for; 0 means the
+// byRedundancy counts references by the replication factor that they ask for; 0 means the
 // cluster's, or a code.
 type byRedundancy [protocol.MaxRedundancy + 1]uint64
 
@@ -135,7 +135,7 @@ func countByRedundancy(b *record.Block) (n byRedundancy) {
 	return n
 }
 
-// HighestRedundancy returns the highest redundancy that any block may have.
+// HighestRedundancy returns the highest replication factor that any block may have.
 func HighestRedundancy(c *record.Cluster) uint32 {
 	highest := c.Settings.GetRedundancy()
 	for r, count := range c.Counters.GetReferencesByRedundancy() {
@@ -146,14 +146,14 @@ func HighestRedundancy(c *record.Cluster) uint32 {
 	return highest
 }
 
-// bucketRedundancy returns the redundancy that new references from the bucket ask for.
+// bucketRedundancy returns the replication factor that new references from the bucket ask for.
 func (a *applier) bucketRedundancy(bucket string) uint32 {
 	row := &record.Bucket{}
 	a.load(keyBucket(bucket), row)
 	return askedByBucket(row)
 }
 
-// validateRedundancy accepts a redundancy that a bucket may ask for.
+// validateRedundancy accepts a replication factor that a bucket may ask for.
 func validateRedundancy(r uint32) error {
 	if r > protocol.MaxRedundancy {
 		return protocol.Errorf(protocol.InvalidArgument, "a bucket's replication factor is 1 to %d, or 0 for the cluster's, not %d", protocol.MaxRedundancy, r)
@@ -161,7 +161,7 @@ func validateRedundancy(r uint32) error {
 	return nil
 }
 
-// fillAskedRedundancies fills in how many references ask for each redundancy. It leaves the
+// fillAskedRedundancies fills in how many references ask for each replication factor. It leaves the
 // field empty if all ask for the cluster's.
 func fillAskedRedundancies(ans *pb.BlockInfoAnswer, b *record.Block) {
 	if n := countByRedundancy(b); n[0] < b.Refs {

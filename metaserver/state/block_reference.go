@@ -99,7 +99,7 @@ func claimVersion(c *pb.Claim) protocol.Version {
 }
 
 // isValidClaim checks every part of "believed claim" that needs no block record. A claim
-// above the present version is not valid, since no node can have received that version.
+// above the current version is not valid, since no node can have received that version.
 func (a *applier) isValidClaim(c *pb.Claim) bool {
 	return a.isMember(c.Node) && (a.isCurrentClaim(c) || !a.m.enforces(RegisterIncarnation)) && !a.version().Less(claimVersion(c))
 }
@@ -283,7 +283,7 @@ func (a *applier) neededQuorum(m *mention) uint32 {
 }
 
 // quorumWith returns the quorum that a block has once it gets another reference, which asks
-// for this redundancy. limits are the cluster's R and Q.
+// for this replication factor. limits are the cluster's R and Q.
 func quorumWith(limits thresholds, b *record.Block, redundancy uint32) uint32 {
 	quorum := limits.forReference(redundancy).quorum
 	if b.Phase == record.Block_LIVE {

@@ -56,7 +56,7 @@ func (a *applier) adoptBucket(q *pb.BucketAdoptRequest) *record.Result {
 	case IsCreated(row) && q.Step == pb.BucketAdoptRequest_CLEAN:
 		a.removeOld(q.Bucket, keyOldSettings(q.Bucket), protocol.MaxAdoptItems)
 		more = a.hasRows(keyOldSettings(q.Bucket))
-	case IsCreated(row): // Somebody else has finished it, and the answer says so.
+	case IsCreated(row): // Somebody else has finished it, and the response says so.
 	case q.Step == pb.BucketAdoptRequest_FREEZE:
 		err = a.freeze(q.Bucket, row)
 	case !row.Frozen && q.Step == pb.BucketAdoptRequest_THAW:
@@ -76,7 +76,7 @@ func (a *applier) adoptBucket(q *pb.BucketAdoptRequest) *record.Result {
 	if err != nil {
 		return a.refuseWith(err)
 	}
-	return a.answerWithBucket(q.Bucket, more)
+	return a.resultWithBucket(q.Bucket, more)
 }
 
 func (a *applier) createRowsByDefault() {

@@ -62,7 +62,7 @@ func (a *applier) createBucket(q *pb.BucketCreateRequest) *record.Result {
 	}
 	a.storeChange(q.Bucket, row, q.Change)
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_CREATED, Bucket: q.Bucket, Changed: changed})
-	return a.answerWithBucket(q.Bucket, false)
+	return a.resultWithBucket(q.Bucket, false)
 }
 
 // updateBucket changes fields and settings of a created bucket: all of them, or none.
@@ -83,7 +83,7 @@ func (a *applier) updateBucket(q *pb.BucketUpdateRequest) *record.Result {
 		a.storeChange(q.Bucket, row, q.Change)
 		a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_CHANGED, Bucket: q.Bucket, Changed: changed})
 	}
-	return a.answerWithBucket(q.Bucket, false)
+	return a.resultWithBucket(q.Bucket, false)
 }
 
 func (a *applier) storeChange(bucket string, row *record.Bucket, c *pb.BucketChange) {
@@ -138,7 +138,7 @@ func (a *applier) deleteBucket(q *pb.BucketDeleteRequest) *record.Result {
 	a.keepDeleted(q.Bucket, row, deleted)
 	a.storeBucket(q.Bucket, row)
 	a.addAuditRow(&pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_BUCKET_DELETED, Bucket: q.Bucket, Changed: dropped})
-	return a.answerWithBucket(q.Bucket, false)
+	return a.resultWithBucket(q.Bucket, false)
 }
 
 // recreateForOwner brings back a bucket that was deleted below feature level 4, before the object t returns from its
@@ -169,7 +169,7 @@ func (a *applier) forgetFormerOwner(bucket string) {
 	}
 }
 
-func (a *applier) answerWithBucket(bucket string, more bool) *record.Result {
+func (a *applier) resultWithBucket(bucket string, more bool) *record.Result {
 	answer := &pb.BucketChangeAnswer{Version: VersionToPB(a.version()), More: more}
 	if bucket != "" {
 		answer.Bucket = a.describeBucket(bucket, a.bucketRow(bucket))

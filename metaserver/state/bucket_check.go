@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// checkBuckets checks that a bucket's row differs from none, and that no version in it is above the present
+// checkBuckets checks that a bucket's row differs from none, and that no version in it is above the current
 // one. A bucket is frozen or created or neither, and the cluster's row counts the frozen ones.
 func checkBuckets(w *world) error {
 	present, frozen := PresentVersion(w.cluster), uint32(0)

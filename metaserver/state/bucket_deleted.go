@@ -15,7 +15,7 @@ import (
 //
 // From feature level 4 on, a bucket that is deleted with objects in its trash leaves a row. That row has its tenure,
 // and all that it takes to bring the bucket back (bucket_restore.go). It goes with
-// the last of those objects. The versions after the newest row belong to the present bucket. So does everything
+// the last of those objects. The versions after the newest row belong to the current bucket. So does everything
 // under a name without rows, and that includes what lower levels have left.
 //
 // A name without a bucket shows the trash of the last deleted one, unless an implicit bucket has put objects there since.

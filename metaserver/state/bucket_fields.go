@@ -46,7 +46,7 @@ type bucketField struct {
 	change func(a *applier, bucket string, row *record.Bucket, c *pb.BucketChange) (changed []string, err error)
 	// reset clears the field when the bucket is deleted. It is nil if the field stays; needsRow then knows it.
 	reset func(*record.Bucket)
-	// show adds the field to an answer; it may be nil.
+	// show adds the field to a response; it may be nil.
 	show func(*record.Bucket, *pb.BucketInfo)
 }
 

@@ -49,7 +49,7 @@ func subjectOfOld(bucket, name string) string {
 	return ""
 }
 
-// refuseOldGateway is the answer about the marker or a setting of a created bucket. It must not be NotFound: without
+// refuseOldGateway is the response about the marker or a setting of a created bucket. It must not be NotFound: without
 // a setting, an old gateway goes by the labels, which could make a private object public again.
 func refuseOldGateway(subject string) error {
 	return protocol.Errorf(protocol.Unsupported, "bucket %s has its settings in the log, and no longer in %s; upgrade this gateway", subject, protocol.GatewayBucket)

@@ -31,7 +31,7 @@ func validatePutBucket(q *record.PutBucket) error {
 // putBucket sets a bucket's trash, redundancy and code, if its settings are still those that the change
 // was based on. So a late copy of a change is refused as Changed. New settings apply to objects that
 // are written or deleted from now on. Objects in the trash keep their due time, and existing objects
-// keep their redundancy unless a conversion begins.
+// keep their replication factor unless a conversion begins.
 func (a *applier) putBucket(q *record.PutBucket) *record.Result {
 	row := a.bucketRow(q.Bucket)
 	if err := cmp.Or(a.checkBucketVersion(row, q.IfVersion), a.guardCode(row, q)); err != nil {
@@ -61,7 +61,7 @@ func (a *applier) putBucket(q *record.PutBucket) *record.Result {
 	}
 	a.auditChanges(pb.AuditKind_AUDIT_KIND_BUCKET_SETTINGS, q.Bucket, changes)
 	if a.level() >= 3 {
-		return a.answerWithBucket(q.Bucket, false)
+		return a.resultWithBucket(q.Bucket, false)
 	}
 	return a.success()
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// BucketSettings answers with a bucket's state and settings. A bucket without a row has the default
+// BucketSettings returns a bucket's state and settings. A bucket without a row has the default
 // settings.
 func BucketSettings(r Reader, q *pb.BucketGetRequest) (*pb.BucketGetAnswer, error) {
 	if err := protocol.CheckBucket(q.Bucket); err != nil {
@@ -45,7 +45,7 @@ func BucketSettings(r Reader, q *pb.BucketGetRequest) (*pb.BucketGetAnswer, erro
 	return &pb.BucketGetAnswer{Bucket: info, Version: VersionToPB(PresentVersion(cluster)), CreatesRows: cluster.CreatesRows}, nil
 }
 
-// ListBuckets answers with one page of the buckets that exist, in any state. The limit is that of ListObjects.
+// ListBuckets returns one page of the buckets that exist, in any state. The limit is that of ListObjects.
 // It reads only those in ranges, which are sorted and do not overlap.
 func ListBuckets(r Reader, q *pb.BucketListRequest, ranges []access.BucketRange) (*pb.BucketListAnswer, error) {
 	if err := validateList(&pb.ListRequest{Prefix: q.Prefix, After: q.After}); err != nil {

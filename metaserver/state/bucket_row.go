@@ -9,7 +9,7 @@ import (
 )
 
 // A bucket is in one of the states of pb.BucketState. Only a created bucket has an owner, rows of
-// settings and the fields of bucket_fields.go. Any bucket name can have a trash and a redundancy.
+// settings and the fields of bucket_fields.go. Any bucket name can have a trash and a replication factor.
 
 // BucketRow returns the row of a bucket, which is empty if there is none. Its version changes with
 // every change of the row or of a setting.

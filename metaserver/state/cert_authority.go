@@ -9,15 +9,15 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// A cluster that makes its own certificates can replace its authority (docs/internals/authority.md). The state
-// has the certificates of the authorities that are trusted, and never a key.
+// A cluster that makes its own certificates can replace its CA (docs/internals/authority.md). The state
+// has the certificates of the CAs that are trusted, and never a key.
 
 const (
 	// maxAuthorities bounds the certificates in one row.
 	maxAuthorities = 16
 	// maxAuthoritySize bounds one certificate, in bytes.
 	maxAuthoritySize = 4 << 10
-	// maxIssuer bounds the id of an authority.
+	// maxIssuer bounds the id of a CA.
 	maxIssuer = 64
 )
 
@@ -36,7 +36,7 @@ func validateReplaceAuthority(q *record.ReplaceAuthority) error {
 	return nil
 }
 
-// loadAuthorities returns the present row, or nil after a refusal because it is not at the version known.
+// loadAuthorities returns the current row, or nil after a refusal because it is not at the version known.
 func (a *applier) loadAuthorities(known *pb.Version) (*record.Authorities, *record.Result) {
 	row := &record.Authorities{}
 	a.load(keyAuthorities(), row)
@@ -46,9 +46,9 @@ func (a *applier) loadAuthorities(known *pb.Version) (*record.Authorities, *reco
 	return row, nil
 }
 
-// replaceAuthority begins to replace the authority, or changes whether the old one is kept. If all must log in again, the join
+// replaceAuthority begins to replace the CA, or changes whether the old one is kept. If all must log in again, the join
 // tokens and the recovery key end at once: a thief may have made them, and could get a certificate or the key of the
-// new authority with them.
+// new CA with them.
 func (a *applier) replaceAuthority(q *record.ReplaceAuthority) *record.Result {
 	row, refused := a.loadAuthorities(q.IfVersion)
 	if refused != nil {
@@ -72,7 +72,7 @@ func (a *applier) replaceAuthority(q *record.ReplaceAuthority) *record.Result {
 	return a.success()
 }
 
-// dropOldAuthority ends the trust in the old authorities. Each server that is in the cluster now must be
+// dropOldAuthority ends the trust in the old CAs. Each server that is in the cluster now must be
 // among those that use the new one. The join tokens end too, because they name an old one.
 func (a *applier) dropOldAuthority(q *record.DropOldAuthority) *record.Result {
 	row, refused := a.loadAuthorities(q.IfVersion)
@@ -102,14 +102,14 @@ func (a *applier) dropOldAuthority(q *record.DropOldAuthority) *record.Result {
 	return a.success()
 }
 
-// forgetAuthorities ends a replacement when the metadata was put back and the cluster has another authority now.
+// forgetAuthorities ends a replacement when the metadata was put back and the cluster has another CA now.
 func (a *applier) forgetAuthorities() {
 	if a.load(keyAuthorities(), &record.Authorities{}) {
 		a.delete(keyAuthorities())
 	}
 }
 
-// Authorities returns the authorities that the cluster trusts; an empty row if the authority was never
+// Authorities returns the CAs that the cluster trusts; an empty row if the CA was never
 // replaced.
 func Authorities(r Reader) (*record.Authorities, error) {
 	row := &record.Authorities{}

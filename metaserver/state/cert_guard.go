@@ -8,23 +8,23 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// An operator's certificate ends when it is revoked, or with the authority if all must log in again. Its holder must
+// An operator's certificate ends when it is revoked, or with the CA if all must log in again. Its holder must
 // not keep access by other means. Metaservers learn of the end a little later, so the log itself checks the sender
 // of each command that gives access.
 
 // GivesAccess reports whether c makes something that its sender could use after the end of the sender's certificate.
-// If the cluster makes its own certificates, such a command names the authority that has issued this one.
+// If the cluster makes its own certificates, such a command names the CA that has issued this one.
 func GivesAccess(c *record.Command) bool {
 	switch c.Body.(type) {
 	case *record.Command_PutJoinToken, *record.Command_PutRecoveryKey, *record.Command_PutKey, *record.Command_ImportKey, *record.Command_RotateKey, *record.Command_PutWebhook,
 		*record.Command_PutStandbyKey, *record.Command_NoteKeyExport,
-		*record.Command_ReplaceAuthority: // it can keep the old authority
+		*record.Command_ReplaceAuthority: // it can keep the old CA
 		return true
 	}
 	return false
 }
 
-// guardAccess refuses a command that gives access if the sender's certificate was revoked, or comes from an old authority
+// guardAccess refuses a command that gives access if the sender's certificate was revoked, or comes from an old CA
 // and all must log in again.
 func (a *applier) guardAccess(c *record.Command) error {
 	if a.level() < 2 || !GivesAccess(c) {

@@ -72,7 +72,7 @@ func (a *applier) putJoinToken(q *record.PutJoinToken) *record.Result {
 	var ended [][]byte
 	valid := 0
 	a.noteError(scanRows(a, []byte{tableJoinTokens}, func(key []byte, t *record.JoinToken) bool {
-		if a.hasEnded(t) {
+		if a.hasExpired(t) {
 			ended = append(ended, slices.Clone(key))
 		} else {
 			valid++
@@ -97,20 +97,20 @@ func (a *applier) auditJoinToken(kind pb.AuditKind, id []byte, t *record.JoinTok
 	a.addAuditRow(&pb.AuditRow{Kind: kind, Key: hex.EncodeToString(id), Role: t.Role})
 }
 
-// hasEnded reports whether the time of a token is over.
-func (a *applier) hasEnded(t *record.JoinToken) bool {
+// hasExpired reports whether the time of a token is over.
+func (a *applier) hasExpired(t *record.JoinToken) bool {
 	now := KeyTimes{UnixMs: a.nowUnixMs, ElapsedMs: int64(a.cluster.ElapsedMs)}
 	return now.areAt(t.DueUnixMs, t.DueElapsedMs)
 }
 
-// useJoinToken allows one key to get a certificate. The same key may ask again, because an answer
+// useJoinToken allows one key to get a certificate. The same key may ask again, because a response
 // can be lost.
 func (a *applier) useJoinToken(q *record.UseJoinToken) *record.Result {
 	key, t := keyJoinToken(q.Id), &record.JoinToken{}
 	switch {
 	case !a.load(key, t) || !bytes.Equal(t.SecretHash, q.SecretHash):
 		return a.refuse(protocol.Unauthorized, "there is no such join token; it may have been revoked")
-	case a.hasEnded(t):
+	case a.hasExpired(t):
 		return a.refuse(protocol.Unauthorized, "the join token has expired; `ashlar token create` makes a new one")
 	case slices.ContainsFunc(t.Keys, func(used []byte) bool { return bytes.Equal(used, q.Key) }):
 		return a.success()

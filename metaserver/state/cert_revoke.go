@@ -14,9 +14,9 @@ import (
 // bytes in big-endian order. Older rows are empty, and count as 0.
 //
 // A revocation must outlast the certificate's time, because a blockserver can renew an expired one. It becomes needless
-// when a replacement of the authority that began after it is complete: the new authority issues nothing for a key
+// when a replacement of the CA that began after it is complete: the new CA issues nothing for a key
 // that was revoked before the log named it, and the old one is no longer trusted. Needless rows are deleted only when
-// the list is long, because a server that was off may trust the old authority for some more seconds.
+// the list is long, because a server that was off may trust the old CA for some more seconds.
 
 // forgetAtOnce bounds the needless rows that one revocation deletes.
 const forgetAtOnce = 100

@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// An automatic redundancy (R) or quorum (Q) follows the nodes that may hold blocks. The
+// An automatic replication factor (R) or quorum (Q) follows the nodes that may hold blocks. The
 // settings always hold the numbers in force: every command that changes these nodes or their
 // zones computes them again. A node that is down or away still counts. So only an operator
 // lowers the numbers, by draining or removing a node.
@@ -102,7 +102,7 @@ func sameThresholds(x, y *record.Settings) bool {
 }
 
 // followNodes updates the automatic settings after a command has changed nodes. Then it calls
-// place, which makes the new layout. It passes the R by which the present layout was computed.
+// place, which makes the new layout. It passes the R by which the current layout was computed.
 func (a *applier) followNodes(place func(previousRedundancy uint32)) {
 	before, sites := a.cluster.Settings, sitesOf(a.m.nodes)
 	if !a.m.enforces(SilentNodesCount) {

@@ -11,7 +11,7 @@ import (
 // digest from before that entry. CompareDigest then has the digest of the majority.
 
 // markDigest sets at most one mark in an entry, because the entry's index identifies the
-// mark. A second command in the same entry gets the same answer as the first.
+// mark. A second command in the same entry gets the same response as the first.
 func (a *applier) markDigest(*record.MarkDigest) *record.Result {
 	if a.cluster.MarkIndex == a.index {
 		return a.digestResult(false)

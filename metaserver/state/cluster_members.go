@@ -43,7 +43,7 @@ func validateAddress(s string) error {
 }
 
 // putMetaMember records the addresses of a metaserver, and the highest feature level that
-// it supports. From level 2 on it refuses a metaserver that does not support the present
+// it supports. From level 2 on it refuses a metaserver that does not support the current
 // level, because that one could not apply the log. This table does not say who votes;
 // Raft's own configuration does.
 func (a *applier) putMetaMember(q *record.PutMetaMember) *record.Result {

@@ -18,7 +18,7 @@ func validateSetRedundancy(q *record.SetRedundancy) error {
 	return nil
 }
 
-// setRedundancy changes the cluster's redundancy (R) or quorum (Q), or makes them automatic
+// setRedundancy changes the cluster's replication factor (R) or quorum (Q), or makes them automatic
 // (cluster_autoredundancy.go). Commits need the new Q from this entry on. A sweep adds or drops the
 // copies of existing blocks.
 func (a *applier) setRedundancy(q *record.SetRedundancy) *record.Result {

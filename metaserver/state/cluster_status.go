@@ -5,8 +5,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Status answers with everything that the log knows of the cluster. It does not know who is
-// leader, who votes or who answers.
+// Status returns everything that the log knows of the cluster. It does not know who is
+// leader, who votes or who responds.
 func Status(r Reader) (*pb.ClusterStatus, error) {
 	c, err := ClusterRow(r)
 	if err != nil {

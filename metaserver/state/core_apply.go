@@ -98,7 +98,7 @@ func decodeCommands(data []byte, level uint32) ([]*record.Command, error) {
 }
 
 // runCommand runs one command if the entry has room for the rows that it may touch.
-// Otherwise it answers Busy. A session does not store that answer, so the client may send
+// Otherwise it returns Busy. A session does not store that result, so the client may send
 // the same request again.
 func (a *applier) runCommand(c *record.Command) *record.Result {
 	if c.GetBootstrap() == nil && a.version().IsZero() {
@@ -202,7 +202,7 @@ func (a *applier) takeVersion() protocol.Version {
 	return a.version()
 }
 
-// success returns a result that carries only the present version.
+// success returns a result that carries only the current version.
 func (a *applier) success() *record.Result { return &record.Result{Version: VersionToPB(a.version())} }
 
 func (a *applier) refuse(kind protocol.Kind, format string, args ...any) *record.Result {

@@ -72,7 +72,7 @@ func isAscending(list []uint32) bool {
 	return true
 }
 
-// checkFloors checks that no version is above the present one, and no drop is above its
+// checkFloors checks that no version is above the current one, and no drop is above its
 // record's floor (reclamation.md, Why it holds, 2). Copies may be below the floor: when
 // another node's copy is dropped or lost, the floor rises only for later claims.
 func checkFloors(w *world) error {
@@ -199,7 +199,7 @@ func checkReferences(w *world) error {
 	return nil
 }
 
-// heldReference is one reference to a block and the redundancy that it asks for.
+// heldReference is one reference to a block and the replication factor that it asks for.
 type heldReference struct {
 	hash       []byte
 	redundancy uint32
@@ -258,7 +258,7 @@ func checkCounters(r Reader, w *world) error {
 }
 
 // checkLevels checks how a record counts its references by redundancy: in ascending order,
-// each redundancy once and none with zero references. Their sum is at most the number of
+// each replication factor once and none with zero references. Their sum is at most the number of
 // all references.
 func checkLevels(b *record.Block) error {
 	last := uint32(0)

@@ -460,7 +460,7 @@ func unknownCommandError() error {
 // EstimateRows returns the most rows that applying c usually touches. A batcher uses it to
 // keep an entry within protocol.MaxEntryRows, less protocol.SessionWindow. The estimate
 // includes at most two deletions of old results of the session. Apply counts the rows that
-// it really touches. When the entry is full, it answers Busy, or ignores the remaining
+// it really touches. When the entry is full, it returns Busy, or ignores the remaining
 // items of a command that reclaims blocks. This depends on the estimate, so all builds need the
 // same one for commands of feature level 1.
 func EstimateRows(c *record.Command) int {

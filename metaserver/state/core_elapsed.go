@@ -78,8 +78,8 @@ func (a *applier) tick(*record.Tick) *record.Result { return a.success() }
 
 // GraceLeft returns how many milliseconds an unreferenced block still waits before it is
 // condemned. due is its due time, and elapsed is the time that the log has counted so far.
-// If due is further away than the present grace period, it was set under a longer grace
-// period, or by a wall clock at feature level 1. Such a block waits for the whole present
+// If due is further away than the current grace period, it was set under a longer grace
+// period, or by a wall clock at feature level 1. Such a block waits for the whole current
 // grace period, counted from when that setting was made.
 func GraceLeft(c *record.Cluster, due, elapsed int64) (wait int64) {
 	if grace := c.GetSettings().GetGraceMs(); due > AddWait(elapsed, grace) {

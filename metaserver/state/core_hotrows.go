@@ -11,7 +11,7 @@ type hotRows struct {
 	recent, before map[string]hotRow
 }
 
-// hotRow is a cached answer of the table. ok is false if the table has no such row.
+// hotRow is a cached result of the table. ok is false if the table has no such row.
 type hotRow struct {
 	value []byte
 	ok    bool

@@ -9,22 +9,22 @@ import (
 //
 // Replicas of two builds must do the same with the same entry. So every change of what an
 // entry does needs a new level: a new command, a field of a command that apply uses, a
-// field of a row, a limit or a rule. The present level is a setting of the cluster. The
+// field of a row, a limit or a rule. The current level is a setting of the cluster. The
 // leader raises it through the log when every metaserver supports the next one, and it
 // never falls.
 //
 //	1  the first release
-//	2  members that do not support the present level are refused; the trash and the grace of
+//	2  members that do not support the current level are refused; the trash and the grace of
 //	   blocks use the time that the log has counted (core_elapsed.go); a sequence number of a
 //	   session belongs to one request (session_fingerprint.go); join tokens (cert_jointoken.go);
 //	   clients have keys (key_apply.go); inline content of up to protocol.MaxInlineSizeLevel2
 //	   (object_commit.go); emptying the trash can belong to a session (trash_empty.go);
 //	   uploads copy blocks from objects (upload_copypage.go); a commit can delete another object
 //	   (object_commit.go); revoked certificates (cert_revoke.go);
-//	   a new authority (cert_authority.go); protocol.MaxOwnMetadata, and labels
+//	   a new CA (cert_authority.go); protocol.MaxOwnMetadata, and labels
 //	   of objects (object_commit.go); jobs that copy or move a prefix (prefix_copy.go)
 //	3  names of objects can have control characters (object_names.go)
-//	   a longer list of revoked certificates, which a new authority frees (cert_revoke.go)
+//	   a longer list of revoked certificates, which a new CA frees (cert_revoke.go)
 //	   reads and puts hold blocks (object_hold.go)
 //	   the row of a node names its certificate (node_register.go)
 //	   the blocks that the newest backup names are kept (backup_apply.go)
@@ -51,10 +51,10 @@ import (
 //	   copies keep long tables of parts (object_parttable.go), keep to BlockPublicAcls, and count what they leave out (prefix_leftout.go)
 const FeatureLevel = 4
 
-// Level returns the present feature level; 0 before Bootstrap.
+// Level returns the current feature level; 0 before Bootstrap.
 func (m *Machine) Level() uint32 { return m.cluster.Settings.GetFeatureLevel() }
 
-// level returns the present feature level. A command that changed with level 4 has this
+// level returns the current feature level. A command that changed with level 4 has this
 // form:
 //
 //	if a.level() >= 4 { ... }
@@ -73,7 +73,7 @@ func guardKnownLevel(c *record.Cluster) error {
 	return nil
 }
 
-// guardLevel refuses a command that needs a higher feature level than the present one.
+// guardLevel refuses a command that needs a higher feature level than the current one.
 func (a *applier) guardLevel(needed uint32) error {
 	if a.level() < needed {
 		return protocol.Errorf(protocol.Unsupported, "this needs feature level %d and the cluster is at %d: it rises by itself once every metaserver runs a build that knows it; upgrade the others, or remove those that are gone", needed, a.level())

@@ -18,7 +18,7 @@ type Machine struct {
 	cluster *record.Cluster
 	// nodes[i] is node i+1; the log numbers nodes without gaps.
 	nodes []*record.Node
-	// layout is the present layout. sweep is the running sweep; nil if there is none.
+	// layout is the current layout. sweep is the running sweep; nil if there is none.
 	layout *record.Layout
 	sweep  *record.Sweep
 	// lastBucket is for peekBucketRow.
@@ -63,8 +63,8 @@ func Open(t Table) (*Machine, error) {
 		return nil, err
 	}
 	if c := cluster.Counters; c != nil && len(c.ReferencesByRedundancy) == 0 {
-		// This table was written before buckets had a redundancy. So all references ask for
-		// the cluster's redundancy, which has index 0.
+		// This table was written before buckets had a replication factor. So all references ask for
+		// the cluster's replication factor, which has index 0.
 		c.ReferencesByRedundancy = newCounters().ReferencesByRedundancy
 		c.ReferencesByRedundancy[0] = c.References
 	}

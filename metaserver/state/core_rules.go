@@ -9,7 +9,7 @@ type Rule uint8
 // reclamation.md (Why each rule) tells for each rule how data is lost without it.
 //
 // A claim is a node's statement that it holds a copy. The letters are those of
-// reclamation.md: Q is the write quorum, R the redundancy, u the version of a copy, t the
+// reclamation.md: Q is the write quorum, R the replication factor, u the version of a copy, t the
 // version of a condemnation or drop, and W the reap watermark.
 const (
 	// QuorumOnLive: a commit needs a quorum (Q) of trusted copies of each live or
@@ -31,7 +31,7 @@ const (
 	// the version of the condemnation.
 	FloorOnCondemned
 	// FloorOnCopied: only claims at or above the block's floor count as copies, also when a
-	// node answers "kept" to a delete order.
+	// node responds "kept" to a delete order.
 	FloorOnCopied
 	// FloorNoRow: for a block without a record, a commit believes only claims at or above
 	// the reap watermark W.
@@ -52,7 +52,7 @@ const (
 	// UnreferenceCursor: a step that takes back references applies only at the job's
 	// cursor.
 	UnreferenceCursor
-	// KeptClearsPending: a node that answers "kept" to a delete order has acknowledged the
+	// KeptClearsPending: a node that responds "kept" to a delete order has acknowledged the
 	// order.
 	KeptClearsPending
 	// RegisterIncarnation: claims from an earlier start (incarnation) of a node are not
@@ -63,7 +63,7 @@ const (
 	RegisterCounts
 	// DistinctNodes: a quorum counts each node once.
 	DistinctNodes
-	// GenerationFloor: claims from before the present generation are not believed.
+	// GenerationFloor: claims from before the current generation are not believed.
 	GenerationFloor
 	// StrayCounted: a believed claim counts on every member, even if the layout does not
 	// want the block there.
@@ -97,16 +97,16 @@ const (
 	// AwayMarked: a block with a copy on a node that is away (draining, or down for long)
 	// is marked to be moved.
 	AwayMarked
-	// SurplusMarked: a block that gets more copies than its redundancy asks for is marked,
+	// SurplusMarked: a block that gets more copies than its replication factor asks for is marked,
 	// so that the surplus is dropped.
 	SurplusMarked
-	// QuorumOfHighest: a commit needs the quorum that belongs to the highest redundancy
+	// QuorumOfHighest: a commit needs the quorum that belongs to the highest replication factor
 	// that any reference to the block asks for.
 	QuorumOfHighest
-	// DropByHighest: Drop leaves at least as many copies as the highest redundancy that any
+	// DropByHighest: Drop leaves at least as many copies as the highest replication factor that any
 	// reference asks for.
 	DropByHighest
-	// ObjectKeepsRedundancy: an object's references ask for the redundancy that its bucket
+	// ObjectKeepsRedundancy: an object's references ask for the replication factor that its bucket
 	// had when they were made.
 	ObjectKeepsRedundancy
 	// PrefixUpto: a job on a prefix does not delete or replace objects that were written
@@ -157,7 +157,7 @@ const (
 	PinFromBegin
 	// RestoreAwaitsBackup: in a new generation, nothing is deleted before a backup is complete.
 	RestoreAwaitsBackup
-	// SilentNodesCount: an automatic redundancy or quorum counts nodes that are down.
+	// SilentNodesCount: an automatic replication factor or quorum counts nodes that are down.
 	SilentNodesCount
 	// QuorumAcrossZones: where zones count and there are three, a quorum lies in two.
 	QuorumAcrossZones
@@ -244,7 +244,7 @@ const (
 	DefaultRetention
 	// LockKeepsVersioning: the versioning of a bucket with object lock cannot be suspended.
 	LockKeepsVersioning
-	// LockKeepsRedundancy: with object lock, only the last resort lowers the cluster's redundancy or
+	// LockKeepsRedundancy: with object lock, only the last resort lowers the cluster's replication factor or
 	// quorum, or converts a locked version to something weaker.
 	LockKeepsRedundancy
 	// LockKeepsNodes: with object lock, only the last resort accepts the loss of a node that is needed.

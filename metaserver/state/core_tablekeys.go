@@ -46,7 +46,7 @@ import (
 //	'i' identity                     node uint32
 //	'j' version(12)                  record.Job
 //	'k' bucket                       record.Bucket
-//	'l'                              record.Layout, the present one
+//	'l'                              record.Layout, the current one
 //	'm' id                           record.MetaMember
 //	'n' node uint32                  record.Node
 //	'o' bucket 0x00 name             record.Object

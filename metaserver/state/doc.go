@@ -69,10 +69,10 @@
 // (layout_sweep.go) looks at every record in hash order and marks the blocks whose copies are in
 // the wrong place. A mark is work of class [ClassMove]. Each step of a sweep uses the
 // placement of that moment, so a newer sweep replaces an older one. A sweep is done when it
-// has looked at every record and no record is marked any more. Each redundancy has its own
-// table, so a change of a block's redundancy marks its misplaced copies at once (block_draft.go).
+// has looked at every record and no record is marked any more. Each replication factor has its own
+// table, so a change of a block's replication factor marks its misplaced copies at once (block_draft.go).
 //
-// The cluster's redundancy and quorum can change at any time, by a command or because they
+// The cluster's replication factor and quorum can change at any time, by a command or because they
 // follow the nodes (cluster_autoredundancy.go). Such a cluster also keeps copies in different zones
 // when spares are used (layout_zones.go).
 //
@@ -99,7 +99,7 @@
 //     counted per hash, equal the reference counts of the block records.
 //   - phases: a block is live if and only if it is referenced or in a stripe. A condemned
 //     block has neither copies nor drops. Only condemned blocks have pending nodes.
-//   - floors: no version is above the present one, and no drop is above its block's floor.
+//   - floors: no version is above the current one, and no drop is above its block's floor.
 //   - drops: if a node still has to acknowledge a drop, a copy counted on that node is at
 //     the drop's version or above.
 //   - schedule: the index holds exactly the rows that block records and stripes imply.
@@ -109,13 +109,13 @@
 //     deletes equal a recount.
 //   - nodes: copies, drops and pending lists name only nodes that the log has admitted.
 //   - layout: every partition names distinct nodes on which blocks may be placed.
-//   - settings: an automatic redundancy or quorum is the one that the nodes lead to.
+//   - settings: an automatic replication factor or quorum is the one that the nodes lead to.
 //   - layouts, sweeps: only a limited number is kept. Only the last sweep can run, and only
 //     while it has something left to do.
 //   - marks: only live blocks are marked. A block that the running sweep has looked at is
 //     marked or in its place. Once a sweep is done, so is every block with a copy on a
 //     draining node.
-//   - sessions: no session was opened above the present version. Every result row belongs
+//   - sessions: no session was opened above the current version. Every result row belongs
 //     to an open session and lies in its window of sequences.
 //   - uploads: pages are contiguous and belong to an upload, object, job or pending copy.
 //   - holds: an object or a hold has the references of all content that is held.
@@ -144,7 +144,7 @@
 //   - imports: an imported version has a valid id of its own, and cursors belong to created buckets.
 //   - prefixes: where a delete or move of a prefix has already been, no object is left that
 //     it should have removed. Each pending copy belongs to a running job.
-//   - audit: rows have known kinds and no version above the present one, and the cluster's
+//   - audit: rows have known kinds and no version above the current one, and the cluster's
 //     row names the oldest of them.
 //   - join tokens: none was used more often than it may be.
 //   - keys: the cluster's row has their number, and each has a sealed secret and valid grants.

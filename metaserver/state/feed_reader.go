@@ -56,7 +56,7 @@ func (a *applier) setFeedReader(q *pb.FeedReaderRequest) *record.Result {
 }
 
 // advanceFeedReader takes a version only if the reader has lacked something. The version makes lifecycle look at the
-// bucket again. But it also moves the present cursor, so a reader that reports each cursor would never come to rest.
+// bucket again. But it also moves the current cursor, so a reader that reports each cursor would never come to rest.
 func (a *applier) advanceFeedReader(q *pb.FeedReaderRequest, feed *record.Feed, reader *pb.FeedReader) *record.Result {
 	from, to := VersionFromPB(reader.Cursor), VersionFromPB(q.Cursor)
 	if q.Key != "" && q.Key != reader.Key {

@@ -114,7 +114,7 @@ type eventDetails struct {
 	promoted *Stored
 }
 
-// publish writes the event about the change that has taken the present version, if the bucket has a feed. details may be nil.
+// publish writes the event about the change that has taken the current version, if the bucket has a feed. details may be nil.
 func (a *applier) publish(kind pb.FeedKind, v *Stored, details *eventDetails) {
 	feed := a.findFeed(v.Bucket)
 	if feed == nil {

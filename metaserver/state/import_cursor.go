@@ -78,7 +78,7 @@ func (a *applier) deleteCursors(bucket string) {
 	}
 }
 
-// ListCursors answers with one page of the cursors of imports, by bucket and name.
+// ListCursors returns one page of the cursors of imports, by bucket and name.
 func ListCursors(r Reader, q *pb.CursorListRequest) (*pb.CursorListAnswer, error) {
 	if err := cmp.Or(validateList(&pb.ListRequest{Bucket: q.Bucket, After: q.AfterName}), validateList(&pb.ListRequest{Bucket: q.AfterBucket})); err != nil {
 		return nil, err

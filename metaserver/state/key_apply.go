@@ -11,7 +11,7 @@ import (
 // sealed form, which it cannot open. So the log, the snapshots and the backups show no secret.
 //
 // Metaservers check a request's key before they propose its command. If a key was revoked or got
-// another secret since that check, the command is refused (guardKey). So after the answer to a
+// another secret since that check, the command is refused (guardKey). So after the response to a
 // revocation, nothing more happens in the name of that key. No clock takes part in this.
 
 // maxSealedSecret bounds a sealed secret, in bytes.
@@ -119,7 +119,7 @@ func (a *applier) guardKeyRights(c *record.Command) error {
 	return nil
 }
 
-// guardKey refuses a command whose key may have ended since it was checked.
+// guardKey refuses a command whose key may have expired or been revoked since it was checked.
 func (a *applier) guardKey(c *record.Command) error {
 	if c.KeyChecked == nil || a.level() < 2 {
 		return nil
@@ -176,8 +176,8 @@ func (a *applier) dueAfter(ms uint64) (unixMs, elapsedMs int64) {
 	return AddWait(a.nowUnixMs, ms), AddWait(int64(a.cluster.ElapsedMs), ms)
 }
 
-// rotateKey gives a key another secret. The present one stays valid for the given time, so that
-// programs can change over one by one. An older one ends. If the present one ends at once, it may be stolen, so the join
+// rotateKey gives a key another secret. The current one stays valid for the given time, so that
+// programs can change over one by one. An older one ends. If the current one ends at once, it may be stolen, so the join
 // tokens that were made with the key end too.
 func (a *applier) rotateKey(q *record.RotateKey) *record.Result {
 	key, row := keyClientKey(q.Id), &record.Key{}

@@ -42,7 +42,7 @@ func (a *applier) guardKeyIDs(c *record.Command) error {
 	return nil
 }
 
-// checkKeyID returns InvalidArgument unless a key can have this id at the present feature level.
+// checkKeyID returns InvalidArgument unless a key can have this id at the current feature level.
 func (a *applier) checkKeyID(id string) error {
 	if a.level() >= 3 {
 		return validateKeyID(id)

@@ -17,7 +17,7 @@ func isPlaceable(n *record.Node) bool {
 	return s.isPlaceable()
 }
 
-// checkKeptLayouts checks that the replaced layouts are older than the present one,
+// checkKeptLayouts checks that the replaced layouts are older than the current one,
 // complete, and not too many.
 func checkKeptLayouts(w *world) error {
 	if len(w.layouts) > maxLayouts {
@@ -90,7 +90,7 @@ func checkMarks(w *world) error {
 	return nil
 }
 
-// checkOwnTables checks that the layout has an extra table for each redundancy that buckets
+// checkOwnTables checks that the layout has an extra table for each replication factor that buckets
 // ask for.
 func checkOwnTables(w *world) error {
 	if w.cluster.AskedRedundancies&1 != 0 || bits.Len32(w.cluster.AskedRedundancies) > protocol.MaxRedundancy+1 {

@@ -10,13 +10,13 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// A partition table fits only one redundancy: it balances the nodes, moves little data and
+// A partition table fits only one replication factor: it balances the nodes, moves little data and
 // spreads copies over zones for that number of copies. Using the first two of three places
-// would be neither balanced nor well spread. So a layout has one table for each redundancy
-// that any bucket has asked for. A block is placed by the table for its own redundancy.
+// would be neither balanced nor well spread. So a layout has one table for each replication factor
+// that any bucket has asked for. A block is placed by the table for its own replication factor.
 // Each code has a table too, with k+m wanted places.
 
-// packedTableFor returns the table for blocks of this redundancy, packed as in
+// packedTableFor returns the table for blocks of this replication factor, packed as in
 // Layout.table.
 func packedTableFor(l *record.Layout, redundancy uint32) (table []byte, width int) {
 	if own := ownTable(l, redundancy); own != nil {
@@ -25,7 +25,7 @@ func packedTableFor(l *record.Layout, redundancy uint32) (table []byte, width in
 	return l.GetTable(), int(l.GetWidth())
 }
 
-// ownTable returns the layout's extra table for a redundancy, or nil if there is none.
+// ownTable returns the layout's extra table for a replication factor, or nil if there is none.
 func ownTable(l *record.Layout, redundancy uint32) *record.OwnTable {
 	for _, own := range l.GetOwn() {
 		if own.Redundancy == redundancy {
@@ -35,7 +35,7 @@ func ownTable(l *record.Layout, redundancy uint32) *record.OwnTable {
 	return nil
 }
 
-// ownRedundancies lists the redundancies that need an extra table, in ascending order.
+// ownRedundancies lists the replication factors that need an extra table, in ascending order.
 func ownRedundancies(c *record.Cluster) (out []uint32) {
 	for r := uint32(1); r <= protocol.MaxRedundancy; r++ {
 		if c.AskedRedundancies>>r&1 == 1 && r != c.Settings.GetRedundancy() {
@@ -50,7 +50,7 @@ func ownRedundancies(c *record.Cluster) (out []uint32) {
 
 // computeOwnTables computes all extra tables. table is the cluster's table, and main is the
 // input from which it was computed. If the layout l already has an extra table for a
-// redundancy, the new one is based on it.
+// replication factor, the new one is based on it.
 func computeOwnTables(c *record.Cluster, l *record.Layout, main placement.Input, table placement.Table) (out []*record.OwnTable) {
 	for _, r := range ownRedundancies(c) {
 		out = append(out, computeOwnTable(r, ownTable(l, r), main, table))
@@ -58,7 +58,7 @@ func computeOwnTables(c *record.Cluster, l *record.Layout, main placement.Input,
 	return out
 }
 
-// computeOwnTable computes the extra table for a redundancy. If there was one before, the
+// computeOwnTable computes the extra table for a replication factor. If there was one before, the
 // new table moves as few blocks as possible. Otherwise it differs as little as possible
 // from the cluster's table, since buckets share blocks.
 func computeOwnTable(redundancy uint32, before *record.OwnTable, main placement.Input, table placement.Table) *record.OwnTable {
@@ -80,7 +80,7 @@ func hasOwnTables(c *record.Cluster, l *record.Layout) bool {
 	return slices.EqualFunc(ownRedundancies(c), l.GetOwn(), func(r uint32, own *record.OwnTable) bool { return own.Redundancy == r })
 }
 
-// addOwnTable adds the extra table for a bucket's redundancy to the layout. The other
+// addOwnTable adds the extra table for a bucket's replication factor to the layout. The other
 // tables do not change, so the layout keeps its version and no block moves.
 func (a *applier) addOwnTable(redundancy uint32) {
 	if redundancy == 0 || a.cluster.AskedRedundancies>>redundancy&1 == 1 {
@@ -90,7 +90,7 @@ func (a *applier) addOwnTable(redundancy uint32) {
 	a.insertOwnTable(redundancy)
 }
 
-// insertOwnTable adds the table for a redundancy or a code that the cluster's row has just got.
+// insertOwnTable adds the table for a replication factor or a code that the cluster's row has just got.
 func (a *applier) insertOwnTable(redundancy uint32) {
 	at, needed := slices.BinarySearch(ownRedundancies(a.cluster), redundancy)
 	if !needed {
@@ -104,7 +104,7 @@ func (a *applier) insertOwnTable(redundancy uint32) {
 
 // digestOf returns a digest of all tables of a layout. Without extra tables it is the
 // digest of the cluster's table. Otherwise it is the BLAKE3-256 hash of that digest
-// followed by, for each extra table, its redundancy (32 bits, big endian) and its digest.
+// followed by, for each extra table, its replication factor (32 bits, big endian) and its digest.
 func digestOf(l *record.Layout) protocol.Hash {
 	digest := placement.Digest(clusterTable(l))
 	if len(l.Own) == 0 {
@@ -118,7 +118,7 @@ func digestOf(l *record.Layout) protocol.Hash {
 	return protocol.HashOf(plain)
 }
 
-// LayoutDigest returns the digest of the present layout's tables, as in a plan and in the
+// LayoutDigest returns the digest of the current layout's tables, as in a plan and in the
 // command ChangeLayout.
 func LayoutDigest(r Reader) (protocol.Hash, error) {
 	l, err := LayoutRow(r)

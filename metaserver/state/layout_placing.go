@@ -15,7 +15,7 @@ type Placing struct {
 	Nodes []*record.Node
 	// Away lists the nodes whose copies do not count for placement, sorted.
 	Away []uint32
-	// Redundancy is the cluster's redundancy.
+	// Redundancy is the cluster's replication factor.
 	Redundancy uint32
 	// ByZones says that zones count (layout_zones.go).
 	ByZones bool
@@ -25,7 +25,7 @@ func newPlacing(c *record.Cluster, layout *record.Layout, nodes []*record.Node) 
 	return &Placing{Layout: layout, Nodes: nodes, Away: c.Away, Redundancy: c.Settings.GetRedundancy(), ByZones: c.Settings.GetQuorumZones() > 0}
 }
 
-// ReadPlacing reads the present layout and nodes.
+// ReadPlacing reads the current layout and nodes.
 func ReadPlacing(r Reader) (*Placing, error) {
 	cluster, err := ClusterRow(r)
 	if err != nil {
@@ -39,7 +39,7 @@ func ReadPlacing(r Reader) (*Placing, error) {
 	return newPlacing(cluster, layout, nodes), err
 }
 
-// LayoutRow returns the present layout, or an empty one before the first.
+// LayoutRow returns the current layout, or an empty one before the first.
 func LayoutRow(r Reader) (*record.Layout, error) {
 	row := &record.Layout{}
 	_, err := load(r, keyLayout(), row)
@@ -48,7 +48,7 @@ func LayoutRow(r Reader) (*record.Layout, error) {
 
 // WantedNodes returns the nodes where a block belongs: the first nodes of its partition
 // that are not away, as many as redundancy. There are fewer if the partition has no more.
-// The partition comes from the table for this redundancy.
+// The partition comes from the table for this replication factor.
 func WantedNodes(l *record.Layout, away []uint32, redundancy uint32, hash []byte) []uint32 {
 	table, width := packedTableFor(l, redundancy)
 	out := make([]uint32, 0, min(int(redundancy), width))
@@ -63,7 +63,7 @@ func WantedNodes(l *record.Layout, away []uint32, redundancy uint32, hash []byte
 // nodeAtPlace returns the node at place i of a table.
 func nodeAtPlace(table []byte, i int) uint32 { return binary.BigEndian.Uint32(table[i*placeSize:]) }
 
-// RedundancyOf returns the redundancy of a block, or the cluster's if the block has no
+// RedundancyOf returns the replication factor of a block, or the cluster's if the block has no
 // record. It is 0 for a block that needs only its pieces.
 func (p *Placing) RedundancyOf(b *record.Block) uint32 {
 	if b == nil {
@@ -181,7 +181,7 @@ func findNode(nodes []*record.Node, id uint32) *record.Node {
 	return nodes[id-1]
 }
 
-// placing returns the present layout and nodes.
+// placing returns the current layout and nodes.
 func (a *applier) placing() *Placing { return newPlacing(a.cluster, a.m.layout, a.m.nodes) }
 
 // wantedMark returns the mark that a record should have, or 0 if its copies are in place. A

@@ -123,7 +123,7 @@ func (s *site) applyChange(c *pb.NodeChange) error {
 }
 
 // layoutBeforeDrain finds the layout from before the drains that are now canceled. It
-// returns nil if that layout is no longer kept, if it names other nodes than the present
+// returns nil if that layout is no longer kept, if it names other nodes than the current
 // ones, or if other changes than drains were made since.
 func layoutBeforeDrain(r Reader, present *record.Layout, changes []*pb.NodeChange, in *placement.Input) (*record.Layout, error) {
 	if len(changes) == 0 || !hasOnlyDrains(changes) || slices.ContainsFunc(changes, func(c *pb.NodeChange) bool { return c.Kind == pb.NodeChange_DRAIN }) {

@@ -14,12 +14,12 @@ type LayoutPlan struct {
 	*pb.LayoutPlanAnswer
 	// Restored says that the table is the old one from before a drain that is now canceled.
 	Restored bool
-	// Before and After differ if the change alters an automatic redundancy or quorum.
+	// Before and After differ if the change alters an automatic replication factor or quorum.
 	Before, After *pb.RedundancySettings
 }
 
 // PlanLayout computes what changes of the layout would do if the command ChangeLayout
-// applied them now. The answer holds what that command needs. How much data would move is
+// applied them now. The response holds what that command needs. How much data would move is
 // an estimate, as if all places held the same amount.
 func PlanLayout(r Reader, changes []*pb.NodeChange) (*LayoutPlan, error) {
 	if err := validateNodeChanges(changes); err != nil {
@@ -39,9 +39,9 @@ func PlanLayout(r Reader, changes []*pb.NodeChange) (*LayoutPlan, error) {
 	}
 	digest := digestOf(c.newLayoutRow())
 	before := clusterTable(p.Layout)
-	fromPresent := c.input
-	fromPresent.Previous = before
-	moved := placement.CountMovedFrom(fromPresent, c.table)
+	fromCurrent := c.input
+	fromCurrent.Previous = before
+	moved := placement.CountMovedFrom(fromCurrent, c.table)
 	answer := &pb.LayoutPlanAnswer{
 		LayoutVersion: cluster.LayoutVersion, Algorithm: LayoutAlgorithm, TableDigest: digest[:], Changes: knownChangeFields(changes),
 		MovedPlaces: uint32(moved), LeastPlaces: uint32(min(moved, placement.LeastMoves(c.input))),

@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Layout answers with the partition tables, the nodes, and the cluster's redundancy and
+// Layout returns the partition tables, the nodes, and the cluster's replication factor and
 // quorum.
 func Layout(r Reader) (*pb.Layout, error) {
 	cluster, err := ClusterRow(r)
@@ -56,7 +56,7 @@ func blockNode(id uint32, n *record.Node) *pb.BlockNode {
 	return node
 }
 
-// LayoutHistory lists the known layouts, newest first. The present one is "current". Blocks
+// LayoutHistory lists the known layouts, newest first. The current one is "current". Blocks
 // may still be placed by a layout that is "moving", but not by one that is "retired".
 func LayoutHistory(r Reader) (*pb.LayoutHistoryAnswer, error) {
 	present, err := LayoutRow(r)

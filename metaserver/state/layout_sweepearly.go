@@ -76,7 +76,7 @@ func partitionsLeft(s *record.Sweep) (left []int) {
 }
 
 // changedPartitions lists the partitions that name the node, or to which this command has given other nodes, in the
-// tables of these redundancies. It lists none if that is most of them.
+// tables of these replication factors. It lists none if that is most of them.
 func (a *applier) changedPartitions(node uint32, redundancies []uint32) (changed []int) {
 	now := a.m.layout
 	before := now

@@ -60,7 +60,7 @@ func (s *site) effectiveWeight() uint64 {
 }
 
 // placementInput returns the input from which the table of these nodes is computed. A
-// cluster without blocks has nothing to move, so its new table ignores the present one.
+// cluster without blocks has nothing to move, so its new table ignores the current one.
 func placementInput(c *record.Cluster, l *record.Layout, sites []site, previousRedundancy uint32) placement.Input {
 	in := placement.Input{Redundancy: int(c.Settings.GetRedundancy()), Spares: spareNodes, Partitions: protocol.Partitions, PreviousRedundancy: int(previousRedundancy)}
 	for i := range sites {
@@ -92,7 +92,7 @@ const (
 )
 
 // recomputeLayout computes a new layout without a command from an operator. This happens
-// when a node is removed or the redundancy changes. In a cluster without blocks it also
+// when a node is removed or the replication factor changes. In a cluster without blocks it also
 // happens when members or zones change.
 func (a *applier) recomputeLayout(cause, node, previousRedundancy uint32) {
 	in := placementInput(a.cluster, a.m.layout, sitesOf(a.m.nodes), previousRedundancy)
@@ -102,7 +102,7 @@ func (a *applier) recomputeLayout(cause, node, previousRedundancy uint32) {
 	a.setLayout(row)
 }
 
-// setLayout makes row the present layout. It stores the replaced layout if blocks may still
+// setLayout makes row the current layout. It stores the replaced layout if blocks may still
 // be placed by it.
 func (a *applier) setLayout(row *record.Layout) {
 	if countRecords(a.cluster.Counters) > 0 {

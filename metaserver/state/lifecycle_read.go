@@ -162,7 +162,7 @@ func (w *expiryWalk) examine(v *Stored) (err error) {
 // maxPreviewExamined bounds the rows that one page of a preview examines.
 const maxPreviewExamined = 10_000
 
-// PreviewLifecycle answers with one page of what a bucket's rules, or those of the request, would expire. It judges
+// PreviewLifecycle returns one page of what a bucket's rules, or those of the request, would expire. It judges
 // each row as it is now, so it leaves out what only becomes due because something else expires.
 func PreviewLifecycle(r Reader, q *pb.LifecyclePreviewRequest, now Instant) (*pb.LifecyclePreviewAnswer, error) {
 	if err := cmp.Or(validateCreatable(q.Bucket), protocol.CheckPrefix(q.After.GetName())); err != nil {
@@ -212,7 +212,7 @@ func findPreviewRules(r Reader, q *pb.LifecyclePreviewRequest, now Instant, buck
 	if err != nil {
 		return nil, err
 	}
-	// Without the tags that a gateway keeps, the answer would leave out objects that the rules will delete.
+	// Without the tags that a gateway keeps, the response would leave out objects that the rules will delete.
 	if bucket != pb.BucketState_BUCKET_STATE_CREATED && slices.ContainsFunc(c.Rules, func(r lifecycle.Rule) bool { return len(r.Tags) > 0 }) {
 		return nil, protocol.Errorf(protocol.NotAdopted, "the tags of bucket %s are not all in the log; `ashlar s3 adopt %s` moves them there", q.Bucket, q.Bucket)
 	}

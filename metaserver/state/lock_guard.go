@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// An operator cannot delete a locked version, but could destroy its blocks: by lowering the redundancy, by
+// An operator cannot delete a locked version, but could destroy its blocks: by lowering the replication factor, by
 // removing nodes, or by resuming garbage collection on restored metadata that lacks the version. While a cluster
 // has object lock, these need the last resort (lock_apply.go), which only the folder of a metaserver gives.
 
@@ -57,7 +57,7 @@ func (a *applier) guardsLocks() bool {
 	return a.elapsed() >= locks.LastResortDueElapsedMs || a.nowUnixMs >= locks.LastResortDueUnixMs
 }
 
-// guardLockedRedundancy refuses settings with a lower redundancy or quorum.
+// guardLockedRedundancy refuses settings with a lower replication factor or quorum.
 func (a *applier) guardLockedRedundancy(after *record.Settings) error {
 	before := a.cluster.Settings
 	if !a.guardsLocks() || after.Redundancy >= before.Redundancy && after.Quorum >= before.Quorum || !a.m.enforces(LockKeepsRedundancy) {

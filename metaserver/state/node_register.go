@@ -56,7 +56,7 @@ func validateZone(zone string) error {
 // made before its restart are then refused, even if they arrive later. It also compares the
 // acknowledgement counts of the node's disks with those in the log, to find disks that were
 // rolled back (reclamation.md, Register). A repeated request from the same start gets the
-// same answer. An unknown identity becomes a new node.
+// same response. An unknown identity becomes a new node.
 func (a *applier) registerNode(q *pb.RegisterRequest) *record.Result {
 	if seen := VersionFromPB(q.HighestSeen); a.version().Less(seen) {
 		return a.recordRollback(seen)

@@ -103,10 +103,10 @@ func guardLowerQuorum(cluster *record.Cluster, nodes []*record.Node, id, quorum 
 	return guardWeakStripes(nodes[id-1], id, quorum)
 }
 
-// guardRunningNode refuses to remove a node that answers if it holds copies, or if too few
+// guardRunningNode refuses to remove a node that responds if it holds copies, or if too few
 // nodes would remain for the copies of a block. The operator may have mistaken the number
 // of the node. Or the node may hold the only readable copies while other nodes do not
-// answer, which the counts in the log do not show. A node that does not answer is not held
+// respond, which the counts in the log do not show. A node that does not respond is not held
 // back by this, because its copies cannot be moved.
 func guardRunningNode(cluster *record.Cluster, nodes []*record.Node, id uint32) error {
 	n, sites := nodes[id-1], sitesOf(nodes)

@@ -30,7 +30,7 @@ func NodeStateName(s pb.NodeState) string {
 // setNodeState changes a node's state, if the node is still in the state and incarnation
 // that the proposer saw. The leader proposes down, up and drained from what it observes,
 // and away when a node has been down for long. An operator proposes maintenance. Apply
-// itself never asks whether a node answers.
+// itself never asks whether a node responds.
 func (a *applier) setNodeState(q *record.SetNodeState) *record.Result {
 	n := a.node(q.Node)
 	switch {

@@ -10,7 +10,7 @@ import (
 )
 
 // checkObjects checks that names and contents are well-formed, and no version is above the
-// present one.
+// current one.
 func checkObjects(w *world) error {
 	for _, o := range w.objects {
 		bucket, name := splitObjectKey(append([]byte{tableObjects}, o.key...))
@@ -130,7 +130,7 @@ func checkJobs(w *world) error {
 	return nil
 }
 
-// checkSessions checks that no session was opened above the present version (rows of old
+// checkSessions checks that no session was opened above the current version (rows of old
 // builds have no such version). A session has a result for each sequence that it marks as
 // done, all inside its window. Every result belongs to a session.
 func checkSessions(w *world) error {

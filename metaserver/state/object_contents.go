@@ -18,7 +18,7 @@ const maxContentsWork = 4000
 // listing does not miss an object that is overwritten or deleted meanwhile.
 var contentTables = []byte{tableObjects, tableHistory, tableTrash, tableSpans}
 
-// ListContents answers with a page of the blocks of objects, noncurrent versions, the trash and snapshots. Its cursor is
+// ListContents returns a page of the blocks of objects, noncurrent versions, the trash and snapshots. Its cursor is
 // an offset in an object, of 8 bytes, and that object's key.
 func ListContents(r Reader, q *pb.ContentsRequest) (*pb.ContentsAnswer, error) {
 	cluster, err := ClusterRow(r)

@@ -19,7 +19,7 @@ func validateFind(q *pb.FindRequest) error {
 	)
 }
 
-// FindObjects answers with one page of the current objects that meet all conditions of a request, in name order. If the
+// FindObjects returns one page of the current objects that meet all conditions of a request, in name order. If the
 // request names tags, the objects have theirs. A page ends early after protocol.MaxFindRows, so it may be empty and
 // still have a next one.
 func FindObjects(r Reader, q *pb.FindRequest) (*pb.ListAnswer, error) {
@@ -66,7 +66,7 @@ type search struct {
 	// from is the least name that the page may have.
 	from   string
 	answer *pb.ListAnswer
-	// rows is the work so far, and bytes the size of the answer.
+	// rows is the work so far, and bytes the size of the response.
 	rows, bytes int
 }
 

@@ -202,7 +202,7 @@ func Holds(r Reader, after protocol.ID, limit int) (out []HoldInfo, err error) {
 	return out, err
 }
 
-// lookupHeld answers a lookup from the hold that it names. It returns nil if there is no such
+// lookupHeld serves a lookup from the hold that it names. It returns nil if there is no such
 // hold on that version of the object. A hold has the object's blocks, but not its metadata.
 func lookupHeld(r Reader, cluster *record.Cluster, q *pb.LookupRequest) (*pb.LookupAnswer, error) {
 	if len(q.Hold) == 0 || VersionFromPB(q.IfVersion).IsZero() {

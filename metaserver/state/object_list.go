@@ -23,8 +23,8 @@ func validateList(q *pb.ListRequest) error {
 	return nil
 }
 
-// ListObjects answers with one page of object names and common prefixes, in name order. If
-// a name has the delimiter after the prefix, the answer has only its part up to the
+// ListObjects returns one page of object names and common prefixes, in name order. If
+// a name has the delimiter after the prefix, the response has only its part up to the
 // delimiter, once for all such names. after is where the previous page ended: a name, or a
 // common prefix whose names are all skipped. Without a bucket, ListObjects lists the
 // buckets as prefixes. A limit of zero or above protocol.MaxListPage means
@@ -47,7 +47,7 @@ func ListObjects(r Reader, q *pb.ListRequest) (*pb.ListAnswer, error) {
 	case q.Bucket == "":
 		l.answer.Prefixes, l.answer.Next, err = listBucketNames(r, q.Prefix, q.After, q.Limit, false)
 	default:
-		err = l.listPresent(cluster)
+		err = l.listCurrent(cluster)
 	}
 	return l.answer, err
 }

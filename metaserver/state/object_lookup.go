@@ -77,7 +77,7 @@ func objectInfo(bucket, name string, o *record.Object) *pb.ObjectInfo {
 	}
 }
 
-// lookupBlocks adds the blocks of the wanted range to the answer. o.Blocks begin at the byte first.
+// lookupBlocks adds the blocks of the wanted range to the response. o.Blocks begin at the byte first.
 func lookupBlocks(r Reader, cluster *record.Cluster, o *record.Object, first uint64, q *pb.LookupRequest, answer *pb.LookupAnswer) error {
 	if o.BlockCount == 0 {
 		return nil
@@ -105,7 +105,7 @@ func lookupBlocks(r Reader, cluster *record.Cluster, o *record.Object, first uin
 }
 
 // blocksInRange returns the blocks of a page that overlap [offset, end), and the range of
-// the object that they cover. Older pages may have more blocks than one answer may have.
+// the object that they cover. Older pages may have more blocks than one response may have.
 func blocksInRange(page *record.UploadPage, offset, end uint64) (cut *pb.Blocks, first, after uint64) {
 	b := page.Blocks
 	from, at := 0, page.Offset

@@ -268,7 +268,7 @@ func (s *copyStep) readUpload(p pendingCopy) *record.Upload {
 }
 
 // holdNextPage appends the next page of source to the upload, if the entry has room. Its
-// references ask for the target's redundancy, so the schedule makes the missing copies.
+// references ask for the target's replication factor, so the schedule makes the missing copies.
 func (s *copyStep) holdNextPage(p pendingCopy, source *record.Object, upload *record.Upload) bool {
 	blocks, groups := s.readPage(source, upload.Size)
 	if groups == nil {

@@ -156,7 +156,7 @@ func (a *applier) readNextObjects(job *record.PrefixJob, count int) (page []name
 	return page, last && a.err == nil
 }
 
-// endPrefixJob marks a running job as ended at the present version.
+// endPrefixJob marks a running job as ended at the current version.
 func (a *applier) endPrefixJob(key []byte, job *record.PrefixJob, state record.PrefixJob_State) {
 	a.cluster.Counters.PrefixJobs--
 	job.State, job.Ended, job.EndedUnixMs = state, VersionToPB(a.version()), a.nowUnixMs

@@ -50,7 +50,7 @@ func PrefixJobInfo(j *record.PrefixJob) *pb.PrefixJobInfo {
 	}
 }
 
-// ListPrefixJobs answers with one job, with the copies and moves, or with the deletes of
+// ListPrefixJobs returns one job, with the copies and moves, or with the deletes of
 // prefixes, oldest first.
 func ListPrefixJobs(r Reader, q *pb.PrefixListRequest) (*pb.PrefixListAnswer, error) {
 	cluster, err := ClusterRow(r)

@@ -9,15 +9,15 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// BucketUsage answers with the usage and the quota of one bucket, which need not exist.
+// BucketUsage returns the usage and the quota of one bucket, which need not exist.
 func BucketUsage(r Reader, q *pb.UsageRequest) (*pb.UsageAnswer, error) {
 	if err := protocol.CheckBucket(q.Bucket); err != nil {
 		return nil, err
 	}
-	return answerWithUsage(r, []string{q.Bucket}, "")
+	return describeUsages(r, []string{q.Bucket}, "")
 }
 
-// ListUsage answers with one page of the buckets that exist, or that are gone and still have a trash or uploads.
+// ListUsage returns one page of the buckets that exist, or that are gone and still have a trash or uploads.
 func ListUsage(r Reader, q *pb.BucketListRequest) (*pb.UsageAnswer, error) {
 	if err := validateList(&pb.ListRequest{Prefix: q.Prefix, After: q.After}); err != nil {
 		return nil, err
@@ -27,10 +27,10 @@ func ListUsage(r Reader, q *pb.BucketListRequest) (*pb.UsageAnswer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return answerWithUsage(r, names, next)
+	return describeUsages(r, names, next)
 }
 
-func answerWithUsage(r Reader, buckets []string, next string) (*pb.UsageAnswer, error) {
+func describeUsages(r Reader, buckets []string, next string) (*pb.UsageAnswer, error) {
 	cluster, err := ClusterRow(r)
 	if err != nil {
 		return nil, err

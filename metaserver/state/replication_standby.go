@@ -103,7 +103,7 @@ func FindStandbyKey(r Reader, id string) (*record.StandbyKey, error) {
 	return row, err
 }
 
-// ListStandbyKeys answers with one page of the keys of other clusters, by id and without their secrets.
+// ListStandbyKeys returns one page of the keys of other clusters, by id and without their secrets.
 func ListStandbyKeys(r Reader, q *pb.KeyStandbyListRequest) (*pb.KeyStandbyListAnswer, error) {
 	ans := &pb.KeyStandbyListAnswer{}
 	return ans, scanRowsBetween(r, append(keyStandbyKey(q.After), 0), prefixEnd([]byte{tableStandbyKeys}), func(_ []byte, row *record.StandbyKey) bool {

@@ -18,7 +18,7 @@ func validateOpenSession(q *record.OpenSession) error { return validateID("a ses
 func validateCloseSession(q *record.CloseSession) error { return validateID("a session", q.Session) }
 
 // openSession opens a session. The request may be repeated until another request has run in
-// the session. Each answer has the version that opened the session.
+// the session. Each response has the version that opened the session.
 func (a *applier) openSession(q *record.OpenSession) *record.Result {
 	key := keySession(q.Session)
 	session := &record.Session{}
@@ -40,7 +40,7 @@ func (a *applier) openSession(q *record.OpenSession) *record.Result {
 
 // closeSession ends a session, and deletes its results and open uploads. When the leader
 // closes a session because it is idle, the command says how much the session was used. If
-// the session was used again since, it stays open and the answer is Changed.
+// the session was used again since, it stays open and the response is Changed.
 //
 // closeSession ends whichever session has the id now, so a delayed copy of an old request
 // can end a session that a client still uses. The client then learns that the session has
@@ -181,7 +181,7 @@ func (a *applier) deleteResults(id []byte, lowest, gone uint64) {
 
 // raiseLowWater records what a call reports about uploads (reclamation.md, Lag of W). The
 // low-water mark says that no upload with a lower version is still in progress. It begins
-// at the version that opened the session, never falls, and never gets above the present
+// at the version that opened the session, never falls, and never gets above the current
 // version. A call may also report that no upload is in progress at all. Then only uploads
 // that begin later can be. Both values only decide when Reap is tried. If they are wrong, a
 // commit below W is refused and repeated, and no data is lost.

@@ -49,7 +49,7 @@ func (f *request) addDeleteSnapshot(q *pb.SnapshotDeleteRequest) {
 	f.addNumber(251).addText(q.Bucket).addText(q.Name)
 }
 
-// addAt adds nothing for the present, as addVersionID does.
+// addAt adds nothing for the current state, as addVersionID does.
 func (f *request) addAt(at *pb.Version) *request {
 	if at == nil {
 		return f
@@ -65,7 +65,7 @@ func (a *applier) createSnapshot(q *pb.SnapshotCreateRequest) *record.Result {
 	if err := a.takeSnapshot(q.Bucket, s); err != nil {
 		return a.refuseWith(err)
 	}
-	return a.answerWithSnapshot(s)
+	return a.resultWithSnapshot(s)
 }
 
 // takeSnapshot stores s, at a version of its own. Without s.At, that version is the snapshot's. After an error,
@@ -113,7 +113,7 @@ func (a *applier) deleteSnapshot(q *pb.SnapshotDeleteRequest) *record.Result {
 		return a.refuse(protocol.PreconditionFailed, "snapshot %s %s", s.Name, use)
 	}
 	a.dropSnapshot(q.Bucket, s)
-	return a.answerWithSnapshot(s)
+	return a.resultWithSnapshot(s)
 }
 
 // dropSnapshot deletes a snapshot, at a version of its own. The spans that it pins stay until trimPast visits them.
@@ -135,7 +135,7 @@ func (a *applier) auditSnapshot(kind pb.AuditKind, bucket string, s *pb.Snapshot
 	a.addAuditRow(&pb.AuditRow{Kind: kind, Bucket: bucket, Changed: []string{s.Name}, Upto: s.At})
 }
 
-func (a *applier) answerWithSnapshot(s *pb.Snapshot) *record.Result {
+func (a *applier) resultWithSnapshot(s *pb.Snapshot) *record.Result {
 	answer := &pb.SnapshotAnswer{Snapshot: s, Version: VersionToPB(a.version())}
 	return &record.Result{Version: answer.Version, Body: &record.Result_Snapshot{Snapshot: answer}}
 }

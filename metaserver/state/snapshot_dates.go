@@ -62,7 +62,7 @@ func (a *applier) noteDate(before protocol.Version) {
 	past.DatedUnixMs = a.nowUnixMs
 }
 
-// PastVersion answers with a version at which a bucket was as at a date, if its trash covers that date. It rounds
+// PastVersion returns a version at which a bucket was as at a date, if its trash covers that date. It rounds
 // the date down to the finest resolution that reaches back so far.
 func PastVersion(r Reader, q *pb.PastVersionRequest) (*pb.PastVersionAnswer, error) {
 	if err := validateCreatable(q.Bucket); err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // A bucket can be read at every version from its horizon on, and at the versions of its snapshots. Without a
-// trash, the horizon is the present version, so such a bucket stores nothing for its past. With a trash, the
+// trash, the horizon is the current version, so such a bucket stores nothing for its past. With a trash, the
 // horizon begins when the trash does. It rises to the end of every span that is discarded.
 
 func keyTimeline(bucket string) []byte { return keyInTable(tableTimelines, []byte(bucket)) }
@@ -35,7 +35,7 @@ func (a *applier) storeTimeline(bucket string, t *record.Timeline) {
 	}
 }
 
-func (a *applier) presentMoment() *record.Moment {
+func (a *applier) currentMoment() *record.Moment {
 	return &record.Moment{Version: VersionToPB(a.version()), UnixMs: a.nowUnixMs}
 }
 
@@ -63,7 +63,7 @@ func (a *applier) beginPastOfOlderTrash() {
 		return !hasTrash
 	}))
 	if hasTrash {
-		a.ensurePast().Since = a.presentMoment()
+		a.ensurePast().Since = a.currentMoment()
 		a.beginDates()
 	}
 }
@@ -73,7 +73,7 @@ func (a *applier) switchHorizon(bucket string, hasTrash bool) {
 	t := a.timelineOf(bucket)
 	if t.Horizon, t.VersionsHorizon = nil, nil; hasTrash {
 		if a.beginDates(); a.m.enforces(TrashBeginsHorizon) {
-			t.Horizon = a.presentMoment()
+			t.Horizon = a.currentMoment()
 		}
 	}
 	a.storeTimeline(bucket, t)

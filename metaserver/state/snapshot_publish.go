@@ -11,7 +11,7 @@ import (
 )
 
 // A published snapshot is a created bucket without objects of its own. Its row names a snapshot of another bucket,
-// and reads are answered from there. So publishing costs the same at any size, and every client can read the result.
+// and reads are served from there. So publishing costs the same at any size, and every client can read the result.
 // The bucket has its own name, policy and ACL. The snapshot stays as long as the bucket does.
 
 // showsField is the entry of bucketFields for a published snapshot. It comes after the fields that it forbids.
@@ -156,7 +156,7 @@ func findShown(r Reader, c *record.Cluster, bucket, name, id string) (*Stored, e
 	if past == nil || err != nil {
 		return nil, err
 	}
-	if past = asShown(past); id != "" && !answersTo(past, id) {
+	if past = asShown(past); id != "" && !isNamedBy(past, id) {
 		return nil, nil
 	}
 	return &Stored{Bucket: bucket, Name: name, Object: past}, nil
@@ -168,8 +168,8 @@ func (a *applier) findReadable(bucket, name, id string) *Stored {
 	return v
 }
 
-// listPresent lists the objects of a bucket, or those of the snapshot that it shows.
-func (l *lister) listPresent(c *record.Cluster) error {
+// listCurrent lists the objects of a bucket, or those of the snapshot that it shows.
+func (l *lister) listCurrent(c *record.Cluster) error {
 	ref, err := readShown(l.r, c, l.q.Bucket)
 	switch {
 	case err != nil:

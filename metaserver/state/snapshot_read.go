@@ -32,7 +32,7 @@ func Snapshots(r Reader, bucket string) (all []*pb.Snapshot, err error) {
 	return all, err
 }
 
-// ListSnapshots answers with the horizon of a bucket, and with all its snapshots or one. The bucket need not exist.
+// ListSnapshots returns the horizon of a bucket, and with all its snapshots or one. The bucket need not exist.
 func ListSnapshots(r Reader, q *pb.SnapshotListRequest) (*pb.SnapshotListAnswer, error) {
 	if err := validateCreatable(q.Bucket); err != nil {
 		return nil, err

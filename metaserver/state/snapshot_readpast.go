@@ -83,7 +83,7 @@ func findReadableAt(r Reader, c *record.Cluster, bucket, name string, at *pb.Ver
 	return &Stored{Bucket: bucket, Name: name, Area: AreaSnapshot, Object: o}, nil
 }
 
-// findSource returns the object whose blocks a command reads, or nil. at is nil for the present.
+// findSource returns the object whose blocks a command reads, or nil. at is nil for the current state.
 func (a *applier) findSource(bucket, name, id string, at *pb.Version) *Stored {
 	if at == nil {
 		return a.findReadable(bucket, name, id)

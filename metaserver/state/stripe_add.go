@@ -56,7 +56,7 @@ func ValidateNewStripe(s *record.NewStripe) error {
 	return nil
 }
 
-// addStripes begins stripes from the answers to surveys (stripes.md, StripeHolds). A stripe keeps its blocks live.
+// addStripes begins stripes from the responses to surveys (stripes.md, StripeHolds). A stripe keeps its blocks live.
 // Its parity gets records without copies, whose floor is the one that it had without a record.
 func (a *applier) addStripes(q *record.AddStripes) *record.Result {
 	var e effect

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// A reference asks for a number of copies or for a code. Rows have both as a redundancy, because every
+// A reference asks for a number of copies or for a code. Rows have both as a replication factor, because every
 // code is above every number of copies.
 
 // Defaults of the settings for codes, in milliseconds.
@@ -30,7 +30,7 @@ func RecodeWithinMs(c *record.Cluster) uint64 {
 	return cmp.Or(c.GetSettings().GetRecodeWithinMs(), DefaultRecodeWithinMs)
 }
 
-// SplitRedundancy returns what the redundancy of a row asks for. At least one of the two is 0.
+// SplitRedundancy returns what the replication factor of a row asks for. At least one of the two is 0.
 func SplitRedundancy(redundancy uint32) (copies uint32, code protocol.Code) {
 	if redundancy > protocol.MaxRedundancy {
 		return 0, protocol.Code(redundancy)
@@ -38,7 +38,7 @@ func SplitRedundancy(redundancy uint32) (copies uint32, code protocol.Code) {
 	return redundancy, 0
 }
 
-// askedByBucket returns the redundancy that new references from a bucket ask for.
+// askedByBucket returns the replication factor that new references from a bucket ask for.
 func askedByBucket(row *record.Bucket) uint32 { return cmp.Or(row.Code, row.Redundancy) }
 
 // CopiesLike returns the number of copies that survives as much as a code.
@@ -65,7 +65,7 @@ func BlockCode(b *record.Block) protocol.Code {
 	return 0
 }
 
-// copiesForCode returns how many copies the references to a code ask for. clusters is the cluster's redundancy.
+// copiesForCode returns how many copies the references to a code ask for. clusters is the cluster's replication factor.
 // A block that cannot be coded must survive as much as its neighbours in the object do.
 func copiesForCode(b *record.Block, clusters uint32) uint32 {
 	switch code, _ := askedCode(b); {
@@ -151,7 +151,7 @@ func (a *applier) guardCode(row *record.Bucket, q *record.PutBucket) error {
 // findIdleCode returns the place in Cluster.Codes of a code that no bucket, stripe or waiting block has, or -1. An
 // upload or a shared block may still ask for it. Such blocks find no partition, and are left over.
 func (a *applier) findIdleCode() int {
-	present, err := presentCodes(a, a.cluster)
+	present, err := currentCodes(a, a.cluster)
 	a.noteError(err)
 	lanes, err := ListLanes(a, ClassCode)
 	a.noteError(err)

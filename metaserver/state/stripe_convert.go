@@ -217,7 +217,7 @@ func (s *convertStep) convertPages(upload []byte, to uint32) (done bool) {
 	return true
 }
 
-// haveDonePages reports whether the pages that earlier steps have done have this redundancy. A lock may have begun or
+// haveDonePages reports whether the pages that earlier steps have done have this replication factor. A lock may have begun or
 // ended since.
 func (s *convertStep) haveDonePages(redundancy uint32) bool {
 	if s.Offset == 0 {
@@ -233,7 +233,7 @@ func (s *convertStep) spend(count int) {
 	s.applied++
 }
 
-// weakens reports whether a block would survive less at some time than the redundancy from promises.
+// weakens reports whether a block would survive less at some time than the replication factor from promises.
 func (s *convertStep) weakens(from uint32) bool {
 	if !s.m.enforces(LockKeepsRedundancy) {
 		return false

@@ -93,7 +93,7 @@ func (p *Placing) ReadStanding(r Reader, hash []byte, b *record.Block) (Standing
 	return standing, nil
 }
 
-// CopiesForDrop returns how many trusted copies a drop must leave, beside the pieces. That is the block's redundancy,
+// CopiesForDrop returns how many trusted copies a drop must leave, beside the pieces. That is the block's replication factor,
 // or at least the cluster's while the block relies on a stripe that is not whole (DropNeedsWhole).
 func (p *Placing) CopiesForDrop(r Reader, c *record.Cluster, b *record.Block) (uint32, error) {
 	copies := p.RedundancyOf(b)

@@ -66,7 +66,7 @@ func listStripeWork(r Reader, b *record.Block) (out []DueWork, err error) {
 }
 
 // standInsOf returns up to m nodes that can compute a block: nodes of other pieces of its strongest stripe. So one
-// of a block's nodes answers while any m are down. There are none if the other pieces are too few.
+// of a block's nodes responds while any m are down. There are none if the other pieces are too few.
 func standInsOf(r Reader, c *record.Cluster, b *record.Block) (nodes []uint32, err error) {
 	best := 0
 	for _, l := range b.Stripes {
@@ -145,10 +145,10 @@ func PresentCodes(r Reader) ([]*pb.CodeUse, error) {
 	if err != nil || len(cluster.GetCodes()) == 0 {
 		return nil, err
 	}
-	return presentCodes(r, cluster)
+	return currentCodes(r, cluster)
 }
 
-func presentCodes(r Reader, cluster *record.Cluster) ([]*pb.CodeUse, error) {
+func currentCodes(r Reader, cluster *record.Cluster) ([]*pb.CodeUse, error) {
 	found := map[uint32]bool{}
 	err := scanRows(r, []byte{tableBuckets}, func(_ []byte, row *record.Bucket) bool {
 		if row.Code != 0 {

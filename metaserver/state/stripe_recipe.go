@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// ReadRecipe tells a blockserver where a block is, and how to compute it. The answer about a block without a record
+// ReadRecipe tells a blockserver where a block is, and how to compute it. The response about a block without a record
 // has only the version.
 func ReadRecipe(r Reader, q *pb.RecipeRequest) (*pb.RecipeAnswer, error) {
 	h, err := protocol.HashFromBytes(q.Hash)

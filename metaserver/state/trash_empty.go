@@ -36,7 +36,7 @@ const rowsOfEmptying = 4
 // takes a version of its own, which names its job. One that a snapshot needs moves to the spans instead.
 //
 // A leader's whole command is ignored if the leader proposed it in another generation. The
-// start of the present generation may have paused such deletes, and that leader did not
+// start of the current generation may have paused such deletes, and that leader did not
 // know. An operator's command is always carried out.
 func (a *applier) emptyTrash(q *record.EmptyTrash) *record.Result {
 	out := &record.EmptyTrashResult{Next: q.Next, NextVersion: q.NextVersion}

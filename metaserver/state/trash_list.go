@@ -13,7 +13,7 @@ func validateTrashList(q *pb.TrashListRequest) error {
 	return validateList(&pb.ListRequest{Bucket: q.Bucket, Prefix: q.Prefix, After: q.After})
 }
 
-// ListTrash answers with one page of trashed objects, sorted by name, and for each name the
+// ListTrash returns one page of trashed objects, sorted by name, and for each name the
 // newest first. Without a bucket it lists the buckets that have trashed objects, as
 // prefixes. A limit of zero or above protocol.MaxListPage means protocol.MaxListPage.
 func ListTrash(r Reader, q *pb.TrashListRequest) (*pb.TrashListAnswer, error) {

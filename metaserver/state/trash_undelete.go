@@ -143,7 +143,7 @@ func (a *applier) findTrashed(q *pb.UndeleteRequest) (t *record.Trashed, err err
 	if v := VersionFromPB(q.Version); !v.IsZero() {
 		lower = keyTrash(q.Bucket, q.Name, v)
 		upper = append(bytes.Clone(lower), 0)
-	} else if q.Former { // All newer objects are of the present bucket.
+	} else if q.Former { // All newer objects are of the current bucket.
 		lower = keyTrash(q.Bucket, q.Name, own.since)
 	}
 	others := 0

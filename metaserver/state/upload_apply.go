@@ -15,7 +15,7 @@ import (
 //
 // The upload's row is then closed. It stays as long as the pages, so that no other upload
 // can get the same id. An upload belongs to one bucket, because its references ask for that
-// bucket's redundancy, and it cannot be committed to another one.
+// bucket's replication factor, and it cannot be committed to another one.
 
 // validateCreateUpload requires a bucket and a session. Without a session, nothing would
 // end an upload that its client has abandoned.

@@ -87,7 +87,7 @@ func (a *applier) findRun(s *pb.CopySource) (*pb.Blocks, error) {
 
 // readBlocksFrom returns the blocks of an object from the one with the byte at offset to the
 // end of their page, and the offset at which they begin. The object must have such a block.
-// An error also fails the entry, because a damaged table must not lead to an answer that
+// An error also fails the entry, because a damaged table must not lead to a response that
 // other replicas do not give.
 func (a *applier) readBlocksFrom(object *record.Object, offset uint64) (run *pb.Blocks, first uint64, err error) {
 	page := &record.UploadPage{Blocks: object.Blocks}

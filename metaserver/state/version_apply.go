@@ -86,7 +86,7 @@ func (a *applier) beginVersion(o *record.Object, versioning pb.Versioning) {
 	}
 }
 
-// answeredID returns the id of a new version for the answer to its request.
+// answeredID returns the id of a new version for the response to its request.
 func answeredID(o *record.Object, versioning pb.Versioning) string {
 	if versioning == pb.Versioning_VERSIONING_OFF {
 		return ""
@@ -152,7 +152,7 @@ func (a *applier) removeVersion(v *Stored, why release) error {
 }
 
 // promote makes a row of the history the newest of its name. An object keeps its id and its date, but takes
-// the present log version. So it is new to preconditions and to running prefix jobs, as it is to readers.
+// the current log version. So it is new to preconditions and to running prefix jobs, as it is to readers.
 func (a *applier) promote(v *Stored) {
 	a.leave(v)
 	if v.Replaced = nil; !v.DeleteMarker {

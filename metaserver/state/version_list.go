@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// ListVersions answers with one page of object versions, delete markers and common prefixes: by name, and
+// ListVersions returns one page of object versions, delete markers and common prefixes: by name, and
 // for each name the newest first. Otherwise it is like ListObjects. It passes over no row, so a page costs
 // the same whatever else the bucket has.
 func ListVersions(r Reader, q *pb.VersionListRequest) (*pb.VersionListAnswer, error) {

@@ -14,11 +14,11 @@ func FindVersion(r Reader, bucket, name, id string) (*Stored, error) {
 	switch {
 	case err != nil || !found && id == "":
 		return nil, err
-	case found && (id == "" || answersTo(current.Object, id)):
+	case found && (id == "" || isNamedBy(current.Object, id)):
 		return current, nil
 	}
 	if first, ok := parsePlace(id); ok {
-		if old, err := findByFirst(r, bucket, name, first); err != nil || old != nil && answersTo(old.Object, id) {
+		if old, err := findByFirst(r, bucket, name, first); err != nil || old != nil && isNamedBy(old.Object, id) {
 			return old, err
 		}
 	}
@@ -50,9 +50,9 @@ func parsePlace(id string) (first protocol.Version, ok bool) {
 	return protocol.ParsePosition(id)
 }
 
-// answersTo reports whether id names o. Our own form of ids does not lead to an imported version by its place,
+// isNamedBy reports whether id names o. Our own form of ids does not lead to an imported version by its place,
 // because it may be the id of another one.
-func answersTo(o *record.Object, id string) bool {
+func isNamedBy(o *record.Object, id string) bool {
 	first := FirstVersion(o)
 	return id == VersionID(o) || o.Imported == nil && id == protocol.VersionIDOf(first) || id == protocol.PositionOf(first)
 }

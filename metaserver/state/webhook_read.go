@@ -32,7 +32,7 @@ func FindDelivery(r Reader, bucket, webhook string) (*Delivery, error) {
 	return &Delivery{bucket, webhook, row}, nil
 }
 
-// FindDeliveryToSend is FindDelivery for the leader's sender. It takes the present rules from the bucket, because a
+// FindDeliveryToSend is FindDelivery for the leader's sender. It takes the current rules from the bucket, because a
 // delivery from before feature level 4 lacks their ARNs.
 func FindDeliveryToSend(r Reader, bucket, webhook string) (*Delivery, error) {
 	d, err := FindDelivery(r, bucket, webhook)

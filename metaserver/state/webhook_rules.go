@@ -93,7 +93,7 @@ func rulesFor(rules []*pb.NotificationRule, webhook string, withARN bool) (own [
 	return own
 }
 
-// hasRules reports whether these are the present rules.
+// hasRules reports whether these are the current rules.
 func hasRules(d *record.Delivery, rules []*pb.NotificationRule) bool {
 	return len(d.Periods) > 0 && slices.EqualFunc(d.Periods[len(d.Periods)-1].Rules, rules, func(a, b *pb.NotificationRule) bool {
 		return a.Id == b.Id && a.Prefix == b.Prefix && a.Suffix == b.Suffix && a.Arn == b.Arn && slices.Equal(a.Events, b.Events)

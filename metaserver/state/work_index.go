@@ -20,7 +20,7 @@ type work struct{ class, lane uint32 }
 
 func (w work) less(o work) bool { return w.class < o.class || w.class == o.class && w.lane < o.lane }
 
-// thresholdsFor returns the redundancy and quorum of the settings. While a change of
+// thresholdsFor returns the replication factor and quorum of the settings. While a change of
 // settings is being carried through (work_reindex.go), it returns the earlier ones for
 // records that the change has not reached yet.
 func thresholdsFor(c *record.Cluster, hash []byte) thresholds {
@@ -32,7 +32,7 @@ func thresholdsFor(c *record.Cluster, hash []byte) thresholds {
 
 // impliedWork appends the work that a record implies to out, by class and lane. A live
 // block with all its copies and without a mark implies none. limits are the block's own
-// redundancy and quorum.
+// replication factor and quorum.
 func impliedWork(b *record.Block, limits thresholds, out []work) []work {
 	switch b.Phase {
 	case record.Block_LIVE:

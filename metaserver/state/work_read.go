@@ -12,7 +12,7 @@ import (
 // are stored in keys and never change their meaning. Each class has lanes, which are read
 // separately.
 const (
-	// ClassRedundancy: a live block with fewer counted copies than its redundancy (R). The
+	// ClassRedundancy: a live block with fewer counted copies than its replication factor (R). The
 	// lane is the number of copies. Copies on suspect nodes count until an inventory shows
 	// that they are gone. Copies on removed nodes count until their mentions are cleaned
 	// up.

@@ -7,7 +7,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state/record"
 )
 
-// Some data that is derived from block records depends on the redundancy (R) and quorum
+// Some data that is derived from block records depends on the replication factor (R) and quorum
 // (Q). When the settings change R or Q, steps update this data in hash order, up to a
 // cursor. For records above the cursor, the earlier settings still apply. If the settings
 // change again meanwhile, the running pass ends as it began, and another one follows.

@@ -32,7 +32,7 @@ func validateSettings(s *record.Settings) error {
 
 // Limits of the settings for background work.
 const (
-	// MaxDownAfterMs is the longest time that the settings may allow a node not to answer
+	// MaxDownAfterMs is the longest time that the settings may allow a node not to respond
 	// before the cluster reacts: a year.
 	MaxDownAfterMs        = 366 * 24 * 3600 * 1000
 	MaxTranquilityPercent = 10_000

@@ -41,7 +41,7 @@ type PebbleConfig struct {
 	FS vfs.FS
 	// Logger gets pebble's own messages; nil discards them.
 	Logger *slog.Logger
-	// OnFatal is called with the first failure after which the table no longer answers. It
+	// OnFatal is called with the first failure after which the table no longer responds. It
 	// runs on a goroutine of its own, at most once.
 	OnFatal func(error)
 	// MakeRoom frees some space on a full disk and reports whether it could. The write that
@@ -174,7 +174,7 @@ func (p *Pebble) View() state.View {
 }
 
 // Write applies a sorted batch, which need not be durable when Write returns. After an
-// error the table no longer answers (*poison*). The error may come from the disk and
+// error the table no longer responds (*poison*). The error may come from the disk and
 // concern an earlier batch.
 func (p *Pebble) Write(sorted []state.Mutation) error {
 	if err := p.health.failure(); err != nil {

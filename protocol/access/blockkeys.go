@@ -36,7 +36,7 @@ func PeriodAt(elapsedMs uint64) uint32 {
 	return uint32(min(elapsedMs/uint64(KeyPeriod.Milliseconds()), 1<<31)) + 1
 }
 
-// A server accepts what was made with the keys of the present period, and of the one before and after it,
+// A server accepts what was made with the keys of the current period, and of the one before and after it,
 // because servers hear of a new period at different times.
 const periodsAround = 1
 

@@ -52,7 +52,7 @@
 // blocks with the layout, so its requests cost the metaservers nothing more. Other clients get a pass to
 // each block of an object that they look up, and one to write new blocks.
 //
-// Knowing a hash gives no right to the bytes. A blockserver that gets the bytes of a block answers with a
+// Knowing a hash gives no right to the bytes. A blockserver that gets the bytes of a block responds with a
 // pass to read it. A commit with a key that may not read every object has to show such a pass for each
 // block, or one from a lookup.
 //

@@ -109,7 +109,7 @@ func (k *BlockKeys) GiveEach(blocks []protocol.Hash, p Pass) [][]byte {
 }
 
 // HasHad reports whether pass shows that the key with this id may have the bytes of block h: it has sent
-// them to a blockserver, or may read an object with them. That stays true after the pass has ended.
+// them to a blockserver, or may read an object with them. That stays true after the pass has expired.
 func (k *BlockKeys) HasHad(pass string, h protocol.Hash, holder string) bool {
 	p, period, ok := readPass(pass, h)
 	return ok && k.isNear(period) && p.Holder == holder && p.Verbs&Read != 0 &&

@@ -73,7 +73,7 @@ func (c Config) Check() error {
 	return nil
 }
 
-// DefaultTransitionMinimum is what S3 answers if Config.TransitionMinimum is empty.
+// DefaultTransitionMinimum is what S3 returns if Config.TransitionMinimum is empty.
 const DefaultTransitionMinimum = "all_storage_classes_128K"
 
 func (r *Rule) checkFilter() (field, problem string) {

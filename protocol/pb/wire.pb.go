@@ -32,7 +32,7 @@ type Level int32
 
 const (
 	Level_LEVEL_LINEARIZABLE Level = 0
-	// Any replica that has applied min_version may answer.
+	// Any replica that has applied min_version may respond.
 	Level_LEVEL_SESSION Level = 1
 	Level_LEVEL_STALE   Level = 2
 )
@@ -784,7 +784,7 @@ type Holder struct {
 	References uint64 `protobuf:"varint,5,opt,name=references,proto3" json:"references,omitempty"`
 	// Of an object version that has an id, or is noncurrent.
 	VersionId string `protobuf:"bytes,30,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
-	// In a DamagedAnswer: those of references whose blocks are not lost, but on nodes and disks that do not answer.
+	// In a DamagedAnswer: those of references whose blocks are not lost, but on nodes and disks that do not respond.
 	UnreachableReferences uint64 `protobuf:"varint,250,opt,name=unreachable_references,json=unreachableReferences,proto3" json:"unreachable_references,omitempty"`
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
@@ -869,7 +869,7 @@ func (x *Holder) GetUnreachableReferences() uint64 {
 	return 0
 }
 
-// BatchRequest has several requests for the same path. Each gets the answer that it would
+// BatchRequest has several requests for the same path. Each gets the response that it would
 // get alone. Only /v1/commit and /v1/lookup take batches.
 type BatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -971,7 +971,7 @@ func (x *BatchAnswer) GetOutcomes() []*BatchOutcome {
 
 type BatchOutcome struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The protobuf form of the answer; none if the request failed.
+	// The protobuf form of the response; none if the request failed.
 	Answer []byte `protobuf:"bytes,1,opt,name=answer,proto3" json:"answer,omitempty"`
 	// The protocol.Kind of the failure, or 0. The fields below are those of a problem.
 	Kind   uint32 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`

@@ -88,7 +88,7 @@ func (x *Attributes) GetOwner() string {
 
 type Tags struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each key once. Rows and answers have them sorted by key.
+	// Each key once. Rows and responses have them sorted by key.
 	Tags          []*Meta `protobuf:"bytes,1,rep,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -317,7 +317,7 @@ type AttributesRequest struct {
 	Call   *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
 	Bucket string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Name   string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// If set and the object has another version, the answer is precondition-failed.
+	// If set and the object has another version, the response is precondition-failed.
 	IfVersion *Version         `protobuf:"bytes,4,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
 	Change    *AttributeChange `protobuf:"bytes,5,opt,name=change,proto3" json:"change,omitempty"`
 	// As in LookupRequest.

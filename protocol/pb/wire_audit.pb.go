@@ -67,7 +67,7 @@ const (
 	AuditKind_AUDIT_KIND_KEY_REVOKED AuditKind = 17
 	// A certificate was revoked; key is its id.
 	AuditKind_AUDIT_KIND_CERTIFICATE_REVOKED AuditKind = 18
-	// The authority of the certificates is being replaced; key is the id of the new one.
+	// The CA of the certificates is being replaced; key is the id of the new one.
 	AuditKind_AUDIT_KIND_AUTHORITY_REPLACED AuditKind = 19
 	// Settings of the cluster or of a bucket were changed.
 	AuditKind_AUDIT_KIND_SETTINGS        AuditKind = 20

@@ -519,7 +519,7 @@ type DamagedRequest struct {
 	After []byte `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
 	// Lists the blocks in place of the objects.
 	Blocks bool `protobuf:"varint,250,opt,name=blocks,proto3" json:"blocks,omitempty"`
-	// Also counts the blocks that only nodes and disks have which do not answer.
+	// Also counts the blocks that only nodes and disks have which do not respond.
 	Unreachable bool `protobuf:"varint,251,opt,name=unreachable,proto3" json:"unreachable,omitempty"`
 	// Asks what the loss of these nodes would cost. Blocks that are lost already are left out.
 	// A request with this field, or one of the two above, is for the leader.
@@ -592,7 +592,7 @@ type DamagedBlock struct {
 	Hash  []byte                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
 	// Its plain size.
 	Size uint32 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
-	// False: it can be read again when the nodes and disks are back that do not answer.
+	// False: it can be read again when the nodes and disks are back that do not respond.
 	Lost          bool `protobuf:"varint,3,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1090,7 +1090,7 @@ type ExplainAnswer struct {
 	InFlight []uint32 `protobuf:"varint,6,rep,packed,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
 	// What progress is waiting for, and what happens then.
 	WaitsFor string `protobuf:"bytes,7,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
-	// Members that do not answer the leader.
+	// Members that do not respond to the leader.
 	SilentNodes   []uint32 `protobuf:"varint,8,rep,packed,name=silent_nodes,json=silentNodes,proto3" json:"silent_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -245,7 +245,7 @@ type Ack struct {
 	Seal []byte `protobuf:"bytes,9,opt,name=seal,proto3" json:"seal,omitempty"`
 	// A pass to read the block, if the sender has none for all blocks.
 	Pass []byte `protobuf:"bytes,10,opt,name=pass,proto3" json:"pass,omitempty"`
-	// Only in the answer to an order: the protocol.Form of the file, if the node has just read it.
+	// Only in the response to an order: the protocol.Form of the file, if the node has just read it.
 	Form          []byte `protobuf:"bytes,100,opt,name=form,proto3" json:"form,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -579,7 +579,7 @@ type InventoryPage struct {
 	Items []*InventoryItem       `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
 	// Not empty (32 bytes): more follows after this hash.
 	Next []byte `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
-	// The answering node and its incarnation; 0 while it is not registered.
+	// The responding node and its incarnation; 0 while it is not registered.
 	Node          uint32 `protobuf:"varint,3,opt,name=node,proto3" json:"node,omitempty"`
 	Incarnation   uint64 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -829,7 +829,7 @@ type ForgetDiskRequest struct {
 	// The id in DiskStatus.disk. Refused unless the disk is missing.
 	Disk []byte `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	// Forget the disk even if it may hold the last copy of some blocks. Otherwise the node asks
-	// the metaservers first, and refuses while some block has no copy that answers.
+	// the metaservers first, and refuses while some block has no copy that responds.
 	AcceptLoss    bool `protobuf:"varint,2,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1045,7 +1045,7 @@ func (x *BlockserverStatus) GetMakesPieces() bool {
 // Order is one task for one node.
 type Order struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Chosen by the sender to match the answer to the order.
+	// Chosen by the sender to match the response to the order.
 	Id   uint64    `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	Kind OrderKind `protobuf:"varint,2,opt,name=kind,proto3,enum=ashlar.v1.OrderKind" json:"kind,omitempty"`
 	Hash []byte    `protobuf:"bytes,3,opt,name=hash,proto3" json:"hash,omitempty"`
@@ -1373,7 +1373,7 @@ type OrdersAnswer struct {
 	// How many more orders the node accepts now.
 	FreeSlots   uint32 `protobuf:"varint,2,opt,name=free_slots,json=freeSlots,proto3" json:"free_slots,omitempty"`
 	Incarnation uint64 `protobuf:"varint,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// The node that answers.
+	// The node that responds.
 	Node          uint32 `protobuf:"varint,4,opt,name=node,proto3" json:"node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -571,9 +571,9 @@ type BucketSetting struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  SettingKind            `protobuf:"varint,1,opt,name=kind,proto3,enum=ashlar.v1.SettingKind" json:"kind,omitempty"`
 	Value []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	// In an answer: the version that stored it.
+	// In a response: the version that stored it.
 	Version *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	// In a change: delete the setting, and the condition for its present version.
+	// In a change: delete the setting, and the condition for its current version.
 	Remove        bool          `protobuf:"varint,4,opt,name=remove,proto3" json:"remove,omitempty"`
 	Precondition  *Precondition `protobuf:"bytes,5,opt,name=precondition,proto3" json:"precondition,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1355,7 +1355,7 @@ type BucketSetRequest struct {
 	// From feature level 4 on, a request with a call runs once, and a retry gets its first result.
 	// Lower levels ignore it.
 	Call *Call `protobuf:"bytes,5,opt,name=call,proto3" json:"call,omitempty"`
-	// A protocol.Code; 0 ends it. A code ends the bucket's own redundancy, and a redundancy its code.
+	// A protocol.Code; 0 ends it. A code ends the bucket's own replication factor, and a replication factor its code.
 	Code *uint32 `protobuf:"varint,100,opt,name=code,proto3,oneof" json:"code,omitempty"`
 	// Allow a code that does not survive the loss of a zone.
 	AcceptZoneLoss bool `protobuf:"varint,101,opt,name=accept_zone_loss,json=acceptZoneLoss,proto3" json:"accept_zone_loss,omitempty"`

@@ -112,13 +112,13 @@ func (x *CertificateRevokeAnswer) GetVersion() *Version {
 	return nil
 }
 
-// AuthorityReplaceRequest makes a new authority for the certificates of the cluster. The old one
+// AuthorityReplaceRequest makes a new CA for the certificates of the cluster. The old one
 // is trusted until all servers have certificates from the new one, or longer with keep_old. A
 // request during a replacement only sets keep_old.
 type AuthorityReplaceRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	KeepOld bool                   `protobuf:"varint,1,opt,name=keep_old,json=keepOld,proto3" json:"keep_old,omitempty"`
-	// Clients and operators get no certificate from the new authority for one from the old. It cannot
+	// Clients and operators get no certificate from the new CA for one from the old. It cannot
 	// be set or unset during a replacement.
 	LogInAgain    bool `protobuf:"varint,2,opt,name=log_in_again,json=logInAgain,proto3" json:"log_in_again,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -214,7 +214,7 @@ func (x *AuthorityReplaceAnswer) GetVersion() *Version {
 }
 
 // CertificateUpdateRequest asks for a certificate like the one of the connection, for the same key
-// and time, from the present authority.
+// and time, from the current CA.
 type CertificateUpdateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -253,7 +253,7 @@ func (*CertificateUpdateRequest) Descriptor() ([]byte, []int) {
 
 type CertificateUpdateAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In PEM, followed by the authorities to trust.
+	// In PEM, followed by the CAs to trust.
 	Certificate   string `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -297,7 +297,7 @@ func (x *CertificateUpdateAnswer) GetCertificate() string {
 }
 
 // CertificateHttpsRequest asks for a certificate that an S3 gateway shows to its clients. It has no
-// role in the cluster. Without a key, the answer has only the authorities.
+// role in the cluster. Without a key, the response has only the CAs.
 type CertificateHttpsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An ECDSA public key, in PKIX form.
@@ -407,11 +407,11 @@ func (x *CertificateHttpsAnswer) GetAuthorities() [][]byte {
 	return nil
 }
 
-// AuthorityChange says how far the replacement of the authority is.
+// AuthorityChange says how far the replacement of the CA is.
 type AuthorityChange struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	KeepOld bool                   `protobuf:"varint,1,opt,name=keep_old,json=keepOld,proto3" json:"keep_old,omitempty"`
-	// The servers that do not use the new authority yet. Observed by the answering leader.
+	// The servers that do not use the new CA yet. Observed by the responding leader.
 	WaitsFor []string `protobuf:"bytes,2,rep,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
 	// All servers use it.
 	Complete      bool `protobuf:"varint,3,opt,name=complete,proto3" json:"complete,omitempty"`

@@ -638,8 +638,8 @@ type MetaMember struct {
 	AdminAddress  string                 `protobuf:"bytes,4,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"`
 	Voter         bool                   `protobuf:"varint,5,opt,name=voter,proto3" json:"voter,omitempty"`
 	Leader        bool                   `protobuf:"varint,6,opt,name=leader,proto3" json:"leader,omitempty"`
-	// It does not answer the metaserver that sent this answer, and since when, by
-	// that one's clock. 0: it has not answered since that one started.
+	// It does not respond to the metaserver that sent this response, and since when, by
+	// that one's clock. 0: it has not responded since that one started.
 	Silent            bool  `protobuf:"varint,7,opt,name=silent,proto3" json:"silent,omitempty"`
 	SilentSinceUnixMs int64 `protobuf:"varint,8,opt,name=silent_since_unix_ms,json=silentSinceUnixMs,proto3" json:"silent_since_unix_ms,omitempty"`
 	// As in BlockNode.
@@ -771,17 +771,17 @@ type ClusterStatus struct {
 	// Not empty: the metadata was rolled back and the cluster serves nothing; says
 	// what to do.
 	NotServing string `protobuf:"bytes,40,opt,name=not_serving,json=notServing,proto3" json:"not_serving,omitempty"`
-	// New objects are refused for want of space on the metaservers' disks. Observed by the answering leader.
+	// New objects are refused for want of space on the metaservers' disks. Observed by the responding leader.
 	MetaserversFull bool `protobuf:"varint,190,opt,name=metaservers_full,json=metaserversFull,proto3" json:"metaservers_full,omitempty"`
 	// Bits of the classes of background work that are paused.
 	PausedClasses uint32 `protobuf:"varint,41,opt,name=paused_classes,json=pausedClasses,proto3" json:"paused_classes,omitempty"`
-	// Referenced blocks that have too few copies on nodes and disks that answer, and
-	// those that have none. Observed by the answering leader.
+	// Referenced blocks that have too few copies on nodes and disks that respond, and
+	// those that have none. Observed by the responding leader.
 	AtRiskBlocks     uint64 `protobuf:"varint,42,opt,name=at_risk_blocks,json=atRiskBlocks,proto3" json:"at_risk_blocks,omitempty"`
 	UnreadableBlocks uint64 `protobuf:"varint,43,opt,name=unreadable_blocks,json=unreadableBlocks,proto3" json:"unreadable_blocks,omitempty"`
 	// The two numbers are upper bounds, because counting has not finished.
 	AtRiskAtMost bool `protobuf:"varint,44,opt,name=at_risk_at_most,json=atRiskAtMost,proto3" json:"at_risk_at_most,omitempty"`
-	// Those of unreadable_blocks that stay so when all nodes and disks answer. Absent unless the leader has counted them.
+	// Those of unreadable_blocks that stay so when all nodes and disks respond. Absent unless the leader has counted them.
 	LostBlocks *uint64 `protobuf:"varint,250,opt,name=lost_blocks,json=lostBlocks,proto3,oneof" json:"lost_blocks,omitempty"`
 	// When the metadata was last backed up into the cluster's own blocks, by a
 	// metaserver's clock, and its version then; absent if it never was.
@@ -789,7 +789,7 @@ type ClusterStatus struct {
 	LastBackupVersion *Version `protobuf:"bytes,47,opt,name=last_backup_version,json=lastBackupVersion,proto3" json:"last_backup_version,omitempty"`
 	// How much time the log has counted, whatever clocks say; 0 below feature level 2.
 	ElapsedMs uint64 `protobuf:"varint,48,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"`
-	// Set while the authority of the certificates is being replaced.
+	// Set while the CA of the certificates is being replaced.
 	AuthorityChange *AuthorityChange `protobuf:"bytes,49,opt,name=authority_change,json=authorityChange,proto3" json:"authority_change,omitempty"`
 	// redundancy, or quorum, follows the nodes.
 	AutoRedundancy bool `protobuf:"varint,70,opt,name=auto_redundancy,json=autoRedundancy,proto3" json:"auto_redundancy,omitempty"`
@@ -1060,7 +1060,7 @@ func (x *ClusterStatus) GetBlockSizesUsed() bool {
 	return false
 }
 
-// ClusterSetRequest changes the cluster's redundancy, its quorum or both. Give a number or
+// ClusterSetRequest changes the cluster's replication factor, its quorum or both. Give a number or
 // auto for each. Without either, the setting stays.
 type ClusterSetRequest struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -1325,9 +1325,9 @@ type MemberListAnswer struct {
 	// The members of the Raft group, and those that the log knows but that have not
 	// joined the group yet.
 	Members []*MetaMember `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
-	// The id of the answering metaserver. It is the one that observes who is silent.
+	// The id of the responding metaserver. It is the one that observes who is silent.
 	AnsweredBy string `protobuf:"bytes,2,opt,name=answered_by,json=answeredBy,proto3" json:"answered_by,omitempty"`
-	// The disk of the answering metaserver, as in DiskStatus.
+	// The disk of the responding metaserver, as in DiskStatus.
 	Device        uint64 `protobuf:"varint,10,opt,name=device,proto3" json:"device,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1441,7 +1441,7 @@ func (x *MemberRemoveRequest) GetAcceptRisk() bool {
 
 type MemberRemoveAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The remaining voters, and how many of them answer.
+	// The remaining voters, and how many of them respond.
 	Voters    uint32 `protobuf:"varint,1,opt,name=voters,proto3" json:"voters,omitempty"`
 	Answering uint32 `protobuf:"varint,2,opt,name=answering,proto3" json:"answering,omitempty"`
 	// It was not a member.
@@ -1649,7 +1649,7 @@ type FindingsAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The worst first.
 	Findings []*Finding `protobuf:"bytes,1,rep,name=findings,proto3" json:"findings,omitempty"`
-	// The id of the metaserver that answers, and the version that it judged.
+	// The id of the metaserver that responds, and the version that it judged.
 	AnsweredBy string   `protobuf:"bytes,2,opt,name=answered_by,json=answeredBy,proto3" json:"answered_by,omitempty"`
 	Version    *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
 	// What the cluster survives when all its servers run, and what it survives now.

@@ -409,10 +409,10 @@ type FeedRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Prefix string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// The cursor. If it is not set, the answer has no events, and the present cursor.
+	// The cursor. If it is not set, the response has no events, and the current cursor.
 	After *Version `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
 	Limit uint32   `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
-	// If there is no event, the answer waits this long for one, at most protocol.MaxFeedWaitMs. It then
+	// If there is no event, the response waits this long for one, at most protocol.MaxFeedWaitMs. It then
 	// has only more set, so the next request is authorized again.
 	WaitMs        uint32 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -549,7 +549,7 @@ func (x *FeedAnswer) GetMore() bool {
 type FeedGetRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	// If set, the answer has the lag of this cursor.
+	// If set, the response has the lag of this cursor.
 	LagOf         *Version `protobuf:"bytes,2,opt,name=lag_of,json=lagOf,proto3" json:"lag_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -603,7 +603,7 @@ type FeedInfo struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	KeepMs uint64                 `protobuf:"varint,2,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"`
-	// The present cursor, and the oldest valid one.
+	// The current cursor, and the oldest valid one.
 	Cursor *Version `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	Oldest *Version `protobuf:"bytes,4,opt,name=oldest,proto3" json:"oldest,omitempty"`
 	// The stored events, and the bytes of their rows.
@@ -709,7 +709,7 @@ type FeedReader struct {
 	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// Not set: it has nothing yet.
 	Cursor *Version `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// Only in answers.
+	// Only in responses.
 	Lag           *FeedLag `protobuf:"bytes,4,opt,name=lag,proto3" json:"lag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -164,7 +164,7 @@ func (x *Import) GetCursor() *CursorMove {
 type CursorMove struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The cursor's present version; not set: it does not exist. Otherwise the answer is changed.
+	// The cursor's current version; not set: it does not exist. Otherwise the response is changed.
 	From          *Version `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
 	Value         []byte   `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	Remove        bool     `protobuf:"varint,4,opt,name=remove,proto3" json:"remove,omitempty"`

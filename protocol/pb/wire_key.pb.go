@@ -388,7 +388,7 @@ func (x *KeyCreateRequest) GetPolicy() string {
 type KeyCreateAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   *KeyInfo               `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// The secret. No other answer has it.
+	// The secret. No other response has it.
 	Secret        string   `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
 	Version       *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -462,7 +462,7 @@ type KeyImportRequest struct {
 	Update bool `protobuf:"varint,6,opt,name=update,proto3" json:"update,omitempty"`
 	// As update; it also gets this secret and this expiry, and a revoked id is accepted.
 	Replace bool `protobuf:"varint,7,opt,name=replace,proto3" json:"replace,omitempty"`
-	// Only answer what would happen.
+	// Only report what would happen.
 	DryRun bool `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// As in KeyCreateRequest. If one is absent, a key that exists keeps its own.
 	Owner  *string `protobuf:"bytes,40,opt,name=owner,proto3,oneof" json:"owner,omitempty"`
@@ -907,7 +907,7 @@ func (x *KeyListAnswer) GetVersion() *Version {
 type KeyRotateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// For how long the present secret stays valid.
+	// For how long the current secret stays valid.
 	KeepOldMs uint64 `protobuf:"varint,2,opt,name=keep_old_ms,json=keepOldMs,proto3" json:"keep_old_ms,omitempty"`
 	// The client draws the secret, and names the version of the key that gets it, so that
 	// a request which is sent again does not end the old secret too early. Without them,
@@ -1110,7 +1110,7 @@ func (x *KeySigningRequest) GetService() string {
 type KeySigningAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   *KeyInfo               `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// The signing keys that are valid: that of the present secret first.
+	// The signing keys that are valid: that of the current secret first.
 	SigningKeys   [][]byte `protobuf:"bytes,2,rep,name=signing_keys,json=signingKeys,proto3" json:"signing_keys,omitempty"`
 	Version       *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -88,7 +88,7 @@ func (NodeChange_Kind) EnumDescriptor() ([]byte, []int) {
 
 type LayoutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The revoked_mark of the last answer; 0 before the first. A client that leaves it out does not get the list.
+	// The revoked_mark of the last response; 0 before the first. A client that leaves it out does not get the list.
 	RevokedMark   *uint64 `protobuf:"varint,1,opt,name=revoked_mark,json=revokedMark,proto3,oneof" json:"revoked_mark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -141,7 +141,7 @@ type Layout struct {
 	Width         uint32                 `protobuf:"varint,4,opt,name=width,proto3" json:"width,omitempty"`
 	Table         []uint32               `protobuf:"varint,5,rep,packed,name=table,proto3" json:"table,omitempty"`
 	Nodes         []*BlockNode           `protobuf:"bytes,6,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	// The version that the answering replica has applied. An upload may use it as u.
+	// The version that the responding replica has applied. An upload may use it as u.
 	Version *Version `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
 	// The tables for other numbers of copies that buckets ask for.
 	Own []*LayoutTable `protobuf:"bytes,9,rep,name=own,proto3" json:"own,omitempty"`
@@ -150,7 +150,7 @@ type Layout struct {
 	// The revoked certificates, as in NodeKeysAnswer.
 	Revoked     []byte `protobuf:"bytes,11,opt,name=revoked,proto3" json:"revoked,omitempty"`
 	RevokedMark uint64 `protobuf:"varint,12,opt,name=revoked_mark,json=revokedMark,proto3" json:"revoked_mark,omitempty"`
-	// The cluster is not starting: the answering server has led for a while, and no
+	// The cluster is not starting: the responding server has led for a while, and no
 	// node has registered lately. So a client need not wait for more nodes.
 	Settled bool `protobuf:"varint,20,opt,name=settled,proto3" json:"settled,omitempty"`
 	// As in ClusterStatus.
@@ -1065,7 +1065,7 @@ type JobInfo struct {
 	BytesLeft     uint64 `protobuf:"varint,8,opt,name=bytes_left,json=bytesLeft,proto3" json:"bytes_left,omitempty"`
 	StartedUnixMs int64  `protobuf:"varint,9,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"`
 	EndedUnixMs   int64  `protobuf:"varint,10,opt,name=ended_unix_ms,json=endedUnixMs,proto3" json:"ended_unix_ms,omitempty"`
-	// Measured by the answering leader; 0: unknown.
+	// Measured by the responding leader; 0: unknown.
 	BytesPerSecond  uint64 `protobuf:"varint,11,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
 	BlocksPerSecond uint64 `protobuf:"varint,12,opt,name=blocks_per_second,json=blocksPerSecond,proto3" json:"blocks_per_second,omitempty"`
 	EtaSeconds      uint64 `protobuf:"varint,13,opt,name=eta_seconds,json=etaSeconds,proto3" json:"eta_seconds,omitempty"`

@@ -97,10 +97,10 @@ type BlockNode struct {
 	UsedBytes     uint64                 `protobuf:"varint,6,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
 	Incarnation   uint64                 `protobuf:"varint,7,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	Suspect       bool                   `protobuf:"varint,8,opt,name=suspect,proto3" json:"suspect,omitempty"`
-	// The node answers pings of the answering leader. This is observed, not part of
+	// The node responds to this leader's pings. This is observed, not part of
 	// the state.
 	Reachable bool `protobuf:"varint,9,opt,name=reachable,proto3" json:"reachable,omitempty"`
-	// Since when it has not answered, by that leader's clock; 0 while it answers.
+	// Since when it has not responded, by that leader's clock; 0 while it responds.
 	SilentSinceUnixMs int64 `protobuf:"varint,10,opt,name=silent_since_unix_ms,json=silentSinceUnixMs,proto3" json:"silent_since_unix_ms,omitempty"`
 	// Reported by the node: it refuses new blocks; the number of its missing or
 	// failed disks.
@@ -110,14 +110,14 @@ type BlockNode struct {
 	Scrub *Scrub `protobuf:"bytes,13,opt,name=scrub,proto3" json:"scrub,omitempty"`
 	// How many of its disks work but take no new blocks from clients, because they are full.
 	FullDisks uint32 `protobuf:"varint,14,opt,name=full_disks,json=fullDisks,proto3" json:"full_disks,omitempty"`
-	// The node has answered the answering leader at least once. Before that it counts as
+	// The node has responded to this leader at least once. Before that it counts as
 	// reachable, although it may be dead.
 	Answered bool `protobuf:"varint,15,opt,name=answered,proto3" json:"answered,omitempty"`
-	// Why it does not answer that leader, and what helps; empty if the leader does not know.
+	// Why it does not respond to that leader, and what helps; empty if the leader does not know.
 	WhySilent string `protobuf:"bytes,16,opt,name=why_silent,json=whySilent,proto3" json:"why_silent,omitempty"`
 	// How many of its data folders share a file system with another one, by its own word.
 	SharedDisks uint32 `protobuf:"varint,17,opt,name=shared_disks,json=sharedDisks,proto3" json:"shared_disks,omitempty"`
-	// As in BlockserverStatus, by the last answer to that leader.
+	// As in BlockserverStatus, by the last response to that leader.
 	MakesPieces bool `protobuf:"varint,100,opt,name=makes_pieces,json=makesPieces,proto3" json:"makes_pieces,omitempty"`
 	// The zone that the node has registered with, if that was refused (RegisterAnswer).
 	RefusedZone   *string `protobuf:"bytes,260,opt,name=refused_zone,json=refusedZone,proto3,oneof" json:"refused_zone,omitempty"`
@@ -296,7 +296,7 @@ type Scrub struct {
 	// The time within which everything is to be verified.
 	WithinSeconds uint64 `protobuf:"varint,2,opt,name=within_seconds,json=withinSeconds,proto3" json:"within_seconds,omitempty"`
 	Paused        bool   `protobuf:"varint,3,opt,name=paused,proto3" json:"paused,omitempty"`
-	// How much of the present pass is done; 1000 between two passes.
+	// How much of the current pass is done; 1000 between two passes.
 	Permille uint32 `protobuf:"varint,4,opt,name=permille,proto3" json:"permille,omitempty"`
 	// Files and bytes verified, and copies found bad, since the disk was formatted.
 	Files uint64 `protobuf:"varint,5,opt,name=files,proto3" json:"files,omitempty"`
@@ -689,7 +689,7 @@ func (x *RegisterAnswer) GetZoneRefused() bool {
 type NodeKeysRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
-	// The revoked_mark of the last answer of this metaserver; 0 after a start.
+	// The revoked_mark of the last response of this metaserver; 0 after a start.
 	RevokedMark   uint64 `protobuf:"varint,2,opt,name=revoked_mark,json=revokedMark,proto3" json:"revoked_mark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -897,7 +897,7 @@ type NodeInfo struct {
 	// How many partitions the layout places on the node.
 	Places           uint32 `protobuf:"varint,9,opt,name=places,proto3" json:"places,omitempty"`
 	StateSinceUnixMs int64  `protobuf:"varint,10,opt,name=state_since_unix_ms,json=stateSinceUnixMs,proto3" json:"state_since_unix_ms,omitempty"`
-	// Reported by the node to the answering leader: used and free bytes, and whether
+	// Reported by the node to the responding leader: used and free bytes, and whether
 	// it refuses new blocks.
 	ObservedUsedBytes uint64 `protobuf:"varint,11,opt,name=observed_used_bytes,json=observedUsedBytes,proto3" json:"observed_used_bytes,omitempty"`
 	ObservedFreeBytes uint64 `protobuf:"varint,12,opt,name=observed_free_bytes,json=observedFreeBytes,proto3" json:"observed_free_bytes,omitempty"`

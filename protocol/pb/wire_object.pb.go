@@ -41,7 +41,7 @@ type CommitRequest struct {
 	// Claims for blocks.
 	Claims []*Claim `protobuf:"bytes,12,rep,name=claims,proto3" json:"claims,omitempty"`
 	// With the precondition IF_BOTH, the commit also deletes this other object. If that has
-	// another version, the answer is changed.
+	// another version, the response is changed.
 	Removes *ObjectVersion `protobuf:"bytes,13,opt,name=removes,proto3" json:"removes,omitempty"`
 	// If the client's key may not read all objects: a pass to each block, from a blockserver
 	// that got its bytes, or from a lookup.
@@ -51,7 +51,7 @@ type CommitRequest struct {
 	// The rest is ignored below feature level 3. An ACL or an owner needs a created bucket.
 	Attributes *Attributes `protobuf:"bytes,20,opt,name=attributes,proto3" json:"attributes,omitempty"`
 	// The object is a copy of this one, and inherits what attributes leaves out. If the source
-	// has another version, the answer is changed.
+	// has another version, the response is changed.
 	AttributesFrom *ObjectVersion   `protobuf:"bytes,21,opt,name=attributes_from,json=attributesFrom,proto3" json:"attributes_from,omitempty"`
 	InBucket       *BucketCondition `protobuf:"bytes,22,opt,name=in_bucket,json=inBucket,proto3" json:"in_bucket,omitempty"`
 	// From feature level 4 on: the object is a copy of one with this bucket and name, and gets its
@@ -604,16 +604,16 @@ type LookupRequest struct {
 	Length uint64 `protobuf:"varint,6,opt,name=length,proto3" json:"length,omitempty"`
 	// Return only the object's metadata.
 	StatOnly bool `protobuf:"varint,7,opt,name=stat_only,json=statOnly,proto3" json:"stat_only,omitempty"`
-	// If set and the object has another version, the answer is changed.
+	// If set and the object has another version, the response is changed.
 	IfVersion *Version `protobuf:"bytes,8,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
-	// If this hold is on if_version, the answer has its blocks, whatever has become of the
+	// If this hold is on if_version, the response has its blocks, whatever has become of the
 	// object. Of the object it then has only the version, and the end of what is held as size.
 	Hold []byte `protobuf:"bytes,9,opt,name=hold,proto3" json:"hold,omitempty"`
 	// From feature level 3 on: the id of an object version; empty: the current object. Older
-	// metaservers ignore it, and their answer has no version_id. Unless it is "null", if_version
+	// metaservers ignore it, and their response has no version_id. Unless it is "null", if_version
 	// may also be an earlier log version of that object version.
 	VersionId string `protobuf:"bytes,10,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
-	// Describe a delete marker, instead of answering not-found.
+	// Describe a delete marker, instead of not-found.
 	Markers bool `protobuf:"varint,11,opt,name=markers,proto3" json:"markers,omitempty"`
 	// From feature level 3 on: the object that was current at this log version. It must be that of a
 	// snapshot, or not before the bucket's horizon. It does not go with version_id.
@@ -751,7 +751,7 @@ type ObjectInfo struct {
 	BlockCount     uint64 `protobuf:"varint,10,opt,name=block_count,json=blockCount,proto3" json:"block_count,omitempty"`
 	// The number of copies that the object asks for; 0: the cluster's default.
 	Redundancy uint32 `protobuf:"varint,11,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
-	// Only in the answer to a lookup.
+	// Only in the response to a lookup.
 	Labels *Labels `protobuf:"bytes,12,opt,name=labels,proto3" json:"labels,omitempty"`
 	// A listing has only the owner.
 	Attributes *Attributes `protobuf:"bytes,13,opt,name=attributes,proto3" json:"attributes,omitempty"`
@@ -764,7 +764,7 @@ type ObjectInfo struct {
 	Noncurrent bool `protobuf:"varint,31,opt,name=noncurrent,proto3" json:"noncurrent,omitempty"`
 	// Since when, by a metaserver's clock.
 	NoncurrentUnixMs int64 `protobuf:"varint,32,opt,name=noncurrent_unix_ms,json=noncurrentUnixMs,proto3" json:"noncurrent_unix_ms,omitempty"`
-	// Only in the answer to a lookup.
+	// Only in the response to a lookup.
 	Lock *ObjectLock `protobuf:"bytes,50,opt,name=lock,proto3" json:"lock,omitempty"`
 	// It has a lock, or an ACL, and the caller may not read all of that.
 	LockHidden bool `protobuf:"varint,200,opt,name=lock_hidden,json=lockHidden,proto3" json:"lock_hidden,omitempty"`
@@ -1048,11 +1048,11 @@ type LookupAnswer struct {
 	Copies []*Copy `protobuf:"bytes,5,rep,name=copies,proto3" json:"copies,omitempty"`
 	// The range has more blocks: ask again from the end of these.
 	More bool `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
-	// The version that the answering replica has applied.
+	// The version that the responding replica has applied.
 	Version *Version `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
 	// A pass to each block, if that of the layout is not enough.
 	Passes [][]byte `protobuf:"bytes,8,rep,name=passes,proto3" json:"passes,omitempty"`
-	// As in the request. Older metaservers answer about the present, and leave it out.
+	// As in the request. Older metaservers describe the current state, and leave it out.
 	At            *Version `protobuf:"bytes,80,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1261,7 +1261,7 @@ type ListAnswer struct {
 	// Not empty: more follows.
 	Next    string   `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
 	Version *Version `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
-	// As in the request. Older metaservers answer about the present, and leave it out.
+	// As in the request. Older metaservers describe the current state, and leave it out.
 	At            *Version `protobuf:"bytes,80,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1343,7 +1343,7 @@ type FindRequest struct {
 	Limit      uint32   `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	Level      Level    `protobuf:"varint,6,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
 	MinVersion *Version `protobuf:"bytes,7,opt,name=min_version,json=minVersion,proto3" json:"min_version,omitempty"`
-	// If there are any, the objects of the answer have all their tags.
+	// If there are any, the objects of the response have all their tags.
 	Tags []*Meta `protobuf:"bytes,8,rep,name=tags,proto3" json:"tags,omitempty"`
 	// As protocol.MatchName has it.
 	Pattern string `protobuf:"bytes,9,opt,name=pattern,proto3" json:"pattern,omitempty"`

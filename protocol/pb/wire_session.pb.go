@@ -73,7 +73,7 @@ type SessionOpenAnswer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Session []byte                 `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
 	Window  uint32                 `protobuf:"varint,2,opt,name=window,proto3" json:"window,omitempty"`
-	// The version that opened the session, also in the answer to a retry. Each call
+	// The version that opened the session, also in the response to a retry. Each call
 	// carries it.
 	Version       *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -243,7 +243,7 @@ func (x *SnapshotSchedule) GetWeekly() uint32 {
 	return 0
 }
 
-// CopyPastRequest is CopyPrefixRequest for the objects of an earlier version. Its answer is CopyPrefixAnswer.
+// CopyPastRequest is CopyPrefixRequest for the objects of an earlier version. Its response is CopyPrefixAnswer.
 type CopyPastRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Call   *Call                  `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
@@ -577,7 +577,7 @@ func (x *SnapshotAnswer) GetVersion() *Version {
 type SnapshotListRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	// If set, the answer has only this snapshot, or is not-found.
+	// If set, the response has only this snapshot, or is not-found.
 	Name          string   `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Level         Level    `protobuf:"varint,3,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
 	MinVersion    *Version `protobuf:"bytes,4,opt,name=min_version,json=minVersion,proto3" json:"min_version,omitempty"`
@@ -647,7 +647,7 @@ type SnapshotListAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By log version, the oldest first.
 	Snapshots []*Snapshot `protobuf:"bytes,1,rep,name=snapshots,proto3" json:"snapshots,omitempty"`
-	// The bucket can be read at every version from this one on. Without a trash, it is the present one.
+	// The bucket can be read at every version from this one on. Without a trash, it is the current one.
 	Horizon *Version `protobuf:"bytes,2,opt,name=horizon,proto3" json:"horizon,omitempty"`
 	// By a metaserver's clock; 0 if the bucket has no trash.
 	HorizonUnixMs int64    `protobuf:"varint,3,opt,name=horizon_unix_ms,json=horizonUnixMs,proto3" json:"horizon_unix_ms,omitempty"`
@@ -714,7 +714,7 @@ func (x *SnapshotListAnswer) GetVersion() *Version {
 	return nil
 }
 
-// PastVersionRequest asks for the log version that was the present one at a date.
+// PastVersionRequest asks for the log version that was the current one at a date.
 type PastVersionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`

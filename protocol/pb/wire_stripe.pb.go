@@ -202,7 +202,7 @@ type RecipePiece struct {
 	Form []byte `protobuf:"bytes,2,opt,name=form,proto3" json:"form,omitempty"`
 	// Of a data block: the length of its frames. Of parity: its plain bytes.
 	Size uint32 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
-	// Only for parity in the answer to a survey: the length of its frames.
+	// Only for parity in the response to a survey: the length of its frames.
 	StoredSize uint32 `protobuf:"varint,4,opt,name=stored_size,json=storedSize,proto3" json:"stored_size,omitempty"`
 	// Addresses of nodes with a counted copy, that of the piece first. The others may have another form.
 	Sources       []string `protobuf:"bytes,5,rep,name=sources,proto3" json:"sources,omitempty"`

@@ -532,7 +532,7 @@ type TrashEmptyRequest struct {
 	Prefix       string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	After        string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
 	AfterVersion *Version               `protobuf:"bytes,4,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
-	// Optional. With it, a repetition deletes nothing more and gets the first answer
+	// Optional. With it, a repetition deletes nothing more and gets the first response
 	// again (from feature level 2 on).
 	Call *Call `protobuf:"bytes,5,opt,name=call,proto3" json:"call,omitempty"`
 	// As in TrashListRequest.

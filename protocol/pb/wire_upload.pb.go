@@ -330,7 +330,7 @@ func (x *UploadCopyRequest) GetSources() []*CopySource {
 }
 
 // CopySource is a run of whole blocks, all in one page of an object. If the object is at
-// another version, the answer is changed.
+// another version, the response is changed.
 type CopySource struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Bucket  string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`

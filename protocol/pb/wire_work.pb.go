@@ -271,8 +271,8 @@ func (x *WorkListAnswer) GetBackupPinsAfter() *Version {
 // WorkBackupRequest asks for a backup of the metadata into the cluster's own blocks.
 type WorkBackupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Not set in the first request. Later ones repeat that of the first answer, until the
-	// answer has backup or failure.
+	// Not set in the first request. Later ones repeat that of the first response, until the
+	// response has backup or failure.
 	Asked         *Version `protobuf:"bytes,1,opt,name=asked,proto3" json:"asked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

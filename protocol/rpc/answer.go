@@ -8,15 +8,15 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-// maxInterim bounds the 1xx answers before the final one.
+// maxInterim bounds the 1xx responses before the final one.
 const maxInterim = 10
 
 var errNoLength = errors.New("the response has neither a length nor chunks, so a truncated response would go unnoticed")
 
-// readAnswer reads an answer. The argument most bounds its length in bytes. readAnswer
-// refuses a successful answer that has no length and so ends when the connection closes. If
-// such an answer were truncated, it could still be decoded, as a message with fewer fields.
-func readAnswer(resp *fasthttp.Response, br *bufio.Reader, most int) error {
+// readResponse reads a response. The argument most bounds its length in bytes. readResponse
+// refuses a successful response that has no length and so ends when the connection closes. If
+// such a response were truncated, it could still be decoded, as a message with fewer fields.
+func readResponse(resp *fasthttp.Response, br *bufio.Reader, most int) error {
 	for n := 0; ; n++ {
 		if err := resp.Header.Read(br); err != nil {
 			return err

@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// maxBatched bounds the requests in all batches that a path is answering. Above it, the
+// maxBatched bounds the requests in all batches that a path is serving. Above it, the
 // error is Busy.
 const maxBatched = 16 << 10
 
@@ -30,7 +30,7 @@ type BatchPath struct {
 }
 
 // HandleBatch registers path for batches. A batch has several requests for the same one of
-// members. Each request gets the answer that it would get alone. HandleBatch panics if
+// members. Each request gets the response that it would get alone. HandleBatch panics if
 // somebody may use path but not all of members.
 func (s *Server) HandleBatch(path string, members ...BatchPath) {
 	routes := map[string]*batchRoute{}
@@ -58,7 +58,7 @@ func (s *Server) HandleBatch(path string, members ...BatchPath) {
 			s.busy.Add(1)
 			return nil, protocol.Errorf(protocol.Busy, "%d requests in batches are in flight; try again", maxBatched)
 		}
-		return s.answerBatch(ctx, to, q), nil
+		return s.serveBatch(ctx, to, q), nil
 	})
 }
 
@@ -68,7 +68,7 @@ type batchRoute struct {
 	share func(ctx context.Context) (context.Context, func())
 }
 
-func (s *Server) answerBatch(ctx context.Context, to *batchRoute, q *pb.BatchRequest) *pb.BatchAnswer {
+func (s *Server) serveBatch(ctx context.Context, to *batchRoute, q *pb.BatchRequest) *pb.BatchAnswer {
 	ctx = context.WithValue(ctx, jsonKey{}, false) // its requests are protobuf, even if the batch was JSON
 	part := 1
 	if to.share != nil {
@@ -79,7 +79,7 @@ func (s *Server) answerBatch(ctx context.Context, to *batchRoute, q *pb.BatchReq
 	outcomes := make([]*pb.BatchOutcome, len(q.GetRequests()))
 	answerPart := func(from int) {
 		for i := from; i < min(from+part, len(outcomes)); i++ {
-			outcomes[i] = s.answerOne(ctx, to.route, q.GetPath(), q.GetRequests()[i])
+			outcomes[i] = s.serveOne(ctx, to.route, q.GetPath(), q.GetRequests()[i])
 		}
 	}
 	var others sync.WaitGroup
@@ -92,22 +92,22 @@ func (s *Server) answerBatch(ctx context.Context, to *batchRoute, q *pb.BatchReq
 	return &pb.BatchAnswer{Outcomes: outcomes}
 }
 
-// maxBatchAnswers bounds the answers in a batch, so that there is room for the errors of all others.
-const maxBatchAnswers = protocol.MaxMetaAnswerLevel2 - 256*protocol.MaxBatchRequests
+// maxBatchResponses bounds the responses in a batch, so that there is room for the errors of all others.
+const maxBatchResponses = protocol.MaxMetaAnswerLevel2 - 256*protocol.MaxBatchRequests
 
-// deferSurplus answers Busy to the requests whose answers do not fit, so the client sends them again. Only lookups of
+// deferSurplus returns Busy to the requests whose responses do not fit, so the client sends them again. Only lookups of
 // objects with very large attributes come that far, and they change nothing.
 func deferSurplus(outcomes []*pb.BatchOutcome) {
 	size := 0
 	for i, o := range outcomes {
-		if size += len(o.GetAnswer()); size > maxBatchAnswers && len(o.GetAnswer()) > 0 {
+		if size += len(o.GetAnswer()); size > maxBatchResponses && len(o.GetAnswer()) > 0 {
 			outcomes[i] = &pb.BatchOutcome{Kind: uint32(protocol.Busy), Detail: "the responses of the batch are too large; send the request again"}
 		}
 	}
 }
 
-// answerOne answers one request of a batch. A panic is an error here as in a request of its own.
-func (s *Server) answerOne(ctx context.Context, to *route, path string, body []byte) *pb.BatchOutcome {
+// serveOne serves one request of a batch. A panic is an error here as in a request of its own.
+func (s *Server) serveOne(ctx context.Context, to *route, path string, body []byte) *pb.BatchOutcome {
 	answer, err := func() (answer []byte, err error) {
 		defer func() {
 			if cause := recover(); cause != nil {
@@ -132,7 +132,7 @@ func (s *Server) failedOutcome(ctx context.Context, to *route, path string, err 
 	return o
 }
 
-// BatchError returns the error that an outcome stands for; nil if it is an answer.
+// BatchError returns the error that an outcome stands for; nil if it is a response.
 func BatchError(o *pb.BatchOutcome) error {
 	if o.GetKind() == 0 {
 		return nil

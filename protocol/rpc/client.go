@@ -21,14 +21,14 @@ import (
 
 // ClientConfig configures a Client. Zero fields mean the defaults in limits.go.
 type ClientConfig struct {
-	// Cluster is the cluster to talk to. Zero pins the cluster of the first answer.
+	// Cluster is the cluster to talk to. Zero pins the cluster of the first response.
 	Cluster protocol.ID
 	// Timeout bounds one call, including the wait for a connection. The time that the
 	// body needs at MinBodyRate is added. The context may end the call earlier.
 	Timeout time.Duration
 	// MaxConnsPerHost bounds the connections to one address; further calls wait.
 	MaxConnsPerHost int
-	// MaxAnswer bounds an answer's body, in bytes.
+	// MaxAnswer bounds a response's body, in bytes.
 	MaxAnswer int
 	// Trust has the certificate for TLS; nil means no TLS. Servers has the roles that a server
 	// may have.
@@ -46,7 +46,7 @@ type Client struct {
 	cfg     ClientConfig
 	ids     requestIDs
 	cluster atomic.Pointer[pinned]
-	// generation is the highest generation in a metaserver's answer so far.
+	// generation is the highest generation in a metaserver's response so far.
 	generation atomic.Uint32
 
 	mu     sync.RWMutex
@@ -74,7 +74,7 @@ func NewClient(cfg ClientConfig) *Client {
 }
 
 // Cluster returns the cluster that the client is pinned to, or zero before the first
-// answer.
+// response.
 func (c *Client) Cluster() protocol.ID {
 	if p := c.cluster.Load(); p != nil {
 		return p.id
@@ -82,7 +82,7 @@ func (c *Client) Cluster() protocol.ID {
 	return protocol.ID{}
 }
 
-// noteGeneration records the highest generation of all answers. One above the limit is
+// noteGeneration records the highest generation of all responses. One above the limit is
 // false and is ignored.
 func (c *Client) noteGeneration(told []byte) {
 	if len(told) == 0 {
@@ -100,7 +100,7 @@ func (c *Client) pinCluster(id protocol.ID) {
 	c.cluster.CompareAndSwap(nil, &pinned{id, hex.AppendEncode(nil, id[:])})
 }
 
-// Call sends req by POST to http://addr+path and decodes the answer into ans, which must
+// Call sends req by POST to http://addr+path and decodes the response into ans, which must
 // be empty. Every error is a *protocol.Error: the server's own; Unavailable, Busy or
 // Canceled if the request certainly was not executed; UnknownOutcome if it may have been
 // (NotExecuted in the package comment).
@@ -126,8 +126,8 @@ func (c *Client) Call(ctx context.Context, addr, path string, req, ans Message) 
 	return nil
 }
 
-// Do sends req to http://addr+path and reads the answer into resp. The caller sets
-// method, headers and body of req. An answer outside 2xx is an error, as in Call, and
+// Do sends req to http://addr+path and reads the response into resp. The caller sets
+// method, headers and body of req. A response outside 2xx is an error, as in Call, and
 // resp may be used only if the error is nil. Bodies are buffered whole, up to
 // ClientConfig.MaxAnswer.
 func (c *Client) Do(ctx context.Context, addr, path string, req *fasthttp.Request, resp *fasthttp.Response) error {
@@ -159,7 +159,7 @@ func (c *Client) send(ctx context.Context, addr, path string, id []byte, req *fa
 	if err := c.exchangeWithRetry(ctx, h, req, resp, id); err != nil {
 		return err
 	}
-	return c.checkAnswer(addr, resp, id)
+	return c.checkResponse(addr, resp, id)
 }
 
 // exchangeWithRetry sends req on a connection of h and reads resp. It repeats a request
@@ -225,16 +225,16 @@ func isTimeout(err error) bool {
 	return errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, fasthttp.ErrTimeout)
 }
 
-// mayLackRequestID reports whether resp is the answer to a request that the server could
-// not read. Such an answer need not repeat the request id.
+// mayLackRequestID reports whether resp is the response to a request that the server could
+// not read. Such a response need not repeat the request id.
 func mayLackRequestID(resp *fasthttp.Response) bool {
 	status := resp.StatusCode()
 	return resp.ConnectionClose() && (status == fasthttp.StatusBadRequest || status == fasthttp.StatusRequestEntityTooLarge)
 }
 
-// checkAnswer checks that resp belongs to this request and this cluster, and returns its
+// checkResponse checks that resp belongs to this request and this cluster, and returns its
 // error if it has one.
-func (c *Client) checkAnswer(addr string, resp *fasthttp.Response, id []byte) error {
+func (c *Client) checkResponse(addr string, resp *fasthttp.Response, id []byte) error {
 	status := resp.StatusCode()
 	success := status >= 200 && status < 300
 	echoed := resp.Header.Peek(protocol.HeaderRequest)

@@ -1,6 +1,6 @@
 // Package rpc contains both ends of the wire: a [Server] that accepts protobuf or JSON
 // bodies by POST and passes decoded messages to functions, and a [Client] that sends
-// them. If no answer comes, the client says exactly what is known about the request. Both
+// them. If no response comes, the client says exactly what is known about the request. Both
 // speak HTTP/1.1, so curl works as a client too.
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
@@ -8,11 +8,11 @@
 // A request passes these checks, in this order: connections per address, size and time of
 // the headers, size and rate of the body (before any of it is stored), form of the path,
 // origin (if a browser sends the request), role of the certificate (with TLS), cluster,
-// route, method, open requests, media type, message. The first check that fails answers
+// route, method, open requests, media type, message. The first check that fails responds
 // with a problem (RFC 9457) whose kind is a protocol.Kind. A client that asks before it
-// sends the body (Expect: 100-continue) gets its answer after all checks that need no body.
+// sends the body (Expect: 100-continue) gets its response after all checks that need no body.
 //
-// A body must arrive at MinBodyRate or faster, and large answers must be read as fast.
+// A body must arrive at MinBodyRate or faster, and large responses must be read as fast.
 // The time limit for the work itself starts when the body is complete.
 //
 // Invariants; their tests have the same names:
@@ -25,10 +25,10 @@
 //     HandleRaw is the documented exception.
 //   - NotExecuted: the client returns Unavailable, Busy or Canceled if no byte of the
 //     request reached the network or the server refused it, and UnknownOutcome for every
-//     other request without an answer.
+//     other request without a response.
 //   - NoSilentRetry: the client repeats a request only if no byte of it had been sent, or
 //     for a GET or HEAD on a connection that proved to be closed.
-//   - SameRequest: an answer that names another request is never accepted.
+//   - SameRequest: a response that names another request is never accepted.
 //   - Prompt: when the caller's context ends, Call returns at once, whatever the server
 //     does.
 package rpc

@@ -34,7 +34,7 @@ func readExpectation(h *fasthttp.RequestHeader) {
 
 // HandleExpect registers fn to check the headers of a HandleRaw request before its body is
 // sent. The server calls fn for clients that wait for its consent (Expect: 100-continue).
-// If fn returns an error, the server answers with it, and the client never sends the body.
+// If fn returns an error, the server responds with it, and the client never sends the body.
 // The handler must check again, because other clients do not wait and the state may have
 // changed.
 func (s *Server) HandleExpect(path string, fn func(ctx *fasthttp.RequestCtx) error) {
@@ -44,9 +44,9 @@ func (s *Server) HandleExpect(path string, fn func(ctx *fasthttp.RequestCtx) err
 	}
 }
 
-// answerExpectation decides whether a client that waits should send its body. It writes a
+// respondToExpectation decides whether a client that waits should send its body. It writes a
 // refusal itself, because fasthttp closes the connection right after it.
-func (s *Server) answerExpectation(ctx *fasthttp.RequestCtx) (status int) {
+func (s *Server) respondToExpectation(ctx *fasthttp.RequestCtx) (status int) {
 	x := &exchange{server: s, http: ctx}
 	x.checkWaiting()
 	if !x.refused {
@@ -54,7 +54,7 @@ func (s *Server) answerExpectation(ctx *fasthttp.RequestCtx) (status int) {
 	}
 	s.requests.Add(1)
 	status = ctx.Response.StatusCode()
-	answerAndDrain(ctx)
+	respondAndDrain(ctx)
 	return status
 }
 

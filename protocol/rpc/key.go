@@ -61,7 +61,7 @@ func CertificateOf(ctx context.Context) string {
 	return secured.Holder()
 }
 
-// IssuerOf returns the id of the authority that has issued the certificate of ctx's caller (trust.Conn.Issuer).
+// IssuerOf returns the id of the CA that has issued the certificate of ctx's caller (trust.Conn.Issuer).
 func IssuerOf(ctx context.Context) []byte {
 	conn, _ := ctx.Value(connKey{}).(net.Conn)
 	secured, _ := carrierOf(conn).(*trust.Conn)

@@ -47,14 +47,14 @@ const (
 	// its headers. It is also the extra time for the body, beyond what MinBodyRate
 	// allows.
 	DefaultReadTimeout = 10 * time.Second
-	// DefaultWriteTimeout bounds the time to write one answer.
+	// DefaultWriteTimeout bounds the time to write one response.
 	DefaultWriteTimeout = time.Minute
 	// DefaultIdleTimeout bounds how long a server keeps an idle connection.
 	DefaultIdleTimeout = 90 * time.Second
 	// DefaultRequestTimeout bounds the context of one request in a server.
 	DefaultRequestTimeout = 30 * time.Second
 	// lingerTime bounds how long a refused client may finish sending, so that it can read
-	// the answer.
+	// the response.
 	lingerTime = 2 * time.Second
 	// DefaultTimeout bounds one Call if the context has no earlier deadline.
 	DefaultTimeout = 15 * time.Second

@@ -81,10 +81,10 @@ func unsupportedType() error {
 	return protocol.Errorf(protocol.Unsupported, "a body must say Content-Type: %s or %s", protocol.TypeJSON, protocol.TypeProtobuf)
 }
 
-// answerForm chooses the encoding of the answer: the one with the highest weight in Accept,
-// or the first of several with that weight. If Accept names neither encoding, the answer
+// responseForm chooses the encoding of the response: the one with the highest weight in Accept,
+// or the first of several with that weight. If Accept names neither encoding, the response
 // has the encoding of the request. curl without options gets JSON.
-func answerForm(h *fasthttp.RequestHeader) form {
+func responseForm(h *fasthttp.RequestHeader) form {
 	best, most := formUnknown, 0
 	for member := range HeaderMembers(h, fasthttp.HeaderAccept) {
 		mediaType, weight := SplitWeight(member)

@@ -59,7 +59,7 @@ func TestAnswerForm(t *testing.T) {
 		var h fasthttp.RequestHeader
 		h.Set(fasthttp.HeaderAccept, c.accept)
 		h.SetContentType(c.contentType)
-		if got := answerForm(&h); got != c.want {
+		if got := responseForm(&h); got != c.want {
 			t.Errorf("accepting %q after %q is answered in form %d, want %d", c.accept, c.contentType, got, c.want)
 		}
 	}

@@ -235,7 +235,7 @@ type conn struct {
 	// authorization proves the client's key on this connection.
 	authorization string
 
-	// used: it has already carried an answer. since is when it became idle.
+	// used: it has already carried a response. since is when it became idle.
 	used  bool
 	since time.Time
 
@@ -243,8 +243,8 @@ type conn struct {
 	// caller's context interrupted it.
 	sent, received int64
 	interrupted    bool
-	// answeredEarly: the server answered before it had received the whole request.
-	answeredEarly bool
+	// respondedEarly: the server responded before it had received the whole request.
+	respondedEarly bool
 	// moved, if set, is called after bytes were written or read (OnProgress).
 	moved func()
 }
@@ -286,7 +286,7 @@ var pastDeadline = time.Unix(1, 0)
 // exchange sends req and reads resp. When ctx ends it returns at once (Prompt), and the
 // connection cannot be used again.
 func (c *conn) exchange(ctx context.Context, end time.Time, req *fasthttp.Request, resp *fasthttp.Response, most int) error {
-	c.sent, c.received, c.interrupted, c.answeredEarly = 0, 0, false, false
+	c.sent, c.received, c.interrupted, c.respondedEarly = 0, 0, false, false
 	c.moved = progressOf(ctx)
 	if err := c.SetDeadline(end); err != nil {
 		return err
@@ -303,14 +303,14 @@ func (c *conn) exchange(ctx context.Context, end time.Time, req *fasthttp.Reques
 	if err != nil && c.sent == 0 {
 		return err
 	}
-	// The body's memory stays: a caller may have given resp a buffer for a large answer.
+	// The body's memory stays: a caller may have given resp a buffer for a large response.
 	resp.Header.Reset()
 	resp.SkipBody = req.Header.IsHead()
 	if err == nil {
-		return readAnswer(resp, c.br, most)
+		return readResponse(resp, c.br, most)
 	}
 	// A server that stopped reading may have sent the reason.
-	c.answeredEarly = true
+	c.respondedEarly = true
 	if early := resp.ReadLimitBody(c.br, maxProblem); early == nil && resp.StatusCode() >= fasthttp.StatusBadRequest {
 		return nil
 	}
@@ -319,4 +319,4 @@ func (c *conn) exchange(ctx context.Context, end time.Time, req *fasthttp.Reques
 
 // isReusable reports whether the last exchange ended cleanly: not interrupted, and with
 // no extra bytes received.
-func (c *conn) isReusable() bool { return !c.interrupted && !c.answeredEarly && c.br.Buffered() == 0 }
+func (c *conn) isReusable() bool { return !c.interrupted && !c.respondedEarly && c.br.Buffered() == 0 }

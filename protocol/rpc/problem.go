@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// problem is the body of every error answer (RFC 9457).
+// problem is the body of every error response (RFC 9457).
 type problem struct {
 	Type      string          `json:"type"`
 	Title     string          `json:"title"`
@@ -67,7 +67,7 @@ func statusOf(err error, e *protocol.Error) int {
 	return e.Kind.HTTPStatus()
 }
 
-// writeProblem writes e as the answer, in place of anything written before.
+// writeProblem writes e as the response, in place of anything written before.
 func writeProblem(ctx *fasthttp.RequestCtx, e *protocol.Error, status int, requestID string) {
 	p := problem{
 		Type:      problemType + e.Kind.String(),
@@ -95,8 +95,8 @@ func writeProblem(ctx *fasthttp.RequestCtx, e *protocol.Error, status int, reque
 	ctx.Response.SetBodyRaw(append(body, '\n'))
 }
 
-// readProblem returns the error that an answer reports. If the body is no problem, for
-// example because a proxy sent the answer, the headers or the status decide.
+// readProblem returns the error that a response reports. If the body is no problem, for
+// example because a proxy sent the response, the headers or the status decide.
 func readProblem(resp *fasthttp.Response) *protocol.Error {
 	body := resp.Body()
 	var p problem
@@ -113,7 +113,7 @@ func readProblem(resp *fasthttp.Response) *protocol.Error {
 	return e
 }
 
-// kindOfStatus returns the kind for an error answer that names no kind. Only statuses with
+// kindOfStatus returns the kind for an error response that names no kind. Only statuses with
 // which a server refuses a request before it reads it may become kinds that mean "not
 // executed". A 404 becomes UnknownOutcome: Ashlar's own 404 names its kind, so this one
 // comes from a foreign server that now uses the address. It does not prove that an object

@@ -73,7 +73,7 @@ func (r *routes) find(path []byte) *route {
 }
 
 // Handle registers fn for POST requests on path. Content-Type and Accept choose between
-// protobuf and JSON. fn owns the decoded request. Its answer is encoded right after it
+// protobuf and JSON. fn owns the decoded request. Its response is encoded right after it
 // returns. An error becomes a problem.
 func Handle[Q any, PQ interface {
 	*Q
@@ -161,7 +161,7 @@ func (s *Server) LimitBody(path string, most int) {
 // Reply writes m with status, as protobuf or JSON, whichever the request accepts.
 func Reply(ctx *fasthttp.RequestCtx, status int, m Message) error {
 	h := &ctx.Request.Header
-	f := answerForm(h)
+	f := responseForm(h)
 	body, err := encode(f, ctx.Response.SwapBody(nil)[:0], m)
 	if err != nil {
 		return err

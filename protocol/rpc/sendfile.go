@@ -14,7 +14,7 @@ func CanSendFile(ctx *fasthttp.RequestCtx) bool {
 	return plain
 }
 
-// SendFile makes the next size bytes of f the body of the answer. They are sent after the handler has returned. Then done
+// SendFile makes the next size bytes of f the body of the response. They are sent after the handler has returned. Then done
 // is called once, also if nothing was sent, and gets the error of the file or the connection. If the file fails or ends
 // early, the connection closes before the body is complete.
 func SendFile(ctx *fasthttp.RequestCtx, f *os.File, size int, done func(error)) {

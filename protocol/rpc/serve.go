@@ -30,7 +30,7 @@ type exchange struct {
 	path, query []byte
 	// body is nil if there is none or if it was read before the handler ran.
 	body *bodyStream
-	// refused: the answer is a problem. json: the body was JSON.
+	// refused: the response is a problem. json: the body was JSON.
 	refused, json bool
 	// ctx is made on first use and again once the body has arrived; both end with the
 	// request. timed: it was made after the body had arrived.
@@ -207,7 +207,7 @@ func isHeader(line []byte, name string) bool {
 	return len(line) > len(name) && line[len(name)] == ':' && bytes.EqualFold(line[:len(name)], []byte(name))
 }
 
-// setCommonHeaders sets the headers of every answer.
+// setCommonHeaders sets the headers of every response.
 func (s *Server) setCommonHeaders(ctx *fasthttp.RequestCtx, requestID []byte) {
 	h := &ctx.Response.Header
 	h.SetBytesV(protocol.HeaderRequest, requestID)
@@ -223,7 +223,7 @@ func (s *Server) setCommonHeaders(ctx *fasthttp.RequestCtx, requestID []byte) {
 }
 
 // checkGeneration refuses a request from a client that has met a later generation than this
-// server's. The client may rely on answers that this server does not know.
+// server's. The client may rely on responses that this server does not know.
 func (s *Server) checkGeneration(met []byte) error {
 	if len(met) == 0 || s.cfg.Generation == nil {
 		return nil
@@ -255,7 +255,7 @@ func (s *Server) checkCluster(claimed []byte) error {
 	return nil
 }
 
-// writeError answers with err.
+// writeError responds with err.
 func (x *exchange) writeError(err error) {
 	e := reportFailure(x.server, x.route, x.id, x.path, err)
 	writeProblem(x.http, e, statusOf(err, e), x.id)

@@ -114,9 +114,9 @@ func NewServer(cfg ServerConfig) *Server {
 	s.conns = connlimit.New(s.cfg.MaxConns, s.cfg.MaxConnsPerAddress)
 	s.http = fasthttp.Server{
 		Handler:                      s.serve,
-		ErrorHandler:                 s.answerMalformed,
+		ErrorHandler:                 s.refuseMalformed,
 		HeaderReceived:               s.configureRequest,
-		ExpectHandler:                s.answerExpectation,
+		ExpectHandler:                s.respondToExpectation,
 		ConnState:                    s.trackConn,
 		Logger:                       debugLogger{s.cfg.Logger},
 		Concurrency:                  s.cfg.MaxConns + connlimit.MaxGuests + closingConns,
@@ -169,7 +169,7 @@ func setDefaultTime(v *time.Duration, other time.Duration) {
 	}
 }
 
-// Serve answers the connections of ln until Shutdown, and then returns nil.
+// Serve handles the connections of ln until Shutdown, and then returns nil.
 func (s *Server) Serve(ln net.Listener) error {
 	if s.cfg.Trust != nil {
 		if err := s.CheckRoles(); err != nil {
@@ -259,9 +259,9 @@ func (s *Server) bodyLimits(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
 	return fasthttp.RequestConfig{MaxRequestBodySize: most, ReadTimeout: s.cfg.ReadTimeout + timeAtMinRate(size)}
 }
 
-// answerMalformed answers a request that could not be read. The connection closes after
+// refuseMalformed responds to a request that could not be read. The connection closes after
 // it.
-func (s *Server) answerMalformed(ctx *fasthttp.RequestCtx, err error) {
+func (s *Server) refuseMalformed(ctx *fasthttp.RequestCtx, err error) {
 	s.malformed.Add(1)
 	e := &protocol.Error{Kind: protocol.InvalidArgument, Detail: "this is not a valid HTTP/1.1 request", Err: err}
 	status, unread := 0, false
@@ -289,13 +289,13 @@ func (s *Server) answerMalformed(ctx *fasthttp.RequestCtx, err error) {
 	s.setCommonHeaders(ctx, id)
 	writeProblem(ctx, e, cmp.Or(status, e.Kind.HTTPStatus()), string(id))
 	if unread {
-		answerAndDrain(ctx)
+		respondAndDrain(ctx)
 	}
 }
 
-// answerAndDrain sends the answer at once and discards what the client still sends. If it
-// closed the connection earlier, the client could lose the answer.
-func answerAndDrain(ctx *fasthttp.RequestCtx) {
+// respondAndDrain sends the response at once and discards what the client still sends. If it
+// closed the connection earlier, the client could lose the response.
+func respondAndDrain(ctx *fasthttp.RequestCtx) {
 	conn := ctx.Conn()
 	_ = conn.SetDeadline(time.Now().Add(lingerTime))
 	ctx.Response.Header.SetConnectionClose()

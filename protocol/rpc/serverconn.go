@@ -21,7 +21,7 @@ func (l serverListener) Accept() (net.Conn, error) {
 }
 
 // serverConn is the server's side of a connection. It adds two things that fasthttp
-// lacks: it records that the client has stopped sending, and it gives large answers more
+// lacks: it records that the client has stopped sending, and it gives large responses more
 // time.
 type serverConn struct {
 	net.Conn
@@ -69,7 +69,7 @@ func (c *serverConn) Write(p []byte) (int, error) {
 }
 
 // allowTimeFor extends the deadline by the time that many bytes need at MinBodyRate, so that a
-// slow but steady client gets the whole answer.
+// slow but steady client gets the whole response.
 func (c *serverConn) allowTimeFor(n int) error {
 	if n < MinBodyRate || c.writeBy.IsZero() {
 		return nil

@@ -133,7 +133,7 @@ func (x *exchange) dropUnreadBody() {
 	case x.body == nil || x.body.ended:
 	case x.refused:
 		x.http.Response.SkipBody = x.http.IsHead()
-		answerAndDrain(x.http)
+		respondAndDrain(x.http)
 	default:
 		x.http.SetConnectionClose()
 	}

@@ -39,7 +39,7 @@ type Conn struct {
 	id     protocol.ID
 	dialer *Source
 	ends   time.Time
-	// outdated is the last answer of Outdated.
+	// outdated is the last response of Outdated.
 	outdated outdated
 }
 
@@ -111,7 +111,7 @@ func (s *Source) judge(shown []*x509.Certificate) (Name, error) {
 }
 
 // IsOld reports whether the connection should end, because it has reached MaxAge, or the client's certificate has
-// ended, was revoked or was not accepted. A client that has another certificate by now shows it on its next connection.
+// expired, was revoked or was not accepted. A client that has another certificate by now shows it on its next connection.
 func (c *Conn) IsOld() bool {
 	now := c.source.now()
 	return now.Sub(c.born) >= MaxAge || !c.ends.IsZero() && now.After(c.ends) || c.stranger != nil || c.source.HasRevoked(c.id)
@@ -121,7 +121,7 @@ func (c *Conn) IsOld() bool {
 var errNoHandshake = errors.New("nothing is written before the TLS handshake")
 
 // Read does the handshake first, if that has not been done. A client that sends HTTP without TLS
-// gets an answer which says that the port needs TLS.
+// gets a response which says that the port needs TLS.
 func (c *Conn) Read(p []byte) (int, error) {
 	if conn, mixed := c.carrier.Conn.(*peeked); mixed && !c.begun {
 		switch first, err := conn.peek(); {
@@ -244,17 +244,17 @@ func (c *Conn) SyscallConn() (syscall.RawConn, error) {
 // them, and copy a file into it without TLS.
 type lookOnly struct{ syscall.RawConn }
 
-// tlsOnly is the answer to a request without TLS.
+// tlsOnly is the response to a request without TLS.
 const tlsOnly = `{"kind":"unauthorized","detail":"this port speaks TLS only; log in with ashlar login, or name a certificate with --tls-cert, --tls-key and --tls-ca"}` + "\n"
 
 const (
 	// lingerTime and lingerBytes bound how long the server reads on after it has refused a
-	// client. If it closed the connection at once, the client could lose the answer.
+	// client. If it closed the connection at once, the client could lose the response.
 	lingerTime  = time.Second
 	lingerBytes = 1 << 20
 )
 
-// refusePlain answers a request without TLS.
+// refusePlain responds to a request without TLS.
 func refusePlain(conn net.Conn) {
 	_ = conn.SetDeadline(time.Now().Add(lingerTime))
 	answer := "HTTP/1.1 401 Unauthorized\r\nConnection: close\r\nContent-Type: " + protocol.TypeProblem +

@@ -6,9 +6,9 @@
 //
 //	spiffe://CLUSTER/ashlar/ROLE or spiffe://CLUSTER/ashlar/ROLE/ID
 //
-// This is the form of SPIFFE, so cert-manager, Vault's PKI and openssl can all issue it, and an
-// authority can restrict who gets which name. CLUSTER is a name that the user chooses. Both sides
-// must have the same one, so clusters can share an authority. ROLE is one of [Meta], [Block], [Admin],
+// This is the form of SPIFFE, so cert-manager, Vault's PKI and openssl can all issue it, and a
+// CA can restrict who gets which name. CLUSTER is a name that the user chooses. Both sides
+// must have the same one, so clusters can share a CA. ROLE is one of [Meta], [Block], [Admin],
 // [Client] and [Metrics]. With ID, a server's certificate is for the one server that has this id.
 //
 // A [Source] reads the files, and reads them again when they have changed. It has a method for
@@ -18,8 +18,8 @@
 //     comes from a known authority, is for the host that was dialed, and has the right role.
 //   - [Source.Accept] is for servers. It sends the server's certificate and asks for the
 //     client's. [Conn.Check] verifies the client's certificate, and its role, for each request.
-//     This happens after the handshake. So a client that is refused gets an answer which says
-//     why, and a port can answer health checks without a certificate.
+//     This happens after the handshake. So a client that is refused gets a response which says
+//     why, and a port can serve health checks without a certificate.
 //
 // [CheckServer] compares the id and the addresses that a server claims with its certificate.
 //

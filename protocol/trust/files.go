@@ -20,11 +20,11 @@ const maxFile = 1 << 20
 // Files names the files of one process, in PEM. All three may be the same file. If all names are
 // empty, the process uses no TLS.
 type Files struct {
-	// Cert has the certificate, followed by those of the authorities between it and CA, if any.
+	// Cert has the certificate, followed by those of the CAs between it and CA, if any.
 	Cert string
 	// Key has the private key of the certificate.
 	Key string
-	// CA has the certificates of the authorities that are trusted, one or more.
+	// CA has the certificates of the CAs that are trusted, one or more.
 	CA string
 }
 
@@ -73,12 +73,12 @@ func readFile(path string) (string, error) {
 	return string(b), errors.Join(err, f.Close())
 }
 
-// identity has a process's own certificate, and the authorities that it trusts.
+// identity has a process's own certificate, and the CAs that it trusts.
 type identity struct {
 	name        Name
 	cert        tls.Certificate
 	authorities authorities
-	// chain is the hash of the authorities that follow the certificate (ChainOf).
+	// chain is the hash of the CAs that follow the certificate (ChainOf).
 	chain Pin
 }
 
@@ -115,7 +115,7 @@ func (f Files) parse(c contents, now time.Time) (*identity, error) {
 }
 
 // readAuthorities returns the certificates in text. own is the certificate to leave out if one file has
-// the certificate, the key and the authorities.
+// the certificate, the key and the CAs.
 func readAuthorities(text string, own *x509.Certificate) (found authorities) {
 	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {

@@ -37,7 +37,7 @@ func (s *Source) Dial(ctx context.Context, addr string, roles Roles, connect fun
 	under := &carrier{Conn: conn}
 	c := tls.Client(under, &tls.Config{
 		MinVersion: tls.VersionTLS13, DynamicRecordSizingDisabled: true, ServerName: hostOf(addr), Time: s.now,
-		InsecureSkipVerify:   true, // VerifyConnection does it, because the server may show a new authority.
+		InsecureSkipVerify:   true, // VerifyConnection does it, because the server may show a new CA.
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &id.cert, nil },
 		VerifyConnection: func(state tls.ConnectionState) error {
 			err := verifyServer(state.PeerCertificates, id.authorities, hostOf(addr), s.now())
@@ -75,7 +75,7 @@ func verifyServer(shown []*x509.Certificate, trusted authorities, host string, n
 }
 
 // explainReplaced returns an error that says what to do if the server and this process have different authorities of the
-// same cluster, because it has replaced its authority. Otherwise it returns err.
+// same cluster, because it has replaced its CA. Otherwise it returns err.
 func (id *identity) explainReplaced(shown []*x509.Certificate, err error) error {
 	isReplaced := slices.ContainsFunc(id.authorities, func(a *x509.Certificate) bool {
 		return a.Subject.CommonName == id.name.Cluster && bytes.Equal(a.RawSubject, shown[0].RawIssuer)

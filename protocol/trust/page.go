@@ -28,7 +28,7 @@ func IsPage[S ~string | ~[]byte](origin, site, agent S) bool {
 //
 // It also refuses all requests without TLS whose Host is a domain name. The owner of a domain can
 // direct its name to this server. Then the browser believes that the page and this server are the
-// same, and lets the page read the answers.
+// same, and lets the page read the responses.
 func (p Page) Check(conn net.Conn) error {
 	if !hasTLS(conn) && isDomain(hostOf(p.Host)) {
 		return protocol.RefusedPage.Errorf("without TLS, browsers must use this server's IP address, not the name %s, which the owner of a web page could have directed here", protocol.Quote(p.Host))

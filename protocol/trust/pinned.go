@@ -13,15 +13,15 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// Pin is the SHA-256 hash of an authority's certificate. Who knows it can recognize the servers of a
+// Pin is the SHA-256 hash of a CA's certificate. Who knows it can recognize the servers of a
 // cluster without having any of its files.
 type Pin [sha256.Size]byte
 
-// PinOf returns the pin of an authority.
+// PinOf returns the pin of a CA.
 func PinOf(authority *x509.Certificate) Pin { return sha256.Sum256(authority.Raw) }
 
 // DialPinned is like [Source.Dial] for a process that has no certificate yet. It accepts only a
-// metaserver whose certificate comes from the authority of pin. For a server of another authority, the
+// metaserver whose certificate comes from the CA of pin. For a server of another CA, the
 // error is WrongCluster.
 func DialPinned(ctx context.Context, addr string, pin Pin, connect func(context.Context) (net.Conn, error)) (net.Conn, error) {
 	conn, err := connect(ctx)
@@ -31,7 +31,7 @@ func DialPinned(ctx context.Context, addr string, pin Pin, connect func(context.
 	under := &carrier{Conn: conn}
 	c := tls.Client(under, &tls.Config{
 		MinVersion: tls.VersionTLS13, ServerName: hostOf(addr),
-		InsecureSkipVerify: true, // VerifyConnection does it, because the authority is not known before.
+		InsecureSkipVerify: true, // VerifyConnection does it, because the CA is not known before.
 		VerifyConnection: func(state tls.ConnectionState) error {
 			return verifyPinned(state.PeerCertificates, pin, hostOf(addr), time.Now())
 		},

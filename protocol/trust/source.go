@@ -17,12 +17,12 @@ import (
 const (
 	// reloadEvery is the shortest time between two reads of the files.
 	reloadEvery = time.Second
-	// MaxAge is the age at which a server closes a connection. So an expired certificate, or an
-	// authority that was removed from the file, cannot be used for ever.
+	// MaxAge is the age at which a server closes a connection. So an expired certificate, or a
+	// CA that was removed from the file, cannot be used for ever.
 	MaxAge = time.Hour
 )
 
-// Source has the certificate of a process and the authorities that the process trusts. It reads
+// Source has the certificate of a process and the CAs that the process trusts. It reads
 // them from the files again when these have changed. It is safe for concurrent use.
 type Source struct {
 	files Files
@@ -31,7 +31,7 @@ type Source struct {
 	// mixed: see Mix.
 	mixed bool
 
-	// revoked has the certificates that ended before their time.
+	// revoked has the certificates that were revoked before they expired.
 	revoked atomic.Pointer[map[protocol.ID]bool]
 
 	// present: see Expect. outdated: see Outdated. noted is when it received last, in nanoseconds.
@@ -154,7 +154,7 @@ func (s *Source) identity() *identity {
 		}
 	}
 	if err != nil {
-		// The same text can become valid later, if the authority's clock is ahead of this one.
+		// The same text can become valid later, if the CA's clock is ahead of this one.
 		if seen != s.refused {
 			s.log.Warn("the TLS files are not valid now; the certificate that was read before stays in use", "error", err)
 		}

@@ -13,35 +13,35 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// A cluster can replace its authority (docs/internals/authority.md). The old authority then signs a second
+// A cluster can replace its CA (docs/internals/authority.md). The old CA then signs a second
 // certificate for the key of the new one. Servers show it together with their own certificate. So who
-// trusts the old authority also trusts the new one, without having heard of it before.
+// trusts the old CA also trusts the new one, without having heard of it before.
 
 const (
-	// successorPath is the path in the name of an authority that another one has signed.
+	// successorPath is the path in the name of a CA that another one has signed.
 	successorPath = folder + "authority"
 	// outdatedEvery is the shortest time between two calls to get a new certificate. The server that was asked
-	// may refuse, or not have the new authority itself yet.
+	// may refuse, or not have the new CA itself yet.
 	outdatedEvery = time.Second
 )
 
 // authorities are those that a process trusts.
 type authorities []*x509.Certificate
 
-// SuccessorURI returns the name in the certificate with which the authority of a cluster makes another one
+// SuccessorURI returns the name in the certificate with which the CA of a cluster makes another one
 // its successor.
 func SuccessorURI(cluster string) *url.URL {
 	return &url.URL{Scheme: scheme, Host: cluster, Path: successorPath}
 }
 
-// isSuccessor reports whether an authority has signed cert for another key with its own name.
+// isSuccessor reports whether a CA has signed cert for another key with its own name.
 func isSuccessor(cert *x509.Certificate) bool {
 	return cert.IsCA && isSelfIssued(cert) && slices.ContainsFunc(cert.URIs, func(u *url.URL) bool {
 		return u.Scheme == scheme && u.Path == successorPath && strings.EqualFold(u.Host, cert.Subject.CommonName)
 	})
 }
 
-// Roots returns what programs other than Ashlar need in order to trust these authorities. That is all but the
+// Roots returns what programs other than Ashlar need in order to trust these CAs. That is all but the
 // certificates for successors, which such programs do not understand.
 func Roots(authorities []*x509.Certificate) []*x509.Certificate {
 	return slices.DeleteFunc(slices.Clone(authorities), isSuccessor)
@@ -51,7 +51,7 @@ func isSelfIssued(cert *x509.Certificate) bool { return bytes.Equal(cert.RawSubj
 
 // verifyChain is x509.Certificate.Verify for the certificates shown, except that successors do not count for the length of
 // a path. RFC 5280, 6.1.4 (l) says so for all self-issued certificates, but package x509 counts them, and the
-// authority of a cluster allows no other below it. All other limits of an authority hold for its successors too.
+// CA of a cluster allows no other below it. All other limits of a CA hold for its successors too.
 func (a authorities) verifyChain(shown []*x509.Certificate, opts x509.VerifyOptions) error {
 	leaf, between := shown[0], shown[1:]
 	if !slices.ContainsFunc(between, isSuccessor) {
@@ -86,7 +86,7 @@ func (a authorities) verifyChain(shown []*x509.Certificate, opts x509.VerifyOpti
 	return err
 }
 
-// checkPathLength checks that no authority in path, which ends at a trusted one, has more below it than it allows.
+// checkPathLength checks that no CA in path, which ends at a trusted one, has more below it than it allows.
 func checkPathLength(path []*x509.Certificate) error {
 	below := 0
 	for _, cert := range path {
@@ -108,7 +108,7 @@ func poolOf(certs []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-// ChainOf returns a hash of the authorities that follow a certificate. Two certificates have the same one if
+// ChainOf returns a hash of the CAs that follow a certificate. Two certificates have the same one if
 // their holders trust the same authorities, and the same one has issued them.
 func ChainOf(authorities []*x509.Certificate) Pin {
 	h := sha256.New()
@@ -118,13 +118,13 @@ func ChainOf(authorities []*x509.Certificate) Pin {
 	return Pin(h.Sum(nil))
 }
 
-// Chain returns the hash of the authorities that the other side of c has shown (ChainOf).
+// Chain returns the hash of the CAs that the other side of c has shown (ChainOf).
 func (c *Conn) Chain() Pin {
 	shown := c.ConnectionState().PeerCertificates
 	return ChainOf(shown[min(1, len(shown)):])
 }
 
-// Chain returns the hash of the authorities that follow the certificate of this process (ChainOf).
+// Chain returns the hash of the CAs that follow the certificate of this process (ChainOf).
 func (s *Source) Chain() Pin { return s.identity().chain }
 
 // Expect makes a server tell each client that shows other authorities than these to get a new certificate.
@@ -143,15 +143,15 @@ type expected struct {
 	chain  Pin
 }
 
-// outdated is the answer of Conn.Outdated for what was expected then.
+// outdated is the response of Conn.Outdated for what was expected then.
 type outdated struct {
 	by *expected
 	is bool
 }
 
 // Outdated reports whether the client should get a new certificate, because the cluster has replaced its
-// authority, and returns the hash of the authorities that it will have then. Check must have accepted the
-// present certificate.
+// CA, and returns the hash of the CAs that it will have then. Check must have accepted the
+// current certificate.
 func (c *Conn) Outdated() (chain Pin, is bool) {
 	if c.source == nil || !c.judged || c.stranger != nil {
 		return chain, false
@@ -163,7 +163,7 @@ func (c *Conn) Outdated() (chain Pin, is bool) {
 	if c.outdated.by != want {
 		shown := c.ConnectionState().PeerCertificates
 		c.outdated = outdated{want, ChainOf(shown[1:]) != want.chain}
-		if len(shown) == 1 { // the client has the authorities in another file
+		if len(shown) == 1 { // the client has the CAs in another file
 			c.outdated.is = !bytes.Equal(shown[0].AuthorityKeyId, want.issuer)
 		}
 	}
@@ -196,7 +196,7 @@ func (s *Source) Outdated() <-chan struct{} {
 }
 
 // Adopt makes s use another certificate for the key that it has, until the files change. text has the
-// certificate, followed by the authorities to trust, in PEM.
+// certificate, followed by the CAs to trust, in PEM.
 func (s *Source) Adopt(text string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

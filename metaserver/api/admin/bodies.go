@@ -33,19 +33,19 @@ const (
 	PathProfiles      = "/debug/pprof/"
 )
 
-// Hello is what a metaserver answers about itself and its group.
+// Hello is what a metaserver reports about itself and its group.
 type Hello struct {
 	Cluster protocol.ID `json:"cluster"`
-	// Server is the answering member's id.
+	// Server is the responding member's id.
 	Server string `json:"server"`
 	// Leader and LeaderAdmin are the leader's id and admin address, empty while
 	// they are not known.
 	Leader      string `json:"leader"`
 	LeaderAdmin string `json:"leader_admin"`
-	// Generation is the generation of the answering member's state. It is 0 if the member
+	// Generation is the generation of the responding member's state. It is 0 if the member
 	// does not name one, as in older builds.
 	Generation uint32 `json:"generation"`
-	// Authority is set if the member has the authority of its cluster in its folder.
+	// Authority is set if the member has the CA of its cluster in its folder.
 	Authority bool `json:"authority,omitempty"`
 	// Configuration is the index of the last entry in the member's log that changes the group. It is 0 in
 	// older builds.
@@ -65,10 +65,10 @@ type Member struct {
 	Machine string `json:"machine,omitempty"`
 }
 
-// Meeting is the answer to a member that has reported its addresses.
+// Meeting is the response to a member that has reported its addresses.
 type Meeting struct {
 	Hello
-	// RaftAddress is the Raft address of the member that answers. Met has, by member id,
+	// RaftAddress is the Raft address of the member that responds. Met has, by member id,
 	// the Raft addresses of this member and of those that it has found at another address
 	// than the one in the log.
 	RaftAddress string            `json:"raft_address"`
@@ -98,7 +98,7 @@ type Generation struct {
 	Met        uint32 `json:"met"`
 }
 
-// NewAuthority has the authority that replaces the present one, with its key.
+// NewAuthority has the CA that replaces the current one, with its key.
 type NewAuthority struct {
 	Authority string `json:"authority"`
 }
@@ -147,7 +147,7 @@ type RevokeToken struct {
 	ID string `json:"id"`
 }
 
-// Done answers a request that returns no data.
+// Done responds to a request that returns no data.
 type Done struct {
 	// By is the id of the member that carried out the request.
 	By string `json:"by"`

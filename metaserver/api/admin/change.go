@@ -56,7 +56,7 @@ const transferPoll = 20 * time.Millisecond
 
 // Transfer hands leadership to another voter. The argument to is the voter's id. If it is
 // empty, Transfer takes the voter that is most up to date. If that voter is the leader
-// already, nothing changes. The answer names the new leader.
+// already, nothing changes. The response names the new leader.
 func (m Membership) Transfer(ctx context.Context, to string) (*pb.MemberTransferAnswer, error) {
 	s := m.s
 	if s.cfg.Group().Leader != s.cfg.Self {
@@ -91,14 +91,14 @@ func (m Membership) Transfer(ctx context.Context, to string) (*pb.MemberTransfer
 	}
 }
 
-// removeMember answers a request on the admin port. It always sets acceptRisk, because this
+// removeMember responds to a request on the admin port. It always sets acceptRisk, because this
 // port has never refused a removal for that risk.
 func (s *server) removeMember(ctx context.Context, q RemoveMember) (Done, error) {
 	_, err := Membership{s}.Remove(ctx, q.ID, true)
 	return Done{By: s.cfg.Self}, err
 }
 
-// transfer answers the admin port.
+// transfer serves the admin port.
 func (s *server) transfer(ctx context.Context, _ struct{}) (Done, error) {
 	_, err := Membership{s}.Transfer(ctx, "")
 	return Done{By: s.cfg.Self}, err

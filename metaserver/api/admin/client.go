@@ -17,11 +17,11 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// maxAnswer bounds the body of an answer, in bytes.
-const maxAnswer = 1 << 20
+// maxResponse bounds the body of a response, in bytes.
+const maxResponse = 1 << 20
 
 // Client sends requests to admin ports. Errors are *protocol.Error. Unavailable means that
-// the request was certainly not executed, and UnknownOutcome that no answer came. Every
+// the request was certainly not executed, and UnknownOutcome that no response came. Every
 // request can be repeated then.
 type Client struct {
 	cluster protocol.ID
@@ -133,12 +133,12 @@ func (c *Client) StartGeneration(ctx context.Context, addr string, q StartGenera
 	return g, c.call(ctx, http.MethodPost, addr, PathGeneration, q, &g)
 }
 
-// MakeAuthority asks the leader at addr, whose cluster has no TLS, to make an authority.
+// MakeAuthority asks the leader at addr, whose cluster has no TLS, to make a CA.
 func (c *Client) MakeAuthority(ctx context.Context, addr string) error {
 	return c.call(ctx, http.MethodPost, addr, PathAuthority, nil, &Done{})
 }
 
-// TakeAuthority gives the member at addr the authority that replaces the present one. text has its key.
+// TakeAuthority gives the member at addr the CA that replaces the current one. text has its key.
 func (c *Client) TakeAuthority(ctx context.Context, addr, text string) error {
 	return c.call(ctx, http.MethodPost, addr, PathTakeAuthority, NewAuthority{text}, &Done{})
 }
@@ -177,7 +177,7 @@ func (c *Client) Backup(ctx context.Context, addr string, w io.Writer) (b replic
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
-		return b, readAnswer(resp, addr, nil)
+		return b, readResponse(resp, addr, nil)
 	}
 	return replica.CheckBackup(io.TeeReader(resp.Body, w))
 }
@@ -206,7 +206,7 @@ func (c *Client) call(ctx context.Context, method, addr, path string, q, a any) 
 		return transportError(addr, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	return readAnswer(resp, addr, a)
+	return readResponse(resp, addr, a)
 }
 
 // transportError returns Unavailable if the request was certainly not executed, and
@@ -219,13 +219,13 @@ func transportError(addr string, err error) error {
 	return protocol.Errorf(protocol.UnknownOutcome, "admin port %s: %w", addr, err)
 }
 
-func readAnswer(resp *http.Response, addr string, a any) error {
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
+func readResponse(resp *http.Response, addr string, a any) error {
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
 	if err != nil {
 		return protocol.Errorf(protocol.UnknownOutcome, "admin port %s: %w", addr, err)
 	}
-	if len(body) > maxAnswer {
-		return protocol.Errorf(protocol.TooLarge, "admin port %s responds with more than %d bytes; check that this is a metaserver's admin address", addr, maxAnswer)
+	if len(body) > maxResponse {
+		return protocol.Errorf(protocol.TooLarge, "admin port %s responds with more than %d bytes; check that this is a metaserver's admin address", addr, maxResponse)
 	}
 	if resp.StatusCode/100 == 2 {
 		if err := json.Unmarshal(body, a); err != nil {

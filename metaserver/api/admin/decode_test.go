@@ -90,7 +90,7 @@ func TestClientSaysWhatIsKnown(t *testing.T) {
 		case PathSnapshot:
 			writePlain(w, 500, "what")
 		case PathRemoveMember:
-			writePlain(w, 200, strings.Repeat("x", maxAnswer+1))
+			writePlain(w, 200, strings.Repeat("x", maxResponse+1))
 		}
 	}))
 	defer answers.Close()

@@ -3,7 +3,7 @@
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
 //
-// A new metaserver sends hello to any member, which answers with the cluster's id and the
+// A new metaserver sends hello to any member, which responds with the cluster's id and the
 // leader's admin address. Then it asks the leader to join. The leader adds it as a
 // non-voter, waits until it has caught up, makes it a voter and writes its addresses to the
 // log. A member whose addresses change announces them to the leader. The other requests are

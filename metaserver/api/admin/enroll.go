@@ -16,15 +16,15 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
-// Authority issues the certificates of a cluster with an authority of its own.
+// Authority issues the certificates of a cluster with a CA of its own.
 type Authority interface {
 	Issue(key crypto.PublicKey, role trust.Roles, id string, hosts []string, now time.Time) ([]byte, error)
-	// PEM returns the authority's certificate and key, for other metaservers.
+	// PEM returns the CA's certificate and key, for other metaservers.
 	PEM() ([]byte, error)
 	Pin() trust.Pin
 }
 
-// needAuthority returns Unsupported if the cluster has no authority of its own.
+// needAuthority returns Unsupported if the cluster has no CA of its own.
 func (s *server) needAuthority() error {
 	if s.cfg.Authority == nil {
 		return protocol.Errorf(protocol.Unsupported, "this metaserver makes no certificates: it has no TLS, or the files of a CA that you manage")
@@ -41,7 +41,7 @@ func (s *server) makeAuthority(ctx context.Context, _ struct{}) (Done, error) {
 	return Done{By: s.cfg.Self}, s.cfg.MakeAuthority(ctx)
 }
 
-// takeAuthority accepts the authority that replaces the present one, from the leader.
+// takeAuthority accepts the CA that replaces the current one, from the leader.
 func (s *server) takeAuthority(ctx context.Context, q NewAuthority) (Done, error) {
 	return Done{By: s.cfg.Self}, s.cfg.TakeAuthority(ctx, q.Authority)
 }
@@ -62,7 +62,7 @@ func (s *server) enroll(ctx context.Context, q join.Request) (a join.Answer, err
 	if len(q.Hosts) > 0 { // people see themselves why a token was refused
 		defer func() { s.cfg.NoteJoin(q.Role+"server", q.Hosts[0], err) }()
 	}
-	issuer := s.cfg.Authority() // a token that ends with this authority gets no certificate from the next one
+	issuer := s.cfg.Authority() // a token that ends with this CA gets no certificate from the next one
 	secret, fingerprint := sha256.Sum256(q.Secret), sha256.Sum256(q.Key)
 	if err := s.checkToken(ctx, q, secret[:], protocol.ID(fingerprint[:16])); err != nil {
 		return a, err
@@ -72,7 +72,7 @@ func (s *server) enroll(ctx context.Context, q join.Request) (a join.Answer, err
 		use.UseJoinToken.Node = node[:]
 	}
 	if _, err := s.propose(ctx, &record.Command{Body: use}); err != nil {
-		if e := protocol.AsError(err); e.Kind == protocol.Unauthorized { // the token has ended since, or has no use left
+		if e := protocol.AsError(err); e.Kind == protocol.Unauthorized { // the token has expired since, or has no use left
 			err = protocol.RefusedToken.Errorf("%s", e.Detail)
 		}
 		return a, err

@@ -37,11 +37,11 @@ type Replica interface {
 	RemoveReplaced(ctx context.Context, id string) error
 	RemoveMember(ctx context.Context, id string) error
 	// CheckRemoval counts the voters that would be left after the removal of member id. It
-	// returns PreconditionFailed if too few of them answer.
+	// returns PreconditionFailed if too few of them respond.
 	CheckRemoval(ctx context.Context, id string) (replica.Electorate, error)
 	CountVoters(ctx context.Context, without string) replica.Electorate
 	TransferLeadershipTo(ctx context.Context, id string) error
-	// MoveMember writes a member's new address to the configuration, if the member answers
+	// MoveMember writes a member's new address to the configuration, if the member responds
 	// there.
 	MoveMember(ctx context.Context, id, raftAddress string) error
 	// LearnAddress records an address that a member reports for itself, and
@@ -80,15 +80,15 @@ type Config struct {
 	TLS bool
 	// Refused counts the clients that were refused as Unauthorized. It may be nil.
 	Refused *trust.Refusals
-	// Authority issues certificates; nil if the cluster has no authority of its own.
+	// Authority issues certificates; nil if the cluster has no CA of its own.
 	Authority func() Authority
 	// IssueLike renews a valid certificate. Revive renews the expired one that a client has shown, if it may
 	// come back. Both are set if Authority is.
 	IssueLike func(ctx context.Context, old *x509.Certificate) ([]byte, error)
 	Revive    func(ctx context.Context, shown []*x509.Certificate) ([]byte, error)
-	// MakeAuthority makes an authority that this server uses after its next start.
+	// MakeAuthority makes a CA that this server uses after its next start.
 	MakeAuthority func(ctx context.Context) error
-	// TakeAuthority accepts the authority that replaces the present one. text has its key.
+	// TakeAuthority accepts the CA that replaces the current one. text has its key.
 	TakeAuthority func(ctx context.Context, text string) error
 	// BeginJoin is called before a metaserver with these certificates becomes a member, and end after that. It returns
 	// an error if the others would not trust it.
@@ -165,7 +165,7 @@ func (s *server) routes() *http.ServeMux {
 	return mux
 }
 
-// guardCluster adds the cluster's id to every answer and refuses requests for another
+// guardCluster adds the cluster's id to every response and refuses requests for another
 // cluster. It also converts errors of the mux to problems.
 func (s *server) guardCluster(mux *http.ServeMux) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -214,7 +214,7 @@ func noRouteError(w http.ResponseWriter, mux *http.ServeMux, r *http.Request) er
 }
 
 // handleVerb registers the handler of one JSON request. The body must be valid in every
-// detail. The answer is a JSON object or a problem.
+// detail. The response is a JSON object or a problem.
 func handleVerb[Q, A any](s *server, mux *http.ServeMux, pattern string, fn func(context.Context, Q) (A, error)) {
 	handle(mux, pattern, func(w http.ResponseWriter, r *http.Request) {
 		var q Q
@@ -275,7 +275,7 @@ func writeJSON(w http.ResponseWriter, status int, mediaType string, v any) {
 	_, _ = w.Write(append(body, '\n'))
 }
 
-// refuse answers with err, and counts it if the client may not do what it has asked for.
+// refuse responds with err, and counts it if the client may not do what it has asked for.
 func (s *server) refuse(w http.ResponseWriter, err error) {
 	s.cfg.Refused.Count(err)
 	writeError(w, err)

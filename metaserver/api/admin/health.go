@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// ready answers 200 when this server serves and knows a leader, else 503 with the
+// ready returns 200 when this server serves and knows a leader, else 503 with the
 // reason.
 func (s *server) ready(w http.ResponseWriter, _ *http.Request) {
 	if err := s.cfg.Ready(); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// meet notes the addresses of a member, and answers with this server's address and those of
+// meet notes the addresses of a member, and responds with this server's address and those of
 // other members. It needs no leader: if all members have moved, they must find each other
 // before they can elect one. It writes nothing to the log. A noted address is only tried
 // when this server next dials the member.

@@ -13,7 +13,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// hello answers with this server's id and cluster, and with the leader.
+// hello responds with this server's id and cluster, and with the leader.
 func (s *server) hello(ctx context.Context, _ struct{}) (Hello, error) {
 	leader := s.cfg.Group().Leader
 	h := Hello{Cluster: s.cfg.Cluster(), Server: s.cfg.Self, Leader: leader, Authority: s.cfg.HasAuthority()}
@@ -59,7 +59,7 @@ func (s *server) join(ctx context.Context, m Member) (done Done, err error) {
 	}
 	if m.FeatureLevel < state.FeatureLevel {
 		// The server runs an older release, so its row is written to the log before it
-		// joins. The log refuses the row if that release does not support the present
+		// joins. The log refuses the row if that release does not support the current
 		// feature level. While the row exists, the level is not raised above what the
 		// server supports.
 		if done, err := s.propose(ctx, put); err != nil {
@@ -121,9 +121,9 @@ func (s *server) clusterRow(ctx context.Context) (*record.Cluster, error) {
 	return state.ClusterRow(v)
 }
 
-// announce writes a member's new addresses to the log. A server that gets the answer
+// announce writes a member's new addresses to the log. A server that gets the response
 // Removed ends, and its disk is wiped. So only a leader that has just confirmed its
-// leadership gives this answer, and only when the removal is committed.
+// leadership gives this response, and only when the removal is committed.
 func (s *server) announce(ctx context.Context, m Member) (done Done, err error) {
 	defer func() { s.cfg.NoteJoin("metaserver", m.ClientAddress, err) }()
 	put, err := s.checkedPutCommand(ctx, m)

@@ -15,7 +15,7 @@ type targetGroup struct {
 	Labels  map[string]string `json:"labels"`
 }
 
-// listTargets lists the metrics pages of all members, also of those that do not answer. It needs no quorum, because
+// listTargets lists the metrics pages of all members, also of those that do not respond. It needs no quorum, because
 // monitoring matters most without one.
 func (s *server) listTargets(ctx context.Context, _ struct{}) ([]targetGroup, error) {
 	v, err := s.cfg.Replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})

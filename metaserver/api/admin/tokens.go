@@ -14,7 +14,7 @@ import (
 func hexOf(id []byte) string { return hex.EncodeToString(id) }
 
 // needCertificate refuses callers without a certificate while the cluster moves to TLS. With a join token or a
-// recovery key, they could get the key of the authority, and keep it after the move.
+// recovery key, they could get the key of the CA, and keep it after the move.
 func needCertificate(ctx context.Context, what string) error {
 	c, _ := ctx.Value(connKey{}).(*trust.Conn)
 	if c == nil || c.Name().Role == 0 {
@@ -23,7 +23,7 @@ func needCertificate(ctx context.Context, what string) error {
 	return nil
 }
 
-// createToken makes a join token. Its text is in the answer and nowhere else.
+// createToken makes a join token. Its text is in the response and nowhere else.
 func (s *server) createToken(ctx context.Context, q NewToken) (a CreatedToken, err error) {
 	if err := s.needAuthority(); err != nil {
 		return a, err

@@ -78,7 +78,7 @@ func (j *judge) judgeCopies() {
 }
 
 // whyTooFew returns two texts: why copies are missing, as the end of a sentence, and what
-// the operator can do. Both are empty unless the leader answers, because only the leader
+// the operator can do. Both are empty unless the leader responds, because only the leader
 // knows this.
 func (j *judge) whyTooFew() (why, next string) {
 	if !j.leads {
@@ -94,7 +94,7 @@ func (j *judge) whyTooFew() (why, next string) {
 	next = "copies are made again automatically; `ashlar resync list` shows the work"
 	switch {
 	case len(silent) > 0:
-		why = ", because " + names(silent) + " " + doNotAnswer(len(silent))
+		why = ", because " + names(silent) + " " + doNotRespond(len(silent))
 		if away < len(silent) || !j.hasPlaceForCopies() {
 			next = j.startAgain(silent)
 		}
@@ -129,7 +129,7 @@ func (j *judge) brokenNodes() (broken []*pb.NodeInfo) {
 	return broken
 }
 
-// silentNodes returns the blockservers that do not answer and may hold copies.
+// silentNodes returns the blockservers that do not respond and may hold copies.
 func (j *judge) silentNodes() (silent []*pb.NodeInfo) {
 	for _, n := range j.nodes {
 		switch n.GetNode().GetState() {

@@ -11,8 +11,8 @@
 // Invariants:
 //
 //   - A code keeps its meaning; new ones may be added.
-//   - Only copies on nodes and disks that answer count.
-//   - Facts that only the leader observes are judged only if the leader answers.
+//   - Only copies on nodes and disks that respond count.
+//   - Facts that only the leader observes are judged only if the leader responds.
 package findings
 
 import (
@@ -46,7 +46,7 @@ type Facts struct {
 	Nodes  []*pb.NodeInfo
 	// AutoLayout says that the leader adds joining nodes to the layout by itself.
 	AutoLayout bool
-	// Now is the answering metaserver's clock. It is used for ages only.
+	// Now is the responding metaserver's clock. It is used for ages only.
 	Now time.Time
 	// Clocks are the clocks of all servers, this one included.
 	Clocks []Clock
@@ -58,12 +58,12 @@ type Facts struct {
 	// says how much is left to metaservers that have too little for the log, by id.
 	Refused     string
 	WithoutRoom map[string]string
-	// BackupEvery is the interval at which the answering server backs the metadata up while it
+	// BackupEvery is the interval at which the responding server backs the metadata up while it
 	// leads; 0: it makes no backups. Led is for how long it has led; 0: it does not lead.
 	BackupEvery, Led time.Duration
 	// BackupFailure is why the last automatic backup has failed, if garbage waits for the next one.
 	BackupFailure string
-	// MakesCertificates: the cluster has an authority of its own, which backups contain for the owner
+	// MakesCertificates: the cluster has a CA of its own, which backups contain for the owner
 	// of the recovery key. RecoveryKey names this key, and BackupKey the one for the newest backup;
 	// empty if there is none.
 	MakesCertificates      bool
@@ -72,7 +72,7 @@ type Facts struct {
 	RefusedJoins []RefusedJoin
 	// Unguarded are the addresses of blockservers that should ask clients for passes, and do not.
 	Unguarded []string
-	// OptionalKeys is how many keys clients have, if the answering server accepts a client login without one.
+	// OptionalKeys is how many keys clients have, if the responding server accepts a client login without one.
 	OptionalKeys uint32
 	// Adopting are the buckets whose adoption has begun and is not finished.
 	Adopting []string
@@ -103,7 +103,7 @@ type RefusedJoin struct {
 	At          time.Time
 }
 
-// Clock is how far a server's clock is ahead of that of the answering metaserver.
+// Clock is how far a server's clock is ahead of that of the responding metaserver.
 type Clock struct {
 	Server string
 	Ahead  time.Duration
@@ -111,10 +111,10 @@ type Clock struct {
 
 type judge struct {
 	Facts
-	// leads means that the answering server is the leader. led means that the group has a
+	// leads means that the responding server is the leader. led means that the group has a
 	// leader.
 	leads, led bool
-	// nodes are the blockservers that were not removed. It is empty unless the leader answers,
+	// nodes are the blockservers that were not removed. It is empty unless the leader responds,
 	// because only the leader observes them.
 	nodes []*pb.NodeInfo
 	out   []*pb.Finding
@@ -314,7 +314,7 @@ func (j *judge) noteRecoveryKey() {
 	}
 }
 
-// noteAuthority says how far the replacement of the authority is.
+// noteAuthority says how far the replacement of the CA is.
 func (j *judge) noteAuthority() {
 	change := j.Status.GetAuthorityChange()
 	switch waits := change.GetWaitsFor(); {

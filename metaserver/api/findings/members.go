@@ -24,7 +24,7 @@ func (j *judge) advise(roles, server string) string {
 	return roles
 }
 
-// countMachines counts those that answer. Only they can get a voter.
+// countMachines counts those that respond. Only they can get a voter.
 func (j *judge) countMachines() int {
 	hosts := map[string]bool{}
 	for _, m := range j.Status.GetMembers() {
@@ -42,25 +42,25 @@ func (j *judge) countMachines() int {
 
 // judgeQuorum finds a group that has no voter to spare. That is wrong only if the hardware allows better.
 func (j *judge) judgeQuorum() {
-	voters, answering := 0, 0
+	voters, responding := 0, 0
 	for _, m := range j.Status.GetMembers() {
 		if m.GetVoter() {
 			voters++
 			if !m.GetSilent() {
-				answering++
+				responding++
 			}
 		}
 	}
 	const code, what = "no-spare-metaserver", "if one more metaserver fails, nothing can be written: %d of %d respond, and the quorum is %d"
 	switch needed := voters/2 + 1; {
-	case answering != needed:
-	case answering < voters:
-		j.add(warning, code, "start those that do not respond", what, answering, voters, needed)
+	case responding != needed:
+	case responding < voters:
+		j.add(warning, code, "start those that do not respond", what, responding, voters, needed)
 	case j.countMachines() >= spareMachines:
 		next := j.advise("start another one: `ashlar metaserver --join`", "`ashlar server` adds voters on three machines by itself; if this lasts, its log says why")
-		j.add(warning, code, next, what, answering, voters, needed)
+		j.add(warning, code, next, what, responding, voters, needed)
 	case !j.isRunByServer():
-		j.add(note, code, "with three machines, run one on each: `ashlar metaserver --join`", what, answering, voters, needed)
+		j.add(note, code, "with three machines, run one on each: `ashlar metaserver --join`", what, responding, voters, needed)
 	}
 }
 

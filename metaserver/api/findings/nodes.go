@@ -35,7 +35,7 @@ func (j *judge) judgeWrites() {
 	case !j.isQuorum(j.nodes):
 		why, next = fmt.Sprintf("the cluster has %d", len(j.nodes)), j.moreNodes()
 	case j.isQuorum(append(left, silent...)):
-		why, next = names(silent)+" "+doNotAnswer(len(silent)), j.startAgain(silent)
+		why, next = names(silent)+" "+doNotRespond(len(silent)), j.startAgain(silent)
 	default:
 		why, next = "there is no free space on "+names(full), freeSpace
 	}
@@ -56,7 +56,7 @@ func (j *judge) isQuorum(nodes []*pb.NodeInfo) bool {
 
 const freeSpace = "add disks or blockservers; or delete objects, and free their space at once with `ashlar gc run`"
 
-// judgeNodes finds blockservers that do not answer or lack a disk, and tells if there are too
+// judgeNodes finds blockservers that do not respond or lack a disk, and tells if there are too
 // few blockservers.
 func (j *judge) judgeNodes() {
 	if !j.leads {
@@ -141,7 +141,7 @@ func isPlaced(s pb.NodeState) bool {
 	return true
 }
 
-// hasPlaceForCopies tells whether enough blockservers answer to hold all copies of a block.
+// hasPlaceForCopies tells whether enough blockservers respond to hold all copies of a block.
 // Otherwise missing copies cannot be made again. Full blockservers count: they keep some space
 // for such copies.
 func (j *judge) hasPlaceForCopies() bool {
@@ -154,7 +154,7 @@ func (j *judge) hasPlaceForCopies() bool {
 	return up >= j.Status.GetRedundancy()
 }
 
-// addSilent adds the finding for a blockserver that does not answer.
+// addSilent adds the finding for a blockserver that does not respond.
 func (j *judge) addSilent(n *pb.NodeInfo) {
 	id := n.GetNode().GetNode()
 	what, known := j.silence(n.GetNode().GetSilentSinceUnixMs(), n.GetNode().GetWhySilent())

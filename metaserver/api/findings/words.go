@@ -11,7 +11,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// silence says that a server does not answer, for how long, and why, as far as that is known. reason is that of a
+// silence says that a server does not respond, for how long, and why, as far as that is known. reason is that of a
 // BlockNode. next says what helps; it is empty unless there is a reason.
 func (j *judge) silence(sinceUnixMs int64, reason string) (what, next string) {
 	what = "does not respond"
@@ -72,7 +72,7 @@ func names(nodes []*pb.NodeInfo) string {
 	return list
 }
 
-func doNotAnswer(n int) string {
+func doNotRespond(n int) string {
 	if n == 1 {
 		return "does not respond"
 	}

@@ -12,7 +12,7 @@ import (
 
 // Limits of the requests.
 const (
-	// DefaultCritical is how many critical blocks an answer lists by default. A block is
+	// DefaultCritical is how many critical blocks a response lists by default. A block is
 	// critical if it would have too few copies without the node in question. MaxCritical is
 	// the highest number of critical blocks that a request can ask for.
 	DefaultCritical = 100
@@ -28,8 +28,8 @@ type Leader interface {
 	// DescribeNodes adds to nodes what the leader has observed of them, and what they wait
 	// for.
 	DescribeNodes(ctx context.Context, nodes []*pb.NodeInfo) error
-	// IsAnswering reports whether a node answers, as far as the leader has observed. A node
-	// that was not asked yet counts as answering.
+	// IsAnswering reports whether a node responds, as far as the leader has observed. A node
+	// that was not asked yet counts as responding.
 	IsAnswering(node protocol.NodeID) bool
 	// Jobs lists jobs with their measured speeds. It returns NotLeader on a server that is
 	// not the leader.
@@ -50,7 +50,7 @@ type Config struct {
 	CheckKeepsRunning func(r state.Reader, node uint32) error
 }
 
-// Verbs answers the requests of this package. Make it with New.
+// Verbs serves the requests of this package. Make it with New.
 type Verbs struct{ cfg Config }
 
 // New returns a Verbs that uses cfg.
@@ -169,7 +169,7 @@ func (v *Verbs) NodeStop(ctx context.Context, q *pb.NodeStopRequest) (*pb.NodeSt
 }
 
 // checkStop refuses the stop of a node if the log shows that it is unsafe, or while another
-// node does not answer the leader. The log may not know yet that the other node is down,
+// node does not respond to the leader. The log may not know yet that the other node is down,
 // and two missing nodes could be too many. It also refuses if the cluster would stop.
 func (v *Verbs) checkStop(r state.Reader, node uint32) error {
 	if err := state.CheckStop(r, node); err != nil {

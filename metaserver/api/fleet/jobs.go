@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// JobList lists the jobs that move blocks and those on prefixes. The leader answers,
+// JobList lists the jobs that move blocks and those on prefixes. The leader responds,
 // because only it has measured their speeds.
 func (v *Verbs) JobList(ctx context.Context, q *pb.JobListRequest) (*pb.JobListAnswer, error) {
 	ans := &pb.JobListAnswer{}

@@ -39,7 +39,7 @@ func (v *Verbs) LayoutPlan(ctx context.Context, q *pb.LayoutPlanRequest) (*pb.La
 	return ans, nil
 }
 
-// redundancyRisks says how a change lowers an automatic redundancy or quorum.
+// redundancyRisks says how a change lowers an automatic replication factor or quorum.
 func redundancyRisks(before, after *pb.RedundancySettings) (lines []string) {
 	if was, is := before.GetRedundancy(), after.GetRedundancy(); is == 1 && was > 1 {
 		lines = append(lines, fmt.Sprintf("the replication factor falls from %d to 1: every block will be on one disk only, and is lost with it", was))
@@ -53,7 +53,7 @@ func redundancyRisks(before, after *pb.RedundancySettings) (lines []string) {
 }
 
 // layoutRisks lists what an operator should know before the change: nodes that do not
-// answer, nodes that become full, and too few zones for the copies.
+// respond, nodes that become full, and too few zones for the copies.
 func layoutRisks(p *pb.LayoutPlanAnswer, nodes []*pb.NodeInfo) (lines []string) {
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	gains := map[uint32]*pb.LayoutShare{}
@@ -115,7 +115,7 @@ func (v *Verbs) LayoutApply(ctx context.Context, q *pb.LayoutApplyRequest) (*pb.
 	return ans, nil
 }
 
-// isApplied reports whether the present layout is the one that q asks for, and fills in
+// isApplied reports whether the current layout is the one that q asks for, and fills in
 // ans. With it a repeated request succeeds although its change was already made.
 func (v *Verbs) isApplied(ctx context.Context, q *pb.LayoutApplyRequest, ans *pb.LayoutApplyAnswer) (same bool, err error) {
 	err = v.read(ctx, pb.Level_LEVEL_STALE, func(r state.Reader) error {

@@ -39,7 +39,7 @@ func (v *Verbs) HolderOf(k state.ClientKey, checked protocol.Version) *Holder {
 }
 
 // CheckProof finds the key of an Authorization header. binding is that of the connection. The
-// error is Unauthorized if the proof is wrong or the key has ended.
+// error is Unauthorized if the proof is wrong or the key has expired or was revoked.
 func (v *Verbs) CheckProof(ctx context.Context, header string, binding []byte) (*Holder, error) {
 	id, proof, err := access.ParseHeader(header)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package keys answers requests about the keys of clients, and checks the keys that requests come
+// Package keys serves requests about the keys of clients, and checks the keys that requests come
 // with. Package access defines what a key is.
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
@@ -10,7 +10,7 @@
 // folder of each metaserver, which is not in the log, in snapshots or in backups:
 //
 //   - The user puts the same random file into each folder.
-//   - Without that file, a metaserver that has the key of the cluster's authority uses this. It has
+//   - Without that file, a metaserver that has the key of the cluster's CA uses this. It has
 //     it from its join, so there is only one file to protect.
 //   - A cluster without TLS has no such file. Everybody who reaches it may do everything, so its
 //     secrets protect nothing, and [OpenSealer] does not hide them either. When such a cluster
@@ -33,7 +33,7 @@
 //
 // A request comes with a key in one of two ways: a certificate of the role client names the key's id,
 // or the request has a proof. Either way the key's row is read for each request, from the state of the
-// metaserver that answers. So a revoked key ends at once, also on connections that are open:
+// metaserver that responds. So a revoked key ends at once, also on connections that are open:
 //
 //   - The command that follows names the version of that state. The log refuses it if a key was
 //     revoked in between.

@@ -30,7 +30,7 @@ type Config struct {
 	Now func() time.Time
 }
 
-// Verbs answers the requests of this package, and checks keys. Make it with New.
+// Verbs serves the requests of this package, and checks keys. Make it with New.
 type Verbs struct {
 	cfg      Config
 	uses     uses
@@ -77,7 +77,7 @@ func (v *Verbs) seal(id, drawn string) (secret access.Secret, sealed []byte, err
 	return secret, s.Seal(id, secret), nil
 }
 
-// Create adds a key. The answer has its secret, which cannot be read again.
+// Create adds a key. The response has its secret, which cannot be read again.
 func (v *Verbs) Create(ctx context.Context, q *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error) {
 	id := q.GetId()
 	if id == "" {
@@ -95,7 +95,7 @@ func (v *Verbs) Create(ctx context.Context, q *pb.KeyCreateRequest) (*pb.KeyCrea
 	return &pb.KeyCreateAnswer{Key: info, Secret: secret.Text(), Version: at}, err
 }
 
-// Rotate gives a key a new secret. The answer has it.
+// Rotate gives a key a new secret. The response has it.
 func (v *Verbs) Rotate(ctx context.Context, q *pb.KeyRotateRequest) (*pb.KeyRotateAnswer, error) {
 	secret, sealed, err := v.seal(q.GetId(), q.GetSecret())
 	if err != nil {
@@ -107,7 +107,7 @@ func (v *Verbs) Rotate(ctx context.Context, q *pb.KeyRotateRequest) (*pb.KeyRota
 }
 
 // giveSecret proposes a command that gives the key with this id a secret, and describes the key. If the
-// key has this secret already, the client has sent the request before and got no answer. Then this is a
+// key has this secret already, the client has sent the request before and got no response. Then this is a
 // success too.
 func (v *Verbs) giveSecret(ctx context.Context, id string, secret access.Secret, cmd *record.Command) (info *pb.KeyInfo, at *pb.Version, err error) {
 	_, refused := v.cfg.Propose(ctx, cmd)
@@ -123,7 +123,7 @@ func (v *Verbs) giveSecret(ctx context.Context, id string, secret access.Secret,
 
 // describeApplied describes a key after a command about it. It returns NotFound if the key is gone, or if accept is
 // set and refuses it. The leader has applied the command, so its state is new enough. A client that has changed its
-// own key must get the answer, because it cannot ask again.
+// own key must get the response, because it cannot ask again.
 func (v *Verbs) describeApplied(ctx context.Context, id string, accept func(state.ClientKey) bool) (info *pb.KeyInfo, at *pb.Version, err error) {
 	view, err := v.cfg.Applied(ctx)
 	if err != nil {
@@ -143,7 +143,7 @@ func (v *Verbs) describeApplied(ctx context.Context, id string, accept func(stat
 	return info, at, err
 }
 
-// hasSecret reports whether secret is the present secret of k.
+// hasSecret reports whether secret is the current secret of k.
 func (v *Verbs) hasSecret(k state.ClientKey, secret access.Secret) bool {
 	sealer, err := v.cfg.Sealer()
 	if err != nil {
@@ -153,7 +153,7 @@ func (v *Verbs) hasSecret(k state.ClientKey, secret access.Secret) bool {
 	return err == nil && subtle.ConstantTimeCompare(own.Secret[:], secret[:]) == 1
 }
 
-// Revoke ends a key. After the answer, nothing happens in its name.
+// Revoke ends a key. After the response, nothing happens in its name.
 func (v *Verbs) Revoke(ctx context.Context, q *pb.KeyRevokeRequest) (*pb.KeyRevokeAnswer, error) {
 	res, err := v.cfg.Propose(ctx, &record.Command{Body: &record.Command_RemoveKey{RemoveKey: &record.RemoveKey{Id: q.GetId()}}})
 	if err != nil {

@@ -37,7 +37,7 @@ func checkSignedTexts(texts [][]byte) error {
 	return nil
 }
 
-// Signing returns the signing keys of a key for one day. It returns Unauthorized if the key has ended
+// Signing returns the signing keys of a key for one day. It returns Unauthorized if the key has expired or was revoked
 // or does not exist.
 func (v *Verbs) Signing(ctx context.Context, q *pb.KeySigningRequest) (*pb.KeySigningAnswer, error) {
 	if err := checkSigningPlace(q.GetDay(), q.GetRegion(), q.GetService()); err != nil {
@@ -73,7 +73,7 @@ func refuseForOldGateway(k state.ClientKey) error {
 
 var errNotSigned = errors.New("the signature does not match the key; check the secret")
 
-// Verify says whether a key has made an S3 signature of version 2. It returns Unauthorized if the key has ended
+// Verify says whether a key has made an S3 signature of version 2. It returns Unauthorized if the key has expired or was revoked
 // or does not exist.
 func (v *Verbs) Verify(ctx context.Context, q *pb.KeyVerifyRequest) (*pb.KeyVerifyAnswer, error) {
 	if err := checkSignedTexts(q.GetTexts()); err != nil {
@@ -97,7 +97,7 @@ func (v *Verbs) Verify(ctx context.Context, q *pb.KeyVerifyRequest) (*pb.KeyVeri
 	return &pb.KeyVerifyAnswer{Valid: err == nil}, nil
 }
 
-// openSecrets returns the secrets of a key that are valid: the present one first.
+// openSecrets returns the secrets of a key that are valid: the current one first.
 func (v *Verbs) openSecrets(k state.ClientKey, now state.KeyTimes) ([]access.Key, error) {
 	sealer, err := v.cfg.Sealer()
 	if err != nil {

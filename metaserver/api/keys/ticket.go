@@ -92,7 +92,7 @@ func findSignedText(secret access.Key, q *pb.KeyTicketRequest) (text, signingKey
 }
 
 // CheckTicket finds the key of a ticket that was given to the gateway with this key. The error is TicketRefused if the
-// ticket, its secret or its key has ended.
+// ticket, its secret or its key has expired or was revoked.
 func (v *Verbs) CheckTicket(ctx context.Context, t access.Ticket, gateway string) (*Holder, error) {
 	now, shown := v.cfg.Now(), shownTicket{t, gateway}
 	id, until, ok := t.Read()

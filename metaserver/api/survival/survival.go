@@ -58,11 +58,11 @@ type Node struct {
 	Host, Zone string
 	// Disks has the device number of each folder. It is empty, or has a 0, if one is not known.
 	Disks []uint64
-	// Down: it does not answer. Doubtful: it answers, but may lack copies that it should have.
+	// Down: it does not respond. Doubtful: it responds, but may lack copies that it should have.
 	Down, Doubtful bool
 }
 
-// Table is a placement table. A new block goes to the first Copies nodes of a row that answer.
+// Table is a placement table. A new block goes to the first Copies nodes of a row that respond.
 type Table struct {
 	Copies int
 	Rows   [][]uint32

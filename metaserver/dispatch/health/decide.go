@@ -20,10 +20,10 @@ const (
 
 // Sight is what the leader has observed of one node since it became leader.
 type Sight struct {
-	// Answers: the node has answered its last ping. A node that was not asked yet neither
-	// answers nor is silent.
+	// Answers: the node has responded to its last ping. A node that was not asked yet neither
+	// responds nor is silent.
 	Answers bool
-	// Silent is how long the node has not answered.
+	// Silent is how long the node has not responded.
 	Silent time.Duration
 }
 
@@ -83,7 +83,7 @@ func (v View) nextState(id protocol.NodeID, n *record.Node) *record.SetNodeState
 }
 
 // PlanJoins returns the changes that add joining nodes to the layout, if the settings ask
-// for automatic layout. It adds only nodes that answer, and at most as many as one change
+// for automatic layout. It adds only nodes that respond, and at most as many as one change
 // may have.
 func PlanJoins(v View) (changes []*pb.NodeChange) {
 	for i, n := range v.Nodes {
@@ -94,7 +94,7 @@ func PlanJoins(v View) (changes []*pb.NodeChange) {
 	return changes[:min(len(changes), state.MaxLayoutChanges)]
 }
 
-// canRebuildElsewhere reports whether enough other nodes are up and answer to take new
+// canRebuildElsewhere reports whether enough other nodes are up and respond to take new
 // copies of this node's blocks.
 func (v View) canRebuildElsewhere(id protocol.NodeID) bool {
 	standing := 0

@@ -103,7 +103,7 @@ func (m *Memory) beginBatch(now time.Time, n schedule.Node, planned []*pb.Order,
 }
 
 // EndBatch records the result of a batch and makes its node free for the next. err is set
-// if the batch failed as a whole; otherwise ans is the node's answer. The node is left
+// if the batch failed as a whole; otherwise ans is the node's response. The node is left
 // alone for the duration rest. Answered orders are not sent again until their effect had
 // time to show. Orders that were handed back may be sent again at once. failures
 // counts the node's failed batches in a row.

@@ -1,5 +1,5 @@
 // Package nodememory is what a leader remembers about the blockservers: which of them have
-// answered, which orders are in progress, how many orders a node takes, until when a failed
+// responded, which orders are in progress, how many orders a node takes, until when a failed
 // node gets a pause, and how far the leader has read its inventory.
 //
 // This package serves Ashlar's own servers. It is not part of the SDK.
@@ -102,10 +102,10 @@ func New(t Timing, see func(protocol.NodeID) Sight) *Memory {
 
 // link is what is known about one blockserver.
 type link struct {
-	// met means that the node has answered a batch of this leader, and none has failed
+	// met means that the node has responded to a batch of this leader, and none has failed
 	// since.
 	met bool
-	// generation is the highest one of all batches that the node has answered.
+	// generation is the highest one of all batches that the node has responded.
 	generation uint32
 	// busy means that a batch is in progress. sent are the copies that its orders are
 	// about.
@@ -115,7 +115,7 @@ type link struct {
 	surveyed []protocol.Hash
 	// answered are the orders that were answered recently.
 	answered answered
-	// credit is how many orders the node takes, according to its last answer.
+	// credit is how many orders the node takes, according to its last response.
 	credit   int
 	failures int
 	// rest is the end of the node's pause.
@@ -147,7 +147,7 @@ func (m *Memory) link(n protocol.NodeID) *link {
 	return at
 }
 
-// IsReachable reports whether the node answers pings and has not failed several batches in
+// IsReachable reports whether the node responds to pings and has not failed several batches in
 // a row.
 func (m *Memory) IsReachable(n protocol.NodeID) bool {
 	return m.link(n).failures < failuresUntilSilent && m.see(n).Reachable
@@ -193,7 +193,7 @@ func (m *Memory) Observe(r state.Reader, now time.Time, obs *schedule.Observatio
 	return nil
 }
 
-// versionBefore records the present version. It returns the version from WriterWait ago, or
+// versionBefore records the current version. It returns the version from WriterWait ago, or
 // the oldest known one.
 func (m *Memory) versionBefore(now time.Time, present protocol.Version) protocol.Version {
 	wait := m.timing.WriterWait
@@ -232,7 +232,7 @@ func (at *link) hasOrderAbout(ref schedule.Ref) bool {
 	return at.answered.of[ref.Hash] > 0 || at.errands.of[ref.Hash] || slices.Contains(at.sent, ref)
 }
 
-// noteFailure begins a pause for a node. After it, the node has to answer an empty batch
+// noteFailure begins a pause for a node. After it, the node has to respond to an empty batch
 // before it gets orders.
 func (m *Memory) noteFailure(at *link, now time.Time) {
 	at.failures++

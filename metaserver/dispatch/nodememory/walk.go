@@ -241,7 +241,7 @@ func (w *Walk) TrustCommand() *record.Command {
 	}}
 }
 
-// EndWalk records the end of a walk. err means that the node did not answer. Copies of a
+// EndWalk records the end of a walk. err means that the node did not respond. Copies of a
 // suspect node that were not confirmed may be on a missing disk, and then an operator has
 // to act. So the pause before the node's next walk grows each time. But that walk begins at
 // once when the node has started again or reports other disks.

@@ -153,7 +153,7 @@ func (r *receiver) newRequest(ctx context.Context, records []s3event.Record) (*h
 	return request, err
 }
 
-// post returns nil if the receiver has answered with a status of 2xx.
+// post returns nil if the receiver has responded with a status of 2xx.
 func (r *receiver) post(ctx context.Context, records []s3event.Record) error {
 	request, err := r.newRequest(ctx, records)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
-// The secrets of a cluster are files in the folders of its metaservers: the authority, and what protects the keys of
+// The secrets of a cluster are files in the folders of its metaservers: the CA, and what protects the keys of
 // clients. They are in no log and no snapshot. The leader adds them to each backup, sealed for the recovery key of
 // the cluster (package sealed). A restore with this key writes the same files again.
 
@@ -120,8 +120,8 @@ func Unseal(dir string, box *sealed.Secrets, recoveryKey string) (*record.Secret
 // differ reports whether a file that exists is not the one from the backup.
 func differ(present, restored []byte) bool { return present != nil && !bytes.Equal(present, restored) }
 
-// SaveSecretsKey writes the file that protects the secrets of keys, if it was in the backup. The authority in the
-// backup protects them too. A cluster that has the certificates of somebody's own authority now needs the file for
+// SaveSecretsKey writes the file that protects the secrets of keys, if it was in the backup. The CA in the
+// backup protects them too. A cluster that has the certificates of somebody's own CA now needs the file for
 // that.
 func SaveSecretsKey(dir string, restored *record.Secrets, hasOwnAuthority bool) error {
 	text := restored.GetSecretsKey()

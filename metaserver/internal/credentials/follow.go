@@ -17,15 +17,15 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// errNoKey means that this server lacks the key of the authority that the log names.
+// errNoKey means that this server lacks the key of the CA that the log names.
 var errNoKey = errors.New("this server does not have the key of the CA in the log")
 
-// isNamed reports whether the log names exactly these authorities.
+// isNamed reports whether the log names exactly these CAs.
 func isNamed(a *authority.Authority, row *record.Authorities) bool {
 	return slices.EqualFunc(a.Certificates(), row.GetCertificates(), func(cert *x509.Certificate, raw []byte) bool { return bytes.Equal(cert.Raw, raw) })
 }
 
-// follow makes this server use the authorities that the log names. It returns errNoKey if it cannot.
+// follow makes this server use the CAs that the log names. It returns errNoKey if it cannot.
 func (k *Keeper) follow(row *record.Authorities) error {
 	if len(row.GetCertificates()) == 0 {
 		return nil
@@ -58,7 +58,7 @@ func (k *Keeper) follow(row *record.Authorities) error {
 	return nil
 }
 
-// use replaces the authority in the folder. Renew then gets a new certificate for this server.
+// use replaces the CA in the folder. Renew then gets a new certificate for this server.
 func (k *Keeper) use(next *authority.Authority) error {
 	if err := save(next, filepath.Join(k.cfg.Dir, AuthorityFile)); err != nil {
 		return err
@@ -72,7 +72,7 @@ func (k *Keeper) use(next *authority.Authority) error {
 	return nil
 }
 
-// Take accepts the key of the authority from the leader. The log says whether it is the right one.
+// Take accepts the key of the CA from the leader. The log says whether it is the right one.
 func (k *Keeper) Take(ctx context.Context, text string) error {
 	next, err := authority.Parse([]byte(text))
 	if err != nil {
@@ -90,7 +90,7 @@ func (k *Keeper) Take(ctx context.Context, text string) error {
 	return k.use(next)
 }
 
-// Follow makes this server use the authorities that the log names, until ctx ends.
+// Follow makes this server use the CAs that the log names, until ctx ends.
 func (k *Keeper) Follow(ctx context.Context) {
 	for {
 		r, err := k.readReplacement(ctx, pb.Level_LEVEL_STALE)

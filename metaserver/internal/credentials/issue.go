@@ -15,9 +15,9 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// IssueLike returns a certificate like old, which has not ended, from the present authority. It needs no leader. So it
+// IssueLike returns a certificate like old, which has not ended, from the current CA. It needs no leader. So it
 // may miss a recent revocation, which then ends the new certificate too. It never misses one from before the log named
-// the authority: the log forgets those when the list is long.
+// the CA: the log forgets those when the list is long.
 func (k *Keeper) IssueLike(ctx context.Context, old *x509.Certificate) ([]byte, error) {
 	issuer := k.Authority() // before the view, which then has the entry that named it
 	v, err := k.server.Replica.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
@@ -29,7 +29,7 @@ func (k *Keeper) IssueLike(ctx context.Context, old *x509.Certificate) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
-	// A server that joins gets the authority before the log.
+	// A server that joins gets the CA before the log.
 	if !slices.ContainsFunc(members, func(m *record.MetaMember) bool { return m.GetId() == k.server.ID }) {
 		return nil, protocol.Errorf(protocol.Unavailable, "metaserver %s is not yet a member that the log knows; ask another one", k.server.ID)
 	}
@@ -53,7 +53,7 @@ func (k *Keeper) IssueHTTPS(key []byte, hosts []string) (certificate []byte, roo
 
 // Revive returns a certificate like the first of those that a client has shown, even if that has expired. Only the
 // leader can, because the newest state must decide: a server that was off itself knows of no revocation, removal or new
-// authority. All refusals are Unauthorized.
+// CA. All refusals are Unauthorized.
 func (k *Keeper) Revive(ctx context.Context, shown []*x509.Certificate) ([]byte, error) {
 	issuer := k.Authority()
 	// Everybody can ask, so strangers are refused before they cost a round among the metaservers.
@@ -73,7 +73,7 @@ func (k *Keeper) Revive(ctx context.Context, shown []*x509.Certificate) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	// The log may have dropped the old authority a moment ago. Without the key of the one that it names, it has not.
+	// The log may have dropped the old CA a moment ago. Without the key of the one that it names, it has not.
 	if err := k.follow(row); err != nil && !errors.Is(err, errNoKey) {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (k *Keeper) Revive(ctx context.Context, shown []*x509.Certificate) ([]byte,
 }
 
 // checkKeyOfMember returns Unauthorized unless name is that of a blockserver in the cluster, and certificate is the id of
-// its present key. The log does not know the key of a node that has not started since feature level 3. The login of a
+// its current key. The log does not know the key of a node that has not started since feature level 3. The login of a
 // machine names one of its blockservers, and has a key of its own.
 func checkKeyOfMember(r state.Reader, name trust.Name, certificate protocol.ID) error {
 	nodes, err := state.Nodes(r)

@@ -22,7 +22,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
-// AuthorityFile is the file with the certificates and the key of the authority.
+// AuthorityFile is the file with the certificates and the key of the CA.
 const AuthorityFile = "ashlar-authority.pem"
 
 // Config has the settings of a Keeper.
@@ -51,13 +51,13 @@ type Server struct {
 	Replica     Replica
 	// Propose also returns an error if apply refuses the command.
 	Propose func(ctx context.Context, cmd *record.Command) error
-	// SendAuthority sends the text of an authority to Keeper.Take of the metaserver at an admin address.
+	// SendAuthority sends the text of a CA to Keeper.Take of the metaserver at an admin address.
 	SendAuthority func(ctx context.Context, addr, text string) error
 }
 
-// Keeper has the authority of this server's cluster. After Attach, it is safe for concurrent use.
+// Keeper has the CA of this server's cluster. After Attach, it is safe for concurrent use.
 type Keeper struct {
-	// These are set before Attach returns. isNew is set if this start has made the authority, and isSaved when it
+	// These are set before Attach returns. isNew is set if this start has made the CA, and isSaved when it
 	// is in the folder.
 	cfg            Config
 	server         Server
@@ -65,14 +65,14 @@ type Keeper struct {
 	isNew, isSaved bool
 
 	present atomic.Pointer[authority.Authority]
-	// using is locked while present is replaced. expected is the hash of the authorities that clients are told to
+	// using is locked while present is replaced. expected is the hash of the CAs that clients are told to
 	// use. changed wakes Renew.
 	using    sync.Mutex
 	expected trust.Pin
 	changed  chan struct{}
-	// joins is locked for reading while a metaserver joins, and for writing while the old authority is dropped.
+	// joins is locked for reading while a metaserver joins, and for writing while the old CA is dropped.
 	joins sync.RWMutex
-	// waitsFor names the servers that do not use the new authority yet, while this server leads.
+	// waitsFor names the servers that do not use the new CA yet, while this server leads.
 	waitsFor atomic.Pointer[[]string]
 }
 
@@ -85,13 +85,13 @@ func newKeeper(cfg Config, a *authority.Authority) *Keeper {
 	return k
 }
 
-// HasAuthority reports whether the folder of a metaserver has an authority.
+// HasAuthority reports whether the folder of a metaserver has a CA.
 func HasAuthority(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, AuthorityFile))
 	return err == nil
 }
 
-// Load returns the authority in the folder; nil if there is none.
+// Load returns the CA in the folder; nil if there is none.
 func Load(cfg Config) (*Keeper, error) {
 	text, err := os.ReadFile(filepath.Join(cfg.Dir, AuthorityFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -107,7 +107,7 @@ func Load(cfg Config) (*Keeper, error) {
 	return k, err
 }
 
-// Restore returns the authority whose file had this text.
+// Restore returns the CA whose file had this text.
 func Restore(cfg Config, text []byte) (*Keeper, error) {
 	a, err := authority.Parse(text)
 	if err != nil {
@@ -127,7 +127,7 @@ func Enroll(ctx context.Context, cfg Config, addresses []string, token join.Toke
 	return k, f.Cluster, err
 }
 
-// New makes the authority of a new cluster.
+// New makes the CA of a new cluster.
 func New(cfg Config) (*Keeper, error) {
 	a, err := authority.New()
 	if err != nil {
@@ -138,7 +138,7 @@ func New(cfg Config) (*Keeper, error) {
 	return k, nil
 }
 
-// SaveNew makes an authority in the folder of a running metaserver, for its next start.
+// SaveNew makes a CA in the folder of a running metaserver, for its next start.
 func SaveNew(dir string) error {
 	a, err := authority.New()
 	if err != nil {
@@ -155,7 +155,7 @@ func save(a *authority.Authority, path string) error {
 	return join.WriteSecret(path, text)
 }
 
-// Open saves the authority, issues a certificate to this server, and returns the source of its connections.
+// Open saves the CA, issues a certificate to this server, and returns the source of its connections.
 func (k *Keeper) Open() (*trust.Source, error) {
 	if !k.isSaved {
 		if err := save(k.Authority(), filepath.Join(k.cfg.Dir, AuthorityFile)); err != nil {
@@ -180,13 +180,13 @@ func (k *Keeper) Open() (*trust.Source, error) {
 // Attach connects k to its server. Call it once, after Open.
 func (k *Keeper) Attach(s Server) { k.server = s }
 
-// IsNew reports whether this start has made the authority. A nil Keeper has not.
+// IsNew reports whether this start has made the CA. A nil Keeper has not.
 func (k *Keeper) IsNew() bool { return k != nil && k.isNew }
 
-// Authority returns the authority that issues certificates now.
+// Authority returns the CA that issues certificates now.
 func (k *Keeper) Authority() *authority.Authority { return k.present.Load() }
 
-// IssueAdmin returns a certificate of the role admin from the authority in the folder of a metaserver.
+// IssueAdmin returns a certificate of the role admin from the CA in the folder of a metaserver.
 // It is valid for an hour.
 func IssueAdmin(dir string) (*join.File, error) {
 	text, err := os.ReadFile(filepath.Join(dir, AuthorityFile))

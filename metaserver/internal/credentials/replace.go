@@ -21,10 +21,10 @@ import (
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
-// A cluster replaces its own authority in two steps, which are in the log (docs/internals/authority.md). First,
+// A cluster replaces its own CA in two steps, which are in the log (docs/internals/authority.md). First,
 // the log names a successor. The leader has its key, and gives it to the other metaservers. All servers get
 // new certificates. When the leader has seen a new certificate of each server, the log drops the old
-// authority.
+// CA.
 
 const (
 	// SuccessorFile has the key of a successor until the log names it.
@@ -33,11 +33,11 @@ const (
 	authorityEvery = time.Second
 	// askAtOnce bounds how many servers are asked for their certificates at the same time.
 	askAtOnce = 64
-	// askTimeout bounds one request to another server, which may accept connections and never answer.
+	// askTimeout bounds one request to another server, which may accept connections and never respond.
 	askTimeout = 3 * time.Second
 )
 
-// MakeSuccessor makes another authority, saves it, and returns its certificates and its id for the log.
+// MakeSuccessor makes another CA, saves it, and returns its certificates and its id for the log.
 func (k *Keeper) MakeSuccessor() (certificates [][]byte, issuer []byte, err error) {
 	if k.cfg.Insecure {
 		return nil, nil, protocol.Errorf(protocol.PreconditionFailed, "this metaserver runs with --insecure, so others could read the key of the CA; turn on TLS everywhere first")
@@ -50,7 +50,7 @@ func (k *Keeper) MakeSuccessor() (certificates [][]byte, issuer []byte, err erro
 	return certificates, issuer, save(next, filepath.Join(k.cfg.Dir, SuccessorFile))
 }
 
-// namesOf returns what the log has of an authority.
+// namesOf returns what the log has of a CA.
 func namesOf(a *authority.Authority) (certificates [][]byte, issuer []byte) {
 	for _, cert := range a.Certificates() {
 		certificates = append(certificates, cert.Raw)
@@ -58,7 +58,7 @@ func namesOf(a *authority.Authority) (certificates [][]byte, issuer []byte) {
 	return certificates, a.Certificates()[0].SubjectKeyId
 }
 
-// replacement is what the log knows about the authorities, and about the servers that must use them.
+// replacement is what the log knows about the CAs, and about the servers that must use them.
 type replacement struct {
 	row     *record.Authorities
 	members []*record.MetaMember
@@ -81,7 +81,7 @@ func (k *Keeper) readReplacement(ctx context.Context, level pb.Level) (r replace
 	return r, err
 }
 
-// WaitsFor names the servers that do not use the new authority yet. known is false unless this server has asked
+// WaitsFor names the servers that do not use the new CA yet. known is false unless this server has asked
 // them.
 func (k *Keeper) WaitsFor() (names []string, known bool) {
 	if names := k.waitsFor.Load(); names != nil {
@@ -90,7 +90,7 @@ func (k *Keeper) WaitsFor() (names []string, known bool) {
 	return nil, false
 }
 
-// Lead goes on with the replacement of the authority while this server leads.
+// Lead goes on with the replacement of the CA while this server leads.
 func (k *Keeper) Lead(ctx context.Context) {
 	defer k.waitsFor.Store(nil)
 	told := map[string]trust.Pin{}
@@ -101,7 +101,7 @@ func (k *Keeper) Lead(ctx context.Context) {
 	}
 }
 
-// continueReplacement does what is possible now. told has the authorities that each server has shown last.
+// continueReplacement does what is possible now. told has the CAs that each server has shown last.
 func (k *Keeper) continueReplacement(ctx context.Context, told map[string]trust.Pin) error {
 	r, err := k.readReplacement(ctx, pb.Level_LEVEL_LINEARIZABLE)
 	if err != nil {
@@ -115,7 +115,7 @@ func (k *Keeper) continueReplacement(ctx context.Context, told map[string]trust.
 		return protocol.Errorf(protocol.PreconditionFailed, "this metaserver runs with --insecure, so others could read the key of the CA")
 	}
 	if err := k.follow(r.row); errors.Is(err, errNoKey) {
-		// The server that had the key may be lost. All still trust the old authority, so it can have another
+		// The server that had the key may be lost. All still trust the old CA, so it can have another
 		// successor.
 		return k.replaceSuccessor(ctx, r.row)
 	} else if err != nil {
@@ -164,7 +164,7 @@ func (k *Keeper) continueReplacement(ctx context.Context, told map[string]trust.
 	return nil
 }
 
-// BeginJoin is called before another metaserver becomes a member. The old authority is not dropped until end is
+// BeginJoin is called before another metaserver becomes a member. The old CA is not dropped until end is
 // called. After it was dropped, nobody would trust a metaserver that has only the old one, so it is refused. shown are
 // the certificates of the caller. A nil Keeper refuses nobody.
 func (k *Keeper) BeginJoin(ctx context.Context, shown []*x509.Certificate) (end func(), err error) {
@@ -183,8 +183,8 @@ func (k *Keeper) BeginJoin(ctx context.Context, shown []*x509.Certificate) (end 
 	return k.joins.RUnlock, nil
 }
 
-// replaceSuccessor names another successor, because the key of the present one is lost. If this server uses a successor
-// already, it is that one. So the list of authorities does not grow with each loss.
+// replaceSuccessor names another successor, because the key of the current one is lost. If this server uses a successor
+// already, it is that one. So the list of CAs does not grow with each loss.
 func (k *Keeper) replaceSuccessor(ctx context.Context, row *record.Authorities) error {
 	certificates, issuer := namesOf(k.Authority())
 	if len(certificates) < 2 {
@@ -198,7 +198,7 @@ func (k *Keeper) replaceSuccessor(ctx context.Context, row *record.Authorities) 
 	}}})
 }
 
-// certified is another server whose certificate must come from the new authority.
+// certified is another server whose certificate must come from the new CA.
 type certified struct {
 	id, name, addr string
 	role           trust.Roles
@@ -253,7 +253,7 @@ func (k *Keeper) askCertificate(ctx context.Context, x certified) (chain trust.P
 	return secured.Chain(), trust.CheckServer(conn, x.id)
 }
 
-// giveAuthority sends the key of the authority to another metaserver. It goes only to addresses in the log.
+// giveAuthority sends the key of the CA to another metaserver. It goes only to addresses in the log.
 func (k *Keeper) giveAuthority(ctx context.Context, x certified) {
 	text, err := k.Authority().PEM()
 	if err == nil {

@@ -18,7 +18,7 @@ import (
 const SecretsFile = "ashlar-secrets.key"
 
 // secretFiles are the files that can protect the secrets. The first one that exists is used. A cluster
-// with an authority of its own needs no other file.
+// with a CA of its own needs no other file.
 var secretFiles = []string{SecretsFile, AuthorityFile}
 
 // Secrets reads the secrets in the folder of a metaserver. It is safe for concurrent use.
@@ -52,7 +52,7 @@ func (s *Secrets) Sealer() (*keys.Sealer, error) {
 		if err != nil {
 			return nil, protocol.Errorf(protocol.Disk, "the file that protects the secrets of keys: %w", err)
 		}
-		if name == AuthorityFile { // its secret outlives a new authority
+		if name == AuthorityFile { // its secret outlives a new CA
 			var a *authority.Authority
 			if a, err = authority.Parse(text); err == nil {
 				text, err = a.Secret()

@@ -18,7 +18,7 @@
 //     machine it puts every entry on a second disk. Otherwise it is the only way to three voters,
 //     and is taken when the third is ready.
 //   - Silence removes nobody: a member retires or loses its vote only if it would also be one
-//     too many with every member answering. Silence can delay a step, and can choose among equals.
+//     too many with every member responding. Silence can delay a step, and can choose among equals.
 //   - The last voter of a machine stays while three machines have members.
 //   - The leader hands over before it retires or loses its vote.
 package suffrage

@@ -19,13 +19,13 @@ type Member struct {
 	// Disks counts the nodes of its machine.
 	Disks         int
 	Voter, Leader bool
-	// Answers is set if it answers now, and CaughtUp if it also has nearly all entries.
+	// Answers is set if it responds now, and CaughtUp if it also has nearly all entries.
 	Answers, CaughtUp bool
 }
 
 func (m Member) isReady() bool { return m.Answers && m.CaughtUp }
 
-// machine has the members of one machine, best first: voters, then those that answer, then by address.
+// machine has the members of one machine, best first: voters, then those that respond, then by address.
 type machine []Member
 
 func (m machine) label() string { return m[0].Machine }
@@ -59,7 +59,7 @@ func (g group) find(label string) int {
 	return slices.IndexFunc(g, func(m machine) bool { return label != "" && m.label() == label })
 }
 
-// hasQuorumWithout reports whether a majority of the voters answers if the members in lost do not.
+// hasQuorumWithout reports whether a majority of the voters responds if the members in lost do not.
 func hasQuorumWithout(members, lost []Member) bool {
 	voters := count(members, func(m Member) bool { return m.Voter })
 	return count(members, func(m Member) bool {

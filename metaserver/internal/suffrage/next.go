@@ -22,7 +22,7 @@ type Step struct {
 }
 
 // Next returns the next step. It returns the zero Step if the roles are right, or if no step
-// is safe until more members answer. The order of members does not matter.
+// is safe until more members respond. The order of members does not matter.
 func Next(members []Member) Step {
 	g := groupOf(members)
 	if len(g) == 0 || !hasQuorumWithout(members, nil) {

@@ -73,7 +73,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// meter counts the bytes of the calls on one accepted connection. Calls and answers follow
+// meter counts the bytes of the calls on one accepted connection. Calls and responses follow
 // each other in turns (MaxRPCsInFlight is 1). The first byte of a call is its kind. Only
 // the connection's handler uses the meter.
 type meter struct {

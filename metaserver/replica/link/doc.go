@@ -4,24 +4,24 @@
 // This package serves Ashlar's own servers. It is not part of the SDK.
 //
 // The caller sends a [Hello] of fixed length, with its role, cluster and member id. The
-// other side answers with its own Hello and a status. Only then does the role's own traffic
+// other side responds with its own Hello and a status. Only then does the role's own traffic
 // follow:
 //
 //   - [RoleRaft]: the calls of hashicorp/raft.
 //   - [RoleTerm]: a request for the member's current term, again and again on one
 //     connection.
-//   - [RoleMark]: one answer with the digest at the member's last digest mark.
-//   - [RoleRoom]: one answer about the free space on the member's disk.
-//   - [RoleProcess]: one answer that identifies the process.
+//   - [RoleMark]: one response with the digest at the member's last digest mark.
+//   - [RoleRoom]: one response about the free space on the member's disk.
+//   - [RoleProcess]: one response that identifies the process.
 //
 // Raft itself accepts AppendEntries, InstallSnapshot and TimeoutNow from everybody who
 // reaches the port. So this package enforces the rules:
 //
 //   - *one cluster*: a caller that belongs to another cluster, or to none, is refused
-//     before its first call. A caller refuses such an answer too.
-//   - *the right member*: members are called by their ids, and a caller refuses the answer
+//     before its first call. A caller refuses such a response too.
+//   - *the right member*: members are called by their ids, and a caller refuses the response
 //     of any other member. If a member has lost its folder, the server at its address is a
-//     new member, and must not answer for the old one.
+//     new member, and must not respond for the old one.
 //   - *one vote*: a vote is saved and compared by the candidate's id. Raft would use the
 //     address. Then two members that have exchanged their addresses could both get the vote
 //     of one term.

@@ -28,15 +28,15 @@ const (
 	RoleRaft Role = 1
 	// RoleTerm carries TermRequests.
 	RoleTerm Role = 2
-	// RoleMark carries one Mark, from the answering end.
+	// RoleMark carries one Mark, from the responding end.
 	RoleMark Role = 3
-	// RoleRoom carries one Room, from the answering end.
+	// RoleRoom carries one Room, from the responding end.
 	RoleRoom Role = 4
-	// RoleProcess carries one Process, from the answering end.
+	// RoleProcess carries one Process, from the responding end.
 	RoleProcess Role = 5
 )
 
-// Status is the answer to a caller's Hello. The numbers are sent to other members, so they
+// Status is the response to a caller's Hello. The numbers are sent to other members, so they
 // never change.
 type Status uint8
 

@@ -33,7 +33,7 @@ type Config struct {
 	// its folder. Only the leader knows this, so Removed returns false on all other
 	// members.
 	Removed func(id string) bool
-	// Term and Mark return the answers for the term role and the mark role.
+	// Term and Mark return the responses for the term role and the mark role.
 	Term func() TermAnswer
 	Mark func() (Mark, error)
 	// Trust has the certificate for TLS; nil means no TLS.
@@ -201,9 +201,9 @@ func (l *Layer) Connections() int {
 	return l.taken
 }
 
-// serveConn answers the hello on a connection, and then handles its role.
+// serveConn responds to the hello on a connection, and then handles its role.
 func (l *Layer) serveConn(c *conn) {
-	role, err := l.answerHello(c)
+	role, err := l.respondToHello(c)
 	if err != nil {
 		if !l.isMuted() { // the leader calls many times a second, and the disk may be full
 			l.cfg.Logger.Warn("raft port: caller refused", "from", c.RemoteAddr(), "error", err)
@@ -231,8 +231,8 @@ func (l *Layer) serveConn(c *conn) {
 	_ = c.Close()
 }
 
-// answerHello does the handshake of an accepted connection.
-func (l *Layer) answerHello(c *conn) (Role, error) {
+// respondToHello does the handshake of an accepted connection.
+func (l *Layer) respondToHello(c *conn) (Role, error) {
 	if err := c.SetDeadline(time.Now().Add(l.cfg.HandshakeTimeout)); err != nil {
 		return 0, err
 	}
@@ -313,14 +313,14 @@ func refusalError(h Hello, peer string) error {
 	}
 }
 
-// ErrAnother means that another member has answered than the one that was called.
+// ErrAnother means that another member has responded than the one that was called.
 var ErrAnother = errors.New("member")
 
 // placePatience bounds how long to wait at one address of a member that has several.
 const placePatience = time.Second
 
 // dialMember connects to a member at addr, or at all its known addresses if addr is empty.
-// Each address gets a part of the time, so that one that never answers does not use up all
+// Each address gets a part of the time, so that one that never responds does not use up all
 // of it.
 func (l *Layer) dialMember(ctx context.Context, addr, id string, role Role) (*conn, error) {
 	if addr != "" {

@@ -17,7 +17,7 @@ type Ledger struct {
 	lost  map[raft.ServerID]bool
 }
 
-// add takes a follower's answer, and returns false if the follower has lost entries.
+// add takes a follower's response, and returns false if the follower has lost entries.
 func (l *Ledger) add(id raft.ServerID, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) bool {
 	if a.Term != q.Term {
 		return true // it has met a newer leader, who may have replaced entries

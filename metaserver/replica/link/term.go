@@ -9,7 +9,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// serveTerm answers requests for this member's term until the connection ends.
+// serveTerm serves requests for this member's term until the connection ends.
 func (l *Layer) serveTerm(c *conn) {
 	var q [termRequestSize]byte
 	a := make([]byte, 0, termAnswerSize)
@@ -29,13 +29,13 @@ func (l *Layer) serveTerm(c *conn) {
 type TermConn struct {
 	c   *conn
 	seq uint64
-	// answer is the next answer. Its first got bytes were received.
+	// answer is the next response. Its first got bytes were received.
 	answer [termAnswerSize]byte
 	got    int
 }
 
 // DialTerm opens a connection to member id on which its term can be asked. An empty addr
-// means the addresses that are known for the member. If another member answers there, the
+// means the addresses that are known for the member. If another member responds there, the
 // error is Unavailable.
 func (l *Layer) DialTerm(ctx context.Context, id, addr string) (*TermConn, error) {
 	c, err := l.dialMember(ctx, addr, id, RoleTerm)
@@ -45,7 +45,7 @@ func (l *Layer) DialTerm(ctx context.Context, id, addr string) (*TermConn, error
 	return &TermConn{c: c}, nil
 }
 
-// Ask returns the answer of the member, which it gives after the call has begun. After an
+// Ask returns the response of the member, which it gives after the call has begun. After an
 // error, the TermConn cannot be used any more.
 func (t *TermConn) Ask(timeout time.Duration) (TermAnswer, error) {
 	if err := t.Send(timeout); err != nil {
@@ -54,7 +54,7 @@ func (t *TermConn) Ask(timeout time.Duration) (TermAnswer, error) {
 	return t.Receive()
 }
 
-// Send sends a question. Receive returns its answer, or an error when timeout is over. After
+// Send sends a request. Receive returns its response, or an error when timeout is over. After
 // an error of Send, the TermConn cannot be used any more.
 func (t *TermConn) Send(timeout time.Duration) error {
 	t.seq++
@@ -67,7 +67,7 @@ func (t *TermConn) Send(timeout time.Duration) error {
 	return err
 }
 
-// AwaitAnswer is Receive with a new timeout, for an answer that did not come in time.
+// AwaitAnswer is Receive with a new timeout, for a response that did not come in time.
 func (t *TermConn) AwaitAnswer(timeout time.Duration) (TermAnswer, error) {
 	if err := t.c.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return TermAnswer{}, err
@@ -75,8 +75,8 @@ func (t *TermConn) AwaitAnswer(timeout time.Duration) (TermAnswer, error) {
 	return t.Receive()
 }
 
-// Receive returns the answer to the last question. It ignores answers to earlier ones. After
-// os.ErrDeadlineExceeded, AwaitAnswer goes on waiting, and the next question can be sent too.
+// Receive returns the response to the last request. It ignores responses to earlier ones. After
+// os.ErrDeadlineExceeded, AwaitAnswer goes on waiting, and the next request can be sent too.
 // After any other error, the TermConn cannot be used any more.
 func (t *TermConn) Receive() (TermAnswer, error) {
 	for {

@@ -7,9 +7,9 @@
 //   - *torn vote*: raft saves a vote as two keys, term and candidate, in two transactions.
 //     A crash between them would leave the new term with the old candidate, and the member
 //     could vote twice. Here the term waits in memory, and both are written as one key.
-//   - *no answer after a failed write*: after the first error of a write, a sync or a read,
+//   - *no response after a failed write*: after the first error of a write, a sync or a read,
 //     nobody knows what is on disk. The store calls OnFatal. Then it blocks the caller, and
-//     every later one, until ReleaseCallers, so that raft cannot answer anybody in the
+//     every later one, until ReleaseCallers, so that raft cannot respond to anybody in the
 //     meantime. Before StartAnswering it blocks nobody, because raft does not run yet.
 //   - *no end of the process*: a page that cannot be read or used is an error, although
 //     bbolt would end the process. One case is left: when a write comes upon such a page,
@@ -21,7 +21,7 @@
 //     snapshot, even when that entry is no longer in the log. Otherwise a follower whose
 //     log differs right after it would refuse every entry, for ever
 //     (hashicorp/raft issue 697).
-//   - *stall*: the store reports how long the present write has taken, because raft's
+//   - *stall*: the store reports how long the current write has taken, because raft's
 //     heartbeats go on while its disk hangs.
 //   - *identity*: the file names its cluster and member, and cannot be opened for another
 //     one.

@@ -123,7 +123,7 @@ func (s *Store) SetUint64(key []byte, val uint64) error {
 
 // setTerm saves term unless it is saved already: raft saves the same one again at every
 // change of role. If the save fails, setTerm blocks until ReleaseCallers and then returns
-// nil. With an error raft would panic, and by then it can answer nobody.
+// nil. With an error raft would panic, and by then it can respond to nobody.
 func (s *Store) setTerm(term uint64) error {
 	if term <= s.Term() && s.checkHealthy() == nil {
 		return nil

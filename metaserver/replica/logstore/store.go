@@ -53,7 +53,7 @@ type Store struct {
 	segments *segments.Log
 
 	// write is held during a whole write, including the checks before it. born is when the
-	// store was opened. began is when the present write has begun, in nanoseconds after
+	// store was opened. began is when the current write has begun, in nanoseconds after
 	// born; 0 if no write is in progress.
 	write sync.Mutex
 	born  time.Time
@@ -73,7 +73,7 @@ type Store struct {
 	times writeTimes
 
 	once sync.Once
-	// answers is set when raft may begin to answer others. From then on, a failure blocks
+	// answers is set when raft may begin to respond to others. From then on, a failure blocks
 	// callers.
 	answers  atomic.Bool
 	released chan struct{}
@@ -171,7 +171,7 @@ func (s *Store) termOnDisk(index uint64) (uint64, error) {
 	return l.Term, nil
 }
 
-// fail records the first failure and blocks the caller (*no answer after a failed write*).
+// fail records the first failure and blocks the caller (*no response after a failed write*).
 func (s *Store) fail(what string, err error) error {
 	err = fmt.Errorf("raft log: %s: %w", what, err)
 	s.once.Do(func() {
@@ -187,8 +187,8 @@ func (s *Store) fail(what string, err error) error {
 	return err
 }
 
-// StartAnswering is called before raft starts, and with it the chance that raft answers
-// others. From then on, a failure blocks callers. Before, it does not, so that a start that
+// StartAnswering is called before raft starts, and with it the chance that raft responds
+// to others. From then on, a failure blocks callers. Before, it does not, so that a start that
 // fails, for example on a full disk, can end.
 func (s *Store) StartAnswering() { s.answers.Store(true) }
 
@@ -209,7 +209,7 @@ func (s *Store) beginWrite() (end func()) {
 	}
 }
 
-// Stalled returns how long the present write has taken so far; 0 if there is none.
+// Stalled returns how long the current write has taken so far; 0 if there is none.
 func (s *Store) Stalled() time.Duration {
 	began := s.began.Load()
 	if began == 0 {

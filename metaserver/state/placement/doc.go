@@ -10,7 +10,7 @@
 // replicas must get the same table. So the package is pure, and this algorithm, number 1,
 // must never change its results. A different algorithm gets another number.
 //
-// The algorithm has four steps. R is the redundancy, the number of copies of a block.
+// The algorithm has four steps. R is the replication factor, the number of copies of a block.
 //
 //  1. Zones (zones.go). The R wanted places of each partition are divided evenly among the
 //     zones. The numbers of places in two zones differ by one at most, as far as the zones

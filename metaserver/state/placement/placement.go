@@ -27,11 +27,11 @@ type Table struct {
 type Input struct {
 	// Nodes are sorted by ID. IDs are distinct and above 0.
 	Nodes []Node
-	// Redundancy (R) is the number of wanted places in each partition, and Spares the
+	// The replication factor (R, redundancy in names) is the number of wanted places in each partition, and Spares the
 	// number of places after them. With too few nodes there are fewer of both.
 	Redundancy, Spares int
 	Partitions         int
-	// Previous is the present table, which the new one replaces. It is ignored if it is
+	// Previous is the current table, which the new one replaces. It is ignored if it is
 	// empty or has another number of partitions.
 	Previous Table
 	// PreviousRedundancy is the number of wanted places in each partition of Previous. 0
@@ -74,20 +74,20 @@ func Digest(t Table) [32]byte {
 }
 
 // Quotas returns how many wanted places each node gets, in the order of Input.Nodes. They
-// depend only on the nodes and the redundancy, not on the previous table.
+// depend only on the nodes and the replication factor, not on the previous table.
 func Quotas(in Input) []int {
 	rule := zoneRule(in.Nodes, in.Redundancy)
 	return apportionPlaces(in.Nodes, rule, in.Partitions)
 }
 
 // CountMoved compares two tables. It counts the wanted places whose node was not wanted in
-// the same partition before. Both tables have the same redundancy.
+// the same partition before. Both tables have the same replication factor.
 func CountMoved(before, after Table, redundancy int) int {
 	return countMovedPlaces(before, redundancy, after, redundancy)
 }
 
 // CountMovedFrom does the same as CountMoved for the input's previous table. That table may
-// have had another redundancy.
+// have had another replication factor.
 func CountMovedFrom(in Input, after Table) int {
 	return countMovedPlaces(in.Previous, in.previousWanted(), after, in.Redundancy)
 }

@@ -12,7 +12,7 @@ const far = 1 << 30
 // A place costs nothing for a node that had it in the previous table, and otherwise 1. A
 // node that gives away a place that it did not have before gets that 1 back. The cheapest
 // chains are carried out first, and the shortest of these. So at each moment the board has
-// moved as few places as possible for its present loads (successive shortest paths, Edmonds
+// moved as few places as possible for its current loads (successive shortest paths, Edmonds
 // and Karp 1972). A shortest chain has no short cut, so its exchanges do not conflict with
 // each other.
 type search struct {

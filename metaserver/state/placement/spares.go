@@ -34,7 +34,7 @@ type spares struct {
 	// quota is how often each node would be a spare if zones did not matter.
 	quota, load []int
 	out         []int
-	// counts and taken describe the present partition: its number of nodes in each zone,
+	// counts and taken describe the current partition: its number of nodes in each zone,
 	// and its nodes.
 	counts, taken []int
 }

@@ -188,7 +188,7 @@ type Command struct {
 	//	*Command_LeaveOver
 	//	*Command_ConvertStep
 	Body isCommand_Body `protobuf_oneof:"body"`
-	// The id of the authority that has issued the sender's certificate, if the command makes
+	// The id of the CA that has issued the sender's certificate, if the command makes
 	// something with which the sender could get another certificate or key.
 	ByAuthority []byte `protobuf:"bytes,76,opt,name=by_authority,json=byAuthority,proto3" json:"by_authority,omitempty"`
 	// Ignored below feature level 3.
@@ -1705,7 +1705,7 @@ func (*Command_LeaveOver) isCommand_Body() {}
 
 func (*Command_ConvertStep) isCommand_Body() {}
 
-// Result is what applying one command answered; kept for retries of a session.
+// Result is what applying one command returned; kept for retries of a session.
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 0, or a protocol.Kind.
@@ -2164,7 +2164,7 @@ type Cluster struct {
 	// How many certificates are in the list of revoked ones.
 	Revoked uint32 `protobuf:"varint,47,opt,name=revoked,proto3" json:"revoked,omitempty"`
 	// From feature level 3 on: how many have left the list; how many had ever been revoked
-	// when the last replacement of the authority began; and the same for the last one that
+	// when the last replacement of the CA began; and the same for the last one that
 	// is complete. No authority that is trusted has issued a certificate for those.
 	RevokedForgotten       uint32 `protobuf:"varint,70,opt,name=revoked_forgotten,json=revokedForgotten,proto3" json:"revoked_forgotten,omitempty"`
 	RevokedBeforeSuccessor uint32 `protobuf:"varint,71,opt,name=revoked_before_successor,json=revokedBeforeSuccessor,proto3" json:"revoked_before_successor,omitempty"`

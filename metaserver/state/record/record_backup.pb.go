@@ -158,7 +158,7 @@ type StartGeneration struct {
 	Generation uint32                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
 	// Classes that are paused with it, as in Settings.
 	PausedClasses uint32 `protobuf:"varint,2,opt,name=paused_classes,json=pausedClasses,proto3" json:"paused_classes,omitempty"`
-	// The servers do not have the authorities that the log names, because the metadata came
+	// The servers do not have the CAs that the log names, because the metadata came
 	// from a backup without its secrets.
 	ForgetAuthorities bool `protobuf:"varint,3,opt,name=forget_authorities,json=forgetAuthorities,proto3" json:"forget_authorities,omitempty"`
 	// Level 3: this metadata is believed to have every committed entry of the old group.

@@ -756,7 +756,7 @@ type Block struct {
 	// Not zero: a sweep found the record out of line with the placement, when
 	// moving-1 copies stood on nodes that count for it.
 	Moving uint32 `protobuf:"varint,9,opt,name=moving,proto3" json:"moving,omitempty"`
-	// References that ask for a redundancy of their own, by redundancy; the others
+	// References that ask for a replication factor of their own, by redundancy; the others
 	// of refs ask for the cluster's.
 	Levels []*Level `protobuf:"bytes,10,rep,name=levels,proto3" json:"levels,omitempty"`
 	// From feature level 3 on: when an unreferenced block lost its last reference, if there
@@ -891,7 +891,7 @@ func (x *Block) GetLeftOver() bool {
 	return false
 }
 
-// Level counts the references of a block that ask for one redundancy. From feature level 3 on, that of a
+// Level counts the references of a block that ask for one replication factor. From feature level 3 on, that of a
 // reference may be a protocol.Code: here, and in Object, Upload, UploadPage and Job.
 type Level struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`

@@ -25,7 +25,7 @@ const (
 )
 
 // PutBucket sets what a bucket keeps deleted and overwritten objects for, and the
-// redundancy of objects that come; with 0 for both it ends its row. What is in the
+// replication factor of objects that come; with 0 for both it ends its row. What is in the
 // trash keeps its due time.
 type PutBucket struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`

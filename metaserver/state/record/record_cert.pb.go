@@ -324,13 +324,13 @@ func (x *JoinToken) GetMadeWith() string {
 	return ""
 }
 
-// ReplaceAuthority makes another authority issue the certificates of the cluster.
+// ReplaceAuthority makes another CA issue the certificates of the cluster.
 type ReplaceAuthority struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// See Authorities.
 	Certificates [][]byte `protobuf:"bytes,1,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	KeepOld      bool     `protobuf:"varint,2,opt,name=keep_old,json=keepOld,proto3" json:"keep_old,omitempty"`
-	// The version of the present row; absent if there is none.
+	// The version of the current row; absent if there is none.
 	IfVersion     *pb.Version `protobuf:"bytes,3,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
 	LogInAgain    bool        `protobuf:"varint,4,opt,name=log_in_again,json=logInAgain,proto3" json:"log_in_again,omitempty"`
 	Issuer        []byte      `protobuf:"bytes,5,opt,name=issuer,proto3" json:"issuer,omitempty"`
@@ -465,9 +465,9 @@ func (x *DropOldAuthority) GetNodes() []uint32 {
 	return nil
 }
 
-// Authorities has the certificates that follow each server's own: those of the authorities
+// Authorities has the certificates that follow each server's own: those of the CAs
 // that the cluster trusts, in DER. The first one issues certificates. Without this row, the
-// authority was never replaced in this generation.
+// CA was never replaced in this generation.
 type Authorities struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Certificates [][]byte               `protobuf:"bytes,1,rep,name=certificates,proto3" json:"certificates,omitempty"`

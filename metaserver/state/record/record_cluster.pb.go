@@ -92,7 +92,7 @@ type Settings struct {
 	OrdersPerNode uint32 `protobuf:"varint,7,opt,name=orders_per_node,json=ordersPerNode,proto3" json:"orders_per_node,omitempty"`
 	// Rows of the audit that are kept, at most; 0 means the default.
 	AuditKeepRows uint32 `protobuf:"varint,15,opt,name=audit_keep_rows,json=auditKeepRows,proto3" json:"audit_keep_rows,omitempty"`
-	// How long a node has not answered before the leader proposes that it is down,
+	// How long a node has not responded before the leader proposes that it is down,
 	// and before its copies are made again elsewhere; 0 means the defaults.
 	DownAfterMs uint64 `protobuf:"varint,20,opt,name=down_after_ms,json=downAfterMs,proto3" json:"down_after_ms,omitempty"`
 	AwayAfterMs uint64 `protobuf:"varint,21,opt,name=away_after_ms,json=awayAfterMs,proto3" json:"away_after_ms,omitempty"`
@@ -261,7 +261,7 @@ func (x *Settings) GetRecodeWithinMs() uint64 {
 	return 0
 }
 
-// SetRedundancy changes the redundancy, the quorum or both.
+// SetRedundancy changes the replication factor, the quorum or both.
 type SetRedundancy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The settings' version that this change was decided on.

@@ -335,10 +335,10 @@ type Layout struct {
 	Retired       *pb.Version      `protobuf:"bytes,7,opt,name=retired,proto3" json:"retired,omitempty"`
 	Changes       []*pb.NodeChange `protobuf:"bytes,8,rep,name=changes,proto3" json:"changes,omitempty"`
 	// 1 asked for, 2 a node came to a cluster without blocks, 3 a node was removed,
-	// 4 the redundancy changed; with the node.
+	// 4 the replication factor changed; with the node.
 	Cause uint32 `protobuf:"varint,9,opt,name=cause,proto3" json:"cause,omitempty"`
 	Node  uint32 `protobuf:"varint,10,opt,name=node,proto3" json:"node,omitempty"`
-	// Tables of redundancies that buckets ask for beside the cluster's, ascending.
+	// Tables of replication factors that buckets ask for beside the cluster's, ascending.
 	Own           []*OwnTable `protobuf:"bytes,11,rep,name=own,proto3" json:"own,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -451,7 +451,7 @@ func (x *Layout) GetOwn() []*OwnTable {
 	return nil
 }
 
-// OwnTable is the partition table of one redundancy or protocol.Code, as Layout has the cluster's.
+// OwnTable is the partition table of one replication factor or protocol.Code, as Layout has the cluster's.
 type OwnTable struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Redundancy    uint32                 `protobuf:"varint,1,opt,name=redundancy,proto3" json:"redundancy,omitempty"`

@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Expire names what the leader takes for expired. Apply judges each item again, by the bucket's present rules.
+// Expire names what the leader takes for expired. Apply judges each item again, by the bucket's current rules.
 type Expire struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`

@@ -29,9 +29,9 @@ type RemoveNode struct {
 	Node  uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
 	// The operator accepts the loss of blocks that keep fewer than Q copies.
 	AcceptLoss bool `protobuf:"varint,2,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
-	// The facts that the removal was decided on, from level 2 on: whether the node answered
-	// the leader, and its incarnation. A node in another incarnation has started since then,
-	// so it counts as one that answers. An incarnation of 0 is not compared.
+	// The facts that the removal was decided on, from level 2 on: whether the node responded
+	// to the leader, and its incarnation. A node in another incarnation has started since then,
+	// so it counts as one that responds. An incarnation of 0 is not compared.
 	Answers       bool   `protobuf:"varint,3,opt,name=answers,proto3" json:"answers,omitempty"`
 	IfIncarnation uint64 `protobuf:"varint,4,opt,name=if_incarnation,json=ifIncarnation,proto3" json:"if_incarnation,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -283,7 +283,7 @@ type Node struct {
 	RegisteredZone string `protobuf:"bytes,26,opt,name=registered_zone,json=registeredZone,proto3" json:"registered_zone,omitempty"`
 	// From feature level 4 on: it has not got that zone, because that would end zone survival.
 	ZoneRefused bool `protobuf:"varint,260,opt,name=zone_refused,json=zoneRefused,proto3" json:"zone_refused,omitempty"`
-	// From feature level 4 on: the zone that it has left by registering with its present one.
+	// From feature level 4 on: the zone that it has left by registering with its current one.
 	FormerZone *string `protobuf:"bytes,261,opt,name=former_zone,json=formerZone,proto3,oneof" json:"former_zone,omitempty"`
 	// From feature level 3 on: the id of the certificate that it registered with, or got for
 	// a join token, whichever was last. Only this one is renewed after it has expired.

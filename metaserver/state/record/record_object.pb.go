@@ -198,7 +198,7 @@ type Object struct {
 	Blocks         *pb.Blocks             `protobuf:"bytes,8,opt,name=blocks,proto3" json:"blocks,omitempty"`
 	Upload         []byte                 `protobuf:"bytes,9,opt,name=upload,proto3" json:"upload,omitempty"`
 	BlockCount     uint64                 `protobuf:"varint,10,opt,name=block_count,json=blockCount,proto3" json:"block_count,omitempty"`
-	// What its references ask for; 0: the cluster's redundancy.
+	// What its references ask for; 0: the cluster's replication factor.
 	Redundancy uint32 `protobuf:"varint,11,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
 	// From feature level 2 on.
 	Labels *pb.Labels `protobuf:"bytes,12,opt,name=labels,proto3" json:"labels,omitempty"`
@@ -516,7 +516,7 @@ func (x *Replacement) GetElapsedMs() uint64 {
 	return 0
 }
 
-// Job takes back the references of an ended object: its blocks, or the pages of
+// Job takes back the references of a deleted or replaced object: its blocks, or the pages of
 // its upload.
 type Job struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -527,7 +527,7 @@ type Job struct {
 	Cursor uint64 `protobuf:"varint,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// The end, in the object's bytes, of the last page taken back whole.
 	PagesEnd uint64 `protobuf:"varint,5,opt,name=pages_end,json=pagesEnd,proto3" json:"pages_end,omitempty"`
-	// What the references of blocks ask for; 0: the cluster's redundancy. An
+	// What the references of blocks ask for; 0: the cluster's replication factor. An
 	// upload's pages have their own.
 	Redundancy    uint32 `protobuf:"varint,6,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -243,7 +243,7 @@ func (x *CancelPrefixJob) GetJob() *pb.Version {
 type PrefixStepResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Stale bool                   `protobuf:"varint,1,opt,name=stale,proto3" json:"stale,omitempty"`
-	// Objects ended, names left since they were written later, and whether that
+	// Objects deleted, names left since they were written later, and whether that
 	// was all.
 	Ended         uint32 `protobuf:"varint,2,opt,name=ended,proto3" json:"ended,omitempty"`
 	Kept          uint32 `protobuf:"varint,3,opt,name=kept,proto3" json:"kept,omitempty"`
@@ -321,7 +321,7 @@ type PrefixJob struct {
 	// The last name looked at.
 	Cursor string          `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	State  PrefixJob_State `protobuf:"varint,5,opt,name=state,proto3,enum=ashlar.record.v1.PrefixJob_State" json:"state,omitempty"`
-	// Objects ended, their plain bytes, and their references.
+	// Objects deleted, their plain bytes, and their references.
 	Objects    uint64 `protobuf:"varint,6,opt,name=objects,proto3" json:"objects,omitempty"`
 	Bytes      uint64 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	References uint64 `protobuf:"varint,8,opt,name=references,proto3" json:"references,omitempty"`

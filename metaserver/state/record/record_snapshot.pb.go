@@ -497,7 +497,7 @@ type Past struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// No horizon is earlier.
 	Since *Moment `protobuf:"bytes,1,opt,name=since,proto3" json:"since,omitempty"`
-	// The last version before the present generation. Later ones of its generation may have been lost.
+	// The last version before the current generation. Later ones of its generation may have been lost.
 	PreviousEnd *pb.Version `protobuf:"bytes,2,opt,name=previous_end,json=previousEnd,proto3" json:"previous_end,omitempty"`
 	Snapshots   uint32      `protobuf:"varint,3,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
 	// Once a bucket has had a trash: how many dates each resolution has noted, and the last of them (state/snapshot_dates.go).

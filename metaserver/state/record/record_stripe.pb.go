@@ -212,7 +212,7 @@ func (x *AddStripes) GetStripes() []*NewStripe {
 
 type NewStripe struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The answer to a survey.
+	// The response to a survey.
 	Recipe    *pb.Recipe `protobuf:"bytes,1,opt,name=recipe,proto3" json:"recipe,omitempty"`
 	Partition uint32     `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	// The node that has given it.
@@ -272,7 +272,7 @@ func (x *NewStripe) GetSurveyor() uint32 {
 	return 0
 }
 
-// PlacePieces counts the answers to orders about pieces. Only the leader proposes it, because the seal of
+// PlacePieces counts the responses to orders about pieces. Only the leader proposes it, because the seal of
 // a client's claim does not cover a form.
 type PlacePieces struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`

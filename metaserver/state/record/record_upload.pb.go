@@ -29,7 +29,7 @@ type CreateUpload struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Call   *pb.Call               `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
 	Upload []byte                 `protobuf:"bytes,2,opt,name=upload,proto3" json:"upload,omitempty"`
-	// Where its object goes, and whose redundancy its references ask for.
+	// Where its object goes, and whose replication factor its references ask for.
 	Bucket        string `protobuf:"bytes,3,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -94,7 +94,7 @@ type Upload struct {
 	BlockCount uint64                 `protobuf:"varint,4,opt,name=block_count,json=blockCount,proto3" json:"block_count,omitempty"`
 	// An object, or the job of an aborted upload, has taken the pages over.
 	Closed bool `protobuf:"varint,5,opt,name=closed,proto3" json:"closed,omitempty"`
-	// What the references of its next pages ask for; 0: the cluster's redundancy.
+	// What the references of its next pages ask for; 0: the cluster's replication factor.
 	Redundancy uint32 `protobuf:"varint,6,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
 	// The one that its object goes to.
 	Bucket        string `protobuf:"bytes,7,opt,name=bucket,proto3" json:"bucket,omitempty"`
@@ -188,7 +188,7 @@ type UploadPage struct {
 	Offset uint64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	// Blocks in the pages before.
 	FirstBlock uint64 `protobuf:"varint,3,opt,name=first_block,json=firstBlock,proto3" json:"first_block,omitempty"`
-	// What its references ask for; 0: the cluster's redundancy.
+	// What its references ask for; 0: the cluster's replication factor.
 	Redundancy    uint32 `protobuf:"varint,4,opt,name=redundancy,proto3" json:"redundancy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -92,7 +92,7 @@ type Delivery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The webhook has accepted every event up to here that its rules select, but for gaps.
 	Cursor *pb.Version `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// The oldest first. The last one has the present rules.
+	// The oldest first. The last one has the current rules.
 	Periods []*RulePeriod `protobuf:"bytes,2,rep,name=periods,proto3" json:"periods,omitempty"`
 	// The last change of the rules, or the last skip by an operator.
 	Changed *pb.Version `protobuf:"bytes,3,opt,name=changed,proto3" json:"changed,omitempty"`

@@ -10,7 +10,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state"
 )
 
-// CompareTables makes the same random steps on two empty tables and compares every answer,
+// CompareTables makes the same random steps on two empty tables and compares every response,
 // also those of older views.
 func CompareTables(t *rapid.T, a, b state.Table) {
 	w := &twins{a: a, b: b}

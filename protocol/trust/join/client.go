@@ -23,9 +23,9 @@ import (
 const (
 	// askTimeout bounds one request.
 	askTimeout = 10 * time.Second
-	// maxAnswer bounds an answer, in bytes.
-	maxAnswer = 64 << 10
-	// maxHops is how many times an answer may name the leader instead.
+	// maxResponse bounds a response, in bytes.
+	maxResponse = 64 << 10
+	// maxHops is how many times a response may name the leader instead.
 	maxHops = 3
 )
 
@@ -91,7 +91,7 @@ func ask(ctx context.Context, addresses []string, path string, key crypto.Signer
 			case protocol.Unauthorized:
 				return nil, err
 			}
-			// A stray server at one address must not hide that another one may answer later.
+			// A stray server at one address must not hide that another one may respond later.
 			if last == nil || protocol.KindOf(err) != protocol.WrongCluster {
 				last = err
 			}
@@ -125,7 +125,7 @@ func post(ctx context.Context, client *http.Client, addr, path string, q Request
 		return protocol.Errorf(protocol.Unavailable, "admin port %s: %w", addr, errors.Unwrap(err))
 	}
 	defer func() { _ = resp.Body.Close() }()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
 	if err != nil {
 		return protocol.Errorf(protocol.Unavailable, "admin port %s: %w", addr, err)
 	}

@@ -27,7 +27,7 @@ const blockServers = "ASHLAR METASERVERS"
 
 const blockCertificate = "CERTIFICATE"
 
-// File is a certificate with its key, the authority and the addresses of the metaservers.
+// File is a certificate with its key, the CA and the addresses of the metaservers.
 type File struct {
 	Answer
 	key crypto.Signer
@@ -197,7 +197,7 @@ type Saved struct {
 	// ID is that of the certificate (trust.IDOf). From and Until are when it is valid.
 	ID          protocol.ID
 	From, Until time.Time
-	// Authority is the pin of the authority. Chain is the hash of all that follow the certificate
+	// Authority is the pin of the CA. Chain is the hash of all that follow the certificate
 	// (trust.ChainOf).
 	Authority, Chain trust.Pin
 }

@@ -31,9 +31,9 @@ type Request struct {
 // Answer has a certificate and the addresses of the metaservers.
 type Answer struct {
 	Cluster protocol.ID `json:"cluster"`
-	// Certificate is in PEM, followed by that of the authority.
+	// Certificate is in PEM, followed by that of the CA.
 	Certificate string `json:"certificate"`
-	// Authority has the authority's key too. Only metaservers get it.
+	// Authority has the CA's key too. Only metaservers get it.
 	Authority string  `json:"authority,omitempty"`
 	Servers   Servers `json:"servers"`
 }

@@ -1,4 +1,4 @@
-// Package trusttest issues certificates for tests. [New] makes an authority, and
+// Package trusttest issues certificates for tests. [New] makes a CA, and
 // [Authority.Issue] writes what it issues into files of a new folder, as users have them.
 // [Request] makes certificates that are wrong in one way.
 //
@@ -41,11 +41,11 @@ type Request struct {
 	Host string
 	// From and To are when it is valid, from now.
 	From, To time.Duration
-	// CA makes it an authority's.
+	// CA makes it a CA's.
 	CA bool
 }
 
-// New makes an authority.
+// New makes a CA.
 func New(t testing.TB) *Authority {
 	t.Helper()
 	a := &Authority{t: t}
@@ -58,10 +58,10 @@ func New(t testing.TB) *Authority {
 	return a
 }
 
-// PEM is the authority's certificate.
+// PEM is the CA's certificate.
 func (a *Authority) PEM() []byte { return block("CERTIFICATE", a.cert.Raw) }
 
-// Issue writes a certificate, its key and the authority into a new folder.
+// Issue writes a certificate, its key and the CA into a new folder.
 func (a *Authority) Issue(role trust.Roles) trust.Files {
 	a.t.Helper()
 	return a.IssueAs(role, Request{})
@@ -137,7 +137,7 @@ func Open(t testing.TB, f trust.Files) *trust.Source {
 	return s
 }
 
-// Join returns the certificate, its authority and the key as one text, as in a file of package join.
+// Join returns the certificate, its CA and the key as one text, as in a file of package join.
 func Join(t testing.TB, f trust.Files) (text []byte) {
 	t.Helper()
 	for _, name := range []string{f.Cert, f.CA, f.Key} {
@@ -185,7 +185,7 @@ func block(kind string, raw []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: raw})
 }
 
-// HTTP returns a client that trusts the authority and shows no certificate, as a probe does.
+// HTTP returns a client that trusts the CA and shows no certificate, as a probe does.
 func (a *Authority) HTTP() *http.Client {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.cert)
