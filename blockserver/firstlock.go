@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -13,14 +14,14 @@ func (s *Server) noteFirstLock(ctx context.Context, q *pb.FirstLockRequest) (*pb
 	if _, err := s.requireRegistration(); err != nil {
 		return nil, err
 	}
-	first := protocol.Version{Generation: q.GetFirst().GetGeneration(), Counter: q.GetFirst().GetCounter()}
+	first := pbversion.From(q.GetFirst())
 	return &pb.FirstLockAnswer{}, s.store.SetFirstLock(ctx, first)
 }
 
 // firstLock returns nil unless the cluster has had object lock.
 func (s *Server) firstLock() *pb.Version {
 	if v := s.store.FirstLock(); !v.IsZero() {
-		return versionToWire(v)
+		return pbversion.To(v)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -35,7 +36,7 @@ func (s *Server) serveInventory(ctx *fasthttp.RequestCtx) error {
 	for i := range items {
 		item := &items[i]
 		page.Items[i] = &pb.InventoryItem{
-			Hash: item.Hash[:], Version: versionToWire(item.Version), PlainSize: item.PlainSize,
+			Hash: item.Hash[:], Version: pbversion.To(item.Version), PlainSize: item.PlainSize,
 			StoredSize: item.StoredSize, State: item.State.String(), Disk: item.Disk,
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -213,7 +214,7 @@ func otherFormSize(r *store.PutRequest) int {
 func (s *Server) acknowledge(c protocol.Claim, pass string) (*pb.Ack, *access.NodeKeys) {
 	ack := &pb.Ack{
 		Hash: c.Hash[:], Node: uint32(c.Node), Incarnation: uint64(c.Incarnation), Disk: c.Disk, Ack: c.Ack,
-		Version: versionToWire(c.Version), PlainSize: c.PlainSize, StoredSize: c.StoredSize,
+		Version: pbversion.To(c.Version), PlainSize: c.PlainSize, StoredSize: c.StoredSize,
 	}
 	k := s.keys.Load()
 	if !k.sealsFor(pass, c.Hash) {
@@ -221,8 +222,4 @@ func (s *Server) acknowledge(c protocol.Claim, pass string) (*pb.Ack, *access.No
 	}
 	ack.Seal = []byte(k.node.Seal(c))
 	return ack, k.node
-}
-
-func versionToWire(v protocol.Version) *pb.Version {
-	return &pb.Version{Generation: v.Generation, Counter: v.Counter}
 }

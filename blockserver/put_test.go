@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -226,7 +227,7 @@ func TestVersionNeverGivenOut(t *testing.T) {
 		n.wantKind(n.do(http.MethodPut, pathOf(plain), plain, protocol.HeaderVersion, v.String()), protocol.InvalidArgument)
 		n.wantKind(n.do(http.MethodPost, protocol.PathBlocks, plain, protocol.HeaderVersion, v.String()), protocol.InvalidArgument)
 		h := protocol.HashOf(plain)
-		_, a := n.sendTouch(&pb.TouchRequest{Hashes: h[:], Version: versionToWire(v)})
+		_, a := n.sendTouch(&pb.TouchRequest{Hashes: h[:], Version: pbversion.To(v)})
 		n.wantKind(a, protocol.InvalidArgument)
 	}
 	n.wantEmpty()

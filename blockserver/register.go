@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -170,7 +171,7 @@ func (s *Server) askVersion(ctx context.Context, at int, addr string) error {
 	if err := s.peers.Call(ctx, addr, protocol.PathPrepare, &pb.PrepareRequest{}, &response); err != nil {
 		return err
 	}
-	v := protocol.Version{Generation: response.GetVersion().GetGeneration(), Counter: response.GetVersion().GetCounter()}
+	v := pbversion.From(response.GetVersion())
 	if s.noteVersion(v) {
 		s.best.Store(int32(at))
 	}
@@ -263,7 +264,7 @@ func (s *Server) newRegisterRequest() *pb.RegisterRequest {
 	identity := s.store.Identity()
 	q := &pb.RegisterRequest{
 		Identity: identity[:], Address: s.cfg.Advertise, Zone: s.cfg.Zone,
-		HighestSeen: versionToWire(s.store.HighestSeen()), Start: draw.IDBytes(), FirstLock: s.firstLock(),
+		HighestSeen: pbversion.To(s.store.HighestSeen()), Start: draw.IDBytes(), FirstLock: s.firstLock(),
 	}
 	for _, d := range s.store.Disks() {
 		if d.Retired {
@@ -376,7 +377,7 @@ func (s *Server) registerAt(ctx context.Context, client *rpc.Client, addr string
 	return &membership{
 		node: protocol.NodeID(response.GetNode()), incarnation: protocol.Incarnation(response.GetIncarnation()),
 		cluster: cluster, disks: response.GetDiskNumbers(), hasCodes: response.GetHasCodes(),
-		version: protocol.Version{Generation: v.GetGeneration(), Counter: v.GetCounter()},
+		version: pbversion.From(v),
 	}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/blockserver/scrub"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -24,7 +25,7 @@ func (s *Server) serveStatus(ctx *fasthttp.RequestCtx) error {
 func (s *Server) Status() *pb.BlockserverStatus {
 	cluster := s.store.Cluster()
 	response := &pb.BlockserverStatus{
-		Zone: s.cfg.Zone, HighestSeen: versionToWire(s.highestSeen()), SealsClaims: s.sealsClaims(), FirstLock: s.firstLock(), MakesPieces: true,
+		Zone: s.cfg.Zone, HighestSeen: pbversion.To(s.highestSeen()), SealsClaims: s.sealsClaims(), FirstLock: s.firstLock(), MakesPieces: true,
 		FreeSlots: uint32(max(0, s.memory.bytes.Limit()-s.memory.bytes.Used()) / protocol.DefaultBlockSize),
 	}
 	if !cluster.IsZero() {

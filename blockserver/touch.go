@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -34,7 +35,7 @@ func (s *Server) touchBlocks(ctx context.Context, q *pb.TouchRequest) (*pb.Touch
 	}
 	version := s.highestSeen()
 	if v := q.GetVersion(); v != nil {
-		version = protocol.Version{Generation: v.GetGeneration(), Counter: v.GetCounter()}
+		version = pbversion.From(v)
 		if err := s.checkVersion(ctx, version); err != nil {
 			return nil, err
 		}

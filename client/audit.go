@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/ashlar/ashlar/client/internal/meta"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -36,7 +37,7 @@ func (c *Client) Audit(ctx context.Context, f AuditFilter) iter.Seq2[*pb.AuditRo
 			if before.Counter > 0 {
 				before.Counter--
 			}
-			q.After, q.AfterSequence = versionToWire(before), math.MaxUint32
+			q.After, q.AfterSequence = pbversion.To(before), math.MaxUint32
 		}
 		for {
 			ans := &pb.AuditAnswer{}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/client/internal/cut"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -153,7 +154,7 @@ func (c *Client) StatBlock(ctx context.Context, h Hash, opts ...Option) (BlockSt
 		return BlockStat{}, err
 	}
 	return BlockStat{
-		Hash: h, Phase: info.GetPhase(), References: info.GetReferences(), Floor: versionFromWire(info.GetFloor()),
+		Hash: h, Phase: info.GetPhase(), References: info.GetReferences(), Floor: pbversion.From(info.GetFloor()),
 		PlainSize: int64(info.GetPlainSize()), StoredSize: int64(info.GetStoredSize()),
 		Copies: blockCopies(info.GetCopies()), Drops: blockCopies(info.GetDrops()),
 		Redundancy: int(info.GetRedundancy()), ReferencesByRedundancy: info.GetReferencesByRedundancy(),
@@ -170,7 +171,7 @@ func nodesFromWire(list []uint32) (nodes []NodeID) {
 }
 
 func blockCopyFromWire(b *pb.BlockCopy) BlockCopy {
-	return BlockCopy{NodeID(b.GetNode()), versionFromWire(b.GetVersion()), b.GetTrusted()}
+	return BlockCopy{NodeID(b.GetNode()), pbversion.From(b.GetVersion()), b.GetTrusted()}
 }
 
 func blockCopies(list []*pb.BlockCopy) []BlockCopy {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -162,7 +163,7 @@ func (c *Client) Bucket(ctx context.Context, bucket string, opts ...Option) (Buc
 	}
 	q := &pb.BucketGetRequest{Bucket: bucket, Level: o.level.toWire(), Settings: o.settings}
 	if o.level == Session {
-		q.MinVersion = versionToWire(c.meta.HighestSeen())
+		q.MinVersion = pbversion.To(c.meta.HighestSeen())
 	}
 	var ans pb.BucketGetAnswer
 	err = c.Ask(ctx, protocol.PathBucketGet, q, &ans)
@@ -196,7 +197,7 @@ func (c *Client) SetBucket(ctx context.Context, bucket string, change BucketChan
 			return b, err
 		}
 		if o.ifVersion != nil {
-			o.ifVersion = versionToWire(b.Version)
+			o.ifVersion = pbversion.To(b.Version)
 		}
 	}
 	q.IfVersion = o.ifVersion
@@ -239,12 +240,12 @@ func BucketFromWire(b *pb.BucketInfo) Bucket { return bucketFromWire(b) }
 func bucketFromWire(b *pb.BucketInfo) Bucket {
 	return Bucket{
 		Name: b.GetBucket(), TrashKeep: time.Duration(b.GetTrashKeepMs()) * time.Millisecond,
-		Redundancy: int(b.GetRedundancy()), Version: versionFromWire(b.GetVersion()), Quota: amountFromWire(b.GetQuota()),
-		State: BucketState(b.GetState()), Owner: b.GetOwner(), Created: versionFromWire(b.GetCreated()), CreatedAt: timeFromWire(b.GetCreatedUnixMs()),
+		Redundancy: int(b.GetRedundancy()), Version: pbversion.From(b.GetVersion()), Quota: amountFromWire(b.GetQuota()),
+		State: BucketState(b.GetState()), Owner: b.GetOwner(), Created: pbversion.From(b.GetCreated()), CreatedAt: timeFromWire(b.GetCreatedUnixMs()),
 		Versioning: Versioning(b.GetVersioning()), FeedKeep: time.Duration(b.GetFeedKeepMs()) * time.Millisecond,
 		ObjectLock: b.GetObjectLock(), DefaultRetention: defaultRetentionFromWire(b.GetDefaultRetention()),
 		Shows: SnapshotRef{b.GetShows().GetBucket(), b.GetShows().GetName()}, SnapshotSchedule: scheduleFromWire(b.GetSnapshotSchedule()),
-		Settings: settingsFromWire(b.GetSettings()), Lifecycle: versionFromWire(b.GetLifecycle()), AdoptionCursor: b.GetAdoptionCursor(),
+		Settings: settingsFromWire(b.GetSettings()), Lifecycle: pbversion.From(b.GetLifecycle()), AdoptionCursor: b.GetAdoptionCursor(),
 		BlockSize: int(b.GetBlockSize()), Code: Code(b.GetCode()),
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -138,7 +139,7 @@ func listBuckets[T any](ctx context.Context, c *Client, opts []Option, ask func(
 		q := &pb.BucketListRequest{Prefix: o.prefix, After: o.startAfter, Limit: uint32(min(max(o.pageSize, 0), protocol.MaxListPage)), Level: o.level.toWire()}
 		for err == nil {
 			if o.level == Session {
-				q.MinVersion = versionToWire(c.meta.HighestSeen())
+				q.MinVersion = pbversion.To(c.meta.HighestSeen())
 			}
 			page, next, failed := ask(q)
 			if err = failed; err != nil {
@@ -163,7 +164,7 @@ func listBuckets[T any](ctx context.Context, c *Client, opts []Option, ask func(
 func InBucket(bucket string, created Version) Option {
 	return Option{"InBucket", verbPut | verbCompose, func(o *options) {
 		if o.inBucket = (&pb.BucketCondition{Bucket: bucket}); !created.IsZero() {
-			o.inBucket.Created = versionToWire(created)
+			o.inBucket.Created = pbversion.To(created)
 		}
 	}}
 }

@@ -1,6 +1,9 @@
 package client
 
-import "github.com/ashlar/ashlar/protocol/pb"
+import (
+	"github.com/ashlar/ashlar/internal/pbversion"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
 
 // Setting is a setting of a created bucket, or its change. pb.SettingKind says what its value is.
 type Setting struct {
@@ -46,7 +49,7 @@ func (list *Settings) toWire() (out []*pb.BucketSetting) {
 		case s.IfVersion.IsZero():
 			one.Precondition = &pb.Precondition{Kind: pb.Precondition_IF_ABSENT}
 		default:
-			one.Precondition = &pb.Precondition{Kind: pb.Precondition_IF_VERSION, Version: versionToWire(*s.IfVersion)}
+			one.Precondition = &pb.Precondition{Kind: pb.Precondition_IF_VERSION, Version: pbversion.To(*s.IfVersion)}
 		}
 		out = append(out, one)
 	}
@@ -59,7 +62,7 @@ func settingsFromWire(settings []*pb.BucketSetting) *Settings {
 	}
 	out := make(Settings, len(settings))
 	for i, s := range settings {
-		out[i] = Setting{Kind: s.GetKind(), Value: s.GetValue(), Version: versionFromWire(s.GetVersion())}
+		out[i] = Setting{Kind: s.GetKind(), Value: s.GetValue(), Version: pbversion.From(s.GetVersion())}
 	}
 	return &out
 }

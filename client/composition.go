@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/ashlar/ashlar/client/internal/cut"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -163,7 +164,7 @@ func (m *composition) takeAll(ctx context.Context, sources []Source) error {
 func (c *Client) lookupSource(ctx context.Context, s Source, statOnly bool) (*pb.LookupAnswer, error) {
 	q := &pb.LookupRequest{Bucket: s.Bucket, Name: s.Name, Offset: uint64(s.Offset), Length: uint64(s.Length), StatOnly: statOnly, VersionId: s.VersionID, At: atToWire(s.At)}
 	if !s.Version.IsZero() {
-		q.IfVersion = versionToWire(s.Version)
+		q.IfVersion = pbversion.To(s.Version)
 	}
 	ans, err := c.lookupObject(ctx, q)
 	if protocol.KindOf(err) == protocol.NotFound && q.IfVersion != nil {
@@ -175,7 +176,7 @@ func (c *Client) lookupSource(ctx context.Context, s Source, statOnly bool) (*pb
 // take adds one source. ans has its first blocks; sole means that there is no other source.
 func (m *composition) take(ctx context.Context, s Source, ans *pb.LookupAnswer, sole bool) error {
 	object := ans.GetObject()
-	s.Version, s.VersionID = versionFromWire(object.GetVersion()), pinVersionID(s.VersionID, object)
+	s.Version, s.VersionID = pbversion.From(object.GetVersion()), pinVersionID(s.VersionID, object)
 	size := int64(object.GetSize())
 	end := s.Offset + s.Length
 	if s.Length == 0 {
@@ -329,7 +330,7 @@ func (m *composition) addBlock(ctx context.Context, s Source, run *pb.CopySource
 	m.page.blocks = append(m.page.blocks, b)
 	m.page.setHash(b, e.ref.Hash)
 	if last := len(m.page.copied) - 1; last < 0 || m.page.copied[last] != run {
-		run = &pb.CopySource{Bucket: s.Bucket, Name: s.Name, Version: versionToWire(s.Version), Offset: uint64(e.offset), VersionId: s.VersionID, At: atToWire(s.At)}
+		run = &pb.CopySource{Bucket: s.Bucket, Name: s.Name, Version: pbversion.To(s.Version), Offset: uint64(e.offset), VersionId: s.VersionID, At: atToWire(s.At)}
 		m.page.copied = append(m.page.copied, run)
 	}
 	run.Blocks++

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -94,7 +95,7 @@ func (c *Client) copyPrefix(ctx context.Context, bucket, prefix, toBucket, toPre
 	err = c.meta.Mutate(ctx, nil, protocol.PathPrefixCopy, func(call *pb.Call) rpc.Message {
 		return &pb.CopyPrefixRequest{Call: call, Bucket: bucket, Prefix: prefix, ToBucket: toBucket, ToPrefix: toPrefix, Moves: moves}
 	}, &ans)
-	return versionFromWire(ans.GetJob()), err
+	return pbversion.From(ans.GetJob()), err
 }
 
 // CopyJobs is PrefixJobs for the jobs of CopyPrefix and MovePrefix.
@@ -108,7 +109,7 @@ func prefixCopyFromWire(c *pb.PrefixCopy) *PrefixCopy {
 	}
 	out := &PrefixCopy{
 		ToBucket: c.GetToBucket(), ToPrefix: c.GetToPrefix(), Moves: c.GetMoves(), Skipped: c.GetSkipped(), Failed: c.GetFailed(),
-		Pending: int(c.GetPending()), Waits: c.GetWaits(), At: versionFromWire(c.GetAt()), Lapsed: c.GetLapsed(), Deleted: c.GetDeleted(),
+		Pending: int(c.GetPending()), Waits: c.GetWaits(), At: pbversion.From(c.GetAt()), Lapsed: c.GetLapsed(), Deleted: c.GetDeleted(),
 		BucketReturn: bucketReturnFromWire(c.GetBucketReturn()),
 		LeftOut:      leftOutFromWire(c.GetLeftOut()),
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -74,7 +75,7 @@ func (c *Client) DeleteVersions(ctx context.Context, bucket string, deletions []
 	items := make([]*pb.DeleteItem, len(deletions))
 	for i, d := range deletions {
 		if items[i] = (&pb.DeleteItem{Name: d.Name, VersionId: d.VersionID}); !d.IfVersion.IsZero() {
-			items[i].Precondition = &pb.Precondition{Kind: pb.Precondition_IF_VERSION, Version: versionToWire(d.IfVersion)}
+			items[i].Precondition = &pb.Precondition{Kind: pb.Precondition_IF_VERSION, Version: pbversion.To(d.IfVersion)}
 		}
 	}
 	return c.deleteItems(ctx, bucket, items, &o, true)

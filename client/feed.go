@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -77,8 +78,8 @@ type EventChanges struct{ Tags, Untagged, ACL, Retention, LegalHold bool }
 func eventFromWire(e *pb.FeedEvent) Event {
 	has := func(c pb.FeedChange) bool { return e.GetChanged()&uint32(c) != 0 }
 	out := Event{
-		Version: versionFromWire(e.GetVersion()), Kind: EventKind(e.GetKind()), At: timeFromWire(e.GetAtUnixMs()), Name: e.GetName(),
-		VersionID: e.GetVersionId(), First: versionFromWire(e.GetFirst()), DeleteMarker: e.GetDeleteMarker(), Noncurrent: e.GetNoncurrent(),
+		Version: pbversion.From(e.GetVersion()), Kind: EventKind(e.GetKind()), At: timeFromWire(e.GetAtUnixMs()), Name: e.GetName(),
+		VersionID: e.GetVersionId(), First: pbversion.From(e.GetFirst()), DeleteMarker: e.GetDeleteMarker(), Noncurrent: e.GetNoncurrent(),
 		Size: int64(e.GetSize()), ETag: e.GetEtag(), ContentType: e.GetContentType(), Modified: timeFromWire(e.GetModifiedUnixMs()),
 		Copied: e.GetCopied(), Expired: e.GetCause() == pb.TrashCause_TRASH_CAUSE_EXPIRED, Key: e.GetKey(),
 		Changed: EventChanges{
@@ -119,7 +120,7 @@ type FeedPage struct {
 // does not have them all any more, and with ErrNoFeed if the bucket has none. It needs feature level 3.
 func (c *Client) ReadFeed(ctx context.Context, bucket string, q FeedQuery) (FeedPage, error) {
 	ans, err := c.ReadFeedMessage(ctx, bucket, q)
-	page := FeedPage{Cursor: versionFromWire(ans.GetCursor()), More: ans.GetMore()}
+	page := FeedPage{Cursor: pbversion.From(ans.GetCursor()), More: ans.GetMore()}
 	for _, e := range ans.GetEvents() {
 		page.Events = append(page.Events, eventFromWire(e))
 	}
@@ -136,7 +137,7 @@ func (c *Client) ReadFeedMessage(ctx context.Context, bucket string, q FeedQuery
 	}
 	request, end := &pb.FeedRequest{Bucket: bucket, Prefix: q.Prefix, Limit: uint32(q.Limit)}, time.Now().Add(q.Wait)
 	if !q.After.IsZero() {
-		request.After = versionToWire(q.After)
+		request.After = pbversion.To(q.After)
 	}
 	for {
 		request.WaitMs = uint32(min(max(time.Until(end).Milliseconds(), 0), protocol.MaxFeedWaitMs))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -42,18 +43,18 @@ type FeedLag struct {
 func (c *Client) Feed(ctx context.Context, bucket string) (Feed, error) {
 	info, err := c.getFeed(ctx, &pb.FeedGetRequest{Bucket: bucket})
 	feed := Feed{
-		Keep: time.Duration(info.GetKeepMs()) * time.Millisecond, Cursor: versionFromWire(info.GetCursor()), Oldest: versionFromWire(info.GetOldest()),
+		Keep: time.Duration(info.GetKeepMs()) * time.Millisecond, Cursor: pbversion.From(info.GetCursor()), Oldest: pbversion.From(info.GetOldest()),
 		Events: int64(info.GetEvents()), Bytes: int64(info.GetBytes()),
 	}
 	for _, r := range info.GetReaders() {
-		feed.Readers = append(feed.Readers, FeedReader{Name: r.GetName(), Key: r.GetKey(), Cursor: versionFromWire(r.GetCursor()), Lag: lagFromWire(r.GetLag())})
+		feed.Readers = append(feed.Readers, FeedReader{Name: r.GetName(), Key: r.GetKey(), Cursor: pbversion.From(r.GetCursor()), Lag: lagFromWire(r.GetLag())})
 	}
 	return feed, err
 }
 
 // FeedLag returns what follows a cursor in the whole bucket. It costs the same for any lag.
 func (c *Client) FeedLag(ctx context.Context, bucket string, cursor Version) (FeedLag, error) {
-	info, err := c.getFeed(ctx, &pb.FeedGetRequest{Bucket: bucket, LagOf: &pb.Version{Generation: cursor.Generation, Counter: cursor.Counter}})
+	info, err := c.getFeed(ctx, &pb.FeedGetRequest{Bucket: bucket, LagOf: pbversion.To(cursor)})
 	return lagFromWire(info.GetLag()), err
 }
 
@@ -81,7 +82,7 @@ func (c *Client) AddFeedReader(ctx context.Context, bucket, name, key string) er
 // AdvanceFeedReader records that a reader has the bucket as it was at a cursor. An earlier cursor changes nothing. It
 // fails with ErrNotFound if the reader is not registered.
 func (c *Client) AdvanceFeedReader(ctx context.Context, bucket, name string, cursor Version) error {
-	return c.setFeedReader(ctx, &pb.FeedReaderRequest{Bucket: bucket, Name: name, Step: pb.FeedReaderRequest_ADVANCE, Cursor: versionToWire(cursor)})
+	return c.setFeedReader(ctx, &pb.FeedReaderRequest{Bucket: bucket, Name: name, Step: pb.FeedReaderRequest_ADVANCE, Cursor: pbversion.To(cursor)})
 }
 
 // RemoveFeedReader releases what a reader holds back. It is no error if there is no such reader.

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -78,7 +79,7 @@ func boundToWire(t time.Time) *int64 {
 
 func (c *Client) findPage(ctx context.Context, q *pb.FindRequest) (objects []Object, next string, err error) {
 	if q.GetLevel() == pb.Level_LEVEL_SESSION {
-		q.MinVersion = versionToWire(c.meta.HighestSeen())
+		q.MinVersion = pbversion.To(c.meta.HighestSeen())
 	}
 	var ans pb.ListAnswer
 	if err := c.Ask(ctx, protocol.PathFind, q, &ans); err != nil {

@@ -6,6 +6,7 @@ import (
 	"path"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -28,7 +29,7 @@ func (c *Client) FS(ctx context.Context, bucket string, opts ...Option) fs.FS {
 	if err == nil {
 		err = protocol.CheckBucket(bucket)
 	}
-	return &bucketFS{ctx: ctx, client: c, bucket: bucket, level: WithLevel(o.level), at: At(versionFromWire(o.at)), invalid: err}
+	return &bucketFS{ctx: ctx, client: c, bucket: bucket, level: WithLevel(o.level), at: At(pbversion.From(o.at)), invalid: err}
 }
 
 // bucketFS shows the names that begin with root, which is empty or ends in a slash.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -60,10 +61,10 @@ func (m Import) toWire() *pb.Import {
 		wire.ModifiedUnixMs = m.Modified.UnixMilli()
 	}
 	if m.After != nil {
-		wire.After = versionToWire(*m.After)
+		wire.After = pbversion.To(*m.After)
 	}
 	if c := m.Cursor; c != nil {
-		wire.Cursor = &pb.CursorMove{Name: c.Name, From: versionToWire(c.From), Value: c.Value, Remove: c.Remove}
+		wire.Cursor = &pb.CursorMove{Name: c.Name, From: pbversion.To(c.From), Value: c.Value, Remove: c.Remove}
 	}
 	return wire
 }
@@ -115,7 +116,7 @@ func (c *Client) importStep(ctx context.Context, m Import, q *pb.ImportRequest) 
 		q.Call = call
 		return q
 	}, &ans)
-	return versionFromWire(ans.GetVersion()), err
+	return pbversion.From(ans.GetVersion()), err
 }
 
 // Cursors returns the cursors of a bucket by name, or those of all buckets if bucket is empty. It is for operators.
@@ -131,7 +132,7 @@ func (c *Client) Cursors(ctx context.Context, bucket string) (cursors []Cursor, 
 		for _, one := range ans.GetCursors() {
 			q.AfterBucket, q.AfterName = one.GetBucket(), one.GetName()
 			cursors = append(cursors, Cursor{
-				Bucket: one.GetBucket(), Name: one.GetName(), Value: one.GetValue(), Version: versionFromWire(one.GetVersion()), Moved: timeFromWire(one.GetMovedUnixMs()),
+				Bucket: one.GetBucket(), Name: one.GetName(), Value: one.GetValue(), Version: pbversion.From(one.GetVersion()), Moved: timeFromWire(one.GetMovedUnixMs()),
 			})
 		}
 		if !ans.GetMore() || len(ans.GetCursors()) == 0 {

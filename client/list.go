@@ -5,6 +5,7 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -81,7 +82,7 @@ func (c *Client) listPage(ctx context.Context, q *pb.ListRequest) (*pb.ListAnswe
 	}
 	defer end()
 	if q.GetLevel() == pb.Level_LEVEL_SESSION {
-		q.MinVersion = versionToWire(c.meta.HighestSeen())
+		q.MinVersion = pbversion.To(c.meta.HighestSeen())
 	}
 	if err := c.checkAt(ctx, q.GetAt()); err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/client/internal/blocks"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -91,7 +92,7 @@ func (c *Client) MendBlock(ctx context.Context, h Hash, frames []byte, copies in
 		}
 		parcel := &blocks.Parcel{Hash: h, Plain: size, Body: frames}
 		parcel.Hold()
-		claims, err := c.fleet.Store(ctx, parcel, versionFromWire(info.GetVersion()), need, func(late protocol.Claim) { c.fleet.QueueClaims(late) })
+		claims, err := c.fleet.Store(ctx, parcel, pbversion.From(info.GetVersion()), need, func(late protocol.Claim) { c.fleet.QueueClaims(late) })
 		if parcel.Release(); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package client
 import (
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -93,10 +94,10 @@ func objectFromWire(i *pb.ObjectInfo) (Object, error) {
 		}
 	}
 	o := Object{
-		Bucket: i.GetBucket(), Name: i.GetName(), Version: versionFromWire(i.GetVersion()),
+		Bucket: i.GetBucket(), Name: i.GetName(), Version: pbversion.From(i.GetVersion()),
 		Size: int64(i.GetSize()), ContentType: i.GetContentType(), Digest: digest,
 		Modified: time.UnixMilli(i.GetModifiedUnixMs()), Inline: i.GetIsInline(), Blocks: int64(i.GetBlockCount()),
-		Redundancy: int(i.GetRedundancy()), VersionID: i.GetVersionId(), First: versionFromWire(i.GetFirst()), Imported: i.GetImported(),
+		Redundancy: int(i.GetRedundancy()), VersionID: i.GetVersionId(), First: pbversion.From(i.GetFirst()), Imported: i.GetImported(),
 		Code: Code(i.GetCode()), ACLHidden: i.GetAclHidden(),
 	}
 	if l := i.GetLock(); l != nil {
@@ -104,7 +105,7 @@ func objectFromWire(i *pb.ObjectInfo) (Object, error) {
 		o.Lock, o.LockHidden = lockFromWire(l), i.GetLockHidden() || l.SizeVT() == 0
 	}
 	if l := i.GetLabels(); l != nil {
-		o.Labels, o.Origin = string(l.GetData()), versionFromWire(l.GetOrigin())
+		o.Labels, o.Origin = string(l.GetData()), pbversion.From(l.GetOrigin())
 	}
 	if at := i.GetAttributes(); at != nil {
 		o.Tags, o.ACL, o.Owner = TagsFromWire(at.GetTags()), ACLFromWire(at.GetAcl()), at.GetOwner()
@@ -125,12 +126,4 @@ func timeFromWire(unixMs int64) time.Time {
 		return time.Time{}
 	}
 	return time.UnixMilli(unixMs)
-}
-
-func versionFromWire(v *pb.Version) Version {
-	return Version{Generation: v.GetGeneration(), Counter: v.GetCounter()}
-}
-
-func versionToWire(v Version) *pb.Version {
-	return &pb.Version{Generation: v.Generation, Counter: v.Counter}
 }

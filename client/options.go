@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -145,8 +146,8 @@ func IfAbsent() Option {
 // ErrChanged.
 func IfVersion(v Version) Option {
 	return Option{"IfVersion", verbPut | verbCompose | verbDelete | verbGet | verbStat | verbUndelete | verbSetBucket | verbAttributes, func(o *options) {
-		o.precondition = &pb.Precondition{Kind: pb.Precondition_IF_VERSION, Version: versionToWire(v)}
-		o.ifVersion = versionToWire(v)
+		o.precondition = &pb.Precondition{Kind: pb.Precondition_IF_VERSION, Version: pbversion.To(v)}
+		o.ifVersion = pbversion.To(v)
 	}}
 }
 
@@ -154,7 +155,7 @@ func IfVersion(v Version) Option {
 // any more, the call fails with ErrChanged, and stores and deletes nothing.
 func Deleting(bucket, name string, v Version) Option {
 	return Option{"Deleting", verbCompose, func(o *options) {
-		o.removes = &pb.ObjectVersion{Bucket: bucket, Name: name, Version: versionToWire(v)}
+		o.removes = &pb.ObjectVersion{Bucket: bucket, Name: name, Version: pbversion.To(v)}
 	}}
 }
 
@@ -299,12 +300,12 @@ func OnPage(fn func(after string) bool) Option {
 
 // StartAfterTrashed lets ListDeleted begin behind version v of name.
 func StartAfterTrashed(name string, v Version) Option {
-	return Option{"StartAfterTrashed", verbListDeleted, func(o *options) { o.startAfter, o.trashed = name, versionToWire(v) }}
+	return Option{"StartAfterTrashed", verbListDeleted, func(o *options) { o.startAfter, o.trashed = name, pbversion.To(v) }}
 }
 
 // Trashed makes Undelete bring back version v instead of the newest one in the trash.
 func Trashed(v Version) Option {
-	return Option{"Trashed", verbUndelete, func(o *options) { o.trashed = versionToWire(v) }}
+	return Option{"Trashed", verbUndelete, func(o *options) { o.trashed = pbversion.To(v) }}
 }
 
 // Former makes ListDeleted, Undelete and EmptyTrash use what deleted buckets have left under a name that is used again,

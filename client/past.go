@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -17,7 +18,7 @@ import (
 func At(v Version) Option {
 	set := func(o *options) { o.at = nil } // It captures nothing, so plain reads allocate nothing for it.
 	if !v.IsZero() {
-		set = func(o *options) { o.at = versionToWire(v) }
+		set = func(o *options) { o.at = pbversion.To(v) }
 	}
 	return Option{"At", verbGet | verbStat | verbList | verbFS | verbSnapshot, set}
 }
@@ -27,7 +28,7 @@ func atToWire(v Version) *pb.Version {
 	if v.IsZero() {
 		return nil
 	}
-	return versionToWire(v)
+	return pbversion.To(v)
 }
 
 const pastFeature = "snapshots and reads of the past"
@@ -42,7 +43,7 @@ func (c *Client) checkAt(ctx context.Context, at *pb.Version) error {
 
 // checkRespondedAt is for a metaserver that was left behind in an upgrade, and can still respond to a stale read.
 func checkRespondedAt(asked, responded *pb.Version) error {
-	if versionFromWire(asked) != versionFromWire(responded) {
+	if pbversion.From(asked) != pbversion.From(responded) {
 		return protocol.Errorf(protocol.Unsupported, "a metaserver cannot read the past; upgrade it, or stop it")
 	}
 	return nil
@@ -68,7 +69,7 @@ func (c *Client) VersionAt(ctx context.Context, bucket string, t time.Time, opts
 	if err := c.Ask(ctx, protocol.PathPastVersion, q, &ans); err != nil {
 		return Moment{}, err
 	}
-	return Moment{versionFromWire(ans.GetAt()), time.UnixMilli(ans.GetUnixMs())}, nil
+	return Moment{pbversion.From(ans.GetAt()), time.UnixMilli(ans.GetUnixMs())}, nil
 }
 
 // Past says at which versions a bucket can be read.
@@ -94,7 +95,7 @@ func (c *Client) listSnapshots(ctx context.Context, q *pb.SnapshotListRequest, o
 	if err := c.Ask(ctx, protocol.PathSnapshotList, q, &ans); err != nil {
 		return Past{}, err
 	}
-	past = Past{Horizon: versionFromWire(ans.GetHorizon()), HorizonTime: timeFromWire(ans.GetHorizonUnixMs()), Present: versionFromWire(ans.GetVersion())}
+	past = Past{Horizon: pbversion.From(ans.GetHorizon()), HorizonTime: timeFromWire(ans.GetHorizonUnixMs()), Present: pbversion.From(ans.GetVersion())}
 	for _, s := range ans.GetSnapshots() {
 		past.Snapshots = append(past.Snapshots, snapshotFromWire(s))
 	}
@@ -111,7 +112,7 @@ func (c *Client) beginPastRead(ctx context.Context, bucket string, opts []Option
 		err = c.requireLevel(ctx, 3, pastFeature)
 	}
 	if o.level == Session {
-		minVersion = versionToWire(c.meta.HighestSeen())
+		minVersion = pbversion.To(c.meta.HighestSeen())
 	}
 	return o.level.toWire(), minVersion, err
 }

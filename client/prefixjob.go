@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -53,7 +54,7 @@ func (c *Client) DeletePrefix(ctx context.Context, bucket, prefix string) (Versi
 	err = c.meta.Mutate(ctx, nil, protocol.PathPrefixDelete, func(call *pb.Call) rpc.Message {
 		return &pb.DeletePrefixRequest{Call: call, Bucket: bucket, Prefix: prefix}
 	}, &ans)
-	return versionFromWire(ans.GetJob()), err
+	return pbversion.From(ans.GetJob()), err
 }
 
 // PrefixJobs lists the running jobs of DeletePrefix, oldest first. With ended, it also
@@ -70,7 +71,7 @@ func (c *Client) prefixJobs(ctx context.Context, q *pb.PrefixListRequest) ([]Pre
 	var out []PrefixJob
 	for _, j := range ans.GetJobs() {
 		out = append(out, PrefixJob{
-			ID: versionFromWire(j.GetJob()), Bucket: j.GetBucket(), Prefix: j.GetPrefix(), State: j.GetState(), Cursor: j.GetCursor(),
+			ID: pbversion.From(j.GetJob()), Bucket: j.GetBucket(), Prefix: j.GetPrefix(), State: j.GetState(), Cursor: j.GetCursor(),
 			Objects: j.GetObjects(), Bytes: j.GetBytes(), References: j.GetReferences(), Kept: j.GetKept(),
 			Request: j.GetRequest(), StartedUnixMs: j.GetStartedUnixMs(), EndedUnixMs: j.GetEndedUnixMs(),
 			Copy: prefixCopyFromWire(j.GetCopy()),
@@ -84,7 +85,7 @@ func (c *Client) prefixJobs(ctx context.Context, q *pb.PrefixListRequest) ([]Pre
 // with ErrNotFound if the job is no longer listed.
 func (c *Client) WaitPrefix(ctx context.Context, id Version, progress func(PrefixJob)) (PrefixJob, error) {
 	for pause := minPrefixPause; ; pause = min(2*pause, maxPrefixPause) {
-		jobs, err := c.prefixJobs(ctx, &pb.PrefixListRequest{Job: versionToWire(id)})
+		jobs, err := c.prefixJobs(ctx, &pb.PrefixListRequest{Job: pbversion.To(id)})
 		if err != nil {
 			return PrefixJob{}, err
 		}
@@ -112,5 +113,5 @@ const (
 // CancelPrefix stops a job of DeletePrefix, CopyPrefix or MovePrefix. What it has done
 // stays done. It fails with ErrPreconditionFailed if the job had already ended.
 func (c *Client) CancelPrefix(ctx context.Context, id Version) error {
-	return c.Ask(ctx, protocol.PathPrefixCancel, &pb.PrefixCancelRequest{Job: versionToWire(id)}, &pb.PrefixCancelAnswer{})
+	return c.Ask(ctx, protocol.PathPrefixCancel, &pb.PrefixCancelRequest{Job: pbversion.To(id)}, &pb.PrefixCancelAnswer{})
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/ashlar/ashlar/client/internal/cut"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -35,7 +36,7 @@ func (c *Client) Pull(ctx context.Context, from *Client, s Source, bucket, name 
 	defer end()
 	r := &Reader{client: from, bucket: s.Bucket, name: s.Name, options: options{versionID: s.VersionID}, counters: counters{parent: &from.stats}}
 	if !s.Version.IsZero() {
-		r.options.ifVersion = versionToWire(s.Version)
+		r.options.ifVersion = pbversion.To(s.Version)
 	}
 	if r.ctx, r.cancel, err = from.openCall(ctx); err != nil {
 		return Object{}, err

@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/client/internal/cut"
 	"github.com/ashlar/ashlar/client/internal/meta"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/retention"
@@ -275,7 +276,7 @@ func (p *put) committedObject(ans *pb.CommitAnswer) (Object, error) {
 		digest, err = protocol.HashFromBytes(p.request.GetDigest())
 	}
 	o := Object{
-		Bucket: p.request.GetBucket(), Name: p.request.GetName(), Version: versionFromWire(ans.GetVersion()),
+		Bucket: p.request.GetBucket(), Name: p.request.GetName(), Version: pbversion.From(ans.GetVersion()),
 		Size: int64(p.request.GetSize()), ContentType: p.request.GetContentType(), Digest: digest,
 		Inline: len(p.request.GetInline()) > 0 || p.request.GetSize() == 0, VersionID: ans.GetVersionId(),
 		Imported: p.request.GetImport() != nil,

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client/internal/blocks"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -137,7 +138,7 @@ func (r *Reader) openObject() (*pb.LookupAnswer, error) {
 		r.limit = r.at + r.options.length
 	}
 	// Every later page must belong to this version.
-	r.options.ifVersion, r.options.versionID = versionToWire(r.object.Version), pinVersionID(r.options.versionID, ans.GetObject())
+	r.options.ifVersion, r.options.versionID = pbversion.To(r.object.Version), pinVersionID(r.options.versionID, ans.GetObject())
 	return ans, r.acceptPage(ans)
 }
 

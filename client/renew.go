@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -32,7 +33,7 @@ func (c *Client) renewFound(ctx context.Context, o Object, settings Bucket) (Obj
 		return o, nil
 	}
 	same := Option{"Renew", verbCompose, func(to *options) {
-		to.labels = &pb.Labels{Data: []byte(o.Labels), Origin: versionToWire(cmp.Or(o.Origin, o.Version))}
+		to.labels = &pb.Labels{Data: []byte(o.Labels), Origin: pbversion.To(cmp.Or(o.Origin, o.Version))}
 	}}
 	renewed, err := c.Copy(ctx, Source{Bucket: o.Bucket, Name: o.Name, Version: o.Version}, o.Bucket, o.Name, same)
 	if protocol.KindOf(err) == protocol.Changed {

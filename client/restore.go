@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -68,7 +69,7 @@ func (c *Client) copyPast(ctx context.Context, bucket, prefix string, at Version
 	}
 	var ans pb.CopyPrefixAnswer
 	err := c.mutateAtLevel3(ctx, "restores and copies of the past", protocol.PathPastCopy, func(call *pb.Call) rpc.Message {
-		return &pb.CopyPastRequest{Call: call, Bucket: bucket, Prefix: prefix, At: versionToWire(at), ToBucket: toBucket, ToPrefix: toPrefix, Restore: restore}
+		return &pb.CopyPastRequest{Call: call, Bucket: bucket, Prefix: prefix, At: pbversion.To(at), ToBucket: toBucket, ToPrefix: toPrefix, Restore: restore}
 	}, &ans)
-	return versionFromWire(ans.GetJob()), err
+	return pbversion.From(ans.GetJob()), err
 }

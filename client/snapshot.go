@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -24,7 +25,7 @@ type Snapshot struct {
 
 func snapshotFromWire(s *pb.Snapshot) Snapshot {
 	return Snapshot{
-		Name: s.GetName(), At: versionFromWire(s.GetAt()), Created: timeFromWire(s.GetCreatedUnixMs()),
+		Name: s.GetName(), At: pbversion.From(s.GetAt()), Created: timeFromWire(s.GetCreatedUnixMs()),
 		Scheduled: s != nil && s.ScheduledMs != nil, PublishedAs: s.GetPublishedAs(),
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -12,7 +13,7 @@ import (
 // lookupObject asks for an object and one page of its blocks.
 func (c *Client) lookupObject(ctx context.Context, q *pb.LookupRequest) (*pb.LookupAnswer, error) {
 	if q.GetLevel() == pb.Level_LEVEL_SESSION {
-		q.MinVersion = versionToWire(c.meta.HighestSeen())
+		q.MinVersion = pbversion.To(c.meta.HighestSeen())
 	}
 	if err := cmp.Or(c.checkVersionID(ctx, q.GetVersionId()), c.checkAt(ctx, q.GetAt())); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -79,7 +80,7 @@ func (c *Client) Undelete(ctx context.Context, bucket, name string, opts ...Opti
 	err = c.meta.Mutate(ctx, nil, protocol.PathUndelete, func(call *pb.Call) rpc.Message {
 		return &pb.UndeleteRequest{Call: call, Bucket: bucket, Name: name, Version: o.trashed, Precondition: precondition, KeepId: o.keepID, Former: o.former}
 	}, &ans)
-	return Undeleted{versionFromWire(ans.GetVersion()), versionFromWire(ans.GetUndeleted()), versionFromWire(ans.GetReplacedVersion()), ans.GetVersionId(), leftOutFromWire(ans.GetLeftOut())}, err
+	return Undeleted{pbversion.From(ans.GetVersion()), pbversion.From(ans.GetUndeleted()), pbversion.From(ans.GetReplacedVersion()), ans.GetVersionId(), leftOutFromWire(ans.GetLeftOut())}, err
 }
 
 // requireFormer keeps older metaservers from taking the request for one about the bucket's own trash.
@@ -102,7 +103,7 @@ func (c *Client) ListDeleted(ctx context.Context, bucket string, opts ...Option)
 		}
 		for err == nil {
 			if q.GetLevel() == pb.Level_LEVEL_SESSION {
-				q.MinVersion = versionToWire(c.meta.HighestSeen())
+				q.MinVersion = pbversion.To(c.meta.HighestSeen())
 			}
 			var ans pb.TrashListAnswer
 			if err = c.Ask(ctx, protocol.PathTrashList, q, &ans); err != nil {
@@ -141,7 +142,7 @@ func trashListRequest(v verb, bucket string, opts []Option) (*pb.TrashListReques
 // and, within a name, from high versions to low; a cursor that does not advance is an
 // error.
 func advanceCursor(after *string, version **pb.Version, next string, nextVersion *pb.Version) error {
-	if next < *after || next == *after && !versionFromWire(nextVersion).Less(versionFromWire(*version)) {
+	if next < *after || next == *after && !pbversion.From(nextVersion).Less(pbversion.From(*version)) {
 		return protocol.Errorf(protocol.Internal, "a metaserver's listing of the trash went backwards, from %s to %s", protocol.Quote(*after), protocol.Quote(next))
 	}
 	*after, *version = next, nextVersion

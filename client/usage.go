@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"iter"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -47,7 +48,7 @@ func (c *Client) Usage(ctx context.Context, bucket string, opts ...Option) (Usag
 	}
 	q := &pb.UsageRequest{Bucket: bucket, Level: o.level.toWire()}
 	if o.level == Session {
-		q.MinVersion = versionToWire(c.meta.HighestSeen())
+		q.MinVersion = pbversion.To(c.meta.HighestSeen())
 	}
 	var ans pb.UsageAnswer
 	if err := c.Ask(ctx, protocol.PathUsageGet, q, &ans); err != nil {
@@ -81,7 +82,7 @@ func usageFromWire(ans *pb.UsageAnswer, u *pb.BucketUsage) Usage {
 		Bucket: u.GetBucket(), Total: amountFromWire(u.GetTotal()), Quota: amountFromWire(u.GetQuota()),
 		Current: amountFromWire(u.GetCurrent()), Noncurrent: amountFromWire(u.GetNoncurrent()), Trash: amountFromWire(u.GetTrash()),
 		Uploads: amountFromWire(u.GetUploads()), Puts: amountFromWire(u.GetPuts()), DeleteMarkers: int64(u.GetDeleteMarkers().GetObjects()),
-		Snapshots: amountFromWire(u.GetSnapshots()), Counting: ans.GetCounting(), Version: versionFromWire(ans.GetVersion()),
+		Snapshots: amountFromWire(u.GetSnapshots()), Counting: ans.GetCounting(), Version: pbversion.From(ans.GetVersion()),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -95,7 +96,7 @@ func pinVersionID(asked string, found *pb.ObjectInfo) string {
 	if id := found.GetVersionId(); id != "" && id != protocol.NullVersionID {
 		return id
 	}
-	return protocol.StableIDOf(versionFromWire(cmp.Or(found.GetFirst(), found.GetVersion())), found.GetImported())
+	return protocol.StableIDOf(pbversion.From(cmp.Or(found.GetFirst(), found.GetVersion())), found.GetImported())
 }
 
 // VersionEntry is one line of a listing of versions: an object version, a delete marker or a prefix.
@@ -130,7 +131,7 @@ func (c *Client) ListVersions(ctx context.Context, bucket string, opts ...Option
 		}
 		for err == nil {
 			if o.level == Session {
-				q.MinVersion = versionToWire(c.meta.HighestSeen())
+				q.MinVersion = pbversion.To(c.meta.HighestSeen())
 			}
 			var ans pb.VersionListAnswer
 			if err = c.Ask(ctx, protocol.PathVersionList, q, &ans); err != nil {

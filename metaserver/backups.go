@@ -42,5 +42,5 @@ func (s *Server) LastBackup(ctx context.Context) (last api.Backup, now protocol.
 		return last, now, err
 	}
 	last, err = api.LastBackup(v)
-	return last, protocol.Version{Generation: row.GetGeneration(), Counter: row.GetCounter()}, err
+	return last, state.PresentVersion(row), err
 }

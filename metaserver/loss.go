@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/internal/damage"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/replica"
@@ -110,7 +111,7 @@ func (l *loss) askBlockservers(ctx context.Context, cfg Config, cluster protocol
 			return false
 		}
 		l.heard++
-		l.met = l.met.Max(protocol.Version{Generation: st.GetHighestSeen().GetGeneration(), Counter: st.GetHighestSeen().GetCounter()})
+		l.met = l.met.Max(pbversion.From(st.GetHighestSeen()))
 		return false
 	})
 	l.highest = max(l.highest, min(l.met.Generation, protocol.MaxMetGeneration))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/internal/pieces"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -175,7 +176,7 @@ func (w *Worker) dispatch(ctx context.Context, o *pb.Order) (*pb.OrderAnswer, er
 	if err != nil {
 		return nil, err
 	}
-	v := protocol.Version{Generation: o.GetVersion().GetGeneration(), Counter: o.GetVersion().GetCounter()}
+	v := pbversion.From(o.GetVersion())
 	if v.IsZero() {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "an order must name a version")
 	}
@@ -196,7 +197,7 @@ func (w *Worker) dispatch(ctx context.Context, o *pb.Order) (*pb.OrderAnswer, er
 func resultWithClaim(outcome pb.Outcome, c protocol.Claim) *pb.OrderAnswer {
 	return &pb.OrderAnswer{Outcome: outcome, Ack: &pb.Ack{
 		Hash: c.Hash[:], Node: uint32(c.Node), Incarnation: uint64(c.Incarnation), Disk: c.Disk, Ack: c.Ack,
-		Version: &pb.Version{Generation: c.Version.Generation, Counter: c.Version.Counter}, PlainSize: c.PlainSize, StoredSize: c.StoredSize,
+		Version: pbversion.To(c.Version), PlainSize: c.PlainSize, StoredSize: c.StoredSize,
 	}}
 }
 

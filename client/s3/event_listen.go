@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
@@ -46,7 +47,7 @@ func (q *request) listen() error {
 	q.response.Header().Set("X-Accel-Buffering", "no") // Otherwise nginx holds the lines back.
 	for pinged := (time.Time{}); ; {
 		if cursor := page.GetCursor(); cursor != nil {
-			feed.After = client.Version{Generation: cursor.GetGeneration(), Counter: cursor.GetCounter()}
+			feed.After = pbversion.From(cursor)
 		}
 		if messages := q.selectEvents(page.GetEvents()); len(messages) > 0 || time.Since(pinged) >= watchPing/2 {
 			if pinged = time.Now(); q.sendLines(messages) != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/api"
 	"github.com/ashlar/ashlar/metaserver/schedule"
@@ -136,7 +137,7 @@ func (k *keeper) unchanged(ctx context.Context, name string) (client.Option, err
 		return client.IfAbsent(), nil
 	}
 	v := ans.GetObject().GetVersion()
-	return client.IfVersion(client.Version{Generation: v.GetGeneration(), Counter: v.GetCounter()}), err
+	return client.IfVersion(pbversion.From(v)), err
 }
 
 // objectName returns the name of the object that has the backup of a slot.
@@ -201,7 +202,7 @@ func (k *keeper) store(ctx context.Context, c *client.Client, name string, write
 	if err != nil {
 		return nil, err
 	}
-	q := &pb.LookupRequest{Bucket: object.Bucket, Name: object.Name, IfVersion: &pb.Version{Generation: object.Version.Generation, Counter: object.Version.Counter}}
+	q := &pb.LookupRequest{Bucket: object.Bucket, Name: object.Name, IfVersion: pbversion.To(object.Version)}
 	return listBlocks(q, func(q *pb.LookupRequest) (*pb.LookupAnswer, error) { return k.server.Lookup(ctx, q) })
 }
 

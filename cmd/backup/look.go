@@ -73,7 +73,7 @@ func FindLosses(ctx context.Context, file string, sources []inventory.Source, kn
 	if err != nil {
 		return loss, err
 	}
-	loss.Version = protocol.Version{Generation: row.GetGeneration(), Counter: row.GetCounter()}
+	loss.Version = state.PresentVersion(row)
 	nodes, err := state.Nodes(view)
 	if err != nil {
 		return loss, err

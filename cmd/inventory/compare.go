@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -134,5 +135,5 @@ func BestCopy(copies []Copy) *Copy {
 
 // VersionFromWire converts a version from the wire format; nil is the zero version.
 func VersionFromWire(v *pb.Version) protocol.Version {
-	return protocol.Version{Generation: v.GetGeneration(), Counter: v.GetCounter()}
+	return pbversion.From(v)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -134,7 +135,7 @@ func (s stored) List(ctx context.Context, after protocol.Hash) (*pb.InventoryPag
 	page := &pb.InventoryPage{}
 	for _, i := range items {
 		page.Items = append(page.Items, &pb.InventoryItem{
-			Hash: i.Hash[:], Version: &pb.Version{Generation: i.Version.Generation, Counter: i.Version.Counter},
+			Hash: i.Hash[:], Version: pbversion.To(i.Version),
 			PlainSize: i.PlainSize, StoredSize: i.StoredSize, State: i.State.String(), Disk: i.Disk,
 		})
 	}

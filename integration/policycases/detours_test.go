@@ -7,15 +7,12 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // These tests try the ways around a Deny that the native API has.
-
-func toWire(v client.Version) *pb.Version {
-	return &pb.Version{Generation: v.Generation, Counter: v.Counter}
-}
 
 // hide makes a bucket with an object secret of one block, which nobody may read. It returns the object as a listing shows it.
 func (c *cluster) hide(t *testing.T, bucket string, content []byte) (app *client.Client, listed client.Object) {
@@ -58,7 +55,7 @@ func (c *cluster) testDigests(t *testing.T) {
 func (c *cluster) testCopies(t *testing.T) {
 	ctx := t.Context()
 	app, o := c.hide(t, "copies", oneBlock(102))
-	from, version := client.Source{Bucket: "copies", Name: "secret"}, toWire(o.Version)
+	from, version := client.Source{Bucket: "copies", Name: "secret"}, pbversion.To(o.Version)
 	copyPage := func(bucket, name string) error {
 		q := &pb.UploadCopyRequest{Upload: make([]byte, 16), Sources: []*pb.CopySource{{Bucket: bucket, Name: name, Version: version, Blocks: 1}}}
 		return app.Ask(ctx, protocol.PathUploadCopy, q, &pb.UploadAppendAnswer{})
@@ -95,8 +92,8 @@ func (c *cluster) testInheritedAttributes(t *testing.T) {
 		must(t, err)
 		for what, q := range map[string]*pb.CommitRequest{
 			"labels":    {Name: "new", Labels: &pb.Labels{Data: []byte(`{"ACL": [{"To": "` + protocol.Everybody + `", "Permission": "READ"}]}`)}},
-			"a renewal": {Name: "public", Labels: &pb.Labels{Origin: toWire(o.Version)}},
-			"a source":  {Name: "new", AttributesFrom: &pb.ObjectVersion{Bucket: bucket, Name: "public", Version: toWire(o.Version)}},
+			"a renewal": {Name: "public", Labels: &pb.Labels{Origin: pbversion.To(o.Version)}},
+			"a source":  {Name: "new", AttributesFrom: &pb.ObjectVersion{Bucket: bucket, Name: "public", Version: pbversion.To(o.Version)}},
 		} {
 			q.Bucket, q.Inline, q.Size = bucket, []byte("leak"), 4
 			wantKind(t, bucket+": new public content through "+what, app.Ask(ctx, protocol.PathCommit, q, &pb.CommitAnswer{}), protocol.Unauthorized)

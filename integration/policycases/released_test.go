@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -116,7 +117,7 @@ func (c *cluster) testAdoption(t *testing.T) {
 	_, _, err = app.Adopt(ctx, &pb.BucketAdoptRequest{Bucket: "planted", Step: pb.BucketAdoptRequest_FREEZE})
 	must(t, err)
 	_, _, err = app.Adopt(ctx, &pb.BucketAdoptRequest{Bucket: "planted", Step: pb.BucketAdoptRequest_COPY, Items: []*pb.AdoptItem{{
-		Source: planted, SourceVersion: toWire(setting.Version), Setting: &pb.BucketSetting{Kind: pb.SettingKind_SETTING_KIND_POLICY, Value: []byte(text)},
+		Source: planted, SourceVersion: pbversion.To(setting.Version), Setting: &pb.BucketSetting{Kind: pb.SettingKind_SETTING_KIND_POLICY, Value: []byte(text)},
 	}}})
 	if err == nil || !strings.Contains(err.Error(), "no gateway has kept") {
 		t.Errorf("a policy by adoption: %v", err)

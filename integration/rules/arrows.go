@@ -26,6 +26,7 @@ var rooms = []room{
 	{"internal/damage", []string{"protocol", "protocol/pb", "protocol/rpc"}},
 	{"internal/direct", []string{"protocol", "protocol/pb", "protocol/trust"}},
 	{"internal/parity", []string{"protocol", "protocol/pb"}},
+	{"internal/pbversion", []string{"protocol", "protocol/pb"}},
 	{"internal/s3event", []string{"protocol", "protocol/pb"}},
 	{"internal", []string{"protocol"}},
 

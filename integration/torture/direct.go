@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/integration/history"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -77,7 +78,7 @@ func (d *directReader) sendOperation(ctx context.Context, o *history.Operation) 
 	v := ans.GetObject().GetVersion()
 	o.Outcome = history.Done
 	o.Seen = &history.Seen{
-		Version: protocol.Version{Generation: v.GetGeneration(), Counter: v.GetCounter()},
+		Version: pbversion.From(v),
 		Tag:     ans.GetObject().GetContentType(), Size: int64(ans.GetObject().GetSize()), Digest: digest,
 	}
 	return true

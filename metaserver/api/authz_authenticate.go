@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -47,7 +48,7 @@ func nameSender(ctx context.Context, cmd *record.Command) {
 		cmd.ByKey = holder.ID
 	}
 	if checked, ok := findKeysChecked(ctx); ok {
-		cmd.KeyChecked = versionToWire(checked)
+		cmd.KeyChecked = pbversion.To(checked)
 	}
 	if d := deciderOf(ctx); d != nil && d.caller.ticket != nil {
 		cmd.ForKey = d.caller.ticket.ID

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -108,7 +109,7 @@ func (d *decider) decideAt(level pb.Level, decide func() error) error {
 		d.check.Owner = d.caller.Owner
 	}
 	err = d.run(v, decide)
-	d.check.At = versionToWire(state.PresentVersion(d.cluster))
+	d.check.At = pbversion.To(state.PresentVersion(d.cluster))
 	return cmp.Or(err, v.Close())
 }
 

@@ -3,6 +3,7 @@ package api
 import (
 	"testing"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -28,10 +29,10 @@ func TestDenyHoldsUnderEveryNameOfAVersion(t *testing.T) {
 			l.mustApply(t, &record.Command{Body: &record.Command_CreateSnapshot{CreateSnapshot: &pb.SnapshotCreateRequest{Bucket: "docs", Name: "old", At: old}}})
 			current := l.mustApply(t, &record.Command{Body: &record.Command_Commit{Commit: &pb.CommitRequest{Bucket: "docs", Name: "a"}}}).GetVersion()
 			l.mustApply(t, &record.Command{Body: &record.Command_CreateSnapshot{CreateSnapshot: &pb.SnapshotCreateRequest{Bucket: "docs", Name: "current", At: current}}})
-			l.mustApply(t, deny(protocol.VersionIDOf(versionFromWire(old))))
+			l.mustApply(t, deny(protocol.VersionIDOf(pbversion.From(old))))
 			addr := serveLog(t, l)
 			for _, v := range []*pb.Version{old, current} {
-				id, place := protocol.VersionIDOf(versionFromWire(v)), protocol.PositionOf(versionFromWire(v))
+				id, place := protocol.VersionIDOf(pbversion.From(v)), protocol.PositionOf(pbversion.From(v))
 				for _, q := range []struct {
 					name, path      string
 					message, answer rpc.Message

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -77,7 +78,7 @@ func (d *decider) requireJob(j *pb.PrefixJobInfo) error {
 		if err != nil {
 			return err
 		}
-		if versionFromWire(j.GetJob()).Less(versionFromWire(row.GetCreated())) {
+		if pbversion.From(j.GetJob()).Less(pbversion.From(row.GetCreated())) {
 			return d.refuseByGrants("see the jobs of a former bucket")
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -38,7 +39,7 @@ func (a *API) keyCan(ctx context.Context, q *pb.KeyCanRequest) (*pb.KeyCanAnswer
 
 func (d *decider) decideRequest(id string, q access.Request, facts access.Facts) (*pb.KeyCanAnswer, error) {
 	present := state.PresentVersion(d.cluster)
-	ans := &pb.KeyCanAnswer{Version: versionToWire(present)}
+	ans := &pb.KeyCanAnswer{Version: pbversion.To(present)}
 	if id != "" {
 		k, err := state.FindKey(d.view, id)
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -261,7 +262,7 @@ func (d *decider) factsOfCommit(q *pb.CommitRequest, at *pb.Attributes, rules *a
 	case p.GetKind() == pb.Precondition_IF_ABSENT:
 		facts = append(facts, access.Fact{Key: access.KeyIfNoneMatch, Value: "*"})
 	case p.GetKind() == pb.Precondition_IF_VERSION:
-		facts = append(facts, access.Fact{Key: access.KeyIfMatch, Value: versionFromWire(p.GetVersion()).String()})
+		facts = append(facts, access.Fact{Key: access.KeyIfMatch, Value: pbversion.From(p.GetVersion()).String()})
 	}
 	return facts
 }

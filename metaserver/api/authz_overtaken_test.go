@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/metaserver/table"
@@ -95,7 +96,7 @@ type lateRequest struct {
 
 func lateRequests(a *pb.Version) map[string]lateRequest {
 	id, source := slices.Repeat([]byte{2}, 16), &pb.ObjectVersion{Bucket: "docs", Name: "a", Version: a}
-	byID := protocol.VersionIDOf(versionFromWire(a))
+	byID := protocol.VersionIDOf(pbversion.From(a))
 	return map[string]lateRequest{
 		"put":     {protocol.PathCommit, &pb.CommitRequest{Bucket: "docs", Name: "a"}, true},
 		"copy":    {protocol.PathCommit, &pb.CommitRequest{Bucket: "other", Name: "b", AttributesFrom: source}, true},

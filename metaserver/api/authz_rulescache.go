@@ -3,6 +3,7 @@ package api
 import (
 	"sync"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -39,7 +40,7 @@ type bucketRules struct {
 
 // find returns the rules of a bucket in the state r, whose row is cluster.
 func (c *rulesCache) find(r state.Reader, cluster *record.Cluster, bucket string) (bucketRules, error) {
-	changed := versionFromWire(cluster.GetBucketsChanged())
+	changed := pbversion.From(cluster.GetBucketsChanged())
 	c.mu.RLock()
 	entry, known := c.buckets[bucket]
 	c.mu.RUnlock()
@@ -53,7 +54,7 @@ func (c *rulesCache) find(r state.Reader, cluster *record.Cluster, bucket string
 	if err != nil {
 		return bucketRules{}, err
 	}
-	if version := versionFromWire(row.GetVersion()); !known || entry.version != version {
+	if version := pbversion.From(row.GetVersion()); !known || entry.version != version {
 		entry = cachedRules{bucketRules: bucketRules{isCreated: state.IsCreated(row), hasFormerOwner: row.GetFormerOwner() != ""}, version: version}
 		if entry.Bucket, err = state.AccessRules(r, bucket, row); err != nil {
 			return bucketRules{}, err
@@ -91,7 +92,7 @@ func (c *rulesCache) knownGuards(cluster *record.Cluster) *guards {
 var noGuards = &guards{}
 
 func (g *guards) unlessOlder(cluster *record.Cluster) *guards {
-	if g == nil || g.version.Less(versionFromWire(cluster.GetGuardsChanged())) {
+	if g == nil || g.version.Less(pbversion.From(cluster.GetGuardsChanged())) {
 		return nil
 	}
 	return g
@@ -112,7 +113,7 @@ func (c *rulesCache) collectGuards(r state.Reader) (*guards, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &guards{version: versionFromWire(cluster.GetGuardsChanged())}
+	g := &guards{version: pbversion.From(cluster.GetGuardsChanged())}
 	for _, name := range names {
 		rules, err := c.find(r, cluster, name)
 		if err != nil {

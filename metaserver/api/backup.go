@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -140,7 +141,7 @@ func addLastBackup(r state.Reader, s *pb.ClusterStatus) error {
 	b, err := LastBackup(r)
 	if err == nil && !b.Version.IsZero() {
 		s.LastBackupUnixMs = b.Made.UnixMilli()
-		s.LastBackupVersion = &pb.Version{Generation: b.Version.Generation, Counter: b.Version.Counter}
+		s.LastBackupVersion = pbversion.To(b.Version)
 	}
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/x509"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -164,7 +165,7 @@ func listRevoked(r state.Reader, known uint64) (*pb.NodeKeysAnswer, error) {
 
 // LearnRevoked makes s refuse the revoked certificates that this metaserver has heard of.
 func (a *API) LearnRevoked(ctx context.Context, s *trust.Source) error {
-	v, err := a.cfg.Log.View(ctx, pb.Level_LEVEL_STALE, versionFromWire(nil))
+	v, err := a.cfg.Log.View(ctx, pb.Level_LEVEL_STALE, pbversion.From(nil))
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -36,7 +37,7 @@ func (a *API) feedRead(ctx context.Context, q *pb.FeedRequest) (*pb.FeedAnswer, 
 		}
 	}
 	if len(ans.GetEvents()) == 0 && !ans.GetMore() && q.GetWaitMs() > 0 {
-		ans.More, err = a.awaitEvent(ctx, q, versionFromWire(ans.GetCursor()))
+		ans.More, err = a.awaitEvent(ctx, q, pbversion.From(ans.GetCursor()))
 	}
 	return ans, err
 }
@@ -51,7 +52,7 @@ func (a *API) awaitEvent(ctx context.Context, q *pb.FeedRequest, cursor protocol
 	defer cancel()
 	for sleep.For(waiting, feedPoll) {
 		feed, err := read(ctx, a, pb.Level_LEVEL_STALE, nil, q.GetBucket(), state.FeedHead)
-		if err != nil || feed == nil || cursor.Less(versionFromWire(feed.GetLast())) {
+		if err != nil || feed == nil || cursor.Less(pbversion.From(feed.GetLast())) {
 			return true, err
 		}
 	}

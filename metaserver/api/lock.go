@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -34,7 +35,7 @@ func (a *API) checkFirstLock(ctx context.Context, q *pb.RegisterRequest) error {
 		return nil
 	}
 	cluster, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, clusterRow)
-	if err == nil && cluster.GetSettings().GetFeatureLevel() < 3 && !state.PresentVersion(cluster).Less(versionFromWire(q.GetHighestSeen())) {
+	if err == nil && cluster.GetSettings().GetFeatureLevel() < 3 && !state.PresentVersion(cluster).Less(pbversion.From(q.GetHighestSeen())) {
 		err = protocol.Errorf(protocol.Unavailable, "this node remembers object lock, which needs feature level 3; it can register when all metaservers support that")
 	}
 	return err

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -63,7 +64,7 @@ func checkCondition(ctx context.Context, p *pb.Precondition) error {
 
 // checkConditionVersion refuses a version that the precondition's kind ignores.
 func checkConditionVersion(p *pb.Precondition) error {
-	if p.GetKind() != pb.Precondition_IF_VERSION && !versionFromWire(p.GetVersion()).IsZero() {
+	if p.GetKind() != pb.Precondition_IF_VERSION && !pbversion.From(p.GetVersion()).IsZero() {
 		return invalidArgument("the precondition has a version, which goes with the kind IF_VERSION, not with %s", p.GetKind())
 	}
 	return nil

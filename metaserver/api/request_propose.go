@@ -167,16 +167,6 @@ func readMembers(r state.Reader, _ struct{}) ([]*record.MetaMember, error) {
 	return state.MetaMembers(r)
 }
 
-// versionFromWire converts a version from a message; nil is the zero version.
-func versionFromWire(v *pb.Version) protocol.Version {
-	return protocol.Version{Generation: v.GetGeneration(), Counter: v.GetCounter()}
-}
-
-// versionToWire converts a version to the form of messages.
-func versionToWire(v protocol.Version) *pb.Version {
-	return &pb.Version{Generation: v.Generation, Counter: v.Counter}
-}
-
 // splitHashes splits packed hashes, which follow each other without separators. They come
 // from the state, so their length needs no check.
 func splitHashes(packed []byte) []protocol.Hash {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -33,9 +34,9 @@ func (a *API) shareView(ctx context.Context) (context.Context, func()) {
 func (a *API) openView(ctx context.Context, level pb.Level, min *pb.Version) (state.View, error) {
 	s, _ := ctx.Value(sharedViewKey{}).(*sharedView)
 	if s == nil || level != pb.Level_LEVEL_LINEARIZABLE {
-		return a.cfg.Log.View(ctx, level, versionFromWire(min))
+		return a.cfg.Log.View(ctx, level, pbversion.From(min))
 	}
-	s.once.Do(func() { s.view, s.err = a.cfg.Log.View(ctx, level, versionFromWire(min)) })
+	s.once.Do(func() { s.view, s.err = a.cfg.Log.View(ctx, level, pbversion.From(min)) })
 	if s.err != nil {
 		return nil, s.err
 	}

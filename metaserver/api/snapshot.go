@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -59,7 +60,7 @@ func (d *decider) requireObjectAt(o namesObject, at *pb.Version) error {
 	var id string
 	var object *access.Object
 	if d.hasPolicy(rules.Bucket) && protocol.CheckBucket(o.GetBucket()) == nil && protocol.CheckName(o.GetName()) == nil {
-		if id, object, err = d.findPastAccess(o.GetBucket(), o.GetName(), versionFromWire(at)); err != nil {
+		if id, object, err = d.findPastAccess(o.GetBucket(), o.GetName(), pbversion.From(at)); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/api/fleet"
 	"github.com/ashlar/ashlar/metaserver/dispatch/health"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -62,7 +63,7 @@ func (a *API) listWork(r state.Reader, q *pb.WorkListRequest) (*pb.WorkListAnswe
 	limit := int(min(cmp.Or(q.GetLimit(), DefaultWorkList), MaxWorkList))
 	ans := &pb.WorkListAnswer{
 		Settings: workSettings(cluster.GetSettings()), Watermark: cluster.GetWatermark(),
-		Version: &pb.Version{Generation: cluster.GetGeneration(), Counter: cluster.GetCounter()},
+		Version: pbversion.To(state.PresentVersion(cluster)),
 	}
 	if pin := cluster.GetBackupPin(); pin != nil {
 		ans.BackupPinsAfter = cmp.Or(pin.After, &pb.Version{})

@@ -41,7 +41,7 @@ func (l *leading) compareIfDue(ctx context.Context, compared bool) (bool, error)
 	due := false
 	err := l.readState(ctx, func(r state.Reader) error {
 		row, err := state.ClusterRow(r)
-		now := protocol.Version{Generation: row.GetGeneration(), Counter: row.GetCounter()}
+		now := state.PresentVersion(row)
 		// Before the cluster's first entry there is nothing to compare.
 		due = !now.IsZero() && (!compared || isMarkDue(state.VersionFromPB(row.GetMark()), now, l.cfg.Timing.DigestEvery))
 		return err

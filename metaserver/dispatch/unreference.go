@@ -3,10 +3,10 @@ package dispatch
 import (
 	"context"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // unreferenceJobs bounds the jobs in one command, and unreferenceBudget the references that
@@ -31,7 +31,7 @@ func planUnreference(work []state.UnreferenceWork) *record.Unreference {
 			continue
 		}
 		plan.Steps = append(plan.Steps, &record.UnreferenceStep{
-			Job:    &pb.Version{Generation: w.Job.Generation, Counter: w.Job.Counter},
+			Job:    pbversion.To(w.Job),
 			Cursor: w.Cursor,
 			Count:  uint32(count),
 		})

@@ -11,12 +11,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/metaserver/replica/link"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // watcher does regular checks on the goroutine of leadership: whether the log's disk works
@@ -213,7 +213,7 @@ func (r *Replica) ownMark() (link.Mark, error) {
 
 func markOf(d *record.DigestResult) (link.Mark, error) {
 	digest, err := protocol.HashFromBytes(d.GetDigest())
-	at := protocol.Version{Generation: d.GetMark().GetGeneration(), Counter: d.GetMark().GetCounter()}
+	at := pbversion.From(d.GetMark())
 	return link.Mark{Index: d.GetIndex(), At: at, Digest: digest}, err
 }
 
@@ -237,7 +237,7 @@ func (r *Replica) MajorityDigest(ctx context.Context, own *record.DigestResult) 
 	for {
 		silent, voters := p.countVotes(r.servers())
 		if most, ok := p.majority(voters); ok {
-			mark := &pb.Version{Generation: most.At.Generation, Counter: most.At.Counter}
+			mark := pbversion.To(most.At)
 			return &record.DigestResult{Mark: mark, Digest: most.Digest[:], Index: most.Index}, nil
 		}
 		if voters > 0 && len(silent) == 0 || ctx.Err() != nil {

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -109,12 +110,12 @@ func (t *tx) store(key []byte, r row) {
 
 // VersionToPB converts a version to the form that rows and messages use.
 func VersionToPB(v protocol.Version) *pb.Version {
-	return &pb.Version{Generation: v.Generation, Counter: v.Counter}
+	return pbversion.To(v)
 }
 
 // VersionFromPB converts a version from a row or message; nil becomes the zero version.
 func VersionFromPB(v *pb.Version) protocol.Version {
-	return protocol.Version{Generation: v.GetGeneration(), Counter: v.GetCounter()}
+	return pbversion.From(v)
 }
 
 // PresentVersion returns the last version that the cluster has given out.

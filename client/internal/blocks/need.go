@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -51,7 +52,7 @@ func (k *needs) noteResponse(bucket string, a *pb.PrepareAnswer) {
 	if bucket == "" || n.Redundancy == 0 || n.Quorum == 0 {
 		return
 	}
-	v := protocol.Version{Generation: a.GetVersion().GetGeneration(), Counter: a.GetVersion().GetCounter()}
+	v := pbversion.From(a.GetVersion())
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	old, ok := k.known[bucket]

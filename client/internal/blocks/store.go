@@ -14,6 +14,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/client/internal/meta"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
@@ -388,7 +389,7 @@ func claimFromWire(a *pb.Ack, h protocol.Hash, n protocol.NodeID) (protocol.Clai
 	}
 	return protocol.Claim{
 		Hash: h, Node: n,
-		Version:     protocol.Version{Generation: a.GetVersion().GetGeneration(), Counter: a.GetVersion().GetCounter()},
+		Version:     pbversion.From(a.GetVersion()),
 		Incarnation: protocol.Incarnation(a.GetIncarnation()),
 		Disk:        a.GetDisk(), Ack: a.GetAck(),
 		PlainSize: a.GetPlainSize(), StoredSize: a.GetStoredSize(), Seal: string(a.GetSeal()), Pass: string(a.GetPass()),

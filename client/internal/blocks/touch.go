@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -81,7 +82,7 @@ func (f *Fleet) touchAt(ctx context.Context, l *layout, where func(protocol.Hash
 }
 
 func (f *Fleet) touchOne(ctx context.Context, l *layout, n protocol.NodeID, batch []protocol.Hash, u protocol.Version) ([]protocol.Claim, error) {
-	q := &pb.TouchRequest{Version: &pb.Version{Generation: u.Generation, Counter: u.Counter}, Pass: l.response.GetPass()}
+	q := &pb.TouchRequest{Version: pbversion.To(u), Pass: l.response.GetPass()}
 	for _, h := range batch {
 		q.Hashes = append(q.Hashes, h[:]...)
 	}

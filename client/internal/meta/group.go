@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/trace"
 	"github.com/ashlar/ashlar/protocol"
@@ -339,7 +340,7 @@ func contextError(ctx context.Context, path string, last error, unknown bool) er
 
 func (g *Group) noteResponse(addr string, ans rpc.Message) {
 	if v, ok := ans.(interface{ GetVersion() *pb.Version }); ok && v.GetVersion() != nil {
-		g.NoteVersion(protocol.Version{Generation: v.GetVersion().GetGeneration(), Counter: v.GetVersion().GetCounter()})
+		g.NoteVersion(pbversion.From(v.GetVersion()))
 	}
 	g.setPreferred(addr)
 }

@@ -3,6 +3,7 @@ package meta
 import (
 	"context"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
@@ -48,7 +49,7 @@ func (g *Group) mutate(ctx context.Context, pinned *Session, path string, build 
 			g.sessions.markUploadReported(s)
 		}
 		if !low.IsZero() {
-			call.OldestUpload = &pb.Version{Generation: low.Generation, Counter: low.Counter}
+			call.OldestUpload = pbversion.To(low)
 		}
 		err, unknown := g.callWithRetries(ctx, path, build(call), ans)
 		g.sessions.finishCall(s, call.GetSequence(), call.NoneUploading && !unknown)

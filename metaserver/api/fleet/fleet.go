@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -72,7 +73,7 @@ func (v *Verbs) read(ctx context.Context, level pb.Level, fn func(state.Reader) 
 // currentVersion returns the newest version in the view.
 func currentVersion(r state.Reader) (*pb.Version, error) {
 	c, err := state.ClusterRow(r)
-	return &pb.Version{Generation: c.GetGeneration(), Counter: c.GetCounter()}, err
+	return pbversion.To(state.PresentVersion(c)), err
 }
 
 // errorDetail returns an error's text without its kind, so that another message can include
@@ -102,7 +103,7 @@ func (v *Verbs) NodeList(ctx context.Context, q *pb.NodeListRequest) (*pb.NodeLi
 			return err
 		}
 		cluster, err := state.ClusterRow(r)
-		ans.Version, isAutomatic = &pb.Version{Generation: cluster.GetGeneration(), Counter: cluster.GetCounter()}, cluster.GetSettings().GetAutoLayout()
+		ans.Version, isAutomatic = pbversion.To(state.PresentVersion(cluster)), cluster.GetSettings().GetAutoLayout()
 		return err
 	})
 	if err != nil {

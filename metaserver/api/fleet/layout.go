@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -125,7 +126,7 @@ func (v *Verbs) isApplied(ctx context.Context, q *pb.LayoutApplyRequest, ans *pb
 		}
 		ans.LayoutVersion = cluster.GetLayoutVersion()
 		if ans.Version == nil {
-			ans.Version = &pb.Version{Generation: cluster.GetGeneration(), Counter: cluster.GetCounter()}
+			ans.Version = pbversion.To(state.PresentVersion(cluster))
 		}
 		if ans.Sweep, _, err = state.RunningSweep(r); err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/statebucket"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -173,7 +174,7 @@ func (a *adoption) translateAll(ctx context.Context, b client.Bucket, page []cli
 	all, ctx := errgroup.WithContext(ctx)
 	all.SetLimit(statebucket.MaxSweeping)
 	for i, setting := range page {
-		item := &pb.AdoptItem{Source: setting.Name, SourceVersion: toWire(setting.Version)}
+		item := &pb.AdoptItem{Source: setting.Name, SourceVersion: pbversion.To(setting.Version)}
 		items[i] = item
 		all.Go(func() (err error) {
 			if rootOf(setting) == bucketSettings(a.bucket) {
@@ -184,10 +185,6 @@ func (a *adoption) translateAll(ctx context.Context, b client.Bucket, page []cli
 		})
 	}
 	return items, all.Wait()
-}
-
-func toWire(v client.Version) *pb.Version {
-	return &pb.Version{Generation: v.Generation, Counter: v.Counter}
 }
 
 // translateOfBucket returns nil for a setting that does not apply. One that cannot become a row stops the adoption:
@@ -242,7 +239,7 @@ func (a *adoption) translateOfObject(ctx context.Context, setting client.Object,
 	} else if grants, _ := decode[[]grant](old.Value); protocol.CheckACL(toACL(grants).ToWire().GetEntries()) == nil {
 		change.ACL = toACL(grants)
 	}
-	item.Name, item.Origin, item.Change = name, toWire(old.Version), change.ToWire()
+	item.Name, item.Origin, item.Change = name, pbversion.To(old.Version), change.ToWire()
 	return nil
 }
 

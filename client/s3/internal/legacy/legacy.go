@@ -24,6 +24,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3/internal/recent"
 	"github.com/ashlar/ashlar/client/s3/internal/statebucket"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -172,7 +173,7 @@ func (s *Store) Delete(ctx context.Context, b client.Bucket) (upTo client.Versio
 	if err != nil {
 		return upTo, err
 	}
-	upTo = client.Version{Generation: status.GetVersion().GetGeneration(), Counter: status.GetVersion().GetCounter()}
+	upTo = pbversion.From(status.GetVersion())
 	// Others may delete the bucket and make it again meanwhile. Nothing of the new one may be deleted.
 	now, err := s.findState(ctx, client.Bucket{Name: b.Name})
 	if err == nil && now.Created != b.Created {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
@@ -68,7 +69,7 @@ func backUpIntoBlocks(ctx context.Context, a *app.App) error {
 			return protocol.Errorf(protocol.Unavailable, "the leader could not back up the metadata: %s; run `ashlar doctor`, then try again", ans.Failure)
 		}
 		if ans.Backup != nil {
-			version := protocol.Version{Generation: ans.Backup.Generation, Counter: ans.Backup.Counter}.String()
+			version := pbversion.From(ans.Backup).String()
 			if a.Screen.JSON {
 				return a.Screen.PrintJSON(map[string]any{"version": version})
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -249,7 +250,7 @@ func printGCStatus(ctx context.Context, a *app.App) error {
 	s, settings, p := report.StatusOf(status), report.WorkSettingsOf(list.GetSettings()), report.PlanOf(plan)
 	after, pins := "", [][]string(nil)
 	if v := list.GetBackupPinsAfter(); v != nil {
-		after = protocol.Version{Generation: v.Generation, Counter: v.Counter}.String()
+		after = pbversion.From(v).String()
 		pins = [][]string{{"backup", "garbage from after version " + after + " stays until the next backup of the metadata"}}
 		if v.Generation == 0 {
 			pins[0][1] = "nothing is deleted before the next backup of the metadata, if the leader makes backups"

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -143,7 +144,7 @@ func (r *round) addPage(ctx context.Context, p checkedPage) (*round, error) {
 	holder, version := p.GetHolder(), p.GetHolder().GetVersion()
 	o := &object{size: int64(p.GetSize()), Object: Object{
 		Kind: holder.GetKind(), Bucket: holder.GetBucket(), Name: holder.GetName(), VersionID: holder.GetVersionId(),
-		Version: protocol.Version{Generation: version.GetGeneration(), Counter: version.GetCounter()}.String(),
+		Version: pbversion.From(version).String(),
 	}}
 	if r.uses >= r.roundSize {
 		if err := r.mend(ctx); err != nil {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -119,7 +120,7 @@ func (s *siteSearch) hashReader(hash protocol.Hash) reader {
 func (s *siteSearch) searchObject(ctx context.Context, source client.Source, spans map[int64]map[span][]*block) error {
 	q := &pb.LookupRequest{Bucket: source.Bucket, Name: source.Name, VersionId: source.VersionID}
 	if !source.At.IsZero() {
-		q.At = &pb.Version{Generation: source.At.Generation, Counter: source.At.Counter}
+		q.At = pbversion.To(source.At)
 	}
 	var likely map[span][]*block
 	isCut := map[span]bool{}

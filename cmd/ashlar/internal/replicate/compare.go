@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -191,7 +192,7 @@ func (b *bucket) compareName(name string, theirs, ours []version) (steps []step)
 			if common = true; !v.marker {
 				steps = append(steps, step{kind: stepUpdate, name: name, version: v})
 			}
-		case !common && !fromWire(b.head.GetPosition()).Less(v.first): // the feed brings later ones
+		case !common && !pbversion.From(b.head.GetPosition()).Less(v.first): // the feed brings later ones
 			missing = append(missing, v)
 		case common:
 			b.noteOlderMissing(name, v)
@@ -229,8 +230,10 @@ func (b *bucket) mayDelete(v version) bool {
 	if b.Purge {
 		return v.imported || b.isRejoined(v)
 	}
-	return !b.versioned && v.id == protocol.NullVersionID && (b.isRejoined(v) || v.imported && fromWire(b.head.GetBegan()).Less(v.first))
+	return !b.versioned && v.id == protocol.NullVersionID && (b.isRejoined(v) || v.imported && pbversion.From(b.head.GetBegan()).Less(v.first))
 }
 
 // isRejoined reports whether a version of the target had reached the source before the two changed their roles.
-func (b *bucket) isRejoined(v version) bool { return !fromWire(b.head.GetRejoined()).Less(v.first) }
+func (b *bucket) isRejoined(v version) bool {
+	return !pbversion.From(b.head.GetRejoined()).Less(v.first)
+}

@@ -148,11 +148,3 @@ func shortenAll(lines Lines, prefix string, most int) (out []string) {
 	}
 	return out
 }
-
-func fromWire(v *pb.Version) client.Version {
-	return client.Version{Generation: v.GetGeneration(), Counter: v.GetCounter()}
-}
-
-func toWire(v client.Version) *pb.Version {
-	return &pb.Version{Generation: v.Generation, Counter: v.Counter}
-}

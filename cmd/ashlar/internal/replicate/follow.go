@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -14,7 +15,7 @@ import (
 // followBatch applies the next page of the source's feed. done means that the bucket has caught up.
 func (b *bucket) followBatch(ctx context.Context) (done bool, err error) {
 	asked := time.Now()
-	page, err := b.Source.ReadFeed(ctx, b.name, client.FeedQuery{After: fromWire(b.head.GetPosition())})
+	page, err := b.Source.ReadFeed(ctx, b.name, client.FeedQuery{After: pbversion.From(b.head.GetPosition())})
 	switch {
 	case b.DryRun && errors.Is(err, client.ErrNoFeed):
 		b.setPhase(protocol.PhaseDone, nil)
@@ -27,7 +28,7 @@ func (b *bucket) followBatch(ctx context.Context) (done bool, err error) {
 	}
 	var steps []step
 	for _, e := range page.Events {
-		if b.selection.includes(e.Name) && fromWire(b.lanes[laneOf(e.Name)].value.GetPosition()).Less(e.Version) {
+		if b.selection.includes(e.Name) && pbversion.From(b.lanes[laneOf(e.Name)].value.GetPosition()).Less(e.Version) {
 			steps = append(steps, b.planEvent(e)...)
 		}
 	}
@@ -45,7 +46,7 @@ func (b *bucket) followBatch(ctx context.Context) (done bool, err error) {
 	}
 	conflicts, failures := b.countLeftOut()
 	b.changeHead(func(head *pb.Replica) {
-		if head.Position = toWire(page.Cursor); conflicts+failures == 0 {
+		if head.Position = pbversion.To(page.Cursor); conflicts+failures == 0 {
 			head.Complete = head.Position
 		}
 		r := head.Report
@@ -109,7 +110,7 @@ func (b *bucket) planEvent(e client.Event) (steps []step) {
 
 // advanceHold lets the source's lifecycle rules remove what has arrived. It stops before a change that was left out.
 func (b *bucket) advanceHold(ctx context.Context) error {
-	complete := fromWire(b.head.GetComplete())
+	complete := pbversion.From(b.head.GetComplete())
 	if b.Hold == "" || b.DryRun || !b.held.Less(complete) {
 		return nil
 	}

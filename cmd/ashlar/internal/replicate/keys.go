@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -128,7 +129,7 @@ func (k *keyCopy) copyKey(ctx context.Context, key *pb.KeyInfo) error {
 	switch {
 	case stored != nil && !bytes.Equal(stored.GetSource(), k.source[:]) && !k.StartOver:
 		return refuse("cluster %x has a key with the same id; --start-over replaces it", stored.GetSource())
-	case k.DryRun, stored != nil && bytes.Equal(stored.GetSource(), k.source[:]) && fromWire(stored.GetKey().GetVersion()) == fromWire(key.GetVersion()):
+	case k.DryRun, stored != nil && bytes.Equal(stored.GetSource(), k.source[:]) && pbversion.From(stored.GetKey().GetVersion()) == pbversion.From(key.GetVersion()):
 		k.waiting++
 		return nil
 	}
@@ -181,7 +182,7 @@ func (k *keyCopy) followRevocations(ctx context.Context, rejoined client.Version
 			}
 		}
 		var ans pb.KeyPromoteAnswer
-		if err := k.Target.Ask(ctx, protocol.PathKeyPromote, &pb.KeyPromoteRequest{Id: id, Rejoined: toWire(rejoined)}, &ans); err != nil {
+		if err := k.Target.Ask(ctx, protocol.PathKeyPromote, &pb.KeyPromoteRequest{Id: id, Rejoined: pbversion.To(rejoined)}, &ans); err != nil {
 			return err
 		}
 		if ans.GetOutcome() == protocol.KeyKept {
@@ -299,7 +300,7 @@ func findUnsentKeys(ctx context.Context, c *client.Client) (map[string]bool, err
 func (p Promoter) promoteKey(ctx context.Context, key *pb.KeyInfo, rejoined client.Version) KeyPromotion {
 	done := KeyPromotion{ID: key.GetId(), Name: key.GetName()}
 	var ans pb.KeyPromoteAnswer
-	err := p.Target.Ask(ctx, protocol.PathKeyPromote, &pb.KeyPromoteRequest{Id: done.ID, Rejoined: toWire(rejoined), Overwrite: p.Overwrite, DryRun: p.DryRun}, &ans)
+	err := p.Target.Ask(ctx, protocol.PathKeyPromote, &pb.KeyPromoteRequest{Id: done.ID, Rejoined: pbversion.To(rejoined), Overwrite: p.Overwrite, DryRun: p.DryRun}, &ans)
 	if done.Outcome = ans.GetOutcome(); err == nil && !p.DryRun && done.Outcome != protocol.KeyKept {
 		err = forgetStandbyKey(ctx, p.Target, done.ID)
 	}

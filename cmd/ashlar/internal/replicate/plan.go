@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -60,7 +61,7 @@ func (b *bucket) plan(ctx context.Context) error {
 	keepsPlace := false
 	if startsOver || b.needsPass(feed) {
 		if keepsPlace = !startsOver && b.canKeepPlace(feed); keepsPlace {
-			feed.Cursor = fromWire(b.head.GetPosition())
+			feed.Cursor = pbversion.From(b.head.GetPosition())
 		}
 		if err := b.beginPass(ctx, source, feed, startsOver); err != nil {
 			return err
@@ -105,7 +106,7 @@ func (b *bucket) loadCursors(ctx context.Context) error {
 
 // rejoins reports whether Config.Rejoin is new to the bucket.
 func (b *bucket) rejoins() bool {
-	return !b.Rejoin.IsZero() && b.Rejoin != fromWire(b.head.GetRejoined())
+	return !b.Rejoin.IsZero() && b.Rejoin != pbversion.From(b.head.GetRejoined())
 }
 
 // mayStartOver is true only until the first pass has begun, so that a promotion stops a run with StartOver too.
@@ -133,7 +134,7 @@ func (b *bucket) checkTarget(ctx context.Context) error {
 func (b *bucket) openFeed(ctx context.Context, source *client.Bucket) (client.Feed, error) {
 	if source.FeedKeep == 0 && b.DryRun {
 		status, err := b.Source.Status(ctx)
-		return client.Feed{Cursor: fromWire(status.GetVersion()), Oldest: fromWire(status.GetVersion())}, atSource(err)
+		return client.Feed{Cursor: pbversion.From(status.GetVersion()), Oldest: pbversion.From(status.GetVersion())}, atSource(err)
 	}
 	if source.FeedKeep == 0 {
 		started, err := b.Source.SetBucket(ctx, b.name, client.BucketChange{FeedKeep: new(protocol.DefaultFeedKeepMs * time.Millisecond)})
@@ -164,7 +165,7 @@ func (b *bucket) checkSource(source client.Bucket, feed client.Feed) (startsOver
 		return true, nil
 	case !b.isSourceOf(b.head):
 		err = refuse("bucket %s is a copy of cluster %x, not of %s; --start-over changes its source", b.name, b.head.GetSource(), b.Source.Cluster())
-	case source.Created != fromWire(b.head.GetSourceBucket()):
+	case source.Created != pbversion.From(b.head.GetSourceBucket()):
 		err = refuse("bucket %s was deleted and made again at the source; --start-over replicates the new one into this copy", b.name)
 	default:
 		err = b.checkHistory(feed.Cursor)
@@ -177,7 +178,7 @@ func (b *bucket) checkSource(source client.Bucket, feed client.Feed) (startsOver
 
 // checkHistory takes the source's present version.
 func (b *bucket) checkHistory(present client.Version) error {
-	if position := fromWire(b.head.GetPosition()); present.Generation != position.Generation || present.Less(position) {
+	if position := pbversion.From(b.head.GetPosition()); present.Generation != position.Generation || present.Less(position) {
 		return refuse("the source was restored from a backup, so this copy of %s may have objects that it has lost; "+
 			"fail over and back to save them (docs/operate/second-site.md), or go on with --start-over", b.name)
 	}
@@ -218,7 +219,7 @@ func (b *bucket) needsPass(feed client.Feed) bool {
 	case b.hasStandby && !b.head.GetThorough(), !b.restarted && (b.Purge && !b.head.GetPurges() || b.hasHidden()):
 		b.log.Info("this run may bring what earlier ones have left out; comparing both buckets")
 		return true
-	case !b.head.GetComparing() && fromWire(b.head.GetPosition()).Less(feed.Oldest):
+	case !b.head.GetComparing() && pbversion.From(b.head.GetPosition()).Less(feed.Oldest):
 		// A comparison goes on even so. Otherwise one that takes longer than the feed keeps its events would never end.
 		b.log.Warn("the source's feed lacks changes that are not replicated; comparing both buckets")
 		return true
@@ -229,7 +230,7 @@ func (b *bucket) needsPass(feed client.Feed) bool {
 // canKeepPlace reports whether the feed can go on where it is, after a comparison. Only the feed tells a version that the
 // source has restored below newer ones from one that the target has expired.
 func (b *bucket) canKeepPlace(feed client.Feed) bool {
-	return !b.rejoins() && !b.head.GetPromoted() && !fromWire(b.head.GetPosition()).Less(feed.Oldest) &&
+	return !b.rejoins() && !b.head.GetPromoted() && !pbversion.From(b.head.GetPosition()).Less(feed.Oldest) &&
 		!slices.ContainsFunc(b.lanes[:], func(l lane) bool { return l.value.GetPass() != b.head.GetPass() })
 }
 
@@ -239,21 +240,21 @@ func (b *bucket) beginPass(ctx context.Context, source client.Bucket, feed clien
 	if err != nil {
 		return err
 	}
-	if present := fromWire(status.GetVersion()); present.Less(b.Rejoin) {
+	if present := pbversion.From(status.GetVersion()); present.Less(b.Rejoin) {
 		return refuse("--rejoin %s is no version of this cluster, which is at %s; `ashlar replicate status` at the source shows the right one", b.Rejoin, present)
 	}
 	head := b.copyHead()
 	if startsOver {
 		id := b.Source.Cluster()
-		head = &pb.Replica{Format: protocol.ReplicaFormat, Source: id[:], SourceBucket: toWire(source.Created), Began: status.GetVersion(), Report: &pb.ReplicaReport{}}
+		head = &pb.Replica{Format: protocol.ReplicaFormat, Source: id[:], SourceBucket: pbversion.To(source.Created), Began: status.GetVersion(), Report: &pb.ReplicaReport{}}
 	}
 	if !b.Rejoin.IsZero() {
-		head.Rejoined = toWire(b.Rejoin)
+		head.Rejoined = pbversion.To(b.Rejoin)
 	}
 	if !slices.Equal(head.GetFilter(), b.selection.hash()) {
 		head.Complete = nil
 	}
-	head.Pass, head.Filter, head.Position = b.head.GetPass()+1, b.selection.hash(), toWire(feed.Cursor)
+	head.Pass, head.Filter, head.Position = b.head.GetPass()+1, b.selection.hash(), pbversion.To(feed.Cursor)
 	head.Comparing, head.After, head.Promoted = true, "", false
 	head.Purges, head.Thorough = b.Purge, b.hasStandby
 	head.Unchecked = head.Unchecked || !b.restarted && (b.Compare || b.rejoins() || b.StartOver)
@@ -303,7 +304,7 @@ func (b *bucket) resetLanes(ctx context.Context, keepsPlace bool) error {
 		if err != nil {
 			return err
 		}
-		b.changeHead(func(head *pb.Replica) { head.Position = toWire(present) })
+		b.changeHead(func(head *pb.Replica) { head.Position = pbversion.To(present) })
 	}
 	// A promotion in the meantime has not seen the new lanes. It has changed the head, so this fails.
 	return b.checkpoint(ctx)

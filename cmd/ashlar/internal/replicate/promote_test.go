@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/lifecycle"
@@ -167,7 +168,7 @@ func (s *sites) forgetLevel4(name string) {
 	}))
 	c, err := readCursors(ctx, s.target, s.bucket)
 	s.must(err)
-	c.head.Thorough, c.head.Position, c.head.Complete = false, toWire(o.Version), toWire(o.Version)
+	c.head.Thorough, c.head.Position, c.head.Complete = false, pbversion.To(o.Version), pbversion.To(o.Version)
 	s.must(c.storeHead(ctx, s.target))
 	s.set(s.target, settingOf(kindStandby, ""))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -107,7 +108,7 @@ func (b *bucket) followSettings(ctx context.Context) error {
 	if err != nil {
 		return atSource(err)
 	}
-	if !b.DryRun && source.Created != fromWire(b.head.GetSourceBucket()) {
+	if !b.DryRun && source.Created != pbversion.From(b.head.GetSourceBucket()) {
 		return errSettingsChanged
 	}
 	target, err := readSide(ctx, b.Target, b.name)

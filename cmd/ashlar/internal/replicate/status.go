@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -65,7 +66,7 @@ func (c *cursors) describe() Status {
 	var source protocol.ID
 	copy(source[:], c.head.GetSource())
 	s := Status{
-		Bucket: c.bucket, Source: source.String(), Phase: r.GetPhase(), Error: r.GetError(), Reported: c.headMoved, Complete: fromWire(c.head.GetComplete()),
+		Bucket: c.bucket, Source: source.String(), Phase: r.GetPhase(), Error: r.GetError(), Reported: c.headMoved, Complete: pbversion.From(c.head.GetComplete()),
 		Comparing: c.head.GetComparing(), After: c.head.GetAfter(), PendingChanges: r.GetPendingChanges(), PendingBytes: r.GetPendingBytes(),
 		Lacks: r.GetLacks(), Notes: r.GetNotes(),
 	}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -131,7 +132,7 @@ func (t *turn) run(ctx context.Context) error {
 	switch {
 	case t.DryRun:
 		t.lane.value = next
-	case err != nil || t.hidden != nil || fromWire(t.lane.value.GetPosition()).Less(t.step.endsEvent):
+	case err != nil || t.hidden != nil || pbversion.From(t.lane.value.GetPosition()).Less(t.step.endsEvent):
 		if err := t.lane.moveAlone(ctx, t.Target, t.name, next); err != nil {
 			return err
 		}
@@ -163,7 +164,7 @@ func (t *turn) nextValue() *pb.ReplicaLane {
 		next.After = t.step.name
 	}
 	if !t.step.endsEvent.IsZero() {
-		next.Position = toWire(t.step.endsEvent)
+		next.Position = pbversion.To(t.step.endsEvent)
 	}
 	return next
 }

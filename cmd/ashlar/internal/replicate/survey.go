@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/carry"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -150,11 +151,11 @@ func describeFollowing(heads map[string]*pb.Replica, source []byte) (f following
 			f.promoted++
 		default:
 			f.replicated = append(f.replicated, bucket)
-			if v := fromWire(head.GetPosition()); f.position.Less(v) {
+			if v := pbversion.From(head.GetPosition()); f.position.Less(v) {
 				f.position = v
 			}
 		}
-		if v := fromWire(head.GetRejoined()); f.rejoined.Less(v) {
+		if v := pbversion.From(head.GetRejoined()); f.rejoined.Less(v) {
 			f.rejoined = v
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -267,7 +267,7 @@ func countersOf(n *pb.Counters) Counters {
 }
 
 func versionText(v *pb.Version) string {
-	return protocol.Version{Generation: v.GetGeneration(), Counter: v.GetCounter()}.String()
+	return pbversion.From(v).String()
 }
 
 func roleText(m *pb.MetaMember) string {

@@ -3,6 +3,7 @@ package report
 import (
 	"time"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -47,7 +48,7 @@ func WebhookOf(info *pb.WebhookInfo) Webhook {
 		out.Format = "minio"
 	}
 	for _, d := range info.GetDeliveries() {
-		cursor := protocol.Version{Generation: d.GetCursor().GetGeneration(), Counter: d.GetCursor().GetCounter()}
+		cursor := pbversion.From(d.GetCursor())
 		one := Delivery{Bucket: d.GetBucket(), Cursor: cursor.String(), BehindEvents: d.GetLag().GetEvents(), Gaps: d.GetGaps(), Failure: d.GetFailure(), AsksForReads: d.GetAsksForReads()}
 		if one.BehindEvents > 0 {
 			one.BehindSince = time.UnixMilli(d.GetLag().GetSinceUnixMs()).UTC()

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -27,11 +28,9 @@ type position struct {
 	Sequence uint32
 }
 
-func versionOf(v *pb.Version) protocol.Version {
-	return protocol.Version{Generation: v.GetGeneration(), Counter: v.GetCounter()}
+func positionOf(r *pb.AuditRow) position {
+	return position{pbversion.From(r.GetVersion()), r.GetSequence()}
 }
-
-func positionOf(r *pb.AuditRow) position { return position{versionOf(r.GetVersion()), r.GetSequence()} }
 
 func (p position) isBefore(other position) bool {
 	return cmp.Or(p.Compare(other.Version), cmp.Compare(p.Sequence, other.Sequence)) < 0
@@ -69,8 +68,8 @@ func (r *reader) readBefore(end position, limit int) (rows []*pb.AuditRow, next 
 	if err != nil || bounds.GetOldest() == nil {
 		return nil, position{}, err
 	}
-	oldest := position{Version: versionOf(bounds.GetOldest())}
-	if present := (position{Version: versionOf(bounds.GetVersion()).Next()}); end.IsZero() || present.isBefore(end) {
+	oldest := position{Version: pbversion.From(bounds.GetOldest())}
+	if present := (position{Version: pbversion.From(bounds.GetVersion()).Next()}); end.IsZero() || present.isBefore(end) {
 		end = present
 	}
 	for width := uint64(firstWidth); oldest.isBefore(end); {
@@ -118,7 +117,7 @@ func (r *reader) readWindow(start protocol.Version, end position, mayGiveUp bool
 				rows = append(rows, row)
 			}
 		}
-		isWhole = !ans.GetMore() || !(position{versionOf(ans.GetNext()), ans.GetNextSequence()}).isBefore(end)
+		isWhole = !ans.GetMore() || !(position{pbversion.From(ans.GetNext()), ans.GetNextSequence()}).isBefore(end)
 		if isWhole || mayGiveUp {
 			return rows, isWhole, nil
 		}

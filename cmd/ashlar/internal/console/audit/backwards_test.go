@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -12,7 +13,7 @@ import (
 func listForwards(log []*pb.AuditRow, pageRows int) func(*pb.AuditRequest) (*pb.AuditAnswer, error) {
 	return func(q *pb.AuditRequest) (*pb.AuditAnswer, error) {
 		ans := &pb.AuditAnswer{Oldest: log[0].Version, Version: log[len(log)-1].Version}
-		after := position{versionOf(q.After), q.AfterSequence}
+		after := position{pbversion.From(q.After), q.AfterSequence}
 		for _, row := range log {
 			if !after.isBefore(positionOf(row)) {
 				continue

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -92,7 +93,7 @@ func (v *objectView) lookUp(ctx context.Context, c *client.Client, offset uint64
 		if err != nil {
 			return nil, err
 		}
-		q.At = &pb.Version{Generation: at.Generation, Counter: at.Counter}
+		q.At = pbversion.To(at)
 	}
 	for more := true; more && len(hashes) < pageBlocks; {
 		ans := &pb.LookupAnswer{}

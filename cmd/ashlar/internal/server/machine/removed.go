@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -18,7 +19,7 @@ func (m *Machine) awaitVersion(ctx context.Context) (present protocol.Version) {
 	_ = m.retry(ctx, "the status of the cluster", func(ctx context.Context) error {
 		status, err := m.client.Status(ctx)
 		if err == nil {
-			present = protocol.Version{Generation: status.GetVersion().GetGeneration(), Counter: status.GetVersion().GetCounter()}
+			present = pbversion.From(status.GetVersion())
 		}
 		return err
 	})
