@@ -143,7 +143,7 @@ func TestList(t *testing.T) {
 		{"blockserver-silent", func(f *Facts) {
 			silence(f, 2)
 			f.Nodes[1].Node.SilentSinceUnixMs = ago(3 * time.Hour)
-		}, warning, "blockserver 2 (x:2) has not responded for 3 hours", "while 3 blockservers answer"},
+		}, warning, "blockserver 2 (x:2) has not responded for 3 hours", "while 3 blockservers respond"},
 		{"blockserver-silent", func(f *Facts) { silence(f, 2); f.Nodes = append(f.Nodes, reachableNode(4)) }, warning, "blockserver 2 (x:2) does not respond", "made again elsewhere"},
 		{"blockserver-silent", func(f *Facts) { silence(f, 2); f.Nodes[1].Away = true }, warning, "does not respond", "start a new one"},
 		{"blockserver-silent", func(f *Facts) {
