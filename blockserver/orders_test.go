@@ -34,7 +34,7 @@ func verifyOrder(h protocol.Hash, u uint64) *pb.Order {
 }
 
 // sendOrders sends a batch of orders as a leader does.
-func (n *node) sendOrders(q *pb.OrdersRequest) (*pb.OrdersAnswer, result) {
+func (n *node) sendOrders(q *pb.OrdersRequest) (*pb.OrdersAnswer, response) {
 	n.t.Helper()
 	body, err := q.MarshalVT()
 	if err != nil {
@@ -221,7 +221,7 @@ func TestOrdersOfADeposedLeader(t *testing.T) {
 	cfg := configFor(t, registrar.addr)
 	n := startNode(t, cfg)
 	n.waitReady()
-	batch := func(generation uint32, term uint64) (a result) {
+	batch := func(generation uint32, term uint64) (a response) {
 		// With a new generation, the node first registers again.
 		if !wait.For(func() bool {
 			_, a = n.sendOrders(&pb.OrdersRequest{Generation: generation, Term: term})
@@ -278,7 +278,7 @@ func TestOrdersBehindADeleteThatHangs(t *testing.T) {
 		}
 		return nil
 	})
-	deleted := make(chan result, 1)
+	deleted := make(chan response, 1)
 	go func() {
 		_, a := n.sendOrders(&pb.OrdersRequest{Generation: 1, Term: 5, Orders: []*pb.Order{deleteOrder(h, 30)}})
 		deleted <- a
