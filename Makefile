@@ -118,8 +118,8 @@ s3-tests: ## Ceph's S3 tests against the gateway; SUITE is a clone of github.com
 	$(FULL) -timeout 60m -run TestSuite ./integration/s3suite -suite=$(abspath $(SUITE)) -python=$(BIN)/s3-tests
 
 mutants: ## leave out one rule at a time; the simulation and the scenarios have to notice each
-	$(GO) test -tags mutants,pebblegozstd -count=1 -run 'TestWhy|TestRule' ./metaserver/state ./metaserver/api ./blockserver
-	$(GO) test -tags mutants,pebblegozstd -count=1 -v -timeout 2h -run TestMutants ./integration/sim/...
+	$(GO) test -tags mutants,pebblegozstd -vet=all -count=1 -run 'TestWhy|TestRule' ./metaserver/state ./metaserver/api ./blockserver
+	$(GO) test -tags mutants,pebblegozstd -vet=all -count=1 -v -timeout 2h -run TestMutants ./integration/sim/...
 
 torture: ## real processes under faults for MINUTES (10): first each fault, then two at once; what fails is kept in KEEP
 	$(FULL) -timeout 0 -run TestTorture ./integration/torture -torture.minutes $(MINUTES) -torture.out $(KEEP)
@@ -151,15 +151,17 @@ powercut: ## cut the power of a whole cluster CUTS (4) times under small puts, r
 spec: ## model-check the TLA+ specification (needs Java, and TLA2TOOLS=path of tla2tools.jar)
 	docs/internals/spec/check
 
-fuzz: ## every fuzz target for FUZZTIME (10s) each
-	@set -e; for dir in $(FUZZED); do \
+fuzz: fuzz-build ## every fuzz target for FUZZTIME (10s) each
+	@set -e; cache=$$($(GO) env GOCACHE)/fuzz/$(MODULE); for dir in $(FUZZED); do \
 		for target in $$(grep -ho '^func Fuzz[A-Za-z0-9_]*' $$dir/*_test.go | cut -d' ' -f2); do \
-			echo "$$dir $$target"; $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) ./$$dir; \
+			echo "$$dir $$target"; \
+			(cd $$dir && $(BIN)/fuzz/$$dir.test -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $(FUZZTIME) -test.fuzzcachedir $$cache/$$dir); \
 		done; \
 	done
 
+# `go test -fuzz` would link a package again for each of its targets.
 fuzz-build:
-	@set -e; for dir in $(FUZZED); do $(GO) test -c -fuzz . -o /dev/null ./$$dir; done
+	@set -e; for dir in $(FUZZED); do $(GO) test -c -vet=off -ldflags=-w -fuzz . -o $(BIN)/fuzz/$$dir.test ./$$dir; done
 
 bench: build ## measure six processes on loopback, and the machine in the same run
 	$(BIN)/ashlar bench --spawn --limits

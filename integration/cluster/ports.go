@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"testing"
 )
 
 const (
@@ -18,9 +19,19 @@ const (
 
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-// ReservePorts reserves the 99 ports from base on against all other tests on this machine. It listens on the next one
-// until hold is closed.
-func ReservePorts() (base int, hold io.Closer, err error) {
+// ReserveBasePort returns the first of 99 ports that no other test on this machine takes while this one runs.
+func ReserveBasePort(t *testing.T) int {
+	t.Helper()
+	base, hold, err := reservePorts()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = hold.Close() })
+	return base
+}
+
+// reservePorts listens on the last port of a range until hold is closed.
+func reservePorts() (base int, hold io.Closer, err error) {
 	for range maxPortTries {
 		base = firstPort + portsPerRange*rand.N((lastPort-firstPort)/portsPerRange)
 		if hold, err = net.Listen("tcp", loopback(base+portsPerRange-1)); err == nil {
@@ -47,7 +58,7 @@ func FreeAddresses(n int) (addresses []string, err error) {
 			return nil, fmt.Errorf("no %d free ports between %d and %d", n, firstPort, lastPort)
 		}
 		if reserved.next == reserved.end {
-			base, hold, err := ReservePorts()
+			base, hold, err := reservePorts()
 			if err != nil {
 				return nil, err
 			}

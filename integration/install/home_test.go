@@ -1,7 +1,6 @@
 package install_test
 
 import (
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -68,26 +67,4 @@ func runCommand(t *testing.T, dir, name string, args ...string) string {
 		t.Fatalf("%s: %v\n%s", cmd, err, out)
 	}
 	return strings.TrimSpace(string(out))
-}
-
-// freePorts returns a base port for which all ports of a server are free.
-func freePorts(t *testing.T) int {
-	t.Helper()
-	for base := 21000; base < 29000; base += 100 {
-		if arePortsFree(base) {
-			return base
-		}
-	}
-	t.Fatal("no free ports for a cluster from 21000 to 29000")
-	return 0
-}
-
-func arePortsFree(base int) bool {
-	for port := base; port < base+100; port++ {
-		l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
-		if err != nil || l.Close() != nil {
-			return false
-		}
-	}
-	return true
 }

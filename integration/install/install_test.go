@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
@@ -17,7 +18,7 @@ const mostIndirect = 11
 // TestInstall installs the command, and follows the README and the page about the SDK with it.
 func TestInstall(t *testing.T) {
 	tier.Need(t, tier.Full)
-	base := freePorts(t)
+	base := cluster.ReserveBasePort(t)
 	h := newHome(t, base)
 	install(t, openTerminal(t, h, h.clone))
 	t.Run("README", func(t *testing.T) { followReadme(t, h, readPage(t, "README.md", base)) })

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
@@ -14,10 +15,12 @@ import (
 // docs/start/first-store.md.
 func TestTutorial(t *testing.T) {
 	tier.Need(t, tier.Full)
-	base := freePorts(t)
-	user := openTerminal(t, newHome(t, base), t.TempDir())
+	base := cluster.ReserveBasePort(t)
+	h := newHome(t, base)
+	user := openTerminal(t, h, h.clone)
 	user.run(`trap 'kill $(jobs -p) 2>/dev/null' EXIT`)
 	install(t, user)
+	runStep(t, user, step{command: "cd '" + t.TempDir() + "'"})
 	page := readPage(t, "docs/start/first-store.md", base)
 	example, printed := lostDisk.FindString(page), ""
 	for _, heading := range regexp.MustCompile(`(?m)^## (\d.+)$`).FindAllStringSubmatch(page, -1) {

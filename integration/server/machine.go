@@ -68,7 +68,7 @@ func NewMachine(t *testing.T, binary string, host *machines.Machine) *Machine {
 	if host != nil {
 		m.Address, m.enter = host.Address, host.EnterCommand()
 	} else {
-		m.Env = append(m.Env, "ASHLAR_SERVER_BASE_PORT="+strconv.Itoa(findBasePort(t)))
+		m.Env = append(m.Env, "ASHLAR_SERVER_BASE_PORT="+strconv.Itoa(cluster.ReserveBasePort(t)))
 	}
 	t.Cleanup(func() {
 		m.Kill()
@@ -78,16 +78,6 @@ func NewMachine(t *testing.T, binary string, host *machines.Machine) *Machine {
 		}
 	})
 	return m
-}
-
-func findBasePort(t *testing.T) int {
-	t.Helper()
-	base, hold, err := cluster.ReservePorts()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = hold.Close() })
-	return base
 }
 
 func (m *Machine) command(args ...string) *exec.Cmd {

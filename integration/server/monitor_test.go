@@ -173,7 +173,7 @@ func startPrometheus(t *testing.T, hosts []*Machine) *prometheus {
 	config := "global: {scrape_interval: 2s, evaluation_interval: 2s}\n" + findMatch(t, section, "(?s)```yaml\n(.*?)```")
 	must(t, os.WriteFile(filepath.Join(m.Dir, "prometheus.yml"), []byte(config), 0o600))
 	must(t, os.WriteFile(filepath.Join(m.Dir, "alerts.yaml"), []byte(readFile(t, alertsFile)), 0o600))
-	p := &prometheus{t, fmt.Sprint("127.0.0.1:", findBasePort(t))}
+	p := &prometheus{t, fmt.Sprint("127.0.0.1:", cluster.ReserveBasePort(t))}
 	var log strings.Builder
 	cmd := exec.CommandContext(t.Context(), "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=series", "--web.listen-address="+p.address)
 	cmd.Dir, cmd.Env, cmd.Stderr = m.Dir, m.Env, &log
