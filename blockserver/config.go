@@ -28,12 +28,9 @@ const (
 	// blocks, plain and compressed, in addition to MaxMemory.
 	maxTouches = 16
 	touchSlots = 8
-	// minRegisterBackoff and maxRegisterBackoff bound the pause between two rounds in which
-	// the node asks all metaservers to register it. registerTimeout bounds one request.
-	minRegisterBackoff = 50 * time.Millisecond
-	maxRegisterBackoff = 5 * time.Second
-	registerTimeout    = 10 * time.Second
-	// quietRounds is how many of these rounds may fail before the log mentions it, which
+	// registerTimeout bounds one request to register the node.
+	registerTimeout = 10 * time.Second
+	// quietRounds is how many rounds of registering may fail before the log mentions it, which
 	// takes about five seconds. It must be a power of two.
 	quietRounds = 8
 	// maxLeaderHops is how many times one round follows a not-leader response to another

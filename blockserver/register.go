@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math/bits"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -226,7 +225,7 @@ func (s *Server) register(ctx context.Context) error {
 		if attempt >= quietRounds && bits.OnesCount(uint(attempt)) == 1 {
 			s.cfg.Logger.Warn("not registered yet", "rounds", attempt, "metaservers", s.metaservers(), "error", err)
 		}
-		if !pauseBeforeRetry(ctx, attempt) {
+		if !registerBackoff.Wait(ctx, attempt-1) {
 			return protocol.Errorf(protocol.Canceled, "register: %w", ctx.Err())
 		}
 	}
@@ -396,13 +395,5 @@ func (s *Server) acceptRegistration(m *membership) error {
 	return nil
 }
 
-// pauseBeforeRetry waits before the next round. The pause doubles each time, up to
-// maxRegisterBackoff, and is random in its upper half, so that nodes that start together do
-// not ask at the same time. It returns false if ctx is done.
-func pauseBeforeRetry(ctx context.Context, attempt int) bool {
-	most := maxRegisterBackoff
-	if attempt < 16 {
-		most = min(minRegisterBackoff<<(attempt-1), maxRegisterBackoff)
-	}
-	return sleep.For(ctx, most/2+rand.N(most/2))
-}
+// registerBackoff is the pause between two rounds in which the node asks all metaservers to register it.
+var registerBackoff = sleep.Backoff{First: 50 * time.Millisecond, Max: 5 * time.Second, Jitter: true}

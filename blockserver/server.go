@@ -219,7 +219,7 @@ func (s *Server) keepRegistered() {
 		}
 		s.store.EndRegistration()
 		s.store.RetireFailedDisks()
-		if !pauseBeforeRetry(s.life, starts) {
+		if !registerBackoff.Wait(s.life, starts-1) {
 			return
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/ashlar/ashlar/client/internal/blocks"
 	"github.com/ashlar/ashlar/client/internal/cut"
-	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -155,7 +154,6 @@ func (p *put) reloadBlock(ctx context.Context, b *block, touched []protocol.Clai
 		return buf, nil
 	}
 	c.buffers.Put(buf)
-	pause := readPause
 	for round := 1; ; round++ {
 		found, err := c.fleet.TouchPatiently(ctx, b.hash, c.meta.HighestSeen(), need)
 		if err != nil {
@@ -171,8 +169,7 @@ func (p *put) reloadBlock(ctx context.Context, b *block, touched []protocol.Clai
 		if round == maxReadRounds || ctx.Err() != nil {
 			return nil, protocol.Errorf(protocol.ClaimsRefused, "no blockserver returns block %s of this put, and the source cannot be read again; put the object again: %w", b.hash.Short(), err)
 		}
-		sleep.For(ctx, pause)
-		pause *= 4
+		pauseReading(ctx, round-1)
 	}
 }
 

@@ -84,7 +84,7 @@ func (c *Client) prefixJobs(ctx context.Context, q *pb.PrefixListRequest) ([]Pre
 // returns its final state. It calls progress, which may be nil, after each poll. It fails
 // with ErrNotFound if the job is no longer listed.
 func (c *Client) WaitPrefix(ctx context.Context, id Version, progress func(PrefixJob)) (PrefixJob, error) {
-	for pause := minPrefixPause; ; pause = min(2*pause, maxPrefixPause) {
+	for polls := 0; ; polls++ {
 		jobs, err := c.prefixJobs(ctx, &pb.PrefixListRequest{Job: pbversion.To(id)})
 		if err != nil {
 			return PrefixJob{}, err
@@ -98,17 +98,14 @@ func (c *Client) WaitPrefix(ctx context.Context, id Version, progress func(Prefi
 		if jobs[0].State != "running" {
 			return jobs[0], nil
 		}
-		if !sleep.For(ctx, pause) {
+		if !prefixBackoff.Wait(ctx, polls) {
 			return jobs[0], protocol.Errorf(protocol.Canceled, "stopped waiting, but the prefix job continues: %w", context.Cause(ctx))
 		}
 	}
 }
 
-// minPrefixPause and maxPrefixPause bound the pause between two polls of WaitPrefix.
-const (
-	minPrefixPause = 10 * time.Millisecond
-	maxPrefixPause = 500 * time.Millisecond
-)
+// prefixBackoff is the pause between two polls of WaitPrefix.
+var prefixBackoff = sleep.Backoff{First: 10 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // CancelPrefix stops a job of DeletePrefix, CopyPrefix or MovePrefix. What it has done
 // stays done. It fails with ErrPreconditionFailed if the job had already ended.

@@ -144,14 +144,14 @@ func (r *Reader) takePage() bool {
 	return err == nil
 }
 
-const (
-	// maxReadRounds bounds how often a block is read from all its copies, with a new
-	// lookup of the copies before each further round.
-	maxReadRounds = 4
-	// readPause is the pause before the second round; each further pause is four times as
-	// long.
-	readPause = 50 * time.Millisecond
-)
+// maxReadRounds bounds how often a block is read from all its copies, with a new
+// lookup of the copies before each further round.
+const maxReadRounds = 4
+
+// pauseReading waits before a block is read again. Each pause is four times as long as the one before.
+func pauseReading(ctx context.Context, pauses int) {
+	sleep.Backoff{First: 50 * time.Millisecond}.Wait(ctx, 2*pauses)
+}
 
 // awaitNextBlock waits for the next block. After ctx has ended it returns no block, even
 // one that has arrived.
@@ -213,7 +213,7 @@ func (r *Reader) startFetch(ctx context.Context, f *fetch) {
 // fetchBlock fetches one block. If no copy can be read, it looks the object up again: the
 // copies may have moved, or the object was replaced, which is not data loss.
 func (r *Reader) fetchBlock(ctx context.Context, e extent) (b *blocks.Block, fetched bool, err error) {
-	pause := readPause
+	pauses := 0
 	for round := 1; ; round++ {
 		b, fetched, err = r.client.cache.Fetch(ctx, e.ref)
 		kind := protocol.KindOf(err)
@@ -224,8 +224,8 @@ func (r *Reader) fetchBlock(ctx context.Context, e extent) (b *blocks.Block, fet
 			return nil, false, r.explainUnreadable(ctx, e, err)
 		}
 		if kind == protocol.Unavailable {
-			sleep.For(ctx, pause)
-			pause *= 4
+			pauseReading(ctx, pauses)
+			pauses++
 		}
 		again, changed := r.lookupAgain(ctx, e, true)
 		if changed != nil {

@@ -11,6 +11,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/ashlar/ashlar/internal/sleep"
 )
 
 const (
@@ -42,7 +44,6 @@ type Limiter[K comparable] struct {
 // series is one failure that repeats.
 type series struct {
 	logged, skipped int
-	interval        time.Duration
 	last, next      time.Time
 }
 
@@ -58,9 +59,9 @@ func (l *Limiter[K]) Allow(key K, now time.Time) (skipped int, ok bool) {
 		s.skipped++
 		return 0, false
 	}
-	if s.logged++; s.logged >= cmp.Or(l.Burst, DefaultBurst) {
-		s.interval = min(max(2*s.interval, firstInterval), lastInterval)
-		s.next = now.Add(s.interval)
+	s.logged++
+	if beyond := s.logged - cmp.Or(l.Burst, DefaultBurst); beyond >= 0 {
+		s.next = now.Add(sleep.Backoff{First: firstInterval, Max: lastInterval}.Pause(beyond))
 	}
 	skipped, s.skipped = s.skipped, 0
 	return skipped, true

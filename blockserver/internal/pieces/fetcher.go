@@ -255,9 +255,10 @@ func (f *Fetcher) send(ctx context.Context, source, path string, req *fasthttp.R
 
 // sendWhileBusy waits for a node that has no memory now. While m nodes are away, no other can replace it.
 func (f *Fetcher) sendWhileBusy(ctx context.Context, source, path string, req *fasthttp.Request, resp *fasthttp.Response) error {
+	backoff := sleep.Backoff{First: firstBusyPause}
 	for tries := 0; ; tries++ {
 		err := f.cfg.Client.Do(ctx, source, path, req, resp)
-		if protocol.KindOf(err) != protocol.Busy || tries == maxBusyRetries || !sleep.For(ctx, firstBusyPause<<tries) {
+		if protocol.KindOf(err) != protocol.Busy || tries == maxBusyRetries || !backoff.Wait(ctx, tries) {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -93,7 +94,7 @@ func (r *roster) endExchange(n protocol.NodeID, took time.Duration, err error) {
 
 // penalty doubles with each consecutive failure.
 func penalty(failures int) time.Duration {
-	return min(minPenalty<<min(failures-1, 6), maxPenalty)
+	return sleep.Backoff{First: minPenalty, Max: maxPenalty}.Pause(failures - 1)
 }
 
 // noteStored records that n stored a block.

@@ -101,7 +101,7 @@ func (f *Fleet) Store(ctx context.Context, p *Parcel, u protocol.Version, need N
 	begun := time.Now()
 	for round := range maxRounds {
 		if round > 0 {
-			pauseBeforeRound(ctx, round)
+			roundBackoff.Wait(ctx, round)
 		}
 		before := len(d.causes)
 		done, err := d.runRound(ctx, round > 0)
@@ -135,10 +135,8 @@ func areRefusals(causes []error) bool {
 	return len(causes) > 0 && !slices.ContainsFunc(causes, func(e error) bool { return protocol.KindOf(e) != protocol.Unauthorized })
 }
 
-// pauseBeforeRound waits between two rounds.
-func pauseBeforeRound(ctx context.Context, round int) {
-	sleep.For(ctx, min(25*time.Millisecond<<round, 2*time.Second))
-}
+// roundBackoff is the pause between two rounds.
+var roundBackoff = sleep.Backoff{First: 25 * time.Millisecond, Max: 2 * time.Second}
 
 // runRound sends the block to nodes that have not acknowledged it yet, until a quorum
 // has. It returns an error only if another round cannot help.

@@ -42,7 +42,7 @@ func (f *Fleet) Touch(ctx context.Context, hashes []protocol.Hash, u protocol.Ve
 // as Store does. Without a claim after that, it returns none and no error.
 func (f *Fleet) TouchPatiently(ctx context.Context, h protocol.Hash, u protocol.Version, need Need) ([]protocol.Claim, error) {
 	for round := 1; round < maxRounds; round++ {
-		pauseBeforeRound(ctx, round)
+		roundBackoff.Wait(ctx, round)
 		claims, err := f.Touch(ctx, []protocol.Hash{h}, u, need)
 		if err != nil || len(claims[h]) > 0 {
 			return claims[h], err

@@ -51,7 +51,7 @@ func ReadFromAny[A any, PA interface {
 		if !mayRetry(err) {
 			return nil, err
 		}
-		g.cfg.Pause(ctx, backoff(n))
+		g.cfg.Pause(ctx, backoff.Pause(n))
 	}
 	return nil, protocol.Errorf(protocol.Unavailable, "%s", g.describeSilence(why))
 }

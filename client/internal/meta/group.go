@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -359,12 +358,5 @@ func (g *Group) preferredEndpoint() string {
 	return g.preferred
 }
 
-// backoff returns the pause after attempt n. It grows exponentially up to maxBackoff, and
-// half of it is random so that clients do not retry in step.
-func backoff(n int) time.Duration {
-	d := maxBackoff
-	if n < 7 {
-		d = min(minBackoff<<n, maxBackoff)
-	}
-	return d/2 + rand.N(d/2)
-}
+// backoff is the pause between two attempts.
+var backoff = sleep.Backoff{First: minBackoff, Max: maxBackoff, Jitter: true}

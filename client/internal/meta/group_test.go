@@ -371,7 +371,7 @@ func TestNobodyResponds(t *testing.T) {
 
 func TestBackoff(t *testing.T) {
 	for n := range 100 {
-		if d := backoff(n); d < minBackoff/2 || d > maxBackoff {
+		if d := backoff.Pause(n); d < minBackoff/2 || d > maxBackoff {
 			t.Errorf("pause %d is %v", n, d)
 		}
 	}

@@ -44,7 +44,7 @@ func (g *Group) NotifyWaiting(why error) {
 }
 
 func (p *patience) pause(ctx context.Context) {
-	d := backoff(p.pauses)
+	d := backoff.Pause(p.pauses)
 	p.pauses++
 	p.paused += d
 	p.group.cfg.Pause(ctx, d)

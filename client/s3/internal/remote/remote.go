@@ -142,8 +142,8 @@ type call struct {
 
 // retry runs try until it succeeds or fails permanently. If all errors were temporary, it returns Unavailable.
 func (s *Store) retry(ctx context.Context, try func() error) error {
-	pause := cmp.Or(s.cfg.Backoff, defaultBackoff)
-	for attempt := 1; ; attempt, pause = attempt+1, 2*pause {
+	backoff := sleep.Backoff{First: cmp.Or(s.cfg.Backoff, defaultBackoff)}
+	for attempt := 1; ; attempt++ {
 		switch err := try(); {
 		case err != nil && ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -151,7 +151,7 @@ func (s *Store) retry(ctx context.Context, try func() error) error {
 			return err
 		case attempt == maxAttempts:
 			return protocol.Errorf(protocol.Unavailable, "the source has failed %d times: %v", attempt, err)
-		case !sleep.For(ctx, pause):
+		case !backoff.Wait(ctx, attempt-1):
 			return context.Cause(ctx)
 		}
 	}
