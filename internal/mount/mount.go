@@ -56,7 +56,7 @@ func FindUnmounted(dir, table, now string) (string, error) {
 		if _, err := os.Stat(real); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		if root, err := IsPoint(real); err != nil {
+		if root, err := isPoint(real, bound); err != nil {
 			return "", err
 		} else if root {
 			continue
@@ -81,9 +81,10 @@ func readPlaces(table string, column int) (places []string, err error) {
 	return places, err
 }
 
-func unescapePath(field string) string {
-	return filepath.Clean(strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(field))
-}
+// escapes undoes the octal escapes of fstab(5) and mountinfo.
+var escapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+
+func unescapePath(field string) string { return filepath.Clean(escapes.Replace(field)) }
 
 // isBelow reports whether dir is below place. Both have no links.
 func isBelow(dir, place string) bool {
@@ -122,7 +123,10 @@ func resolveLinks(path string, closed []string) (string, error) {
 }
 
 // IsPoint reports whether a file system is mounted at dir.
-func IsPoint(dir string) (bool, error) {
+func IsPoint(dir string) (bool, error) { return isPoint(dir, readSelfBound(Now)) }
+
+// isPoint is IsPoint for callers that have the result of readSelfBound.
+func isPoint(dir string, bound []string) (bool, error) {
 	dir, err := filepath.EvalSymlinks(dir)
 	if err == nil {
 		dir, err = filepath.Abs(dir)
@@ -131,7 +135,7 @@ func IsPoint(dir string) (bool, error) {
 	if err == nil {
 		root, err = isMountRoot(dir)
 	}
-	root = root && !slices.Contains(readSelfBound(Now), dir)
+	root = root && !slices.Contains(bound, dir)
 	if err != nil {
 		return false, protocol.Errorf(protocol.Disk, "data folder: %w", err)
 	}
@@ -147,8 +151,9 @@ func PointOf(dir string) (string, error) {
 	if err != nil {
 		return "", protocol.Errorf(protocol.Disk, "data folder: %w", err)
 	}
+	bound := readSelfBound(Now)
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if root, err := IsPoint(dir); root || err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if root, err := isPoint(dir, bound); root || err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return dir, err
 		}
 	}
