@@ -27,25 +27,27 @@ import (
 // webhookReceiver keeps each event once, as the manual tells a receiver to: it ignores those whose sequencer is not new.
 type webhookReceiver struct {
 	url     string
-	mu      sync.Mutex
-	records []s3event.Record
+	records wait.List[s3event.Record]
 }
 
 // startReceiver asks judge whether to keep the events of a request, and whether to say so.
 func startReceiver(t *testing.T, judge func(first s3event.Record) (keeps, accepts bool)) *webhookReceiver {
 	r := &webhookReceiver{}
+	var mu sync.Mutex
+	newest := ""
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		var m s3event.Message
 		if err := json.NewDecoder(q.Body).Decode(&m); err != nil || q.Header.Get("Authorization") != "Bearer sesame" {
 			http.Error(w, "unreadable, or without the token", http.StatusBadRequest)
 			return
 		}
-		r.mu.Lock()
-		defer r.mu.Unlock()
+		mu.Lock()
+		defer mu.Unlock()
 		keeps, accepts := judge(m.Records[0])
 		for _, record := range m.Records {
-			if keeps && (len(r.records) == 0 || r.records[len(r.records)-1].S3.Object.Sequencer < record.S3.Object.Sequencer) {
-				r.records = append(r.records, record)
+			if keeps && newest < record.S3.Object.Sequencer {
+				newest = record.S3.Object.Sequencer
+				r.records.Add(record)
 			}
 		}
 		if !accepts {
@@ -57,22 +59,12 @@ func startReceiver(t *testing.T, judge func(first s3event.Record) (keeps, accept
 	return r
 }
 
-func (r *webhookReceiver) count() int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.records)
-}
+func (r *webhookReceiver) count() int { return len(r.records.Items()) }
 
 // awaitKey returns all records once the last is about this key.
-func (r *webhookReceiver) awaitKey(t *testing.T, key string) (records []s3event.Record) {
+func (r *webhookReceiver) awaitKey(t *testing.T, key string) []s3event.Record {
 	t.Helper()
-	wait.Until(t, "the receiver has the event about "+key, func() bool {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		records = slices.Clone(r.records)
-		return len(records) > 0 && records[len(records)-1].S3.Object.Key == key
-	})
-	return records
+	return r.records.UntilLast(t, "the event about "+key, func(e s3event.Record) bool { return e.S3.Object.Key == key })
 }
 
 func testWebhooks(t *testing.T, w *world) {

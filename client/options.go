@@ -291,9 +291,9 @@ func WithPageSize(n int) Option {
 	return Option{"WithPageSize", verbList | verbFind | verbListVersions | verbListDeleted, func(o *options) { o.pageSize = n }}
 }
 
-// OnPage calls fn before List or Find requests a further page. If fn returns false, the iteration ends, and
+// OnPage calls fn before List, ListVersions or Find requests a further page. If fn returns false, the iteration ends, and
 // StartAfter(after) continues it. Pages of a search or of the past can be empty, so this is how a caller limits its time
-// without losing the work.
+// without losing the work. To continue ListVersions, give its last entry to StartAfterVersion.
 func OnPage(fn func(after string) bool) Option {
 	return Option{"OnPage", verbPages, func(o *options) { o.onPage = fn }}
 }

@@ -122,7 +122,7 @@ func (e VersionEntry) Position() string {
 // error ends the iteration.
 func (c *Client) ListVersions(ctx context.Context, bucket string, opts ...Option) iter.Seq2[VersionEntry, error] {
 	return func(yield func(VersionEntry, error) bool) {
-		o, err := applyListOptions(verbListVersions, bucket, opts)
+		o, err := applyListOptions(verbListVersions|verbPages, bucket, opts)
 		if err = cmp.Or(err, protocol.CheckBucket(bucket)); err == nil {
 			err = c.requireLevel(ctx, 3, "object versions")
 		}
@@ -153,6 +153,9 @@ func (c *Client) ListVersions(ctx context.Context, bucket string, opts ...Option
 				err = protocol.Errorf(protocol.Internal, "a metaserver's listing of versions does not advance at %s", protocol.Quote(q.GetAfter()))
 			}
 			q.After, q.AfterId = ans.GetNext(), ans.GetNextId()
+			if err == nil && o.onPage != nil && !o.onPage(q.GetAfter()) {
+				return
+			}
 		}
 		yield(VersionEntry{}, err)
 	}

@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/ashlar/ashlar/client"
@@ -22,8 +21,7 @@ import (
 type eventReceiver struct {
 	w           *world
 	bucket, url string
-	mu          sync.Mutex
-	records     []s3event.Record
+	records     wait.List[s3event.Record]
 }
 
 func startEventReceiver(w *world, bucket string) *eventReceiver {
@@ -37,9 +35,7 @@ func startEventReceiver(w *world, bucket string) *eventReceiver {
 			out.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.records = append(r.records, m.Records...)
+		r.records.Add(m.Records...)
 	}))
 	w.t.Cleanup(server.Close)
 	r.url = server.URL
@@ -59,14 +55,8 @@ func (r *eventReceiver) subscribe(rule string) reply {
 }
 
 // await returns all records once the last one is about this key.
-func (r *eventReceiver) await(key string) (records []s3event.Record) {
-	wait.Until(r.w.t, "the event about "+key, func() bool {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		records = slices.Clone(r.records)
-		return len(records) > 0 && records[len(records)-1].S3.Object.Key == key
-	})
-	return records
+func (r *eventReceiver) await(key string) []s3event.Record {
+	return r.records.UntilLast(r.w.t, "the event about "+key, func(e s3event.Record) bool { return e.S3.Object.Key == key })
 }
 
 func testCopyEvents(t *testing.T, w *world) {

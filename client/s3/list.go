@@ -1,8 +1,10 @@
 package s3
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/xml"
+	"iter"
 	"net/http"
 	"slices"
 	"strconv"
@@ -162,9 +164,13 @@ func (q *request) listStart(out *objectList, version2 bool, show func(string) st
 	return parseToken(token)
 }
 
-// listPage returns at most l.limit entries, and whether more follow.
 func (q *request) listPage(l listQuery, after string) (page []client.Entry, more bool, err error) {
 	l, after = l.forSDK(after)
+	return takePage(q, l, q.gateway.client.List, client.StartAfter(after))
+}
+
+// takePage returns at most l.limit entries of a listing of the SDK, and whether more follow.
+func takePage[E any](q *request, l listQuery, list func(context.Context, string, ...client.Option) iter.Seq2[E, error], start client.Option) (page []E, more bool, err error) {
 	if l.limit == 0 {
 		return nil, false, nil
 	}
@@ -174,7 +180,7 @@ func (q *request) listPage(l listQuery, after string) (page []client.Entry, more
 		more = len(page) == l.limit
 		return !more
 	})
-	for e, err := range q.gateway.client.List(q.ctx(), q.bucket, append(l.options(client.StartAfter(after), l.limit), endIfFull)...) {
+	for e, err := range list(q.ctx(), q.bucket, client.WithPrefix(l.prefix), client.WithDelimiter(l.delimiter), start, client.WithPageSize(l.limit), endIfFull) {
 		if err != nil || len(page) == l.limit {
 			return page, err == nil, err
 		}
@@ -200,10 +206,6 @@ func (l listQuery) forSDK(after string) (listQuery, string) {
 		}
 	}
 	return l, after
-}
-
-func (l listQuery) options(start client.Option, size int) []client.Option {
-	return []client.Option{client.WithPrefix(l.prefix), client.WithDelimiter(l.delimiter), start, client.WithPageSize(size)}
 }
 
 func (l listQuery) markerOf(e client.Entry) string { return l.show(e.Key()) }

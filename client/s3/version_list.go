@@ -115,26 +115,5 @@ func (q *request) listVersionPage(l listQuery, after, afterID string) (page []cl
 	if start != after {
 		afterID = ""
 	}
-	take := func(start client.Option, size int) error {
-		want := len(page) + size
-		for e, err := range q.gateway.client.ListVersions(q.ctx(), q.bucket, l.options(start, size)...) {
-			if err != nil {
-				return err
-			}
-			if page = append(page, e); len(page) == want {
-				break
-			}
-		}
-		return nil
-	}
-	if l.limit == 0 {
-		return nil, false, nil
-	}
-	if err := take(client.StartAfterVersion(start, afterID), l.limit); err != nil || len(page) < l.limit {
-		return page, false, err
-	}
-	// The page is full. One more entry would show that others follow.
-	last := page[l.limit-1]
-	err = take(client.StartAfterVersion(last.Key(), last.Position()), 1)
-	return page[:l.limit], len(page) > l.limit, err
+	return takePage(q, l, q.gateway.client.ListVersions, client.StartAfterVersion(start, afterID))
 }
