@@ -24,13 +24,7 @@ async function inspectPage(tab) {
   if (isFull) await inspectDialogs(tab);
 }
 
-// A page waits only a few seconds for its preview. On a machine that stands still, it then says so. Every other
-// reason for a missing preview fails the story.
 async function seePreview(tab, text) {
-  await until("the preview is read", async () => {
-    if (!(await tab.page.getByText("The content has not arrived in time").count())) return true;
-    await tab.page.reload();
-  });
   assert.equal(await tab.page.locator(".preview pre").textContent(), text);
 }
 
