@@ -75,8 +75,9 @@ type Config struct {
 	ReadAhead int
 	// MaxSessions bounds the sessions of this client; 0 means 4.
 	MaxSessions int
-	// AttemptTimeout bounds one request to a metaserver (0 means 5 s). If there are several
-	// metaservers, a first attempt gets at most 2 s. ExchangeTimeout is how long a request to a
+	// AttemptTimeout bounds one request to a metaserver. 0 means 5 s, and 15 s while that server
+	// responds to other requests. The client fails over after 2 s if the server is silent and the
+	// others have lost it as their leader, or have another one. ExchangeTimeout is how long a request to a
 	// blockserver may make no progress (0 means 10 s).
 	AttemptTimeout, ExchangeTimeout time.Duration
 	// CloseTimeout bounds how long Close waits for transfers that are still running; 0

@@ -52,8 +52,7 @@ func startSecureCluster(t *testing.T) (open func(trust.Roles, access.Key) *clien
 		t.Fatal(err)
 	}
 	return func(role trust.Roles, key access.Key) *client.Client {
-		// After an attempt that a stalled machine lets time out, a refused change has an unknown outcome.
-		opened, err := client.Open(t.Context(), client.Config{Endpoints: c.Endpoints(), TLS: a.Issue(role), Key: key, AttemptTimeout: time.Minute})
+		opened, err := client.Open(t.Context(), client.Config{Endpoints: c.Endpoints(), TLS: a.Issue(role), Key: key})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -52,8 +52,7 @@ func startCluster(t *testing.T) *cluster {
 
 func (c *cluster) open(t *testing.T, key access.Key) *client.Client {
 	t.Helper()
-	// After an attempt that a stalled machine lets time out, a refused change has an unknown outcome.
-	opened, err := client.Open(t.Context(), client.Config{Endpoints: c.endpoints, TLS: c.certificate, Key: key, AttemptTimeout: time.Minute})
+	opened, err := client.Open(t.Context(), client.Config{Endpoints: c.endpoints, TLS: c.certificate, Key: key})
 	must(t, err)
 	t.Cleanup(func() { _ = opened.Close() })
 	return opened

@@ -84,8 +84,8 @@ func hasRoom(folder string, bytes uint64) bool {
 	return err == nil && space.Free >= bytes
 }
 
-// runSeed begins again if a request has ended with an unknown outcome that no step has caused: the model cannot say
-// what is right after it.
+// runSeed begins again if an S3 write has got 503 or no response. S3 does not say whether it was stored, so the model
+// cannot say what is right after it.
 func runSeed(t *testing.T, seed uint64, done *tally) {
 	for range maxAttempts {
 		skipped := false

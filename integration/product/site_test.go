@@ -141,7 +141,7 @@ func (s *site) try(args ...string) (r result) {
 		return ""
 	})
 	if r.exit == exitUnknown {
-		s.w.t.Skipf("unknown outcome of %q: %v", args, r)
+		s.w.fail("unknown outcome of %q: %v", args, r)
 	}
 	return r
 }

@@ -32,13 +32,11 @@ const (
 	MaxEndpoints = 4 * protocol.MaxMetaservers
 	// DefaultMaxSessions bounds the sessions of one client.
 	DefaultMaxSessions = 4
-	// DefaultAttemptTimeout bounds one attempt, so that a stopped server does not use up
-	// the whole deadline.
+	// DefaultAttemptTimeout bounds how long an attempt waits for a server that shows no sign of life.
 	DefaultAttemptTimeout = 5 * time.Second
-
-	// firstTimeout bounds the first attempt of a request, because the last known leader
-	// may be the server that hangs. With a single endpoint, giving up early gains nothing.
-	firstTimeout = 2 * time.Second
+	// defaultLongestAttempt bounds an attempt at a server that responds to other requests. It leaves
+	// time for a retry, because only this connection may be broken.
+	defaultLongestAttempt = DefaultPatience / 2
 
 	// WaitingNotice is how long a request is retried before Config.Waiting is called. Most
 	// elections are over by then.
@@ -64,7 +62,7 @@ type Config struct {
 	Endpoints []string
 	// MaxSessions bounds the sessions; 0 means DefaultMaxSessions.
 	MaxSessions int
-	// AttemptTimeout bounds one attempt; 0 means DefaultAttemptTimeout.
+	// AttemptTimeout bounds one attempt; 0 means DefaultAttemptTimeout, and more for a server that is only slow.
 	AttemptTimeout time.Duration
 	// Patience bounds how long one request is retried; 0 means DefaultPatience.
 	Patience time.Duration
@@ -94,6 +92,8 @@ type Config struct {
 type Group struct {
 	cfg      Config
 	sessions *pool
+	// longestAttempt bounds one attempt, whatever the server does.
+	longestAttempt time.Duration
 	// batcher is nil without Config.Batch.
 	batcher *batcher
 	// notified is done when Config.Waiting was called.
@@ -105,6 +105,8 @@ type Group struct {
 	// silent holds the endpoints that let an attempt time out and have not responded since
 	// (walk.go).
 	silent map[string]struct{}
+	// check is the running check of the servers, or nil (watch.go).
+	check *check
 	// roundTrip estimates the round-trip time to the metaservers. It is 0 until a follower has responded.
 	roundTrip time.Duration
 	seen      protocol.Version
@@ -139,8 +141,9 @@ func NewGroup(cfg Config) (*Group, error) {
 	if cfg.MaxSessions <= 0 {
 		cfg.MaxSessions = DefaultMaxSessions
 	}
+	longestAttempt := cfg.AttemptTimeout
 	if cfg.AttemptTimeout <= 0 {
-		cfg.AttemptTimeout = DefaultAttemptTimeout
+		cfg.AttemptTimeout, longestAttempt = DefaultAttemptTimeout, defaultLongestAttempt
 	}
 	if cfg.Patience <= 0 {
 		cfg.Patience = DefaultPatience
@@ -157,7 +160,7 @@ func NewGroup(cfg Config) (*Group, error) {
 	if cfg.DrawID == nil {
 		cfg.DrawID = draw.ID
 	}
-	g := &Group{cfg: cfg}
+	g := &Group{cfg: cfg, longestAttempt: longestAttempt}
 	if cfg.Batch {
 		g.batcher = newBatcher(cfg.Caller)
 	}
@@ -240,7 +243,7 @@ func (g *Group) callWithRetries(ctx context.Context, path string, req, ans rpc.M
 			// A response that failed to decode may have set some fields.
 			proto.Reset(ans)
 		}
-		err := g.callOnce(ctx, w.timeout(p.attempts), w.addr, path, delegated(ctx, req), ans)
+		err := g.attempt(ctx, w.addr, path, delegated(ctx, req), ans)
 		if err == nil {
 			g.noteResponse(w.addr, ans)
 			return nil, false

@@ -16,8 +16,6 @@ type walk struct {
 	hops  int
 	// asked holds the endpoints of this round.
 	asked []string
-	// probes counts the attempts at silent endpoints.
-	probes int
 }
 
 // newWalk starts with the endpoint that responded last, unless it is silent.
@@ -36,20 +34,6 @@ func (w *walk) moveTo(addr string) {
 	if !slices.Contains(w.asked, addr) {
 		w.asked = append(w.asked, addr)
 	}
-}
-
-// timeout returns the time limit of the next attempt. A silent server gets little time at
-// first and more with each attempt, because it may only be slow.
-func (w *walk) timeout(attempts int) time.Duration {
-	full, least := w.group.cfg.AttemptTimeout, w.group.timeForLink()
-	if w.group.isSilent(w.addr) {
-		w.probes++
-		return min(full, max(least, probeTimeout<<min(w.probes-1, maxProbeDoublings)))
-	}
-	if attempts == 0 && w.group.hasAlternative() {
-		return min(full, max(least, firstTimeout))
-	}
-	return full
 }
 
 // moveOn chooses the next endpoint after err. It reports whether to try that endpoint
@@ -112,16 +96,8 @@ func (g *Group) nextEndpoint(addr string, asked []string) (next string) {
 	return next
 }
 
-const (
-	// probeTimeout bounds a request's first attempt at a silent server; it doubles with
-	// each further one.
-	probeTimeout = 250 * time.Millisecond
-	// maxProbeDoublings keeps the doubling within the range of a Duration.
-	maxProbeDoublings = 10
-	// roundTripsOfAttempt is how many round trips a healthy leader may need for a response: that of the request, its own
-	// to a follower, and the wait for one before it.
-	roundTripsOfAttempt = 4
-)
+// roundTripsOfCheck is how many round trips a status request may need on a new connection with TLS, and one to spare.
+const roundTripsOfCheck = 4
 
 // markSilent records that an attempt at addr timed out.
 func (g *Group) markSilent(addr string) {
@@ -151,18 +127,11 @@ func (g *Group) markResponsive(addr string, took time.Duration, isFollower bool)
 	}
 }
 
-// timeForLink returns the time below which an attempt could end although the leader is healthy.
+// timeForLink returns the time below which a check could miss a healthy server.
 func (g *Group) timeForLink() time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return roundTripsOfAttempt * g.roundTrip
-}
-
-// hasAlternative reports whether there is another endpoint to fail over to.
-func (g *Group) hasAlternative() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return len(g.endpoints) > 1
+	return roundTripsOfCheck * g.roundTrip
 }
 
 func (g *Group) isSilent(addr string) bool {

@@ -23,10 +23,12 @@ type servers struct {
 	hint   string
 	asked  []string
 	calls  []*pb.Call
+	// statuses counts the requests for the status.
+	statuses int
 	// each, if set, is called with the number of each attempt.
 	each func(n int)
 	// travel, if set, takes the time of a request and its response.
-	travel func(ctx context.Context, toLeader bool)
+	travel func(ctx context.Context, toLeader, asksStatus bool)
 }
 
 func (s *servers) Call(ctx context.Context, addr, path string, req, ans rpc.Message) error {
@@ -38,16 +40,22 @@ func (s *servers) Call(ctx context.Context, addr, path string, req, ans rpc.Mess
 			s.each(len(s.asked))
 		}
 	}
+	status, asksStatus := ans.(*pb.ClusterStatus)
+	if asksStatus {
+		s.statuses++
+	}
 	silent, leads, hint := slices.Contains(s.silent, addr), addr == s.leader, s.hint
 	s.mu.Unlock()
 	if s.travel != nil {
-		s.travel(ctx, leads)
+		s.travel(ctx, leads, asksStatus)
 		silent = silent || ctx.Err() != nil
 	}
 	switch {
 	case silent:
 		<-ctx.Done()
 		return protocol.Errorf(protocol.UnknownOutcome, "%w", ctx.Err())
+	case asksStatus:
+		status.Members = []*pb.MetaMember{{ClientAddress: hint, Leader: hint != ""}}
 	case !leads:
 		return &protocol.Error{Kind: protocol.NotLeader, Detail: "a follower", Leader: hint}
 	}
@@ -64,11 +72,11 @@ func (s *servers) takeAsked() (asked []string) {
 	return asked
 }
 
-func newServers(t *testing.T) (*servers, *Group) {
+func newServers(t *testing.T, attemptTimeout time.Duration) (*servers, *Group) {
 	t.Helper()
 	s := &servers{leader: "a", hint: "a"}
 	g, err := NewGroup(Config{
-		Caller: s, Endpoints: []string{"a", "b", "c"}, AttemptTimeout: time.Millisecond, Pause: func(context.Context, time.Duration) {},
+		Caller: s, Endpoints: []string{"a", "b", "c"}, AttemptTimeout: attemptTimeout, Pause: func(context.Context, time.Duration) {},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -85,7 +93,7 @@ func newServers(t *testing.T) (*servers, *Group) {
 // servers that respond, even if they name it. The next request does not start with it.
 func TestSilentLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, g := newServers(t)
+		s, g := newServers(t, time.Millisecond)
 		s.silent = []string{"a"}
 		s.each = func(n int) {
 			if n == 5 {
@@ -118,7 +126,7 @@ func TestSilentLeader(t *testing.T) {
 // server can help, and is the first choice after it has responded.
 func TestSilentLeaderSpeaksAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, g := newServers(t)
+		s, g := newServers(t, time.Millisecond)
 		g.markSilent("a")
 		for _, want := range [][]string{{"b", "c", "a"}, {"a"}} {
 			if err := g.testDelete(t.Context()); err != nil {
@@ -134,8 +142,7 @@ func TestSilentLeaderSpeaksAgain(t *testing.T) {
 // TestCancelIsNotSilence: a canceled attempt says nothing about the server.
 func TestCancelIsNotSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, g := newServers(t)
-		g.cfg.AttemptTimeout = time.Hour
+		s, g := newServers(t, time.Hour)
 		ctx, cancel := context.WithCancel(t.Context())
 		s.silent = []string{"a"}
 		s.each = func(int) { cancel() }
@@ -148,31 +155,14 @@ func TestCancelIsNotSilence(t *testing.T) {
 	})
 }
 
-// TestFirstAttempt: it ends early only if another server could respond instead.
-func TestFirstAttempt(t *testing.T) {
-	g, err := NewGroup(Config{Caller: &servers{}, Endpoints: []string{"a"}, AttemptTimeout: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer g.Close(t.Context())
-	if got := g.newWalk().timeout(0); got != time.Minute {
-		t.Errorf("with one endpoint, it may take %v", got)
-	}
-	g.AddEndpoints([]string{"b"})
-	if got := g.newWalk().timeout(0); got != firstTimeout {
-		t.Errorf("with two endpoints, it may take %v", got)
-	}
-}
-
-// TestLongLink: a leader that is only far away is taken for silent once, and not in each request.
+// TestLongLink: a leader that is only far away is not taken for silent.
 func TestLongLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, g := newServers(t)
-		g.cfg.AttemptTimeout = DefaultAttemptTimeout
+		s, g := newServers(t, 0)
 		roundTrip := time.Second
-		s.travel = func(ctx context.Context, toLeader bool) {
+		s.travel = func(ctx context.Context, toLeader, asksStatus bool) {
 			takes := roundTrip
-			if toLeader {
+			if toLeader && !asksStatus {
 				takes *= 3
 			}
 			sleep.For(ctx, takes)
@@ -186,23 +176,25 @@ func TestLongLink(t *testing.T) {
 				t.Errorf("with a round trip of %v, the attempts went to %v, want %v", roundTrip, got, want)
 			}
 		}
-		wantAsked("a", "b", "c", "b", "c", "a")
 		wantAsked("a")
-		wantAsked("a")
+		g.setPreferred("b")
+		wantAsked("b", "a")
+		if got := g.awaitCheck(); len(got.responded) != 3 {
+			t.Errorf("a check of %v hears only from %v", got.took, got.responded)
+		}
 
 		roundTrip = time.Millisecond
 		wantAsked("a")
-		if got := g.newWalk().timeout(0); got != firstTimeout {
-			t.Errorf("on a link that is short again, the first attempt may take %v", got)
+		if got := g.awaitCheck().took; got != checkTime {
+			t.Errorf("on a link that is short again, a check takes %v", got)
 		}
 	})
 }
 
-// TestAllSilent: all servers are tried in turn, each time with a longer limit, until the
-// time of the request is used up.
+// TestAllSilent: all servers are tried in turn, until the time of the request is used up.
 func TestAllSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, g := newServers(t)
+		s, g := newServers(t, time.Millisecond)
 		s.silent = []string{"a", "b", "c"}
 		if err := g.testDelete(t.Context()); protocol.KindOf(err) != protocol.UnknownOutcome {
 			t.Errorf("nobody answers: %v", err)
@@ -210,13 +202,6 @@ func TestAllSilent(t *testing.T) {
 		for i, addr := range s.takeAsked()[:30] {
 			if addr != []string{"a", "b", "c"}[i%3] {
 				t.Errorf("attempt %d went to %s", i, addr)
-			}
-		}
-		g.cfg.AttemptTimeout = 3 * probeTimeout
-		w := g.newWalk()
-		for _, want := range []time.Duration{probeTimeout, 2 * probeTimeout, 3 * probeTimeout} {
-			if got := w.timeout(1); got != want {
-				t.Errorf("an attempt may take %v, want %v", got, want)
 			}
 		}
 	})
