@@ -48,4 +48,6 @@
 //     busy if it cannot tell.
 //   - One spelling: the path of a block has 64 lower-case hexadecimal digits; any other form
 //     is refused.
+//
+// This package serves Ashlar's own servers. It is not a supported API for other programs.
 package blockserver

@@ -15,4 +15,6 @@
 // Two things are assumed and not checked. A torn write in place changes no bytes beside it.
 // And the next process sees what a failed sync has lost, because the file system was
 // unmounted or became read-only.
+//
+// This package serves Ashlar's own servers. It is not a supported API for other programs.
 package durable

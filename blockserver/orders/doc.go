@@ -24,4 +24,6 @@
 //     neither a loss nor an acknowledgement.
 //   - The form stays: make stores only frames of the ordered form, and never replaces a good
 //     file. A claim names a form only after the file was read.
+//
+// This package serves Ashlar's own servers. It is not a supported API for other programs.
 package orders

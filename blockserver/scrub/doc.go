@@ -27,4 +27,6 @@
 //   - Bounded aside: while a disk has maxAside copies or maxAsideBytes in quarantine, its
 //     job waits until they are replaced, and moves no more files there.
 //   - Clocks pace: times decide when to read and are shown to people, nothing else.
+//
+// This package serves Ashlar's own servers. It is not a supported API for other programs.
 package scrub

@@ -47,6 +47,8 @@
 //     disk is neither absent nor deleted, and the response is Disk (missing.go).
 //   - One lock per hash: checking a file and changing it are one step under the lock.
 //     Incoming bytes are verified before it is taken.
+//
+// This package serves Ashlar's own servers. It is not a supported API for other programs.
 package store
 
 import (

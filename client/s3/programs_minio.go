@@ -24,7 +24,7 @@ var minioAdvice = []struct {
 	parts  []string
 	advice string
 }{
-	{[]string{"kms", "idp", "tier", "temporary"}, "Ashlar does not have this feature; `ashlar key create` makes access keys, and `ashlar help` lists all commands"},
+	{[]string{"kms", "idp", "tier", "temporary"}, "Ashlar does not have this feature; `ashlar key create` makes access keys, and `ashlar help all` lists all commands"},
 	{[]string{"quota"}, "use `ashlar bucket set BUCKET --quota SIZE`, and `ashlar du`"},
 	{[]string{"policy", "policies"}, "policies belong to access keys; use `ashlar key create --policy FILE`, `ashlar key set` and `ashlar key show`"},
 	{[]string{"user", "group", "account", "access-key", "iam"}, "access keys take the place of users; use `ashlar key create`, `ashlar key import`, `ashlar key list` and `ashlar key revoke`"},
@@ -82,7 +82,7 @@ func adviseOn(call string) string {
 			}
 		}
 	}
-	return "`ashlar help` lists the commands that manage this store"
+	return "`ashlar help all` lists the commands that manage this store"
 }
 
 // usageCall is not in operations, because it is not a part of S3. If it fails, mc shows an empty bucket and no error.

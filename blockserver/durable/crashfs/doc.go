@@ -19,4 +19,6 @@
 //
 // Invariants: the same seed and the same operations have the same outcome. The package uses
 // no clock, no other randomness and no goroutine.
+//
+// This package serves the tests of Ashlar's own servers. It is not a supported API for other programs.
 package crashfs

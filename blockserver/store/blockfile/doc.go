@@ -17,4 +17,6 @@
 //     above protocol.MaxBlockSize, a dictionary, and bytes outside of frames are refused.
 //   - A version only grows: RaiseVersion never lowers what Version returns, even if the
 //     write of its slot is torn.
+//
+// This package serves Ashlar's own servers. It is not a supported API for other programs.
 package blockfile

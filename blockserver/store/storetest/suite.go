@@ -11,6 +11,8 @@
 //
 // The package also has what tests of real file systems share: RunOrSkip, Unmount and
 // StopFileSystem.
+//
+// This package serves the tests of Ashlar's own servers. It is not a supported API for other programs.
 package storetest
 
 import (

@@ -1,5 +1,7 @@
 // Package s3test is a small S3 client for tests and measurements. It signs its requests, and never repeats one: a test
 // wants to see every response.
+//
+// This package serves the tests of Ashlar's own servers. It is not a supported API for other programs.
 package s3test
 
 import (
