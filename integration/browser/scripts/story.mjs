@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { Tab, withBrowser } from "./browser.mjs";
 import { findSerious, inspect, inspectDialogs, inspectLinked, isFull } from "./inspect.mjs";
-import { ashlar, join, kill, start, until } from "./site.mjs";
+import { ashlar, join, kill, start } from "./site.mjs";
 
 // Also the small upload has two parts.
 const film = randomBytes(isFull ? 200e6 : 9e6);
