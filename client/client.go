@@ -76,8 +76,8 @@ type Config struct {
 	// MaxSessions bounds the sessions of this client; 0 means 4.
 	MaxSessions int
 	// AttemptTimeout bounds one request to a metaserver. 0 means 5 s, and 15 s while that server
-	// responds to other requests. The client fails over after 2 s if the server is silent and the
-	// others have lost it as their leader, or have another one. ExchangeTimeout is how long a request to a
+	// responds to other requests. The client fails over after 2 s if another server leads, or if
+	// this one is silent and the others have lost their leader. ExchangeTimeout is how long a request to a
 	// blockserver may make no progress (0 means 10 s).
 	AttemptTimeout, ExchangeTimeout time.Duration
 	// CloseTimeout bounds how long Close waits for transfers that are still running; 0

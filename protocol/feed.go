@@ -13,7 +13,7 @@ const (
 	MaxFeedKeepMs = 365 * 24 * 60 * 60 * 1000
 	// MaxFeedBytes bounds the events of all feeds together. Above it, the largest feed loses its oldest events.
 	MaxFeedBytes = 1 << 30
-	// MaxFeedWaitMs bounds how long one request waits for an event. After two seconds a client tries another server.
+	// MaxFeedWaitMs bounds how long one request waits for an event. After two seconds a client may try another server.
 	MaxFeedWaitMs = 1000
 	// MaxFeedReaders bounds the registered readers of one feed, and MaxFeedReaderName the bytes of their names.
 	MaxFeedReaders    = 8

@@ -23,8 +23,8 @@ func (c failingCaller) Call(context.Context, string, string, rpc.Message, rpc.Me
 // TestWaitIsExplained: a request that has waited for nothing names the obstacle. An election may end it at any time.
 func TestWaitIsExplained(t *testing.T) {
 	for want, response := range map[string]error{
-		"have no leader":        protocol.Errorf(protocol.NotLeader, "no leader is known"),
-		"no leading metaserver": protocol.Errorf(protocol.Unavailable, "nothing was sent: %w", &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}),
+		"have no leader":       protocol.Errorf(protocol.NotLeader, "no leader is known"),
+		"no metaserver leader": protocol.Errorf(protocol.Unavailable, "nothing was sent: %w", &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}),
 	} {
 		g, err := NewGroup(Config{Caller: failingCaller{response}, Endpoints: []string{"meta"}, Pause: func(context.Context, time.Duration) {}})
 		if err != nil {

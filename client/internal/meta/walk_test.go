@@ -55,7 +55,7 @@ func (s *servers) Call(ctx context.Context, addr, path string, req, ans rpc.Mess
 		<-ctx.Done()
 		return protocol.Errorf(protocol.UnknownOutcome, "%w", ctx.Err())
 	case asksStatus:
-		status.Members = []*pb.MetaMember{{ClientAddress: hint, Leader: hint != ""}}
+		status.AnsweredBy, status.Members = addr, []*pb.MetaMember{{Id: hint, ClientAddress: hint, Leader: hint != ""}}
 	case !leads:
 		return &protocol.Error{Kind: protocol.NotLeader, Detail: "a follower", Leader: hint}
 	}
@@ -179,8 +179,8 @@ func TestLongLink(t *testing.T) {
 		wantAsked("a")
 		g.setPreferred("b")
 		wantAsked("b", "a")
-		if got := g.awaitCheck(); len(got.responded) != 3 {
-			t.Errorf("a check of %v hears only from %v", got.took, got.responded)
+		if got := g.awaitCheck(); len(got.ids) != 3 {
+			t.Errorf("a check of %v hears only from %v", got.took, got.ids)
 		}
 
 		roundTrip = time.Millisecond

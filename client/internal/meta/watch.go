@@ -27,21 +27,25 @@ const (
 // check is one round of status requests. All attempts that wait at that time share it.
 type check struct {
 	took time.Duration
-	// done is closed when the maps are complete.
+	// done is closed when the other fields are complete.
 	done chan struct{}
-	// responded has the endpoints that have responded, even with an error. leaders has the addresses that they name as the leader.
-	responded, leaders map[string]bool
+	// ids has the id of each endpoint that has responded. It is empty after an error such as Busy. Servers are
+	// compared by id, because one may have several addresses.
+	ids map[string]string
+	// leader is the id of the server that says it leads, in the highest term.
+	leader string
+	term   uint64
+	// knowsLeader means that some server names a leader, which may not have responded.
+	knowsLeader bool
 }
 
-// canFailOver reports whether the leader has responded, or the servers that respond have lost it. Otherwise they
-// would only send the client back to it. Its address is not compared with that of the attempt, which may be an alias.
-func (c *check) canFailOver() bool {
-	for leader := range c.leaders {
-		if c.responded[leader] {
-			return true
-		}
+// canFailOver reports whether another server than addr leads, or addr is silent and the others have lost their
+// leader. Otherwise they would only send the client back.
+func (c *check) canFailOver(addr string) bool {
+	if id, responded := c.ids[addr]; responded {
+		return id != "" && c.leader != "" && id != c.leader
 	}
-	return len(c.responded) > 0 && len(c.leaders) == 0
+	return c.leader != "" || len(c.ids) > 0 && !c.knowsLeader
 }
 
 // attempt is callOnce with a watch on the server.
@@ -70,13 +74,13 @@ func (g *Group) attempt(ctx context.Context, addr, path string, req, ans rpc.Mes
 // time already. Silence is counted in checks and not by the clock, so a stall of this machine counts only once.
 func (g *Group) watchServer(ctx context.Context, addr string, silence time.Duration) {
 	for ctx.Err() == nil && silence < g.cfg.AttemptTimeout {
-		switch c := g.awaitCheck(); {
-		case c.responded[addr]:
-			silence = 0
-		case c.canFailOver():
+		c := g.awaitCheck()
+		if c.canFailOver(addr) {
 			return
-		default:
-			silence += c.took
+		}
+		silence += c.took
+		if _, responded := c.ids[addr]; responded {
+			silence = 0
 		}
 	}
 }
@@ -90,7 +94,7 @@ func (g *Group) awaitCheck() *check {
 		<-running.done
 		return running
 	}
-	c := &check{took: took, done: make(chan struct{}), responded: map[string]bool{}, leaders: map[string]bool{}}
+	c := &check{took: took, done: make(chan struct{}), ids: map[string]string{}}
 	g.check = c
 	g.mu.Unlock()
 	g.runCheck(c)
@@ -114,11 +118,15 @@ func (g *Group) runCheck(c *check) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			c.responded[addr] = true
+			c.ids[addr] = status.GetAnsweredBy()
 			for _, m := range status.GetMembers() {
-				if m.GetLeader() {
-					c.leaders[m.GetClientAddress()] = true
-					g.AddEndpoints([]string{m.GetClientAddress()})
+				if !m.GetLeader() {
+					continue
+				}
+				c.knowsLeader = true
+				g.AddEndpoints([]string{m.GetClientAddress()})
+				if m.GetId() == status.GetAnsweredBy() && status.GetTerm() >= c.term {
+					c.leader, c.term = m.GetId(), status.GetTerm()
 				}
 			}
 		})

@@ -55,13 +55,14 @@ func TestWhenAnAttemptIsGivenUp(t *testing.T) {
 		wasSilent     bool
 		timeout, want time.Duration
 	}{
-		"another server leads":      {silent: []string{"a"}, hint: "b", want: 2 * time.Second},
-		"the others elect":          {silent: []string{"a"}, want: 2 * time.Second},
-		"it was silent earlier":     {silent: []string{"a"}, wasSilent: true, want: checkSilentAfter + checkTime},
-		"only this client is cut":   {silent: []string{"a"}, hint: "a", want: DefaultAttemptTimeout},
-		"nobody responds":           {silent: []string{"a", "b", "c"}, want: DefaultAttemptTimeout},
-		"only this request hangs":   {hint: "a", want: defaultLongestAttempt},
-		"the caller has set a time": {hint: "a", timeout: 3 * time.Second, want: 3 * time.Second},
+		"another server leads":        {silent: []string{"a"}, hint: "b", want: 2 * time.Second},
+		"it lives, but another leads": {hint: "b", want: 2 * time.Second},
+		"the others elect":            {silent: []string{"a"}, want: 2 * time.Second},
+		"it was silent earlier":       {silent: []string{"a"}, wasSilent: true, want: checkSilentAfter + checkTime},
+		"only this client is cut":     {silent: []string{"a"}, hint: "a", want: DefaultAttemptTimeout},
+		"nobody responds":             {silent: []string{"a", "b", "c"}, want: DefaultAttemptTimeout},
+		"only this request hangs":     {hint: "a", want: defaultLongestAttempt},
+		"the caller has set a time":   {hint: "a", timeout: 3 * time.Second, want: 3 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, g := newServers(t, c.timeout)
