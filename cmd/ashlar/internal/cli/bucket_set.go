@@ -140,7 +140,7 @@ func setAdopting(ctx context.Context, a *app.App, c *client.Client, bucket strin
 			return refusal
 		}
 		if unadopted, err = c.Bucket(ctx, bucket); err == nil && unadopted.Version != *expected {
-			err = protocol.Errorf(protocol.Changed, "the bucket's settings are at version %s, not %s", unadopted.Version, *expected)
+			err = protocol.Errorf(protocol.Changed, "the bucket's settings are at version %s, not %s; check them with `ashlar bucket show`, and try again", unadopted.Version, *expected)
 		}
 		return cmp.Or(err, refusal)
 	})
