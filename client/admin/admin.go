@@ -178,3 +178,8 @@ func (a *Client) CancelJob(ctx context.Context, id string) error {
 	_, err := call[pb.JobCancelAnswer](ctx, a, protocol.PathJobCancel, &pb.JobCancelRequest{Id: id})
 	return err
 }
+
+// Audit returns a page of the audit log.
+func (a *Client) Audit(ctx context.Context, q *pb.AuditRequest) (*pb.AuditAnswer, error) {
+	return call[pb.AuditAnswer](ctx, a, protocol.PathAudit, q)
+}

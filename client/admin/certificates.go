@@ -22,3 +22,9 @@ func (a *Client) RevokeCertificate(ctx context.Context, id protocol.ID) error {
 	_, err := call[pb.CertificateRevokeAnswer](ctx, a, protocol.PathCertificateRevoke, &pb.CertificateRevokeRequest{Id: id[:]})
 	return err
 }
+
+// HTTPSCertificate returns the certificates of the cluster's CAs. If q has a public key, the CA also signs a certificate
+// for a gateway's hosts.
+func (a *Client) HTTPSCertificate(ctx context.Context, q *pb.CertificateHttpsRequest) (*pb.CertificateHttpsAnswer, error) {
+	return call[pb.CertificateHttpsAnswer](ctx, a, protocol.PathCertificateHTTPS, q)
+}

@@ -69,9 +69,12 @@ func (a *Client) Key(ctx context.Context, id string) (*pb.KeyInfo, error) {
 
 // Keys iterates over all keys in the order of their ids. An error ends the iteration and comes with a
 // nil key.
-func (a *Client) Keys(ctx context.Context) iter.Seq2[*pb.KeyInfo, error] {
+func (a *Client) Keys(ctx context.Context) iter.Seq2[*pb.KeyInfo, error] { return a.KeysAfter(ctx, "") }
+
+// KeysAfter is Keys for the ids that sort after a given one.
+func (a *Client) KeysAfter(ctx context.Context, id string) iter.Seq2[*pb.KeyInfo, error] {
 	return func(yield func(*pb.KeyInfo, error) bool) {
-		q := &pb.KeyListRequest{}
+		q := &pb.KeyListRequest{After: id}
 		for {
 			ans, err := call[pb.KeyListAnswer](ctx, a, protocol.PathKeyList, q)
 			if err != nil {

@@ -14,10 +14,64 @@ type room struct {
 	may []string
 }
 
+const program = "cmd/ashlar/internal/"
+
+func withSDK(more ...string) []string { return append(more, "protocol/...", "client/...") }
+
+func inConsole(more ...string) []string {
+	return withSDK(append(more, program+"console/web", program+"bucketsetting", program+"report")...)
+}
+
 // rooms lists the folders of the tree. The first match counts, so inner folders come
 // before outer ones.
 var rooms = []room{
-	{"cmd", []string{"..."}},
+	// The command. Only cli knows all three products, and only main and the manual know cli.
+	{program + "cli", withSDK("blockserver/...", "metaserver/...", "cmd/backup", "cmd/inventory", program+"...")},
+	{program + "manual", withSDK(program+"app", program+"cli")},
+	{program + "app", withSDK(program+"config", program+"keyfile", program+"terminal")},
+	{program + "bench", withSDK("metaserver/authority", program+"bench/...", program+"keyfile")},
+	{program + "heal", withSDK("blockserver/store/...")},
+	{program + "replicate", withSDK(program+"heal", program+"transfer")},
+	{program + "transfer/localfs", withSDK(program+"app", program+"transfer/filter")},
+	{program + "transfer/filter", withSDK()},
+	{program + "transfer/location", withSDK()},
+	{program + "transfer", withSDK(program+"app", program+"terminal", program+"transfer/...")},
+	{program + "terminal", []string{"protocol"}},
+
+	// The server. It knows neither flags nor the terminal, and only its top serves the console.
+	{program + "server/machine", withSDK("blockserver/...", "metaserver/...", "cmd/backup", program+"apply", program+"server/lostlines", program+"server/peers")},
+	{program + "server/gateway", withSDK()},
+	{program + "server/peers", withSDK()},
+	{program + "server/systemd", withSDK(program + "server/lostlines")},
+	{program + "server/lostlines", nil},
+	{program + "server", withSDK("metaserver", program+"apply", program+"console", program+"console/overview", program+"console/web", program+"server/...")},
+
+	// The console. It knows nothing of the server, and its sections meet only in web.
+	{program + "console/web", withSDK()},
+	{program + "console/audit", inConsole()},
+	{program + "console/browse", inConsole(program+"query", program+"transfer")},
+	{program + "console/bucketsettings", inConsole(program + "apply")},
+	{program + "console/cluster", inConsole("metaserver", "metaserver/api/survival", "metaserver/dispatch/health", "metaserver/state", program+"replicate")},
+	{program + "console/explain", inConsole("metaserver/api", "metaserver/api/survival")},
+	{program + "console/keys", inConsole(program + "apply")},
+	{program + "console/overview", inConsole()},
+	{program + "console/consoletest", withSDK("integration/wait", program+"console/...")},
+	{program + "console", withSDK(program + "console/...")},
+
+	// What they share.
+	{program + "apply", withSDK("metaserver/api/findings", program+"bucketsetting", program+"config", program+"keyfile", program+"report", program+"spell")},
+	{program + "report", withSDK("metaserver/api/findings", "cmd/backup", "cmd/inventory")},
+	{program + "config", withSDK(program + "spell")},
+	{program + "bucketsetting", withSDK()},
+	{program + "keyfile", withSDK()},
+	{program + "query", withSDK()},
+	{program + "spell", nil},
+	{"cmd/ashlar/internal", nil},
+
+	{"cmd/ashlar", withSDK(program+"app", program+"cli")},
+	{"cmd/backup", withSDK("metaserver/...", "cmd/inventory")},
+	{"cmd/inventory", withSDK("blockserver/store/...")},
+	{"cmd", withSDK()},
 	{"integration", []string{"..."}},
 	{"client/embedded", []string{"protocol", "protocol/trust", "blockserver/...", "metaserver/..."}},
 	{"client/ashlartest", []string{"protocol", "client", "client/embedded", "metaserver/replica"}},
@@ -70,7 +124,7 @@ var owners = map[string][]string{
 	"github.com/zeebo/blake3":          {"protocol"},
 }
 
-// topLayer may import every package, and tests may import it.
+// topLayer may use every library, and tests may import it.
 var topLayer = []string{"cmd", "integration", "client/ashlartest", "client/embedded"}
 
 // testHelpers may be imported only by tests and by each other.

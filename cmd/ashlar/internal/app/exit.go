@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -55,11 +56,7 @@ type Unhealthy struct {
 
 // Error returns how many problems there are.
 func (u *Unhealthy) Error() string {
-	plural := "s"
-	if u.Warnings == 1 {
-		plural = ""
-	}
-	return fmt.Sprintf("something is wrong: %d critical, %d warning%s", u.Critical, u.Warnings, plural)
+	return fmt.Sprintf("something is wrong: %d critical, %s", u.Critical, text.Count(u.Warnings, "warning"))
 }
 
 // exits maps each kind of error to its exit code; other kinds are ExitFailed.

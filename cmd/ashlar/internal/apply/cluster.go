@@ -84,16 +84,6 @@ func planCluster(ctx context.Context, p *Plan, sdk *client.Client, list []wanted
 	return nil
 }
 
-func (c *cluster) workSettings(ctx context.Context) (*pb.WorkSettings, error) {
-	ans := &pb.WorkListAnswer{}
-	err := c.client.Ask(ctx, protocol.PathWorkList, &pb.WorkListRequest{Limit: 1}, ans)
-	return ans.GetSettings(), err
-}
-
-func (c *cluster) setWork(ctx context.Context, q *pb.WorkSetRequest) error {
-	return c.client.Ask(ctx, protocol.PathWorkSet, q, &pb.WorkSetAnswer{})
-}
-
 func (c *cluster) grace(ctx context.Context) (time.Duration, error) {
 	s, err := c.workSettings(ctx)
 	return time.Duration(s.GetGraceMs()) * time.Millisecond, err
@@ -202,4 +192,13 @@ func (c *cluster) refuseImpossible() string {
 		return fmt.Sprintf("the write quorum (%d) would be above the replication factor (%d); name both copies and quorum", quorum, copies)
 	}
 	return ""
+}
+
+func (c *cluster) workSettings(ctx context.Context) (*pb.WorkSettings, error) {
+	return admin.New(c.client).WorkSettings(ctx)
+}
+
+func (c *cluster) setWork(ctx context.Context, q *pb.WorkSetRequest) error {
+	_, err := admin.New(c.client).SetWork(ctx, q)
+	return err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -55,8 +56,9 @@ func findAuthorities(ctx context.Context, a *app.App) (authorities [][]byte, err
 	}
 	asking, cancel := context.WithTimeout(ctx, caTimeout)
 	defer cancel()
-	var ans pb.CertificateHttpsAnswer
-	err = askLeader(asking, a, protocol.PathCertificateHTTPS, &pb.CertificateHttpsRequest{}, &ans)
+	ans, err := askAdmin(asking, a, func(c *admin.Client) (*pb.CertificateHttpsAnswer, error) {
+		return c.HTTPSCertificate(asking, &pb.CertificateHttpsRequest{})
+	})
 	switch {
 	case err == nil:
 		return ans.GetAuthorities(), nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/pbversion"
@@ -61,8 +62,8 @@ func backUpIntoBlocks(ctx context.Context, a *app.App) error {
 	}
 	defer c.Close()
 	for q := (&pb.WorkBackupRequest{}); ; {
-		ans := &pb.WorkBackupAnswer{}
-		if err := c.Ask(ctx, protocol.PathWorkBackup, q, ans); err != nil {
+		ans, err := admin.New(c).Backup(ctx, q)
+		if err != nil {
 			return err
 		}
 		if ans.Failure != "" {

@@ -8,7 +8,6 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
-	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
 // withAdmin opens an operator's client, runs fn with it and closes it.
@@ -31,12 +30,11 @@ func withClient(cmd *cobra.Command, a *app.App, fn func(*client.Client) error) e
 	return fn(c)
 }
 
-// askLeader sends one request to the leader.
-func askLeader(ctx context.Context, a *app.App, path string, req, ans rpc.Message) error {
-	c, err := a.OpenClient(ctx)
-	if err != nil {
+// askAdmin is withAdmin for one request with a result.
+func askAdmin[T any](ctx context.Context, a *app.App, ask func(*admin.Client) (T, error)) (result T, err error) {
+	err = withAdmin(ctx, a, func(_ context.Context, c *admin.Client) (err error) {
+		result, err = ask(c)
 		return err
-	}
-	defer c.Close()
-	return c.Ask(ctx, path, req, ans)
+	})
+	return result, err
 }

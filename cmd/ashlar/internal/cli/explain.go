@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -37,8 +37,8 @@ func explainBlock(ctx context.Context, a *app.App, digits string, scan uint32) e
 	if err != nil {
 		return err
 	}
-	ans := &pb.ExplainAnswer{}
-	if err := askLeader(ctx, a, protocol.PathExplain, &pb.ExplainRequest{Hash: hash[:], ScanLimit: scan}, ans); err != nil {
+	ans, err := askAdmin(ctx, a, func(c *admin.Client) (*pb.ExplainAnswer, error) { return c.ExplainBlock(ctx, hash, scan) })
+	if err != nil {
 		return err
 	}
 	e := report.ExplanationOf(ans)

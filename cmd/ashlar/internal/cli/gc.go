@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
@@ -63,11 +64,11 @@ func gcCommand(a *app.App) *cobra.Command {
 
 // changeWorkSettings changes settings and prints the resulting ones.
 func changeWorkSettings(ctx context.Context, a *app.App, q *pb.WorkSetRequest) error {
-	ans := &pb.WorkSetAnswer{}
-	if err := askLeader(ctx, a, protocol.PathWorkSet, q, ans); err != nil {
+	settings, err := askAdmin(ctx, a, func(c *admin.Client) (*pb.WorkSettings, error) { return c.SetWork(ctx, q) })
+	if err != nil {
 		return err
 	}
-	s := report.WorkSettingsOf(ans.GetSettings())
+	s := report.WorkSettingsOf(settings)
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(s)
 	}
@@ -176,7 +177,7 @@ func printRetried(a *app.App, look string, classes ...string) error {
 }
 
 func retryWork(ctx context.Context, a *app.App, q *pb.WorkRetryRequest) error {
-	return askLeader(ctx, a, protocol.PathWorkRetry, q, &pb.WorkRetryAnswer{})
+	return withAdmin(ctx, a, func(ctx context.Context, c *admin.Client) error { return c.RetryWork(ctx, q) })
 }
 
 func gcPlanCommand(a *app.App) *cobra.Command {
@@ -184,8 +185,8 @@ func gcPlanCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "plan", Example: "  ashlar gc plan", Short: "Show what the leader would do next, without doing it", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ans := &pb.WorkPlanAnswer{}
-			if err := askLeader(cmd.Context(), a, protocol.PathWorkPlan, &pb.WorkPlanRequest{Limit: limit}, ans); err != nil {
+			ans, err := askAdmin(cmd.Context(), a, func(c *admin.Client) (*pb.WorkPlanAnswer, error) { return c.PlanWork(cmd.Context(), limit) })
+			if err != nil {
 				return err
 			}
 			p := report.PlanOf(ans)
@@ -240,11 +241,12 @@ func printGCStatus(ctx context.Context, a *app.App) error {
 	if err != nil {
 		return err
 	}
-	list, plan := &pb.WorkListAnswer{}, &pb.WorkPlanAnswer{}
-	if err := c.Ask(ctx, protocol.PathWorkList, &pb.WorkListRequest{Limit: 1}, list); err != nil {
+	list, err := admin.New(c).Work(ctx, &pb.WorkListRequest{Limit: 1})
+	if err != nil {
 		return err
 	}
-	if err := c.Ask(ctx, protocol.PathWorkPlan, &pb.WorkPlanRequest{}, plan); err != nil {
+	plan, err := admin.New(c).PlanWork(ctx, 0)
+	if err != nil {
 		return err
 	}
 	s, settings, p := report.StatusOf(status), report.WorkSettingsOf(list.GetSettings()), report.PlanOf(plan)

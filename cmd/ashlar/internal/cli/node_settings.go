@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
@@ -60,13 +61,9 @@ func changeNodeSettings(ctx context.Context, a *app.App, q *pb.WorkSetRequest, c
 	defer c.Close()
 	var s *pb.WorkSettings
 	if changes {
-		ans := &pb.WorkSetAnswer{}
-		err = c.Ask(ctx, protocol.PathWorkSet, q, ans)
-		s = ans.GetSettings()
+		s, err = admin.New(c).SetWork(ctx, q)
 	} else {
-		ans := &pb.WorkListAnswer{}
-		err = c.Ask(ctx, protocol.PathWorkList, &pb.WorkListRequest{Limit: 1}, ans)
-		s = ans.GetSettings()
+		s, err = admin.New(c).WorkSettings(ctx)
 	}
 	if err != nil {
 		return err

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
-	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -56,8 +56,8 @@ func resyncListCommand(a *app.App) *cobra.Command {
 }
 
 func listWork(ctx context.Context, a *app.App, q *pb.WorkListRequest) error {
-	ans := &pb.WorkListAnswer{}
-	if err := askLeader(ctx, a, protocol.PathWorkList, q, ans); err != nil {
+	ans, err := askAdmin(ctx, a, func(c *admin.Client) (*pb.WorkListAnswer, error) { return c.Work(ctx, q) })
+	if err != nil {
 		return err
 	}
 	work := report.WorkOf(ans.GetRows())

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -54,8 +55,8 @@ func completeHash(ctx context.Context, a *app.App, digits string) (protocol.Hash
 
 // findExistingHashes searches the block records. lowest is the first hash that begins with digits.
 func findExistingHashes(ctx context.Context, c *client.Client, digits string, lowest protocol.Hash) (found []string, err error) {
-	list := &pb.BlockListAnswer{}
-	if err := c.Ask(ctx, protocol.PathBlockList, &pb.BlockListRequest{After: hashBefore(lowest), Limit: maxCandidates}, list); err != nil {
+	list, err := admin.New(c).Blocks(ctx, &pb.BlockListRequest{After: hashBefore(lowest), Limit: maxCandidates})
+	if err != nil {
 		return nil, err
 	}
 	for _, b := range list.GetBlocks() {

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/metaserver/api/findings"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // noteChangedCode says what follows from a new erasure code, or from its end. It ignores errors, because the settings are
@@ -27,9 +27,8 @@ func noteChangedCode(ctx context.Context, a *app.App, c *client.Client, b client
 		if findings.FitOf(b.Code, status.GetNodes()).Nodes == b.Code.Pieces() {
 			a.Screen.Notef("ashlar: warning: the erasure code %s needs all %d blockservers; with one more, the pieces of a lost one could be rebuilt at once", b.Code, b.Code.Pieces())
 		}
-		var work pb.WorkListAnswer
-		if c.Ask(ctx, protocol.PathWorkList, &pb.WorkListRequest{Limit: 1}, &work) == nil {
-			wait := time.Duration(work.GetSettings().GetCodeAfterMs()) * time.Millisecond
+		if work, err := admin.New(c).WorkSettings(ctx); err == nil {
+			wait := time.Duration(work.GetCodeAfterMs()) * time.Millisecond
 			a.Screen.Notef("blocks are erasure coded after %s (`ashlar gc set --code-after`); until then, the cluster's replication factor %d applies", text.Duration(wait), status.GetRedundancy())
 		}
 	}

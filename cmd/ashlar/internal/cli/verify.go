@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/inventory"
@@ -90,8 +91,7 @@ func reportUnfitPieces(ctx context.Context, a *app.App, c *client.Client, findin
 		if f.What != inventory.OtherForm {
 			continue
 		}
-		q := &pb.ReportRequest{Hash: f.Hash[:], Node: uint32(f.Node), Cause: uint32(protocol.HashMismatch)}
-		if err := c.Ask(ctx, protocol.PathReport, q, &pb.ReportAnswer{}); err != nil {
+		if err := admin.New(c).ReportCopy(ctx, f.Hash, f.Node, protocol.HashMismatch); err != nil {
 			a.Screen.Notef("could not report the pieces that do not fit their parity to the leader; run verify again: %v", err)
 			return
 		}
@@ -124,11 +124,11 @@ func closeNodes(nodes map[protocol.NodeID]inventory.Source) {
 
 func recordsOf(c *client.Client) inventory.Records {
 	return func(ctx context.Context, after protocol.Hash) (*pb.BlockListAnswer, error) {
-		q, ans := &pb.BlockListRequest{}, &pb.BlockListAnswer{}
+		q := &pb.BlockListRequest{}
 		if !after.IsZero() {
 			q.After = after[:]
 		}
-		return ans, c.Ask(ctx, protocol.PathBlockList, q, ans)
+		return admin.New(c).Blocks(ctx, q)
 	}
 }
 

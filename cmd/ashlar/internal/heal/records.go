@@ -7,13 +7,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 const (
-	// The pauses between two looks at the metadata grow from firstPause to lastPause.
+	// The pauses between two polls of the metadata grow from firstPause to lastPause.
 	firstPause = 20 * time.Millisecond
 	lastPause  = time.Second
 	// reportPatience is how long the leader may take to believe one more report.
@@ -27,8 +28,7 @@ type copyAt struct {
 }
 
 func (h *healer) readRecord(ctx context.Context, hash protocol.Hash) (*pb.BlockInfoAnswer, error) {
-	var info pb.BlockInfoAnswer
-	return &info, h.Cluster.Ask(ctx, protocol.PathBlockInfo, &pb.BlockInfoRequest{Hash: hash[:]}, &info)
+	return admin.New(h.Cluster).Block(ctx, hash)
 }
 
 // dismissReadable takes out the blocks that their stripes give, or whose first read has met a busy node.
@@ -106,7 +106,7 @@ func (h *healer) reportIfGone(ctx context.Context, c copyAt) (done bool, err err
 	case cause != protocol.NotFound && cause != protocol.Quarantined && cause != protocol.Corrupt && cause != protocol.Disk:
 		return true, nil // the file is good, or its node is away, and then the leader does not rely on it
 	}
-	return false, h.Cluster.Ask(ctx, protocol.PathReport, &pb.ReportRequest{Hash: c.hash[:], Node: uint32(c.node), Cause: uint32(cause)}, &pb.ReportAnswer{})
+	return false, admin.New(h.Cluster).ReportCopy(ctx, c.hash, c.node, cause)
 }
 
 // awaitProtection waits until the mended blocks have their copies, or a whole stripe.
@@ -204,7 +204,8 @@ func (f fleet) strength(info *pb.BlockInfoAnswer) (strength int) {
 // await asks again and again whether items are done. It returns those that are left when none has become done for the time of patience.
 func await[T any](ctx context.Context, items []T, patience time.Duration, isDone func(context.Context, T) (bool, error)) ([]T, error) {
 	advanced := time.Now()
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+	backoff := sleep.Backoff{First: firstPause, Max: lastPause}
+	for polls := 0; ; polls++ {
 		var mu sync.Mutex
 		var left []T
 		err := forEach(ctx, items, func(ctx context.Context, item T) error {
@@ -222,7 +223,7 @@ func await[T any](ctx context.Context, items []T, patience time.Duration, isDone
 		if items = left; err != nil || len(left) == 0 || time.Since(advanced) >= patience {
 			return left, err
 		}
-		if !sleep.For(ctx, pause) {
+		if !backoff.Wait(ctx, polls) {
 			return left, canceled(ctx)
 		}
 	}

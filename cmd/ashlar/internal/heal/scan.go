@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -25,8 +26,8 @@ func (h *healer) scan(ctx context.Context) error {
 	r := h.newRound()
 	for _, q := range h.listRequests() {
 		for more := true; more; {
-			var ans pb.ContentsAnswer
-			if err := h.Cluster.Ask(ctx, protocol.PathContents, q, &ans); protocol.KindOf(err) == protocol.NotFound {
+			ans, err := admin.New(h.Cluster).Contents(ctx, q)
+			if protocol.KindOf(err) == protocol.NotFound {
 				return protocol.Errorf(protocol.Unsupported, "the leader runs a release that cannot list the blocks of objects; upgrade the metaservers")
 			} else if err != nil {
 				return err

@@ -85,8 +85,8 @@ func (k *keyCopy) checkNotRestored(ctx context.Context, source following) error 
 }
 
 func (k *keyCopy) askSource(ctx context.Context, q *pb.KeyExportRequest) (*pb.KeyExportAnswer, error) {
-	ans := &pb.KeyExportAnswer{}
-	return ans, atSource(k.Source.Ask(ctx, protocol.PathKeyExport, q, ans))
+	ans, err := admin.New(k.Source).ExportKeys(ctx, q)
+	return ans, atSource(err)
 }
 
 // listKeys passes the source's valid or revoked keys to fn. The buckets wait for it, so it ends whatever the source sends.
@@ -149,7 +149,7 @@ func (k *keyCopy) copyKey(ctx context.Context, key *pb.KeyInfo) error {
 
 func (k *keyCopy) store(ctx context.Context, s *pb.StandbyKey, secret string) error {
 	s.Source = k.source[:]
-	return k.Target.Ask(ctx, protocol.PathKeyStandby, &pb.KeyStandbyRequest{Standby: s, Secret: secret}, &pb.KeyStandbyAnswer{})
+	return admin.New(k.Target).SetStandbyKey(ctx, &pb.KeyStandbyRequest{Standby: s, Secret: secret})
 }
 
 // followRevocations is for keys that are valid here since an earlier failover. A revocation opens nothing, so it does not
@@ -181,8 +181,8 @@ func (k *keyCopy) followRevocations(ctx context.Context, rejoined client.Version
 				return err
 			}
 		}
-		var ans pb.KeyPromoteAnswer
-		if err := k.Target.Ask(ctx, protocol.PathKeyPromote, &pb.KeyPromoteRequest{Id: id, Rejoined: pbversion.To(rejoined)}, &ans); err != nil {
+		ans, err := admin.New(k.Target).PromoteKey(ctx, &pb.KeyPromoteRequest{Id: id, Rejoined: pbversion.To(rejoined)})
+		if err != nil {
 			return err
 		}
 		if ans.GetOutcome() == protocol.KeyKept {
@@ -195,8 +195,8 @@ func (k *keyCopy) followRevocations(ctx context.Context, rejoined client.Version
 func readStandbyKeys(ctx context.Context, target *client.Client) (map[string]*pb.StandbyKey, error) {
 	keys := map[string]*pb.StandbyKey{}
 	for q := (&pb.KeyStandbyListRequest{}); ; {
-		var ans pb.KeyStandbyListAnswer
-		if err := target.Ask(ctx, protocol.PathKeyStandbyList, q, &ans); err != nil {
+		ans, err := admin.New(target).StandbyKeys(ctx, q)
+		if err != nil {
 			return nil, err
 		}
 		for _, s := range ans.GetKeys() {
@@ -211,15 +211,15 @@ func readStandbyKeys(ctx context.Context, target *client.Client) (map[string]*pb
 
 // hasStandbyKeys reports whether the first page of the target's standby keys has one of the source. It only chooses a note.
 func (r *replicator) hasStandbyKeys(ctx context.Context) bool {
-	var ans pb.KeyStandbyListAnswer
 	source := r.Source.Cluster()
-	return r.Target.Ask(ctx, protocol.PathKeyStandbyList, &pb.KeyStandbyListRequest{}, &ans) == nil &&
+	ans, err := admin.New(r.Target).StandbyKeys(ctx, &pb.KeyStandbyListRequest{})
+	return err == nil &&
 		slices.ContainsFunc(ans.GetKeys(), func(s *pb.StandbyKey) bool { return bytes.Equal(s.GetSource(), source[:]) })
 }
 
 func forgetStandbyKey(ctx context.Context, target *client.Client, id string) error {
 	q := &pb.KeyStandbyRequest{Standby: &pb.StandbyKey{Key: &pb.KeyInfo{Id: id}}, Remove: true}
-	return target.Ask(ctx, protocol.PathKeyStandby, q, &pb.KeyStandbyAnswer{})
+	return admin.New(target).SetStandbyKey(ctx, q)
 }
 
 // More outcomes of a key, beside those of package protocol.
@@ -299,8 +299,7 @@ func findUnsentKeys(ctx context.Context, c *client.Client) (map[string]bool, err
 // promoteKey replaces a key of the target only if that has not changed since the version rejoined.
 func (p Promoter) promoteKey(ctx context.Context, key *pb.KeyInfo, rejoined client.Version) KeyPromotion {
 	done := KeyPromotion{ID: key.GetId(), Name: key.GetName()}
-	var ans pb.KeyPromoteAnswer
-	err := p.Target.Ask(ctx, protocol.PathKeyPromote, &pb.KeyPromoteRequest{Id: done.ID, Rejoined: pbversion.To(rejoined), Overwrite: p.Overwrite, DryRun: p.DryRun}, &ans)
+	ans, err := admin.New(p.Target).PromoteKey(ctx, &pb.KeyPromoteRequest{Id: done.ID, Rejoined: pbversion.To(rejoined), Overwrite: p.Overwrite, DryRun: p.DryRun})
 	if done.Outcome = ans.GetOutcome(); err == nil && !p.DryRun && done.Outcome != protocol.KeyKept {
 		err = forgetStandbyKey(ctx, p.Target, done.ID)
 	}

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -46,8 +46,7 @@ func isLasting(err error) bool {
 
 // pauseAfter returns the pause after that many failures in a row. Its random part sets two runs apart.
 func (r *replicator) pauseAfter(failures int) time.Duration {
-	longest := r.Pause << min(failures, maxPauseDoublings)
-	return longest - rand.N(longest/2+1)
+	return sleep.Backoff{First: r.Pause, Max: r.Pause << maxPauseDoublings, Jitter: true}.Pause(failures)
 }
 
 // watchProgress runs work, and cancels it if it has not called progress for the time stall.

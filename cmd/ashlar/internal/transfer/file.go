@@ -56,7 +56,8 @@ type File struct {
 // ErrChanging. An attempt whose outcome is unknown is repeated unless f.Once forbids it.
 func PutFile(ctx context.Context, c *client.Client, p *terminal.Progress, f File) (client.Object, error) {
 	done := p.CountPart()
-	for n, pause := 1, changePause; ; n, pause = n+1, pause*2 {
+	backoff := sleep.Backoff{First: changePause}
+	for n := 1; ; n++ {
 		last := n == maxReadings
 		object, err := f.putOnce(ctx, c, done, last)
 		switch {
@@ -65,7 +66,7 @@ func PutFile(ctx context.Context, c *client.Client, p *terminal.Progress, f File
 		case last:
 			return object, fmt.Errorf("%w: it was read %d times, and nothing of that was stored; copy it when nobody writes to it", ErrChanging, n)
 		}
-		if !sleep.For(ctx, pause) {
+		if !backoff.Wait(ctx, n-1) {
 			return object, context.Cause(ctx)
 		}
 	}

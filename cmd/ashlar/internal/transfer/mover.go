@@ -234,12 +234,13 @@ func (m *mover) noteLoss(name, what string) {
 // retry repeats do until it succeeds, fails in a way that will not pass, or was tried
 // maxAttempts times.
 func retry(ctx context.Context, do func() error) error {
-	for n, pause := 1, firstPause; ; n, pause = n+1, pause*2 {
+	backoff := sleep.Backoff{First: firstPause}
+	for n := 1; ; n++ {
 		err := do()
 		if err == nil || n == maxAttempts || !isTemporary(err) || ctx.Err() != nil {
 			return err
 		}
-		if !sleep.For(ctx, pause) {
+		if !backoff.Wait(ctx, n-1) {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol"
@@ -84,8 +85,7 @@ func (v *view) read(r *web.Request) error {
 		return err
 	}
 	log := reader{filter: q, keep: v.Filter.keeps, ask: func(q *pb.AuditRequest) (*pb.AuditAnswer, error) {
-		ans := &pb.AuditAnswer{}
-		return ans, r.Client.Ask(r.Context(), protocol.PathAudit, q, ans)
+		return admin.New(r.Client).Audit(r.Context(), q)
 	}}
 	rows, next, err := log.readBefore(end, web.PageRows)
 	if err != nil {

@@ -18,7 +18,7 @@ type plainSetting struct{ bucketsetting.Setting }
 func (s plainSetting) save(r *web.Request) error {
 	var change client.BucketChange
 	if err := s.ParseFlag(s.readValue(r), &change); err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "%s is %s", s.Label, err.Error())
+		return protocol.Errorf(protocol.InvalidArgument, "%s must be %s", s.Label, err.Error())
 	}
 	change.AcceptZoneLoss = s.Name == "code" && r.PostFormValue("accept-zone-loss") != ""
 	if isIrreversible(change) {

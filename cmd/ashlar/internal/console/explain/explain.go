@@ -12,10 +12,10 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 //go:embed templates assets
@@ -55,7 +55,6 @@ func search(r *web.Request) error {
 const skipScan = 1
 
 func askLeader(ctx context.Context, c *client.Client, hash protocol.Hash, scan uint32) (report.Explanation, error) {
-	ans := &pb.ExplainAnswer{}
-	err := c.Ask(ctx, protocol.PathExplain, &pb.ExplainRequest{Hash: hash[:], ScanLimit: scan}, ans)
+	ans, err := admin.New(c).ExplainBlock(ctx, hash, scan)
 	return report.ExplanationOf(ans), err
 }

@@ -53,7 +53,7 @@ func editKey(r *web.Request) error {
 		return err
 	}
 	if *q.Owner, err = bucketsetting.ParseOwner(readTrimmed(r, "owner")); err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "the owner is %w", err)
+		return protocol.Errorf(protocol.InvalidArgument, "the owner must be %w", err)
 	}
 	// Another text would cancel the key's jobs, even if only its white space differs.
 	if policy := readPolicy(r); apply.PolicyText(policy) != apply.PolicyText(k.Policy) {

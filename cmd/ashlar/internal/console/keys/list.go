@@ -6,9 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
-	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 type listView struct {
@@ -38,19 +37,12 @@ func listKeys(r *web.Request) error {
 // findKeys iterates over the keys that match a text. It reads at most protocol.MaxKeys.
 func findKeys(r *web.Request, text, after string) iter.Seq2[key, error] {
 	return func(yield func(key, error) bool) {
-		for q := (&pb.KeyListRequest{After: after}); ; {
-			ans := &pb.KeyListAnswer{}
-			if err := r.Client.Ask(r.Context(), protocol.PathKeyList, q, ans); err != nil {
+		for info, err := range admin.New(r.Client).KeysAfter(r.Context(), after) {
+			if err != nil {
 				yield(key{}, err)
 				return
 			}
-			for _, info := range ans.GetKeys() {
-				q.After = info.GetId()
-				if k := describeKey(r, info); k.matches(text) && !yield(k, nil) {
-					return
-				}
-			}
-			if !ans.GetMore() {
+			if k := describeKey(r, info); k.matches(text) && !yield(k, nil) {
 				return
 			}
 		}

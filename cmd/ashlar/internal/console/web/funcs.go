@@ -21,7 +21,7 @@ import (
 func (s *Server) templateFuncs() template.FuncMap {
 	return template.FuncMap{
 		"asset": s.assets.url, "icon": icon, "name": formatName, "prose": formatProse, "sentence": Sentence, "visible": makeVisible,
-		"duration": formatDuration, "dict": makeDict, "meter": meter, "progress": progress,
+		"duration": text.Age, "dict": makeDict, "meter": meter, "progress": progress,
 		"bytes":   func(n any) string { return text.Size(uint64(max(0, number(n)))) },
 		"count":   formatCount,
 		"plural":  formatPlural,
@@ -54,15 +54,8 @@ func number(n any) float64 { return reflect.ValueOf(n).Convert(reflect.TypeFor[f
 
 func formatCount(n any) string { return humanize.Commaf(math.Round(number(n))) }
 
-func formatPlural(n any, thing string) string {
-	switch stem, endsInY := strings.CutSuffix(thing, "y"); {
-	case number(n) == 1:
-	case endsInY && strings.TrimRight(stem, "aeou") == stem:
-		thing = stem + "ies"
-	default:
-		thing += "s"
-	}
-	return formatCount(n) + " " + thing
+func formatPlural(n any, noun string) string {
+	return formatCount(n) + " " + text.Plural(int64(math.Round(number(n))), noun)
 }
 
 func percent(part, whole any) float64 {
@@ -95,42 +88,26 @@ func icon(name string) template.HTML {
 	return template.HTML(`<svg class="icon" aria-hidden="true"><use href="/assets/icons.svg#` + template.HTMLEscapeString(name) + `"/></svg>`)
 }
 
-// formatDuration rounds to the unit that people would use.
-func formatDuration(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d < time.Second:
-		return fmt.Sprintf("%d ms", d.Milliseconds())
-	case d < time.Minute:
-		return fmt.Sprintf("%.0f s", d.Seconds())
-	case d < time.Hour:
-		return fmt.Sprintf("%.0f min", d.Minutes())
-	case d < 2*day && d != day:
-		return fmt.Sprintf("%.0f h", d.Hours())
-	}
-	return formatPlural(math.Round(float64(d)/float64(day)), "day")
-}
-
 // formatTime takes a time.Time or Unix milliseconds.
 func formatTime(value any, now time.Time) template.HTML {
 	t, isTime := value.(time.Time)
 	if !isTime && number(value) != 0 {
 		t = time.UnixMilli(int64(number(value)))
 	}
-	var text string
+	var shown string
 	switch age := now.Sub(t); {
 	case t.IsZero():
 		return "never"
 	case age.Abs() > 30*24*time.Hour:
-		text = t.UTC().Format("2 Jan 2006")
+		shown = t.UTC().Format("2 Jan 2006")
 	case age.Abs() < 5*time.Second:
-		text = "just now"
+		shown = "just now"
 	case age < 0:
-		text = "in " + formatDuration(-age)
+		shown = "in " + text.Age(-age)
 	default:
-		text = formatDuration(age) + " ago"
+		shown = text.Age(age) + " ago"
 	}
-	return template.HTML(fmt.Sprintf(`<time datetime="%s" title="%s UTC">%s</time>`, t.UTC().Format(time.RFC3339), t.UTC().Format(time.DateTime), text))
+	return template.HTML(fmt.Sprintf(`<time datetime="%s" title="%s UTC">%s</time>`, t.UTC().Format(time.RFC3339), t.UTC().Format(time.DateTime), shown))
 }
 
 // formatName shows a user's text so that it cannot change the direction of what is around it.

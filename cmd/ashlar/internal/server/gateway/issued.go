@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -106,8 +107,7 @@ func (c *IssuedCertificate) keep(ctx context.Context, cluster *client.Client) (s
 func (c *IssuedCertificate) update(ctx context.Context, cluster *client.Client) error {
 	asking, cancel := context.WithTimeout(ctx, issueTimeout)
 	defer cancel()
-	var trusted pb.CertificateHttpsAnswer
-	err := cluster.Ask(asking, protocol.PathCertificateHTTPS, &pb.CertificateHttpsRequest{}, &trusted)
+	trusted, err := admin.New(cluster).HTTPSCertificate(asking, &pb.CertificateHttpsRequest{})
 	// Without an answer, only the age counts. An outage of the cluster is no news about a young certificate.
 	if !c.isDue(trusted.GetAuthorities(), time.Now()) {
 		return nil
@@ -157,8 +157,8 @@ func (c *IssuedCertificate) renew(ctx context.Context, cluster *client.Client) e
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	var ans pb.CertificateHttpsAnswer
-	if err := cluster.Ask(ctx, protocol.PathCertificateHTTPS, &pb.CertificateHttpsRequest{Key: public, Hosts: c.hosts}, &ans); err != nil {
+	ans, err := admin.New(cluster).HTTPSCertificate(ctx, &pb.CertificateHttpsRequest{Key: public, Hosts: c.hosts})
+	if err != nil {
 		return err
 	}
 	text := slices.Concat(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ans.GetCertificate()}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))

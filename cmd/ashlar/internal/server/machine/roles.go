@@ -38,7 +38,8 @@ const (
 // keepRunning runs a role on a disk until ctx ends or run returns nil. After a failure it starts
 // the role again, because the disk may have got free space, or be mounted again.
 func (m *Machine) keepRunning(ctx context.Context, d *disk, role string, run func(context.Context, *disk) error) {
-	for pause := firstRestart; ; pause = min(2*pause, lastRestart) {
+	backoff := sleep.Backoff{First: firstRestart, Max: lastRestart}
+	for restarts := 0; ; restarts++ {
 		began := time.Now()
 		err := d.check()
 		if err == nil {
@@ -56,9 +57,9 @@ func (m *Machine) keepRunning(ctx context.Context, d *disk, role string, run fun
 		}
 		m.noteTrouble(part{d.id, role}, err)
 		if time.Since(began) > lastRestart {
-			pause = firstRestart
+			restarts = 0
 		}
-		if err == nil || protocol.KindOf(err) == protocol.Removed || !sleep.For(ctx, pause) {
+		if err == nil || protocol.KindOf(err) == protocol.Removed || !backoff.Wait(ctx, restarts) {
 			return
 		}
 	}

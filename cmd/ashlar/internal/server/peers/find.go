@@ -28,7 +28,8 @@ func (p *Port) Find(ctx context.Context) (*Invitation, error) {
 	defer p.empty.Store(false)
 	var said string
 	var saidAt time.Time
-	for pause := shortestPause; ; pause = min(2*pause, longestPause) {
+	backoff := sleep.Backoff{First: shortestPause, Max: longestPause}
+	for round := 0; ; round++ {
 		next := decide(p.cfg, p.askAll(ctx))
 		if next.found && ctx.Err() == nil {
 			p.cfg.Logger.Info("founds the cluster, because all peers are empty", "peers", p.cfg.Peers)
@@ -51,7 +52,7 @@ func (p *Port) Find(ctx context.Context) (*Invitation, error) {
 			said, saidAt = why, time.Now()
 			p.cfg.Logger.Warn("waits for its peers", "why", why)
 		}
-		if !sleep.For(ctx, pause) {
+		if !backoff.Wait(ctx, round) {
 			return nil, ctx.Err()
 		}
 	}
