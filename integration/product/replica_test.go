@@ -208,6 +208,10 @@ func (c copied) explain() (hasCause bool) {
 	if c.before != nil && (c.source == nil || c.source.born != c.before.born && !c.startsOver) || c.hasOtherOwner() {
 		return true
 	}
+	if c.source != nil && c.got == nil {
+		_, isInTrash := c.w.standby.deleted[c.source.name]
+		return isInTrash
+	}
 	for name, v := range c.source.all {
 		if id := c.source.identify(name, v); c.w.reinserted[id] && c.got.find(id) == nil {
 			c.w.reported[id] = true

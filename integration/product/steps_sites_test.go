@@ -129,6 +129,10 @@ func (w *world) catchUp(purges bool) bool {
 		flags = append(flags, "--rejoin", w.rejoin)
 	}
 	for _, name := range named {
+		if _, isInTrash := w.standby.deleted[name]; isInTrash {
+			w.standby.run("trash", "empty", name)
+			delete(w.standby.deleted, name)
+		}
 		if source, copy := w.active.buckets[name], w.standby.buckets[name]; source != nil && copy != nil && source.owner != copy.owner {
 			w.replicate(w.fullKey, flags...) // It must refuse that one.
 			w.standby.run("bucket", "set", name, "--owner", source.owner)

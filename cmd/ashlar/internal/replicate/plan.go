@@ -196,9 +196,8 @@ func (b *bucket) prepareTarget(ctx context.Context) error {
 		change.TrashKeep = &b.Trash
 	}
 	if b.absent {
-		_, err = b.Target.CreateBucket(ctx, b.name, change)
 		b.absent = false
-		return err
+		return b.createTarget(ctx, change)
 	}
 	if target.State != client.BucketCreated {
 		if err := s3.Adopt(ctx, b.Target, b.name); err != nil {
@@ -207,6 +206,17 @@ func (b *bucket) prepareTarget(ctx context.Context) error {
 	}
 	if change != (client.BucketChange{}) {
 		_, err = b.Target.SetBucket(ctx, b.name, change)
+	}
+	return err
+}
+
+// createTarget tells a bucket that another run has just created from a name that a deleted bucket's trash holds.
+func (b *bucket) createTarget(ctx context.Context, change client.BucketChange) error {
+	_, err := b.Target.CreateBucket(ctx, b.name, change)
+	if errors.Is(err, client.ErrBucketExists) {
+		if now, failed := b.Target.Bucket(ctx, b.name); failed == nil && now.State == client.BucketAbsent {
+			return refuse("the trash of a bucket %s that was deleted here still has a tenant's objects; exclude it, or run `ashlar trash empty %[1]s` here", b.name)
+		}
 	}
 	return err
 }

@@ -40,6 +40,7 @@ func TestNothingIsLeftOutInSilence(t *testing.T) {
 	s.with("settings come back", plain, testSettingsComeBack)
 	s.with("deleted after failover", plain, testRejoinNamesDeletedBucket)
 	s.with("name reused", client.BucketChange{Owner: new("finance")}, testNameReusedAfterFailover)
+	s.with("name in the trash", plain, testNameHeldByTrash)
 	s.with("dormant name reused", client.BucketChange{Owner: new("finance")}, testNameReusedAtSource)
 	s.with("never carried", plain, testFailBackFromEarlierRelease)
 	s.with("tenants", client.BucketChange{Owner: new("finance")}, testOtherOwners)
@@ -344,6 +345,16 @@ func testNameReusedAfterFailover(s *sites) {
 		s.Errorf("%+v", done)
 	}
 	s.expect(s.source, "b", "of web")
+}
+
+func testNameHeldByTrash(s *sites) {
+	s.check(s.target.CreateBucket(s.Context(), s.bucket, client.BucketChange{Owner: new("web"), TrashKeep: new(time.Hour)}))
+	s.put(s.target, "a", "of web")
+	s.must(s.target.Delete(s.Context(), s.bucket, "a"))
+	s.check(s.target.DeleteBucket(s.Context(), s.bucket))
+	if r := s.try(Config{}); !strings.Contains(r.Error, "exclude it, or run `ashlar trash empty") {
+		s.Errorf("%+v", r)
+	}
 }
 
 func testNameReusedAtSource(s *sites) {
