@@ -56,12 +56,12 @@ func findAuthorities(ctx context.Context, a *app.App) (authorities [][]byte, err
 	}
 	asking, cancel := context.WithTimeout(ctx, caTimeout)
 	defer cancel()
-	ans, err := askAdmin(asking, a, func(c *admin.Client) (*pb.CertificateHttpsAnswer, error) {
+	resp, err := askAdmin(asking, a, func(c *admin.Client) (*pb.CertificateHttpsAnswer, error) {
 		return c.HTTPSCertificate(asking, &pb.CertificateHttpsRequest{})
 	})
 	switch {
 	case err == nil:
-		return ans.GetAuthorities(), nil
+		return resp.GetAuthorities(), nil
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case protocol.KindOf(err) != protocol.Unsupported:

@@ -62,22 +62,22 @@ func backUpIntoBlocks(ctx context.Context, a *app.App) error {
 	}
 	defer c.Close()
 	for q := (&pb.WorkBackupRequest{}); ; {
-		ans, err := admin.New(c).Backup(ctx, q)
+		resp, err := admin.New(c).Backup(ctx, q)
 		if err != nil {
 			return err
 		}
-		if ans.Failure != "" {
-			return protocol.Errorf(protocol.Unavailable, "the leader could not back up the metadata: %s; run `ashlar doctor`, then try again", ans.Failure)
+		if resp.Failure != "" {
+			return protocol.Errorf(protocol.Unavailable, "the leader could not back up the metadata: %s; run `ashlar doctor`, then try again", resp.Failure)
 		}
-		if ans.Backup != nil {
-			version := pbversion.From(ans.Backup).String()
+		if resp.Backup != nil {
+			version := pbversion.From(resp.Backup).String()
 			if a.Screen.JSON {
 				return a.Screen.PrintJSON(map[string]any{"version": version})
 			}
 			a.Screen.Printf("backed up the metadata of version %s into the cluster's blocks\n", version)
 			return nil
 		}
-		if q.Asked = ans.Asked; !sleep.For(ctx, backupPoll) {
+		if q.Asked = resp.Asked; !sleep.For(ctx, backupPoll) {
 			return ctx.Err()
 		}
 	}

@@ -37,13 +37,13 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				ans, err := c.SetRedundancy(ctx, q)
+				resp, err := c.SetRedundancy(ctx, q)
 				if protocol.KindOf(err) == protocol.NotFound {
 					return protocol.Errorf(protocol.Unsupported, "the leading metaserver is too old to change the replication factor; upgrade all metaservers")
 				} else if err != nil {
 					return err
 				}
-				return printRedundancy(a, ans)
+				return printRedundancy(a, resp)
 			})
 		},
 	}
@@ -63,12 +63,12 @@ func parseNumberOrAuto(cmd *cobra.Command, flag, text string) (number uint32, au
 	return number, number == 0, nil
 }
 
-func printRedundancy(a *app.App, ans *pb.ClusterSetAnswer) error {
-	before, after := ans.GetBefore(), ans.GetAfter()
+func printRedundancy(a *app.App, resp *pb.ClusterSetAnswer) error {
+	before, after := resp.GetBefore(), resp.GetAfter()
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(map[string]any{
 			"redundancy": after.GetRedundancy(), "auto_redundancy": after.GetAutoRedundancy(),
-			"quorum": after.GetQuorum(), "auto_quorum": after.GetAutoQuorum(), "quorum_zones": after.GetQuorumZones(), "sweep": ans.GetSweep(),
+			"quorum": after.GetQuorum(), "auto_quorum": after.GetAutoQuorum(), "quorum_zones": after.GetQuorumZones(), "sweep": resp.GetSweep(),
 		})
 	}
 	quorum := numberOrAutoText(after.GetQuorum(), after.GetAutoQuorum())
@@ -77,8 +77,8 @@ func printRedundancy(a *app.App, ans *pb.ClusterSetAnswer) error {
 	}
 	err := a.Screen.PrintTable([][]string{{"replication factor", numberOrAutoText(after.GetRedundancy(), after.GetAutoRedundancy())}, {"write quorum", quorum}})
 	noteLowerRedundancy(a, before, after)
-	if ans.GetSweep() > 0 && before.GetRedundancy() != after.GetRedundancy() {
-		a.Screen.Notef("existing blocks gain or lose copies in the background; `ashlar job show sweep-%d` shows the progress", ans.GetSweep())
+	if resp.GetSweep() > 0 && before.GetRedundancy() != after.GetRedundancy() {
+		a.Screen.Notef("existing blocks gain or lose copies in the background; `ashlar job show sweep-%d` shows the progress", resp.GetSweep())
 	}
 	return err
 }

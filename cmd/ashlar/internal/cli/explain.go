@@ -37,11 +37,11 @@ func explainBlock(ctx context.Context, a *app.App, digits string, scan uint32) e
 	if err != nil {
 		return err
 	}
-	ans, err := askAdmin(ctx, a, func(c *admin.Client) (*pb.ExplainAnswer, error) { return c.ExplainBlock(ctx, hash, scan) })
+	resp, err := askAdmin(ctx, a, func(c *admin.Client) (*pb.ExplainAnswer, error) { return c.ExplainBlock(ctx, hash, scan) })
 	if err != nil {
 		return err
 	}
-	e := report.ExplanationOf(ans)
+	e := report.ExplanationOf(resp)
 	if a.Screen.JSON {
 		return a.Screen.PrintJSON(e)
 	}

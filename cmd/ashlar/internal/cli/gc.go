@@ -185,11 +185,11 @@ func gcPlanCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "plan", Example: "  ashlar gc plan", Short: "Show what the leader would do next, without doing it", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ans, err := askAdmin(cmd.Context(), a, func(c *admin.Client) (*pb.WorkPlanAnswer, error) { return c.PlanWork(cmd.Context(), limit) })
+			resp, err := askAdmin(cmd.Context(), a, func(c *admin.Client) (*pb.WorkPlanAnswer, error) { return c.PlanWork(cmd.Context(), limit) })
 			if err != nil {
 				return err
 			}
-			p := report.PlanOf(ans)
+			p := report.PlanOf(resp)
 			if a.Screen.JSON {
 				return a.Screen.PrintJSON(p)
 			}

@@ -102,13 +102,13 @@ func checkHealth(ctx context.Context, address, state string) error {
 		return err
 	}
 	// Not the default transport: it would follow HTTP_PROXY.
-	ans, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
+	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
 	if err != nil {
 		return protocol.Errorf(protocol.Unavailable, "%w; start the server, or name its S3 port with --address", err)
 	}
-	_ = ans.Body.Close()
-	if ans.StatusCode != http.StatusOK {
-		return protocol.Errorf(protocol.Unavailable, "it responds with %s; its log and `ashlar status` say why", protocol.Quote(ans.Status))
+	_ = resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return protocol.Errorf(protocol.Unavailable, "it responds with %s; its log and `ashlar status` say why", protocol.Quote(resp.Status))
 	}
 	return nil
 }

@@ -62,8 +62,8 @@ func keyCreateCommand(a *app.App) *cobra.Command {
 			q := &pb.KeyCreateRequest{Name: r.Name, Grants: r.Grants, KeepMs: r.KeepMs, Owner: r.GetOwner(), Policy: r.GetPolicy()}
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				return showSecret(a, save, func() (*pb.KeyInfo, string, error) {
-					ans, err := c.CreateKey(ctx, q)
-					return ans.GetKey(), ans.GetSecret(), err
+					resp, err := c.CreateKey(ctx, q)
+					return resp.GetKey(), resp.GetSecret(), err
 				})
 			})
 		},
@@ -236,8 +236,8 @@ func keyRotateCommand(a *app.App) *cobra.Command {
 			}
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				return showSecret(a, save, func() (*pb.KeyInfo, string, error) {
-					ans, err := c.RotateKey(ctx, args[0], time.Duration(keepMs)*time.Millisecond)
-					return ans.GetKey(), ans.GetSecret(), err
+					resp, err := c.RotateKey(ctx, args[0], time.Duration(keepMs)*time.Millisecond)
+					return resp.GetKey(), resp.GetSecret(), err
 				})
 			})
 		},

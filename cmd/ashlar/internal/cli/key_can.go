@@ -49,11 +49,11 @@ func keyCanCommand(a *app.App) *cobra.Command {
 				if q.Id, err = findKeyID(ctx, c, args[0]); err != nil {
 					return err
 				}
-				ans, err := c.KeyCan(ctx, q)
+				resp, err := c.KeyCan(ctx, q)
 				if err != nil {
 					return err
 				}
-				return printDecision(a, q, ans)
+				return printDecision(a, q, resp)
 			})
 		},
 	}
@@ -99,7 +99,7 @@ func findKeyID(ctx context.Context, c *admin.Client, text string) (string, error
 	return named[0], nil
 }
 
-func printDecision(a *app.App, q *pb.KeyCanRequest, ans *pb.KeyCanAnswer) (err error) {
+func printDecision(a *app.App, q *pb.KeyCanRequest, resp *pb.KeyCanAnswer) (err error) {
 	if a.Screen.JSON {
 		err = a.Screen.PrintJSON(struct {
 			Allowed   bool   `json:"allowed"`
@@ -107,12 +107,12 @@ func printDecision(a *app.App, q *pb.KeyCanRequest, ans *pb.KeyCanAnswer) (err e
 			Statement uint32 `json:"statement,omitempty"`
 			Sid       string `json:"sid,omitempty"`
 			Reason    string `json:"reason"`
-		}{ans.GetAllowed(), ans.GetBy(), ans.GetStatement(), ans.GetSid(), ans.GetReason()})
+		}{resp.GetAllowed(), resp.GetBy(), resp.GetStatement(), resp.GetSid(), resp.GetReason()})
 	} else {
-		a.Screen.Printf("%s: %s\n", yesNo(ans.GetAllowed()), text.SafeName(ans.GetReason()))
+		a.Screen.Printf("%s: %s\n", yesNo(resp.GetAllowed()), text.SafeName(resp.GetReason()))
 	}
 	switch {
-	case err == nil && !ans.GetAllowed():
+	case err == nil && !resp.GetAllowed():
 		return errors.New("the request would be refused")
 	case q.GetId() == "":
 		a.Screen.Notef("a gateway serves anonymous requests only with --allow-public")

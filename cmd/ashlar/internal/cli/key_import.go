@@ -78,18 +78,18 @@ func readImportedKey(a *app.App, args []string, fromEnv bool) (key keyfile.Key, 
 }
 
 func importKey(ctx context.Context, a *app.App, c *admin.Client, q *pb.KeyImportRequest) error {
-	ans, err := c.ImportKey(ctx, q)
+	resp, err := c.ImportKey(ctx, q)
 	switch {
 	case protocol.KindOf(err) == protocol.PreconditionFailed && !q.GetReplace():
 		return app.WithHint(err, "nothing was changed; to replace the key, add --replace")
 	case err != nil:
 		return err
-	case !ans.GetChanged():
+	case !resp.GetChanged():
 		a.Screen.Notef("the key is imported already; nothing was changed")
 	default:
 		if warning := apply.WarnOfSecret(q.GetId(), q.GetSecret()); warning != "" {
 			a.Screen.Notef("ashlar: warning: %s", warning)
 		}
 	}
-	return printKey(a, report.KeyOf(ans.GetKey(), ""))
+	return printKey(a, report.KeyOf(resp.GetKey(), ""))
 }

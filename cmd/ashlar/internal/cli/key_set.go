@@ -36,11 +36,11 @@ func keySetCommand(a *app.App) *cobra.Command {
 				if q.Id == "" {
 					return protocol.Errorf(protocol.InvalidArgument, "anonymous clients have no key; give them rights with `ashlar bucket set BUCKET --policy FILE`")
 				}
-				ans, err := c.ImportKey(ctx, q)
+				resp, err := c.ImportKey(ctx, q)
 				if err != nil {
 					return err
 				}
-				return printKey(a, report.KeyOf(ans.GetKey(), ""))
+				return printKey(a, report.KeyOf(resp.GetKey(), ""))
 			})
 		},
 	}

@@ -185,18 +185,18 @@ func applyLayout(ctx context.Context, a *app.App, c *admin.Client, plan *pb.Layo
 		apply = c.ApplyAcceptingZoneLoss
 	}
 	noteRedundancy := watchRedundancy(ctx, a, c)
-	ans, err := apply(ctx, plan, reason)
+	resp, err := apply(ctx, plan, reason)
 	if err != nil {
 		return err
 	}
 	defer noteRedundancy()
 	if a.Screen.JSON {
-		return a.Screen.PrintJSON(map[string]any{"layout_version": ans.GetLayoutVersion(), "sweep": ans.GetSweep()})
+		return a.Screen.PrintJSON(map[string]any{"layout_version": resp.GetLayoutVersion(), "sweep": resp.GetSweep()})
 	}
-	a.Screen.Printf("layout version %d is in effect\n", ans.GetLayoutVersion())
-	if ans.GetSweep() > 0 {
+	a.Screen.Printf("layout version %d is in effect\n", resp.GetLayoutVersion())
+	if resp.GetSweep() > 0 {
 		a.Screen.Printf("about %d blocks move, %s; `ashlar job show sweep-%d` shows the progress\n",
-			plan.GetMovedBlocks(), text.Size(plan.GetMovedBytes()), ans.GetSweep())
+			plan.GetMovedBlocks(), text.Size(plan.GetMovedBytes()), resp.GetSweep())
 	}
 	return nil
 }

@@ -141,28 +141,28 @@ func removeMember(ctx context.Context, a *app.App, c *admin.Client, name string,
 	if err != nil {
 		return err
 	}
-	ans, err := c.RemoveMember(ctx, m.ID, risk)
+	resp, err := c.RemoveMember(ctx, m.ID, risk)
 	if err != nil {
 		return err
 	}
 	if a.Screen.JSON {
-		return a.Screen.PrintJSON(memberRemoval{ID: m.ID, Absent: ans.GetAbsent(), Voters: ans.GetVoters(), Responding: ans.GetAnswering()})
+		return a.Screen.PrintJSON(memberRemoval{ID: m.ID, Absent: resp.GetAbsent(), Voters: resp.GetVoters(), Responding: resp.GetAnswering()})
 	}
 	switch {
-	case ans.GetAbsent() && wasListed: // An earlier attempt of this request has removed it.
+	case resp.GetAbsent() && wasListed: // An earlier attempt of this request has removed it.
 		a.Screen.Printf("removed metaserver %s\n", m.ID)
 		return nil
-	case ans.GetAbsent():
+	case resp.GetAbsent():
 		a.Screen.Printf("metaserver %s is not in the cluster; nothing to remove\n", m.ID)
 		return nil
 	}
-	a.Screen.Printf("removed metaserver %s; %d of %d voters respond\n", m.ID, ans.GetAnswering(), ans.GetVoters())
+	a.Screen.Printf("removed metaserver %s; %d of %d voters respond\n", m.ID, resp.GetAnswering(), resp.GetVoters())
 	switch {
-	case ans.GetVoters() >= 3:
+	case resp.GetVoters() >= 3:
 	case m.Machine != "":
 		a.Screen.Notef("the leader now chooses the voters among the machines that are left; `ashlar member list` shows them")
 	default:
-		a.Screen.Notef("with %s, the cluster loses its quorum as soon as one stops; start another with `ashlar metaserver --join`", text.Count(uint64(ans.GetVoters()), "voter"))
+		a.Screen.Notef("with %s, the cluster loses its quorum as soon as one stops; start another with `ashlar metaserver --join`", text.Count(uint64(resp.GetVoters()), "voter"))
 	}
 	return nil
 }
@@ -188,14 +188,14 @@ func memberTransferCommand(a *app.App) *cobra.Command {
 					}
 					to = m.ID
 				}
-				ans, err := c.TransferLeadership(ctx, to)
+				resp, err := c.TransferLeadership(ctx, to)
 				if err != nil {
 					return err
 				}
 				if a.Screen.JSON {
-					return a.Screen.PrintJSON(map[string]string{"from": ans.GetFrom(), "leader": ans.GetLeader()})
+					return a.Screen.PrintJSON(map[string]string{"from": resp.GetFrom(), "leader": resp.GetLeader()})
 				}
-				a.Screen.Printf("metaserver %s is the leader now\n", textOrDash(ans.GetLeader()))
+				a.Screen.Printf("metaserver %s is the leader now\n", textOrDash(resp.GetLeader()))
 				return nil
 			})
 		},

@@ -18,11 +18,11 @@ const defaultCriticalBlocks = 20
 func nodeMayStopCommand(a *app.App) *cobra.Command {
 	var limit int
 	cmd := nodeVerbCommand(a, "may-stop N", "Check whether it is safe to stop a node now", func(ctx context.Context, c *admin.Client, n uint32) error {
-		ans, err := c.MayStop(ctx, n, limit)
+		resp, err := c.MayStop(ctx, n, limit)
 		if err != nil {
 			return err
 		}
-		s := report.StopOf(n, ans)
+		s := report.StopOf(n, resp)
 		if err := printMayStop(a, s); err != nil || s.MayStop {
 			return err
 		}

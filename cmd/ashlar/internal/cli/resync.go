@@ -56,13 +56,13 @@ func resyncListCommand(a *app.App) *cobra.Command {
 }
 
 func listWork(ctx context.Context, a *app.App, q *pb.WorkListRequest) error {
-	ans, err := askAdmin(ctx, a, func(c *admin.Client) (*pb.WorkListAnswer, error) { return c.Work(ctx, q) })
+	resp, err := askAdmin(ctx, a, func(c *admin.Client) (*pb.WorkListAnswer, error) { return c.Work(ctx, q) })
 	if err != nil {
 		return err
 	}
-	work := report.WorkOf(ans.GetRows())
+	work := report.WorkOf(resp.GetRows())
 	if a.Screen.JSON {
-		return a.Screen.PrintJSON(map[string]any{"rows": work, "more": ans.GetMore(), "settings": report.WorkSettingsOf(ans.GetSettings())})
+		return a.Screen.PrintJSON(map[string]any{"rows": work, "more": resp.GetMore(), "settings": report.WorkSettingsOf(resp.GetSettings())})
 	}
 	rows := [][]string{{"CLASS", "LANE", "HASH", "STATE", "DETAIL"}}
 	for _, w := range work {
@@ -71,7 +71,7 @@ func listWork(ctx context.Context, a *app.App, q *pb.WorkListRequest) error {
 	if err := a.Screen.PrintTable(rows); err != nil {
 		return err
 	}
-	if ans.GetMore() {
+	if resp.GetMore() {
 		a.Screen.Notef("there are more rows; a higher --limit shows them")
 	}
 	return nil

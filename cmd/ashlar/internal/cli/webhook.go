@@ -65,14 +65,14 @@ func webhookSetCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, operator *admin.Client) error {
-				ans, err := operator.SetWebhook(ctx, q)
+				resp, err := operator.SetWebhook(ctx, q)
 				if err != nil {
 					return err
 				}
-				if ans.GetTokenChanged() && q.Token == "" {
+				if resp.GetTokenChanged() && q.Token == "" {
 					a.Screen.Notef("the webhook had a token, and now has none; --token-file gives it one")
 				}
-				if ans.GetBefore().GetMinioFormat() && !given("format") && !w.MinioFormat {
+				if resp.GetBefore().GetMinioFormat() && !given("format") && !w.MinioFormat {
 					a.Screen.Notef("the webhook had MinIO's format, and now has S3's; --format minio brings it back")
 				}
 				return showWebhooks(ctx, a, operator, w.Name)
