@@ -92,7 +92,7 @@ func TestBothEndsCheck(t *testing.T) {
 		{"right", a.Issue(trust.Meta), a.Issue(trust.Block), "welcome"},
 		{"caller of another role", a.Issue(trust.Client), a.Issue(trust.Block), "takes a certificate with the role meta, and the one shown has the role client"},
 		{"caller of another CA", mixed, a.Issue(trust.Block), "a CA that is not trusted"},
-		{"caller of another cluster", a.IssueAs(trust.Meta, trusttest.Request{URI: "spiffe://other/ashlar/meta"}), a.Issue(trust.Block), `of cluster "test", not of "other"`},
+		{"caller of another cluster", a.IssueAs(trust.Meta, trusttest.Request{URI: "spiffe://other/ashlar/meta"}), a.Issue(trust.Block), `to cluster "test", not to "other"`},
 		{"server of another role", a.Issue(trust.Meta), a.Issue(trust.Client), "role meta or block, and the one shown has the role client"},
 		{"server of another CA", a.Issue(trust.Meta), mixed, "a CA that is not trusted"},
 		{"server of another host", a.Issue(trust.Meta), a.IssueAs(trust.Block, trusttest.Request{Host: "elsewhere"}), "for other hosts"},

@@ -1,4 +1,7 @@
 // Package metrics turns a metaserver's status and its state into Prometheus series.
+//
+// It keeps nothing between scrapes. Each scrape reads the local replica, which may be stale, so
+// the series also exist without a leader. The number of series for buckets is bounded.
 package metrics
 
 import (
