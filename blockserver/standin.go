@@ -122,7 +122,7 @@ func (s *Server) explainBusy(ctx *fasthttp.RequestCtx, h protocol.Hash, cause er
 }
 
 // findElsewhere gets a block by the recipe of any metaserver, and if that fails, by the leader's. So NotFound is
-// based on a linearizable read.
+// based on a linearizable read. The hash proves a result, so an old recipe can only fail.
 func (s *Server) findElsewhere(ctx context.Context, h protocol.Hash) (piece *pieces.Piece, failed error) {
 	var tried *pb.RecipeAnswer
 	for _, level := range []pb.Level{pb.Level_LEVEL_STALE, pb.Level_LEVEL_LINEARIZABLE} {

@@ -60,7 +60,8 @@ func (c *Client) CreateBucket(ctx context.Context, bucket string, settings Bucke
 // DeleteBucket deletes a bucket with its owner and its S3 settings. It fails with ErrBucketNotEmpty or
 // ErrNoSuchBucket. With IfVersion, the bucket must be the one that was created at that version (Bucket.Created).
 // The trash, its setting, the replication factor, the erasure code and the quota stay. While the trash has objects, RestorePrefix and
-// Undelete bring the bucket back. It needs feature level 3.
+// Undelete bring the bucket back. It needs feature level 3. The trash does not prevent the deletion, because S3
+// clients cannot see or empty it.
 func (c *Client) DeleteBucket(ctx context.Context, bucket string, opts ...Option) (Bucket, error) {
 	o, err := applyOptions(verbSetBucket, opts)
 	if err == nil {

@@ -13,7 +13,8 @@ import (
 
 // Delete removes bucket/name. If the bucket has a trash, the object can be undeleted for
 // a while. In a bucket with versioning, it stays as a noncurrent version behind a delete marker;
-// WithVersionID deletes a version or a marker. Delete fails with ErrNotFound if there is no such object.
+// WithVersionID deletes a version or a marker. Delete fails with ErrNotFound if there is no such object. Unlike S3, it
+// then stores no delete marker, so a typing error leaves nothing.
 func (c *Client) Delete(ctx context.Context, bucket, name string, opts ...Option) error {
 	o, err := applyOptions(verbDelete, opts)
 	if err != nil {

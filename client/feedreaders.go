@@ -74,7 +74,8 @@ func lagFromWire(l *pb.FeedLag) FeedLag {
 // after its cursor, and none at all until it has one. Its events outlive the feed's keep time, but not
 // protocol.MaxFeedBytes. Deletes and overwrites by clients are not held back.
 //
-// key may advance the reader with the right to list the bucket; it may be empty. If the reader exists, only its key changes.
+// key may advance the reader with the right to list the bucket; it may be empty. If the reader exists, only its key
+// changes. Clients are not held back, so that a second site that is down cannot make their deletes fail.
 func (c *Client) AddFeedReader(ctx context.Context, bucket, name, key string) error {
 	return c.setFeedReader(ctx, &pb.FeedReaderRequest{Bucket: bucket, Name: name, Step: pb.FeedReaderRequest_ADD, Key: key})
 }

@@ -23,7 +23,8 @@ import (
 //   - An object "a" hides the directory "a" from listings and walks. "a/b" can still be opened.
 //
 // Open, Stat and ReadDir fail with an *fs.PathError. To tell a missing file from a directory, the key must be allowed
-// to list; otherwise the error is fs.ErrPermission.
+// to list; otherwise the error is fs.ErrPermission. Objects hide directories, and not the reverse, so that opening a
+// file needs no listing.
 func (c *Client) FS(ctx context.Context, bucket string, opts ...Option) fs.FS {
 	o, err := applyOptions(verbFS, opts)
 	if err == nil {

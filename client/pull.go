@@ -188,7 +188,8 @@ func (p *pull) skipBlock(b *block) {
 	p.addProgress(b.size)
 }
 
-// pullBlock makes the block usable in a commit.
+// pullBlock makes the block usable in a commit. It asks this cluster's blockservers first, so an interrupted run or a
+// rename costs no second transfer.
 func (p *pull) pullBlock(ctx context.Context, pg *page, b *block, e extent) error {
 	c := p.client
 	if c.fleet.IsLive(ctx, p.request.GetBucket(), b.hash) {

@@ -163,6 +163,8 @@ func (p *put) putInline(ctx context.Context, content []byte) (Object, error) {
 	return p.commitObject(ctx, nil)
 }
 
+// putSingleBlock asks with prepare, although sending at once would save a round trip. A duplicate would then need
+// blockservers that take it, and could fail on a full cluster.
 func (p *put) putSingleBlock(ctx context.Context, first *cut.Piece) (Object, error) {
 	pg := newPage()
 	b := pg.addBlock(first)

@@ -13,7 +13,8 @@ const (
 )
 
 // readWindow is how many blocks a Reader fetches ahead. It begins with DefaultReadAhead, doubles when the link has been
-// idle, and otherwise slowly shrinks back.
+// idle, and otherwise slowly shrinks back. It follows the caller's waits. The fastest fetch would be a worse measure:
+// one copy may be local or cached, and the next far away.
 type readWindow struct {
 	blocks int
 	// blockSize is the mean size of the object's blocks, in bytes; 0 if the window is fixed.

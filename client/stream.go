@@ -31,7 +31,8 @@ const (
 
 // putStream stores an object of several blocks. This goroutine cuts and hashes the
 // stream. Each block is uploaded by its own goroutine, as far as the budget allows. One
-// more goroutine appends full pages in order.
+// more goroutine appends full pages in order. Blocks get the newest version, because an older one is refused more
+// often and a stream cannot always send a block again.
 func (p *put) putStream(ctx context.Context, k *cut.Cutter, first *cut.Piece) (Object, error) {
 	// The commit needs a session anyway. If no client has one, the metaservers delete blocks that are in no object.
 	if _, err := p.client.meta.PinSession(ctx); err != nil {

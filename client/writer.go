@@ -85,7 +85,8 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 	return n, w.err
 }
 
-// Close commits the object, and returns what Put would. A second Close returns the same.
+// Close commits the object, and returns what Put would. A second Close returns the same. There is no separate Commit,
+// because code that takes an io.WriteCloser would never call it.
 func (w *Writer) Close() error {
 	w.closed = true
 	// After the end of the context the put must not see io.EOF, or it might commit truncated content.

@@ -85,7 +85,8 @@ func (c *Code) UnmarshalText(text []byte) (err error) {
 }
 
 // Form is the digest of a file's zstd frames. Good copies of one block can have different forms, and parity
-// fits only one.
+// fits only one. A Form has only 16 bytes: a collision costs a stripe one piece and never gives wrong bytes, because
+// the block's hash is verified.
 type Form [FormSize]byte
 
 // FormOf returns the first bytes of the BLAKE3 hash of the frames.

@@ -32,7 +32,8 @@ var errWatchEnded = refuse("InvalidRequest", "the gateway is shutting down; watc
 
 // listen is MinIO's ListenBucketNotification, which `mc watch` sends: the changes from now on, one line of JSON each,
 // until the client leaves. It waits out an outage of the cluster, because the request has no cursor to come back with.
-// After any other error the connection is cut, so that the client does not take the end for a normal one.
+// After any other error the connection is cut, so that the client does not take the end for a normal one. listen
+// starts no feed, because a key that may only list must not change what the cluster stores.
 func (q *request) listen() error {
 	feed := client.FeedQuery{Prefix: q.query.Get("prefix"), Limit: watchPage}
 	page, err := q.readFeed(q.ctx(), feed)

@@ -94,7 +94,8 @@ func (q *request) readListQuery() (l listQuery, err error) {
 }
 
 // listObjects returns one page. Where the next page begins is a name, so it does not matter
-// which gateway responds to it, or whether the name still exists.
+// which gateway responds to it, or whether the name still exists. Each page reads the bucket, which decides who may
+// list and tells an empty bucket from a missing one.
 func (q *request) listObjects() error {
 	l, err := q.readListQuery()
 	if err != nil {

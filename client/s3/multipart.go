@@ -94,7 +94,8 @@ func (q *request) openUpload() (upload client.Object, id string, err error) {
 	return upload, id, err
 }
 
-// factsOfRecord returns the facts that an upload has kept.
+// factsOfRecord returns the facts that an upload has kept. Without them, a policy that demands
+// bucket-owner-full-control would refuse every part.
 func (q *request) factsOfRecord(upload client.Object) access.Facts {
 	lock, _ := findKeptLock(upload.UserMetadata) // The completion fails if it cannot be read.
 	facts := append(access.TagFacts(upload.Tags.ToWire().GetTags()), q.factsOfLock(lock)...)
@@ -133,6 +134,8 @@ func (q *request) showRule(begun time.Time) {
 	h.Set("X-Amz-Abort-Rule-Id", rule)
 }
 
+// createUpload reads the log's time from the leader. A replica that lags would make the upload seem older, and it
+// would expire early.
 func (q *request) createUpload() error {
 	if err := protocol.CheckName(q.name); err != nil {
 		return err

@@ -112,7 +112,7 @@ func (q *request) writeTagCount(o client.Object) error {
 }
 
 // copyTags takes over the tags of a copy's source, unless the request has its own. Who may read an object may
-// not always read its tags.
+// not always read its tags. The copy is then refused, as in S3, so that the tags are not lost unnoticed.
 func (q *request) copyTags(from client.Object, at *attributes) error {
 	switch directive := cmp.Or(q.http.Header.Get(taggingDirective), "COPY"); directive {
 	case "REPLACE":

@@ -230,7 +230,8 @@ func (g *Gaps) findUnknownStripes(ctx context.Context) error {
 	return g.locatePieces(ctx)
 }
 
-// visitUnknownParity calls visit for each stranger that begins like parity, until it returns false.
+// visitUnknownParity calls visit for each stranger that begins like parity, until it returns false. Any client can
+// store such a block, so it counts only after it has been decoded.
 func (g *Gaps) visitUnknownParity(ctx context.Context, visit func(h protocol.Hash, described parity.Stripe, position int) bool) error {
 	for _, file := range g.strangers {
 		start, err := g.readStart(ctx, file)

@@ -41,7 +41,8 @@ type Block struct {
 }
 
 // Node is a blockserver in this process. Its methods are safe for concurrent use. They take no context, because a disk
-// that hangs cannot be interrupted: a caller that stops waiting must leave its buffer to the call.
+// that hangs cannot be interrupted: a caller that stops waiting must leave its buffer to the call. The blockserver
+// counts that buffer. In the client's budget, one such disk would stop all puts.
 type Node interface {
 	// Put stores b, and returns the acknowledgement once it is durable. It does not change b.Frames.
 	Put(from Caller, b Block) (*pb.Ack, error)

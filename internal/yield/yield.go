@@ -31,7 +31,8 @@ const (
 	leastStep = 2 * time.Millisecond
 )
 
-// Gate knows whether users keep a server busy. It is safe for concurrent use. A nil Gate is never busy.
+// Gate knows whether users keep a server busy. It is safe for concurrent use. A nil Gate is never busy. It counts
+// requests instead of aiming at a latency: a wrong target would stop repair, or never slow it.
 type Gate struct {
 	turns chan struct{}
 

@@ -348,7 +348,8 @@ func needsOfPrefixCopy(d *decider, _ access.Action, q *pb.CopyPrefixRequest) err
 }
 
 // requestsOfJob returns what a job on a prefix does. to is nil if it deletes the objects. A copy
-// lists too: its new names show the old ones. Tags go along, and within a bucket ACLs too.
+// lists too: its new names show the old ones. Tags go along, and within a bucket ACLs too. A job may meet conditions
+// that are the same for all its objects. Otherwise a Deny of plain HTTP would forbid `rm -r`.
 func requestsOfJob(bucket, prefix string, to *pb.PrefixCopy) (requests []access.Request) {
 	if to.GetAt() != nil && to.GetPastBucket() == bucket {
 		return requestsOfCopyPast(bucket, prefix, to)

@@ -23,7 +23,8 @@ const (
 	weakSample = 128
 )
 
-// sampleBlocks adds to c where blocks are stored, and where the stripes of their codes go.
+// sampleBlocks adds to c where blocks are stored, and where the stripes of their codes go. Only the codes of these
+// blocks count, because a code stays in the cluster's list long after its last use.
 func sampleBlocks(r state.Reader, c *survival.Cluster, counters *pb.Counters) error {
 	seen, codes, count := map[string]bool{}, map[protocol.Code]bool{}, 0
 	var failed error

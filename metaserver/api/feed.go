@@ -42,7 +42,9 @@ func (a *API) feedRead(ctx context.Context, q *pb.FeedRequest) (*pb.FeedAnswer, 
 	return ans, err
 }
 
-// awaitEvent reports whether the feed got an event after the cursor, or has ended, within the time that q allows.
+// awaitEvent reports whether the feed got an event after the cursor, or has ended, within the time that q allows. It
+// returns no events, so each is read and authorized on one view. The wait is short, because clients take a long
+// silence for a dead leader.
 func (a *API) awaitEvent(ctx context.Context, q *pb.FeedRequest, cursor protocol.Version) (bool, error) {
 	defer a.feedWaiters.Add(-1)
 	if a.feedWaiters.Add(1) > maxFeedWaiters {

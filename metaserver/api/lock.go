@@ -20,6 +20,8 @@ func (a *API) setLock(ctx context.Context, q *pb.LockRequest) (*pb.LockAnswer, e
 }
 
 // lastResort takes only the certificate in a metaserver's folder, because object lock protects against operators too.
+// The last resort lasts an hour, instead of being a flag of each command, so that a blockserver can ask whether it is
+// in force.
 func (a *API) lastResort(ctx context.Context, q *pb.LastResortRequest) (*pb.LastResortAnswer, error) {
 	res, err := a.propose(ctx, &record.Command{Body: &record.Command_LastResort{LastResort: q}})
 	if err != nil {

@@ -60,7 +60,7 @@ func (r *Replica) giveAddress(ctx context.Context, id, address string) error {
 
 // checkRespondsAt checks that member id responds at address, and not another server. If id is
 // this leader itself, it may also get no response, because not every network lets a server
-// call itself.
+// call itself. So a wrong --raft-advertise gives an error, and not a member that nobody can reach.
 func (r *Replica) checkRespondsAt(ctx context.Context, id, address string) error {
 	limit := r.cfg.DialTimeout
 	if id == r.id {

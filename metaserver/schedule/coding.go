@@ -122,7 +122,8 @@ func (c *coder) planCodes() error {
 }
 
 // groupLane groups the blocks of one lane in the order of their commits. The rest is left over, unless younger
-// blocks will make up a stripe with it. Those may be deleted first, so it waits for them only once.
+// blocks will make up a stripe with it. Those may be deleted first, so it waits for them only once. Lanes never mix:
+// each leaves at most k-1 blocks over, however large the cluster is.
 func (c *coder) groupLane(lane uint32) error {
 	code, _ := state.SplitCodeLane(lane)
 	ripe, fits := c.ripeUpto(state.ClassCode, lane), c.layoutFits(code)

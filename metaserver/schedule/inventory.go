@@ -233,7 +233,7 @@ func (w *walker) planFile(h protocol.Hash, item *pb.InventoryItem) error {
 // proves less than an acknowledgement: a file on it may not be durable yet. If the disk is
 // rolled back later, its number of acknowledgements does not show that the file is gone. So
 // the node must touch a suspect copy, that is, verify it and raise its version. The new
-// version is no longer suspect.
+// version is no longer suspect. An inventory has no forms, because a form needs the whole file.
 func (w *walker) checkCountedCopy(h protocol.Hash, b *record.Block, c *record.Held, item *pb.InventoryItem) {
 	due := state.VersionFromPB(w.picture.node(w.node).GetInventoryDue())
 	open := state.VersionFromPB(item.Version).Less(state.HeldVersion(c)) || state.HeldVersion(c).Less(due)

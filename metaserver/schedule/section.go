@@ -12,7 +12,8 @@ import (
 
 // Section lists the counted copies of each node in the range of hashes (From, To]. With it, the records are
 // read once for the inventories of all nodes. It only says which records to look at: every order rests on the
-// current record. A Section does not change, so it is safe for concurrent use.
+// current record. A Section does not change, so it is safe for concurrent use. An index of copies by node would
+// instead add a row for every copy, and work to every commit.
 type Section struct {
 	From, To protocol.Hash
 	// counted[n] has the copies of node n outside of runs[n]. Both are sorted by hash.

@@ -29,7 +29,8 @@ func (s *interpreter) placePieces(b *record.Block, o *pb.Order, ack *pb.Ack) (pl
 }
 
 // handleOtherForm handles a good file that has another form than the order names. If it is a piece, that piece is
-// lost. If the piece should go there, the stripe cannot become whole, because no node replaces a good file.
+// lost. If the piece should go there, the stripe cannot become whole, because no node replaces a good file. Swapping
+// two pieces would be cheaper, but needs a state in which one node holds two.
 func (s *interpreter) handleOtherForm(h protocol.Hash, b *record.Block, o *pb.Order, ack *pb.Ack) error {
 	seats := slices.DeleteFunc(s.seatsOf(b.GetStripes()), func(seat seat) bool { return len(o.Form) == 0 || !bytes.Equal(seat.piece().Form, o.Form) })
 	if held := copyOn(b, s.node); held != nil && slices.ContainsFunc(seats, func(seat seat) bool { return seat.piece().Node == s.node }) {

@@ -118,7 +118,8 @@ func RequestedAttributes(q *pb.CommitRequest) *pb.Attributes {
 }
 
 // ResultingAttributes returns the attributes that the object of a commit by copier would have in the state r. A renewal or a
-// copy inherits some, whatever its content is. source is the object that they come from, or nil.
+// copy inherits some, whatever its content is. source is the object that they come from, or nil. A commit is decided
+// by these. Otherwise one public object would let a writer publish anything.
 func ResultingAttributes(r Reader, q *pb.CommitRequest, copier string) (at *pb.Attributes, source *record.CheckedObject, err error) {
 	isRenewal, from := q.Labels.GetOrigin() != nil, q.AttributesFrom
 	switch {

@@ -12,7 +12,7 @@ import (
 // settings and the fields of bucket_fields.go. Any bucket name can have a trash and a replication factor.
 
 // BucketRow returns the row of a bucket, which is empty if there is none. Its version changes with
-// every change of the row or of a setting.
+// every change of the row or of a setting. Settings have rows of their own, because every commit reads this one.
 func BucketRow(r Reader, bucket string) (*record.Bucket, error) {
 	row := &record.Bucket{}
 	_, err := load(r, keyBucket(bucket), row)

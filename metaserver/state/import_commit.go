@@ -110,7 +110,8 @@ func isSameVersion(stored, o *record.Object) bool {
 }
 
 // guardConflict refuses an import that touches an object which was written in this cluster. Entries of touched may
-// be nil. A delete marker has nothing to lose, and lifecycle rules make them, so it is no conflict.
+// be nil. A delete marker has nothing to lose, and lifecycle rules make them, so it is no conflict. Apply decides
+// this, because a check by the importer would race with an application that has just switched over.
 func (a *applier) guardConflict(bucket, name string, m *pb.Import, touched ...*Stored) (overruled *Stored, err error) {
 	if m.GetAfter() != nil {
 		var present protocol.Version

@@ -40,7 +40,8 @@ func (a *applier) noteLockDue(l *record.Lock) {
 	}
 }
 
-// timeToLocksDue returns how long the last resort, or else the longest retention, still needs the count of time.
+// timeToLocksDue returns how long the last resort, or else the longest retention, still needs the count of time. That
+// needs no index by due time. A change of leader lengthens a lock by at most ten minutes.
 func timeToLocksDue(c *record.Cluster, elapsed int64) (wait int64, waits bool) {
 	if wait = c.GetLocks().GetLastResortDueElapsedMs() - elapsed; wait <= 0 {
 		wait = c.GetLocks().GetDueElapsedMs() - elapsed
@@ -98,7 +99,9 @@ func (a *applier) pauseForLocks() {
 }
 
 // learnFirstLock is for metadata that was restored from before the first bucket got object lock. Only the nodes
-// remember that version. Each reports it before it carries out any order of this generation.
+// remember that version. Each reports it before it carries out any order of this generation. A flag would not do:
+// restored metadata may get a new bucket with object lock before any node is back. Nodes learn the version with the
+// next ping, so a restore can miss the locks of the first seconds.
 func (a *applier) learnFirstLock(reported *pb.Version) {
 	first, locks := VersionFromPB(reported), a.cluster.Locks
 	if first.IsZero() || locks != nil && !first.Less(VersionFromPB(locks.First)) || !a.m.enforces(NodesRememberLocks) {

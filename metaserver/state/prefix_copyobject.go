@@ -207,7 +207,8 @@ const (
 )
 
 // copyBlocks references the blocks of source for object, as far as the step has budget and
-// room. If all are ready, object has them.
+// room. If all are ready, object has them. The job gets missing copies by holding references. Copies without a
+// reference would be surplus, and be dropped again.
 func (s *copyStep) copyBlocks(p pendingCopy, source, object *record.Object) blocksState {
 	if len(p.Upload) == 0 && source.BlockCount <= protocol.MaxBlocksPerPage && s.referenceAtOnce(source, object) {
 		return blocksReady

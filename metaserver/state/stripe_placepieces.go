@@ -62,7 +62,8 @@ func (a *applier) placePiece(item *record.PieceClaim, v protocol.Version) bool {
 }
 
 // acceptsPiece reports whether a believed claim makes a piece, moves it or raises its version. A late claim does not
-// take a piece back to an older or a suspect copy.
+// take a piece back to an older or a suspect copy. It goes by the current state, not by the order, so a touch, a move
+// and a rebuild are one case.
 func (a *applier) acceptsPiece(s *record.Stripe, piece *record.Piece, ack *pb.Ack) bool {
 	switch v := VersionFromPB(ack.Version); {
 	case len(piece.Form) > 0 && !bytes.Equal(piece.Form, ack.Form) && a.m.enforces(PieceHasForm):

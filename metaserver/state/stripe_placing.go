@@ -58,7 +58,8 @@ func (p *Placing) IsWhole(c *record.Cluster, s *record.Stripe) bool {
 }
 
 // IsSpread reports whether no zone holds more than m pieces of a stripe. It is also true if there is only one zone,
-// or if an operator has accepted the loss of one.
+// or if an operator has accepted the loss of one. That acceptance holds for the code: buckets share blocks, so a
+// stripe has no bucket.
 func (p *Placing) IsSpread(c *record.Cluster, s *record.Stripe) bool {
 	if at, known := findCode(c, s.Code); known && c.Codes[at].AcceptsZoneLoss {
 		return true

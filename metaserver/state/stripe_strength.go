@@ -98,7 +98,8 @@ func isRemoved(c *record.Cluster, node uint32) bool {
 }
 
 // CriticalStripes counts the sealed and ending stripes with a piece on the node, whose strength by counted pieces is at
-// most the cluster's quorum (RemoveCountsStripes).
+// most the cluster's quorum (RemoveCountsStripes). Nodes count their stripes by strength, so that a new quorum needs
+// no walk over all stripes.
 func CriticalStripes(c *record.Cluster, n *record.Node) uint64 {
 	return countWeakStripes(n, c.GetSettings().GetQuorum())
 }
@@ -122,7 +123,8 @@ func guardWeakStripes(n *record.Node, id, quorum uint32) error {
 const maxWeakStripes = 256
 
 // guardSurplusCopies refuses to remove a node that has a copy of any block of a sealed stripe below the quorum
-// (RemoveCountsStripes). No count of the node has that copy, but it may be the block's last.
+// (RemoveCountsStripes). No count of the node has that copy, but it may be the block's last. A count for each node
+// would change with every lost piece, for all copies of the stripe's blocks.
 func guardSurplusCopies(r Reader, n *record.Node, id, quorum uint32) error {
 	var weak []DueWork
 	for strength := uint32(0); strength < quorum && n.Copies > 0; strength++ {

@@ -7,6 +7,7 @@ import (
 )
 
 // Delegation says for whom a gateway sends a request. With neither a Ticket nor an Owner, that is an anonymous client.
+// It is in the body of each request, because a batch would share a header. It never enters the log.
 type Delegation struct {
 	// Ticket is for a key of the cluster.
 	Ticket Ticket

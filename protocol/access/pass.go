@@ -14,7 +14,8 @@ import (
 const PassLifetime = 10 * time.Minute
 
 // Pass lets a client read or write blocks on all blockservers of a cluster. A block cannot be written with
-// other bytes than those of its hash, so a pass needs no size.
+// other bytes than those of its hash, so a pass needs no size. It names no blockserver: copies move during a read, and
+// a pass for each would make lookups three times as long.
 type Pass struct {
 	// Verbs is Read, Write or both.
 	Verbs Verbs

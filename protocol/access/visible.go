@@ -17,7 +17,8 @@ func (r BucketRange) Contains(bucket string) bool {
 	return bucket == r.Name || r.IsPrefix && strings.HasPrefix(bucket, r.Name)
 }
 
-// VisibleRanges returns sorted ranges that do not overlap, and outside which p sees no bucket (Sees).
+// VisibleRanges returns sorted ranges that do not overlap, and outside which p sees no bucket (Sees). Without them, a
+// key for one bucket would walk the names of all.
 func (p *Principal) VisibleRanges() (ranges []BucketRange) {
 	var all []BucketRange
 	for _, g := range p.Grants {

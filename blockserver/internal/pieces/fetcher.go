@@ -61,7 +61,8 @@ func New(cfg Config) *Fetcher {
 	return &Fetcher{cfg: cfg, memory: semaphore.NewWeighted(cfg.Memory), avoided: map[string]time.Time{}}
 }
 
-// reserve waits for the memory of count pieces. The error is Busy.
+// reserve waits for the memory of count pieces. The error is Busy. A stripe that is too large for the limit exceeds
+// it. Otherwise a small --max-memory would make data unreadable when a node fails.
 func (f *Fetcher) reserve(ctx context.Context, count, size int) (release func(), err error) {
 	n := min(int64(count)*int64(size), f.cfg.Memory)
 	ctx, cancel := context.WithTimeout(ctx, memoryWait)

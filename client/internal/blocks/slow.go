@@ -76,7 +76,8 @@ func (r *roster) lags(n protocol.NodeID) bool {
 }
 
 // replaceLagging lets nodes that lag change places with later ones of healthy, so that they get none of the first
-// copies. The block still gets as many copies, in as many zones.
+// copies. The block still gets as many copies, in as many zones. Dropping slow copies instead would give repair more
+// work than the slow disk can do.
 func (d *delivery) replaceLagging(healthy []protocol.NodeID, copies int) {
 	if len(healthy) <= copies || len(d.claims) > 0 {
 		return

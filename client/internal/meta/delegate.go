@@ -7,7 +7,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
-// Delegate is the client for which a gateway sends requests. It must be safe for concurrent use.
+// Delegate is the client for which a gateway sends requests. It must be safe for concurrent use. A ticket is renewed
+// when it is refused. So a long upload needs no timer, and the metaservers' clocks may differ.
 type Delegate interface {
 	// Delegation returns an encoded access.Delegation, or nil if the gateway acts as itself.
 	Delegation() []byte

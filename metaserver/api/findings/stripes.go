@@ -68,7 +68,8 @@ func (j *judge) lacksNodesForStripes() bool {
 	})
 }
 
-// judgeCodes finds codes that the nodes have ceased to fit.
+// judgeCodes finds codes that the nodes have ceased to fit. It judges only codes that buckets or stripes have now. One
+// that was given up would go on warning.
 func (j *judge) judgeCodes() {
 	for _, use := range j.Codes {
 		code := protocol.Code(use.GetCode())

@@ -82,7 +82,8 @@ type page struct {
 	afterGap bool
 }
 
-// sendPage reports whether the feed has more.
+// sendPage reports whether the feed has more. A refused event is retried whatever the status, because a wrong token or
+// a bad release of the receiver also gives 4xx.
 func (l *lane) sendPage(ctx context.Context) (more bool, err error) {
 	var p page
 	err = l.cfg.Look(ctx, func(r state.Reader) (err error) { p, err = l.readPage(r); return err })

@@ -9,7 +9,9 @@ import (
 // Ledger records how much of a leader's log each follower has acknowledged in the leader's
 // term. While that term lasts, only this leader can change those entries. So if a
 // follower's log turns out to be shorter, the follower runs on an older copy of its folder.
-// It has lost entries that the leader has counted as stored, and it has forgotten votes.
+// It has lost entries that the leader has counted as stored, and it has forgotten votes. The Ledger is not in the log:
+// if all folders were restored from snapshots of different moments, the metaservers would take each other for old
+// copies.
 type Ledger struct {
 	mu    sync.Mutex
 	term  uint64

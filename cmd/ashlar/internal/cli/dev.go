@@ -37,7 +37,8 @@ const devConsolePort, s3Port = 8, 9
 // devCache is the memory for blocks that S3 clients read again, in bytes.
 const devCache = 64 << 20
 
-// defaultDevDir is where dev keeps its data.
+// defaultDevDir is where dev keeps its data. It is not below the home folder, because people can easily remove a
+// folder that they see.
 const defaultDevDir = "ashlar-dev"
 
 // devKeyFile has the S3 key of dev, in its folder.

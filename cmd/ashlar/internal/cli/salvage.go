@@ -15,7 +15,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// salvageCommand makes `ashlar salvage`.
+// salvageCommand makes `ashlar salvage`. It stores ordinary copies. To adopt a stripe from parity alone would skip the
+// rule ParityTwice.
 func salvageCommand(a *app.App) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{

@@ -43,7 +43,9 @@ func (m *mover) mayDelete(target string) bool {
 	return false
 }
 
-// deleteExtraObjects deletes the objects below to that m.root has no item for. It stops where it cannot read the folder.
+// deleteExtraObjects deletes the objects below to that m.root has no item for. It stops where it cannot read the
+// folder. It compares a second time: deleting during the first comparison would begin before an unreadable folder is
+// found.
 func (m *mover) deleteExtraObjects(ctx context.Context, to location.Object) error {
 	if err := m.refuseEmptying(ctx, to); err != nil {
 		return err

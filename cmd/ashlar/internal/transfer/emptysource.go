@@ -42,7 +42,8 @@ func (m *mover) checkFilled(ctx context.Context, from location.Object, target st
 	return errEmptySource(from.String(), target)
 }
 
-// refuseEmptying returns an error if the target has objects to delete, and the folder m.root does not allow that.
+// refuseEmptying returns an error if the target has objects to delete, and the folder m.root does not allow that. A
+// mount point without its disk is an empty folder, and a new disk has only lost+found.
 func (m *mover) refuseEmptying(ctx context.Context, to location.Object) error {
 	if !m.Delete || m.Force {
 		return nil

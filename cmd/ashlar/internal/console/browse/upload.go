@@ -26,7 +26,9 @@ const (
 )
 
 // upload is one put whose content arrives in parts. The browser says at which offset each part begins, and learns how much
-// has arrived. So it can send any part again, also while a broken request for that part is still being read.
+// has arrived. So it can send any part again, also while a broken request for that part is still being read. As one
+// put, it needs only the right to write that name, and leaves no parts behind. It does not outlive the console's
+// process.
 type upload struct {
 	size int64
 	// ctx is that of the put, and abort ends it.

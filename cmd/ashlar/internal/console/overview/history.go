@@ -22,7 +22,8 @@ const (
 )
 
 // History has what the cluster does not remember: recent traffic, and how the stored bytes have grown.
-// It is safe for concurrent use.
+// It is safe for concurrent use. The traffic is that of this process's gateway. If each machine scraped all others,
+// the work would grow with the square of the cluster.
 type History struct {
 	// FileSystems may be replaced before the first use. At first it knows none.
 	FileSystems FileSystems

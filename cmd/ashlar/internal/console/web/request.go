@@ -67,7 +67,8 @@ func (r *Request) parseForm() error {
 // wantsPage tells the browser itself from a script.
 func (r *Request) wantsPage() bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
 
-// IsRefresh reports whether the request updates the live parts of a page.
+// IsRefresh reports whether the request updates the live parts of a page. These poll the page's own address, so there
+// is no second API. Server-sent events would each take one of a browser's six connections.
 func (r *Request) IsRefresh() bool { return r.Header.Get("Ashlar-Refresh") != "" }
 
 // HasKeys is false if the cluster has no TLS, and so asks nobody for a key.

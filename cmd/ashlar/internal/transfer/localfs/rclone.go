@@ -7,7 +7,8 @@ import (
 )
 
 // KeyRcloneTime is the key of user metadata in which rclone keeps a file's time of modification:
-// seconds since 1970 with a decimal fraction, as in "1700000000.25".
+// seconds since 1970 with a decimal fraction, as in "1700000000.25". Only sync writes this key, because S3 clients see
+// it and it takes room from the user's metadata.
 const KeyRcloneTime = "mtime"
 
 // fractionDigits is the number of digits that nanoseconds need.

@@ -108,7 +108,7 @@ const (
 // FindWay returns the direction of a copy. It returns InvalidArgument if both places are
 // local, or if several directions are possible. isTree allows from to be a whole bucket.
 // has reports whether the cluster has something at a place; FindWay calls it only if
-// neither place is explicit.
+// neither place is explicit. A scheme before every object would be long, and put and get need none.
 func FindWay(from, to string, isTree bool, has func(Object) (bool, error)) (Way, error) {
 	if err := errors.Join(refuseS3(from), refuseS3(to)); err != nil {
 		return Down, err
