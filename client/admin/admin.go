@@ -10,10 +10,10 @@
 //	...
 //	applied, err := a.Apply(ctx, plan, "rack 2 came")
 //
-// Answers are messages of the wire format. Most of their fields come from the Raft log. A
-// few are only the leader's own observations, such as which nodes answer, speeds and
+// Responses are messages of the wire format. Most of their fields come from the Raft log. A
+// few are only the leader's own observations, such as which nodes respond, speeds and
 // remaining times; the comments of these fields say so. Every call can be repeated: if an
-// answer was lost, call again, and the call succeeds if its change has already been made.
+// response was lost, call again, and the call succeeds if its change has already been made.
 package admin
 
 import (
@@ -32,33 +32,33 @@ type Client struct{ c *client.Client }
 // New returns an operator's client that uses c. It never closes c.
 func New(c *client.Client) *Client { return &Client{c} }
 
-// answer is a message that the answer to a request is decoded into.
-type answer[A any] interface {
+// response is a message that the response to a request is decoded into.
+type response[A any] interface {
 	*A
 	rpc.Message
 }
 
-func call[A any, PA answer[A]](ctx context.Context, a *Client, path string, q rpc.Message) (PA, error) {
-	ans := PA(new(A))
-	if err := a.c.Ask(ctx, path, q, ans); err != nil {
+func call[A any, PA response[A]](ctx context.Context, a *Client, path string, q rpc.Message) (PA, error) {
+	resp := PA(new(A))
+	if err := a.c.Ask(ctx, path, q, resp); err != nil {
 		return nil, err
 	}
-	return ans, nil
+	return resp, nil
 }
 
 // Nodes lists the blockservers; with removed, also those that were removed. The leader
-// answers. With stale, any metaserver may answer, but then the fields that only a leader
+// responds. With stale, any metaserver may respond, but then the fields that only a leader
 // observes are empty.
 func (a *Client) Nodes(ctx context.Context, stale, removed bool) ([]*pb.NodeInfo, error) {
 	q := &pb.NodeListRequest{Removed: removed}
 	if stale {
 		q.Level = pb.Level_LEVEL_STALE
 	}
-	ans, err := call[pb.NodeListAnswer](ctx, a, protocol.PathNodeList, q)
-	return ans.GetNodes(), err
+	resp, err := call[pb.NodeListAnswer](ctx, a, protocol.PathNodeList, q)
+	return resp.GetNodes(), err
 }
 
-// MayStop asks whether a node may stop now. The answer lists up to limit blocks that
+// MayStop asks whether a node may stop now. The response lists up to limit blocks that
 // would have too few copies without the node. It is true only for the moment of the
 // request.
 func (a *Client) MayStop(ctx context.Context, node uint32, limit int) (*pb.NodeStopAnswer, error) {
@@ -77,9 +77,9 @@ func (a *Client) Maintain(ctx context.Context, node uint32, end, acceptRisk bool
 	return err
 }
 
-// Remove removes a node from the cluster for good. Without acceptLoss it fails with
+// Remove removes a node from the cluster permanently. Without acceptLoss it fails with
 // [protocol.PreconditionFailed] if blocks would have too few copies afterwards. It also
-// fails if the node still answers and has blocks, or answers and is needed because too few
+// fails if the node still responds and has blocks, or responds and is needed because too few
 // nodes would remain. The error says what to do first.
 func (a *Client) Remove(ctx context.Context, node uint32, acceptLoss bool) error {
 	_, err := call[pb.NodeRemoveAnswer](ctx, a, protocol.PathNodeRemove, &pb.NodeRemoveRequest{Node: node, AcceptLoss: acceptLoss})
@@ -93,8 +93,8 @@ func (a *Client) LastResort(ctx context.Context, end bool) error {
 	return err
 }
 
-// Members lists the metaservers. The metaserver that answers also says which others do not
-// answer it. Normally this is the leader; with stale, it may be any metaserver.
+// Members lists the metaservers. The metaserver that responds also says which others do not
+// respond to it. Normally this is the leader; with stale, it may be any metaserver.
 func (a *Client) Members(ctx context.Context, stale bool) (*pb.MemberListAnswer, error) {
 	q := &pb.MemberListRequest{}
 	if stale {
@@ -103,7 +103,7 @@ func (a *Client) Members(ctx context.Context, stale bool) (*pb.MemberListAnswer,
 	return call[pb.MemberListAnswer](ctx, a, protocol.PathMemberList, q)
 }
 
-// RemoveMember removes a metaserver from the Raft group for good. It fails with
+// RemoveMember removes a metaserver from the Raft group permanently. It fails with
 // [protocol.PreconditionFailed] if the remaining metaservers would have no majority.
 // Without acceptRisk it also fails if the group could survive the loss of another member
 // now, but not afterwards. A leader hands over its leadership before it is removed.
@@ -118,7 +118,7 @@ func (a *Client) TransferLeadership(ctx context.Context, to string) (*pb.MemberT
 }
 
 // Findings returns what is wrong with the cluster, the worst first, each with a remedy.
-// The leader answers. With stale, any metaserver may answer from what it knows.
+// The leader responds. With stale, any metaserver may respond from what it knows.
 func (a *Client) Findings(ctx context.Context, stale bool) (*pb.FindingsAnswer, error) {
 	q := &pb.FindingsRequest{}
 	if stale {
@@ -129,7 +129,7 @@ func (a *Client) Findings(ctx context.Context, stale bool) (*pb.FindingsAnswer, 
 
 // SetRedundancy changes the cluster's replication factor, its write quorum or both, and returns
 // them as they were and are. An empty request changes nothing. Existing blocks gain or lose copies
-// afterwards, in the job that the answer names. It fails with [protocol.PreconditionFailed] if the
+// afterwards, in the job that the response names. It fails with [protocol.PreconditionFailed] if the
 // cluster has too few nodes, with [protocol.InvalidArgument] if the quorum would be above the
 // replication factor, and with [protocol.Unsupported] below feature level 3.
 func (a *Client) SetRedundancy(ctx context.Context, q *pb.ClusterSetRequest) (*pb.ClusterSetAnswer, error) {
@@ -137,7 +137,7 @@ func (a *Client) SetRedundancy(ctx context.Context, q *pb.ClusterSetRequest) (*p
 }
 
 // Plan shows what the changes would do to the layout. Without changes, it shows what a
-// new balancing of the present nodes would do.
+// new balancing of the current nodes would do.
 func (a *Client) Plan(ctx context.Context, changes []*pb.NodeChange) (*pb.LayoutPlanAnswer, error) {
 	return call[pb.LayoutPlanAnswer](ctx, a, protocol.PathLayoutPlan, &pb.LayoutPlanRequest{Changes: changes})
 }
@@ -160,17 +160,17 @@ func (a *Client) apply(ctx context.Context, plan *pb.LayoutPlanAnswer, reason st
 	})
 }
 
-// Layouts lists the present layout and earlier ones, newest first.
+// Layouts lists the current layout and earlier ones, newest first.
 func (a *Client) Layouts(ctx context.Context) ([]*pb.LayoutEvent, error) {
-	ans, err := call[pb.LayoutHistoryAnswer](ctx, a, protocol.PathLayoutHistory, &pb.LayoutHistoryRequest{})
-	return ans.GetLayouts(), err
+	resp, err := call[pb.LayoutHistoryAnswer](ctx, a, protocol.PathLayoutHistory, &pb.LayoutHistoryRequest{})
+	return resp.GetLayouts(), err
 }
 
 // Jobs lists the running jobs: those that move blocks, and those that delete prefixes.
 // With ended, it also lists jobs that ended recently.
 func (a *Client) Jobs(ctx context.Context, ended bool) ([]*pb.JobInfo, error) {
-	ans, err := call[pb.JobListAnswer](ctx, a, protocol.PathJobList, &pb.JobListRequest{Ended: ended})
-	return ans.GetJobs(), err
+	resp, err := call[pb.JobListAnswer](ctx, a, protocol.PathJobList, &pb.JobListRequest{Ended: ended})
+	return resp.GetJobs(), err
 }
 
 // CancelJob cancels the job with this id.

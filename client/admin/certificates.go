@@ -7,8 +7,8 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// ReplaceAuthority makes a new authority for the certificates of the cluster. It returns when that has begun, and
-// [client.Client.Status] shows how far it is. The old authority is trusted until all servers have new certificates,
+// ReplaceAuthority makes a new certificate authority (CA) for the certificates of the cluster. It returns when that has begun, and
+// [client.Client.Status] shows how far it is. The old CA is trusted until all servers have new certificates,
 // or with keepOld until ReplaceAuthority is called without it. With logInAgain, only servers get new certificates by
 // themselves.
 func (a *Client) ReplaceAuthority(ctx context.Context, keepOld, logInAgain bool) error {
@@ -16,7 +16,7 @@ func (a *Client) ReplaceAuthority(ctx context.Context, keepOld, logInAgain bool)
 	return err
 }
 
-// RevokeCertificate ends a certificate before its time, for good. All servers refuse it some seconds
+// RevokeCertificate revokes a certificate permanently. All servers refuse it some seconds
 // later. The audit log has the ids of certificates.
 func (a *Client) RevokeCertificate(ctx context.Context, id protocol.ID) error {
 	_, err := call[pb.CertificateRevokeAnswer](ctx, a, protocol.PathCertificateRevoke, &pb.CertificateRevokeRequest{Id: id[:]})

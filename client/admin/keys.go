@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// CreateKey makes a key for clients, and draws its id and its secret. The secret is only in this answer. An owner,
+// CreateKey makes a key for clients, and generates its id and its secret. The secret is only in this response. An owner,
 // a policy or a verb outside of all needs feature level 3. A policy that is refused fails with [protocol.MalformedPolicy].
 func (a *Client) CreateKey(ctx context.Context, q *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error) {
 	if slices.ContainsFunc(q.GetGrants(), func(g *pb.Grant) bool { return access.Verbs(g.GetVerbs())&access.OfSite != 0 }) {
@@ -29,7 +29,7 @@ func (a *Client) CreateKey(ctx context.Context, q *pb.KeyCreateRequest) (*pb.Key
 		// A leader of an earlier release would make the key without its owner and policy, and so with more power.
 		status, err := a.c.Status(ctx)
 		if err == nil && status.GetFeatureLevel() < 3 {
-			err = protocol.Errorf(protocol.Unsupported, "owners, policies and verbs outside of all need feature level 3, and the cluster is at %d; upgrade all metaservers", status.GetFeatureLevel())
+			err = protocol.Errorf(protocol.Unsupported, "owners, policies and permissions that `all` does not include need feature level 3, and the cluster is at %d; upgrade all metaservers", status.GetFeatureLevel())
 		}
 		if err != nil {
 			return nil, err
@@ -57,14 +57,14 @@ func drawSecret() string { return access.Secret(draw.Bytes(len(access.Secret{}))
 
 // Key returns the key with this id. It fails with [protocol.NotFound] if there is none.
 func (a *Client) Key(ctx context.Context, id string) (*pb.KeyInfo, error) {
-	ans, err := call[pb.KeyListAnswer](ctx, a, protocol.PathKeyList, &pb.KeyListRequest{Id: id})
+	resp, err := call[pb.KeyListAnswer](ctx, a, protocol.PathKeyList, &pb.KeyListRequest{Id: id})
 	if err != nil {
 		return nil, err
 	}
-	if len(ans.GetKeys()) != 1 {
-		return nil, protocol.Errorf(protocol.Internal, "the answer has %d keys, not one", len(ans.GetKeys()))
+	if len(resp.GetKeys()) != 1 {
+		return nil, protocol.Errorf(protocol.Internal, "the response has %d keys, not one; this is a bug, please report it", len(resp.GetKeys()))
 	}
-	return ans.GetKeys()[0], nil
+	return resp.GetKeys()[0], nil
 }
 
 // Keys iterates over all keys in the order of their ids. An error ends the iteration and comes with a
@@ -76,24 +76,24 @@ func (a *Client) KeysAfter(ctx context.Context, id string) iter.Seq2[*pb.KeyInfo
 	return func(yield func(*pb.KeyInfo, error) bool) {
 		q := &pb.KeyListRequest{After: id}
 		for {
-			ans, err := call[pb.KeyListAnswer](ctx, a, protocol.PathKeyList, q)
+			resp, err := call[pb.KeyListAnswer](ctx, a, protocol.PathKeyList, q)
 			if err != nil {
 				yield(nil, err)
 				return
 			}
-			for _, k := range ans.GetKeys() {
+			for _, k := range resp.GetKeys() {
 				if q.After = k.GetId(); !yield(k, nil) {
 					return
 				}
 			}
-			if !ans.GetMore() {
+			if !resp.GetMore() {
 				return
 			}
 		}
 	}
 }
 
-// RotateKey gives a key a new random secret, which is only in this answer. The present one stays valid
+// RotateKey gives a key a new random secret, which is only in this response. The current one stays valid
 // for keepOld. RotateKey fails with [protocol.Changed] if the key gets another secret at the same time.
 func (a *Client) RotateKey(ctx context.Context, id string, keepOld time.Duration) (*pb.KeyRotateAnswer, error) {
 	k, err := a.Key(ctx, id)
@@ -106,39 +106,39 @@ func (a *Client) RotateKey(ctx context.Context, id string, keepOld time.Duration
 }
 
 // SigningKeys returns what a gateway needs to check the S3 signatures that a key makes on one day. day
-// is like 20260102. Unauthorized means that the key has ended, or that there is none.
+// is like 20260102. Unauthorized means that the key has expired or was revoked, or that there is none.
 func (a *Client) SigningKeys(ctx context.Context, id, day, region, service string) (*pb.KeySigningAnswer, error) {
 	return call[pb.KeySigningAnswer](ctx, a, protocol.PathKeySigning, &pb.KeySigningRequest{Id: id, Day: day, Region: region, Service: service})
 }
 
 // VerifySignature reports whether a key has signed one of texts with AWS Signature Version 2. signature is the
-// HMAC-SHA1 itself, not its Base64. Unauthorized means that the key has ended, or that there is none.
+// HMAC-SHA1 itself, not its Base64. Unauthorized means that the key has expired or was revoked, or that there is none.
 func (a *Client) VerifySignature(ctx context.Context, id string, texts [][]byte, signature []byte) (bool, error) {
-	ans, err := call[pb.KeyVerifyAnswer](ctx, a, protocol.PathKeyVerify, &pb.KeyVerifyRequest{Id: id, Texts: texts, Signature: signature})
-	return ans.GetValid(), err
+	resp, err := call[pb.KeyVerifyAnswer](ctx, a, protocol.PathKeyVerify, &pb.KeyVerifyRequest{Id: id, Texts: texts, Signature: signature})
+	return resp.GetValid(), err
 }
 
 // Ticket shows the signature of an S3 client, to get a ticket for [client.ForDelegate]. A refusal is an outcome, not an
 // error. It fails with [protocol.Unsupported] below feature level 3.
 func (a *Client) Ticket(ctx context.Context, q *pb.KeyTicketRequest) (*pb.KeyTicketAnswer, error) {
-	ans, err := call[pb.KeyTicketAnswer](ctx, a, protocol.PathKeyTicket, q)
+	resp, err := call[pb.KeyTicketAnswer](ctx, a, protocol.PathKeyTicket, q)
 	if protocol.KindOf(err) == protocol.NotFound { // the path, not the key
 		err = protocol.Errorf(protocol.Unsupported, "tickets need feature level 3; upgrade all metaservers")
 	}
-	return ans, err
+	return resp, err
 }
 
 // FindUnknownOwners returns those of at most protocol.MaxACLEntries owners that no key has. It takes the grant gateway
 // or the rights of an operator, and fails with [protocol.Unsupported] if the metaservers know no owners yet.
 func (a *Client) FindUnknownOwners(ctx context.Context, owners []string) ([]string, error) {
-	ans, err := call[pb.KeyOwnersAnswer](ctx, a, protocol.PathKeyOwners, &pb.KeyOwnersRequest{Owners: owners})
+	resp, err := call[pb.KeyOwnersAnswer](ctx, a, protocol.PathKeyOwners, &pb.KeyOwnersRequest{Owners: owners})
 	if protocol.KindOf(err) == protocol.NotFound { // the path
 		err = protocol.Errorf(protocol.Unsupported, "owners need feature level 3; upgrade all metaservers")
 	}
-	return ans.GetUnknown(), err
+	return resp.GetUnknown(), err
 }
 
-// RevokeKey ends a key for good. It fails with [protocol.NotFound] if there is none. When it returns
+// RevokeKey revokes a key permanently. It fails with [protocol.NotFound] if there is none. When it returns
 // without an error, nothing is changed any more in the name of that key.
 func (a *Client) RevokeKey(ctx context.Context, id string) error {
 	if _, err := a.Key(ctx, id); err != nil {

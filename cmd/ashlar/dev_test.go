@@ -128,13 +128,13 @@ func TestDevStopsAndResumes(t *testing.T) {
 	if err != nil {
 		t.Fatalf("share: %v", err)
 	}
-	ans, err := http.Get(strings.TrimSpace(string(link)))
+	resp, err := http.Get(strings.TrimSpace(string(link)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ans.Body.Close()
-	if shared, err := io.ReadAll(ans.Body); err != nil || !bytes.Equal(shared, content) {
-		t.Errorf("the link %s: %v, %s, %d of %d bytes", link, err, ans.Status, len(shared), len(content))
+	defer resp.Body.Close()
+	if shared, err := io.ReadAll(resp.Body); err != nil || !bytes.Equal(shared, content) {
+		t.Errorf("the link %s: %v, %s, %d of %d bytes", link, err, resp.Status, len(shared), len(content))
 	}
 	if stderr := end(syscall.SIGTERM); !strings.Contains(stderr, "blockserver 3 was removed from the cluster") {
 		t.Errorf("dev says nothing about the removed node:\n%s", stderr)

@@ -112,7 +112,7 @@ func testTokenEndsWithKey(t *testing.T, m *Machine, browser http.Client, console
 		return ids
 	}
 	before := listTokens()
-	expect(t, postForm(t, browser, console, "/cluster/add", nil), "200 OK", "--token", "It ends if the key")
+	expect(t, postForm(t, browser, console, "/cluster/add", nil), "200 OK", "--token", "It expires if the key")
 	made := slices.DeleteFunc(listTokens(), func(id string) bool { return slices.Contains(before, id) })
 	m.Run("key", "revoke", key.ID)
 	if after := listTokens(); len(made) != 1 || slices.Contains(after, made[0]) {

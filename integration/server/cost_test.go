@@ -168,7 +168,7 @@ func TestALostDiskNeedsConsentForItsLastCopies(t *testing.T) {
 	m.Start("a", "b")
 	var tally damage.Tally
 	wait.Until(t, "the objects of the silent disk are listed", func() bool { _, tally = listDamaged(t, m); return tally.Total() > 0 })
-	expect(t, m.Run("status"), fmt.Sprintf("; %d of them have none that answers\n", tally.Total()))
+	expect(t, m.Run("status"), fmt.Sprintf("; %d of them have no reachable copy\n", tally.Total()))
 	expect(t, m.Run("scrub", "damaged"), "unreadable now: "+tally.Text())
 	for _, d := range marker.Disks {
 		if d.ID == marker.Disk {

@@ -49,7 +49,7 @@ func TestTheFirstOfTwoMachinesIsLost(t *testing.T) {
 		must(t, os.RemoveAll(filepath.Join(one.Dir, "home")))
 		return false
 	})
-	expect(t, one.Refused("disk", "--listen", one.Address), "no second one is founded")
+	expect(t, one.Refused("disk", "--listen", one.Address), "a second one is not created")
 
 	command := two.AwaitCommand("--lost " + first.Machine + " --accept-loss")
 	two.Stop()

@@ -31,7 +31,7 @@ func TestPeers(t *testing.T) {
 
 	one.Launch(line(one)...)
 	two.Launch(line(two)...)
-	awaitLog(one, three.Address+":7470 does not answer")
+	awaitLog(one, three.Address+":7470 does not respond")
 	one.Run("health", "--live")
 	if _, err := one.Try("health"); err == nil {
 		t.Error("a machine that waits for its peers is ready")
@@ -89,7 +89,7 @@ func TestPeers(t *testing.T) {
 	online := one.Run("certificate", "ca")
 	for _, m := range all {
 		m.Kill()
-		if log := m.Log(); strings.Contains(log, secret) || strings.Contains(log, "is no setting") {
+		if log := m.Log(); strings.Contains(log, secret) || strings.Contains(log, "is not a setting") {
 			t.Errorf("the log: %s", log)
 		}
 	}

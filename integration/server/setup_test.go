@@ -42,7 +42,7 @@ func TestSetUpAtStart(t *testing.T) {
 	line := []string{"data", "--buckets", "logs,2024", "--setup", "setup.yaml"}
 	s := m.Start(line...)
 	expect(t, get(s, first), "<Name>2024<", "<Name>logs<", "<Name>photos<")
-	if s.SecretKey != "" || strings.Count(m.Output(), `"ashlar_`) != 1 || strings.Contains(m.Log(), "ashlar_") || strings.Contains(m.Log(), "is no setting") {
+	if s.SecretKey != "" || strings.Count(m.Output(), `"ashlar_`) != 1 || strings.Contains(m.Log(), "ashlar_") || strings.Contains(m.Log(), "is not a setting") {
 		t.Errorf("only the secret of the key made must be shown, and not in the log: %s", m.Output())
 	}
 	m.Run("key", "revoke", first.ID)

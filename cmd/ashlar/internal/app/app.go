@@ -36,7 +36,7 @@ const DefaultEndpoint = "127.0.0.1:7400"
 // large as the data that one transfer has in flight.
 const memoryTarget = 96 << 20
 
-// defaultPatience bounds the search for a metaserver that answers.
+// defaultPatience bounds the search for a metaserver that responds.
 const defaultPatience = 3 * time.Second
 
 // Config has the inputs and outputs of one run of the command.
@@ -104,7 +104,7 @@ func (a *App) BindFlags(root *cobra.Command) {
 	f.StringVar(&a.config, "config", "", "configuration `file` (default: ashlar/config.yaml in the user's configuration folder, if it exists)")
 	f.StringVar(&a.logLevel, "log-level", "", "least `level` of a server's log: debug, info, warn or error (default info; warn for dev, demo and bench)")
 	f.StringVar(&a.logFormat, "log-format", "text", "`format` of a server's log: text or json")
-	f.DurationVar(&a.patience, "connect-timeout", defaultPatience, "wait for this `time` until a metaserver answers")
+	f.DurationVar(&a.patience, "connect-timeout", defaultPatience, "wait this `time` for a metaserver to respond")
 	f.StringVar(&a.zone, "client-zone", "", "`name` of the zone of this machine; copies in that zone are read first")
 	f.BoolVar(&a.noProgress, "no-progress", false, "show no progress bars")
 }
@@ -138,7 +138,7 @@ func (a *App) ApplySettings(cmd *cobra.Command) error {
 // CheckOutput refuses an unknown output format.
 func (a *App) CheckOutput() error {
 	if a.output != "json" && a.output != "table" {
-		return protocol.Errorf(protocol.InvalidArgument, "--output is table or json, not %s", protocol.Quote(a.output))
+		return protocol.Errorf(protocol.InvalidArgument, "--output must be table or json, not %s", protocol.Quote(a.output))
 	}
 	return nil
 }
@@ -241,12 +241,12 @@ func (a *App) noteWaiting(why error) {
 	reason := protocol.AsError(why).Detail
 	switch {
 	case protocol.KindOf(why) == protocol.NotLeader:
-		reason = "their leader has changed, or does not answer"
+		reason = "their leader has changed, or does not respond"
 	case errors.Is(why, context.DeadlineExceeded):
-		reason = "one has not answered in time"
+		reason = "one did not respond in time"
 	}
 	a.waiting.Do(func() {
-		a.Screen.Notef("ashlar: waiting for the metaservers: %s; `ashlar status` shows which of them answer", reason)
+		a.Screen.Notef("ashlar: waiting for the metaservers: %s; `ashlar status` shows which of them respond", reason)
 	})
 }
 
@@ -267,7 +267,7 @@ func (a *App) NewLogger(level slog.Level) (*slog.Logger, error) {
 	case "json":
 		return a.newCountingLogger(func(w io.Writer) slog.Handler { return slog.NewJSONHandler(w, opts) }), nil
 	default:
-		return nil, protocol.Errorf(protocol.InvalidArgument, "--log-format is text or json, not %s", protocol.Quote(a.logFormat))
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--log-format must be text or json, not %s", protocol.Quote(a.logFormat))
 	}
 }
 

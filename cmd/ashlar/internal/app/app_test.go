@@ -88,7 +88,7 @@ func TestReportBeforeSettle(t *testing.T) {
 	}
 }
 
-// TestOpenGivesUpOnSilence: a server that accepts connections but never answers must not
+// TestOpenGivesUpOnSilence: a server that accepts connections but never responds must not
 // block the command.
 func TestOpenGivesUpOnSilence(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -115,8 +115,8 @@ func TestWaitingIsExplained(t *testing.T) {
 		why  error
 		want string
 	}{
-		{protocol.Errorf(protocol.NotLeader, "metaserver 0123 leads"), "their leader has changed, or does not answer;"},
-		{protocol.Errorf(protocol.UnknownOutcome, "the caller canceled: %w", context.DeadlineExceeded), "one has not answered in time;"},
+		{protocol.Errorf(protocol.NotLeader, "metaserver 0123 leads"), "their leader has changed, or does not respond;"},
+		{protocol.Errorf(protocol.UnknownOutcome, "the caller canceled: %w", context.DeadlineExceeded), "one did not respond in time;"},
 		{protocol.Errorf(protocol.Unavailable, "an election is under way"), "an election is under way;"},
 	} {
 		a, stderr := newApp(t)

@@ -10,13 +10,13 @@ import (
 
 // hints say what to do after an error of a kind.
 var hints = map[protocol.Kind]string{
-	protocol.Unavailable:   "start the servers that do not answer; `ashlar doctor` names them",
+	protocol.Unavailable:   "start the servers that do not respond; `ashlar doctor` names them",
 	protocol.LayoutUnready: "start more blockservers, or wait until they have registered; `ashlar status` shows them",
-	protocol.Busy:          "try again later, or with less at once",
+	protocol.Busy:          "try again later, or with fewer requests at once",
 	protocol.UnknownOutcome: "it may still take effect; `ashlar stat` shows whether it did. " +
-		"The same command again is safe for put and get",
+		"It is safe to repeat a put or a get",
 	protocol.WrongCluster: "--endpoints or --cluster names another cluster than the one you want",
-	protocol.Full:         "add disks or blockservers, or free space where it says; `ashlar status` shows what is used",
+	protocol.Full:         "add disks or blockservers, or free space on the disk that the error names; `ashlar status` shows what is used",
 	protocol.DataLost:     "`ashlar block stat HASH` shows where the copies should be",
 	protocol.NoSuchBucket: "`ashlar bucket list` lists the buckets, and `ashlar bucket create` makes one",
 }
@@ -24,13 +24,13 @@ var hints = map[protocol.Kind]string{
 // serverHints replace other hints in commands that run servers, because the user then needs
 // advice about the server's folder and ports.
 var serverHints = map[protocol.Kind]string{
-	protocol.Unavailable:  "run the same command again; it continues where this one ended",
-	protocol.Disk:         "repair the disk, then run the same command again; it continues where this one ended",
+	protocol.Unavailable:  "run the same command again; it continues where this one stopped",
+	protocol.Disk:         "repair the disk, then run the same command again; it continues where this one stopped",
 	protocol.Full:         "free space on that disk, or move the folder to a larger one; then run the same command again",
 	protocol.WrongCluster: "the data folder belongs to another cluster than the one at these addresses; correct one of the two",
 }
 
-// noMetaserverHint is the hint if no metaserver has answered at all.
+// noMetaserverHint is the hint if no metaserver has responded at all.
 const noMetaserverHint = "start the metaservers, or name those that run with --endpoints or ASHLAR_ENDPOINTS, separated by commas. " +
 	"`ashlar dev` starts a cluster on this machine"
 

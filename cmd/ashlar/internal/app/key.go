@@ -23,7 +23,7 @@ func readKeyOf(flag, path string) (access.Key, error) {
 	case err != nil:
 		return access.Key{}, protocol.Errorf(protocol.InvalidArgument, "%s: %w", flag, err)
 	case !info.Mode().IsRegular():
-		return access.Key{}, protocol.Errorf(protocol.InvalidArgument, "%s: %s is no file with a key", flag, path)
+		return access.Key{}, protocol.Errorf(protocol.InvalidArgument, "%s: %s is not a key file; `ashlar key create --save FILE` writes one", flag, path)
 	case runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0:
 		return access.Key{}, protocol.Errorf(protocol.InvalidArgument, "%s: others can read %s; run `chmod 600` on it, and rotate the key if they may have read it", flag, path)
 	}

@@ -70,7 +70,7 @@ func TestLogin(t *testing.T) {
 	}
 }
 
-// TestEndedLogin: the error says how to go on.
+// TestEndedLogin: the error says how to continue.
 func TestEndedLogin(t *testing.T) {
 	a := New(Config{ConfigFile: logIn(t, trusttest.Request{From: -2 * time.Hour, To: -time.Hour}, "a:1"), Env: func(string) (string, bool) { return "", false }})
 	a.TLS = join.Names(a.loginFile())

@@ -15,7 +15,7 @@ import (
 const (
 	// maxWaitingLines bounds the log lines that are not written yet.
 	maxWaitingLines = 4096
-	// flushTimeout limits how long a server that has ended waits until its last log lines
+	// flushTimeout limits how long a server that has exited waits until its last log lines
 	// are written.
 	flushTimeout = time.Second
 )
@@ -140,7 +140,7 @@ func (a *App) newCountingLogger(handler func(io.Writer) slog.Handler) *slog.Logg
 	}
 	notice := func(lost uint64) []byte {
 		var line bytes.Buffer
-		slog.New(handler(&line)).Error("lines of this log could not be written and are lost", "lines", lost)
+		slog.New(handler(&line)).Error("lines of this log could not be written and are lost; check the disk or the program that reads the log", "lines", lost)
 		return line.Bytes()
 	}
 	w.notice.Store(&notice)

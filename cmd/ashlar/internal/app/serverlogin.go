@@ -63,7 +63,7 @@ func (a *App) SaveServerLogin(port int, text []byte) error {
 	for _, dir := range a.serverLoginFolders() {
 		err := os.MkdirAll(dir, 0o700)
 		if err == nil && !a.isOwnFolder(dir) {
-			err = fmt.Errorf("%s is not a folder of this user alone", dir)
+			err = fmt.Errorf("%s is not a folder that only this user can access; remove it, or make it yours with mode 700", dir)
 		}
 		if err == nil {
 			err = join.WriteSecret(filepath.Join(dir, serverLoginName(port)), text)

@@ -116,7 +116,7 @@ func listAsMapping(list node) (node, error) {
 	mapping := &yaml.Node{Kind: yaml.MappingNode, Line: list.Line}
 	for _, item := range list.items() {
 		if item.Kind != yaml.ScalarNode {
-			return list, item.errorf("a list has only names; for a bucket with settings, write all buckets as NAME: without a dash, with the settings indented below")
+			return list, item.errorf("a list can have only names; for a bucket with settings, write all buckets as NAME: without a dash, with the settings indented below")
 		}
 		mapping.Content = append(mapping.Content, item.Node, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null"})
 	}
@@ -237,7 +237,7 @@ func parseCORSRule(n node) (r s3.CORSRule, err error) {
 		r.MaxAgeSeconds = new(int(age / time.Second))
 	}
 	if len(r.AllowedOrigin) == 0 || len(r.AllowedMethod) == 0 {
-		return r, n.errorf("a rule needs origins and methods")
+		return r, n.errorf("a CORS rule needs origins and methods; add both")
 	}
 	return r, n.locate(s3.CORS{r}.Check())
 }

@@ -23,7 +23,7 @@ func ParseCodeWait(input string) (time.Duration, error) {
 func (b wantedBucket) checkCode() error {
 	code, copies := findWanted(b.settings, "code"), findWanted(b.settings, "copies")
 	if code.text != "" && code.text != bucketsetting.CodeText(0) && copies.text != "" && copies.text != bucketsetting.CopiesText(0) {
-		return code.at.errorf("a bucket has a number of copies or a code; remove one of them")
+		return code.at.errorf("a bucket has either a replication factor (copies) or an erasure code (code); remove one of them")
 	}
 	return nil
 }

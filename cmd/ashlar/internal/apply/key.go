@@ -49,7 +49,7 @@ func parseKeys(n node, around Surroundings) (keys []wantedKey, err error) {
 			return nil, err
 		}
 		if at := slices.IndexFunc(keys, func(other wantedKey) bool { return other.id == k.id }); at >= 0 && k.id != "" {
-			return nil, e.key.errorf("%s has the same id as %s", protocol.Quote(k.name), protocol.Quote(keys[at].name))
+			return nil, e.key.errorf("%s has the same id as %s; give each key its own", protocol.Quote(k.name), protocol.Quote(keys[at].name))
 		}
 		keys = append(keys, k)
 	}
@@ -59,7 +59,7 @@ func parseKeys(n node, around Surroundings) (keys []wantedKey, err error) {
 func parseKey(e entry, around Surroundings) (k wantedKey, err error) {
 	k.name = e.key.Value
 	if len(k.name) > protocol.MaxKeyNameLength {
-		return k, e.key.errorf("the name of a key has at most %d bytes", protocol.MaxKeyNameLength)
+		return k, e.key.errorf("the name of a key can have at most %d bytes", protocol.MaxKeyNameLength)
 	}
 	if err := protocol.CheckPlainText("the name of a key", k.name); err != nil {
 		return k, e.key.locate(err)
@@ -145,7 +145,7 @@ func (s Surroundings) readKey(fields map[string]node) (key keyfile.Key, err erro
 			return key, err
 		}
 		if part.ID != "" && key.ID != "" || part.Secret != "" && key.Secret != "" {
-			return key, n.errorf("another field gives this already; a key has key-file, or one of id and id-env and one of secret-env and secret-file")
+			return key, n.errorf("another field already sets this; a key has key-file, or one of id and id-env and one of secret-env and secret-file")
 		}
 		key = keyfile.Key{ID: cmp.Or(key.ID, part.ID), Secret: cmp.Or(key.Secret, part.Secret)}
 	}
@@ -189,32 +189,32 @@ func deriveID(cluster protocol.ID, name string) string {
 func (k wantedKey) plan(ctx context.Context, p *Plan, c *client.Client) error {
 	operator := admin.New(c)
 	q := &pb.KeyImportRequest{Id: cmp.Or(k.id, deriveID(c.Cluster(), k.name)), Secret: string(k.secret), Name: k.name, Grants: k.grants, KeepMs: k.keepMs, Update: true}
-	present, err := operator.Key(ctx, q.Id)
+	current, err := operator.Key(ctx, q.Id)
 	if err != nil && protocol.KindOf(err) != protocol.NotFound {
 		return err
 	}
 	q.KeepGrants, q.Owner = k.grants == nil, k.owner
-	if k.policy != nil && PolicyText(*k.policy) != PolicyText(present.GetPolicy()) {
+	if k.policy != nil && PolicyText(*k.policy) != PolicyText(current.GetPolicy()) {
 		q.Policy = k.policy
 	}
-	made := present == nil && k.secret == ""
+	made := current == nil && k.secret == ""
 	if made {
 		q.Secret = access.Secret(draw.Bytes(access.SecretSize)).Text()
 	}
-	if present != nil && k.onlyNew {
-		q.Name, q.Grants = present.GetName(), present.GetGrants()
+	if current != nil && k.onlyNew {
+		q.Name, q.Grants = current.GetName(), current.GetGrants()
 	}
-	if present.GetEnded() {
+	if current.GetEnded() {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("the key %s has expired; `ashlar key import --replace` gives it more time", q.Id))
 	}
 	trial := proto.CloneOf(q)
 	trial.DryRun = true
-	ans, err := operator.ImportKey(ctx, trial)
+	resp, err := operator.ImportKey(ctx, trial)
 	subject := Change{Kind: "key", Name: k.name, ID: q.Id}
 	switch {
 	case protocol.KindOf(err) == protocol.PreconditionFailed:
-		return k.planConflict(ctx, p, operator, subject, present, err)
-	case err != nil || !ans.GetChanged():
+		return k.planConflict(ctx, p, operator, subject, current, err)
+	case err != nil || !resp.GetChanged():
 		return err
 	}
 	if policy, err := access.ParseKeyPolicy([]byte(q.GetPolicy())); err == nil {
@@ -222,7 +222,7 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, c *client.Client) error {
 			p.Warnings = append(p.Warnings, "the policy of key "+k.name+": "+warning)
 		}
 	}
-	if warning := WarnOfSecret(q.Id, q.Secret); warning != "" && present == nil {
+	if warning := WarnOfSecret(q.Id, q.Secret); warning != "" && current == nil {
 		p.Warnings = append(p.Warnings, warning)
 	}
 	p.add(func(ctx context.Context, r *Result) error {
@@ -236,20 +236,20 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, c *client.Client) error {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("the key %s may have been made; if no later run prints its secret, run `ashlar key rotate %[1]s`", q.Id))
 		}
 		return err
-	}, describeChanges(subject, ans.GetBefore(), q)...)
+	}, describeChanges(subject, resp.GetBefore(), q)...)
 	return nil
 }
 
-// planConflict handles a key that was revoked or has another secret. present is the key as it was a moment earlier.
-func (k wantedKey) planConflict(ctx context.Context, p *Plan, operator *admin.Client, subject Change, present *pb.KeyInfo, conflict error) error {
+// planConflict handles a key that was revoked or has another secret. current is the key as it was a moment earlier.
+func (k wantedKey) planConflict(ctx context.Context, p *Plan, operator *admin.Client, subject Change, current *pb.KeyInfo, conflict error) error {
 	advice := "to accept this secret, run `ashlar key import --replace`"
 	if k.secret == "" {
-		if _, err := operator.Key(ctx, subject.ID); err == nil && present == nil {
-			return protocol.Errorf(protocol.Changed, "another machine has just made the key %s", subject.ID)
+		if _, err := operator.Key(ctx, subject.ID); err == nil && current == nil {
+			return protocol.Errorf(protocol.Changed, "another machine has just created the key %s", subject.ID)
 		}
 		advice = "remove it from the file, or give it another name and no id to get a new key"
 	}
-	if present != nil {
+	if current != nil {
 		subject.Setting, subject.Old, subject.New = "secret", "(secret)", "(another secret)"
 	}
 	subject.Refused = protocol.AsError(conflict).Detail + "; " + advice

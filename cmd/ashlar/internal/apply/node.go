@@ -135,7 +135,7 @@ func (n node) entries() ([]entry, error) {
 			return nil, err
 		}
 		if first, twice := lines[name]; twice {
-			return nil, key.errorf("%s is on line %d already", protocol.Quote(name), first)
+			return nil, key.errorf("%s is on line %d already; remove one of them", protocol.Quote(name), first)
 		}
 		lines[name] = key.Line
 		if key.Tag != "!!merge" {

@@ -98,9 +98,9 @@ func (w world) get(key s3.OneKey, path, query string) string {
 	defer server.Close()
 	values, err := url.ParseQuery(query)
 	w.check(err)
-	ans, err := (&s3test.Client{Endpoint: server.URL, Key: key}).Do(w.Context(), s3test.Request{Method: "GET", Path: path, Query: values})
+	resp, err := (&s3test.Client{Endpoint: server.URL, Key: key}).Do(w.Context(), s3test.Request{Method: "GET", Path: path, Query: values})
 	w.check(err)
-	return string(ans.Body)
+	return string(resp.Body)
 }
 
 func (w world) shows(key s3.OneKey, path, query, want string) {

@@ -224,7 +224,7 @@ func WarnOfKeyPolicy(policy *access.Policy) []string {
 // checkPolicy refuses two policies for one bucket.
 func (b wantedBucket) checkPolicy() error {
 	if file := findWanted(b.settings, "policy-file"); file.text != "" && findWanted(b.settings, "policy").text != "" {
-		return file.at.errorf("a bucket has either policy or policy-file")
+		return file.at.errorf("a bucket has either policy or policy-file; remove one of them")
 	}
 	return nil
 }
@@ -250,7 +250,7 @@ func (k *wantedKey) parseOwnerAndPolicy(fields map[string]node, around Surroundi
 			continue
 		}
 		if *f.to != nil {
-			return n.errorf("a key has either policy or policy-file")
+			return n.errorf("a key has either policy or policy-file; remove one of them")
 		}
 		value, err := f.parse(n)
 		if *f.to = &value; err != nil {

@@ -29,7 +29,7 @@ type wanted[S any] struct {
 	at         node
 	// warnings are for whoever changes the setting to this value.
 	warnings []string
-	// compare returns the text of the present value, and why it must not be changed, if so.
+	// compare returns the text of the current value, and why it must not be changed, if so.
 	compare func(context.Context, S) (old, refusal string, err error)
 	write   func(context.Context, S) error
 }
@@ -48,9 +48,9 @@ func (s setting[S, T]) wantValue(n node, value T) wanted[S] {
 	w := wanted[S]{name: s.name, text: s.show(value), at: n}
 	w.write = func(ctx context.Context, of S) error { return s.write(of, ctx, value) }
 	w.compare = func(ctx context.Context, of S) (old, refusal string, err error) {
-		present, err := s.read(of, ctx)
-		if old = s.show(present); err == nil && old != w.text && s.refuse != nil {
-			refusal, err = s.refuse(of, ctx, present, value)
+		current, err := s.read(of, ctx)
+		if old = s.show(current); err == nil && old != w.text && s.refuse != nil {
+			refusal, err = s.refuse(of, ctx, current, value)
 		}
 		return old, refusal, err
 	}

@@ -83,7 +83,7 @@ func parseWebhook(e entry, around Surroundings) (*pb.WebhookSetRequest, error) {
 		parseField(fields, "token-file", &fromFile, parseWith(func(path string) (string, error) { return keyfile.ReadSecret(around.locate(path)) })),
 	)
 	if err == nil && fromFile != "" && q.Token != "" {
-		err = e.key.errorf("a webhook has either token-file or token-env")
+		err = e.key.errorf("a webhook has either token-file or token-env; remove one of them")
 	}
 	q.Token = cmp.Or(q.Token, fromFile)
 	return q, err
@@ -128,19 +128,19 @@ func planWebhooks(ctx context.Context, p *Plan, c *client.Client, webhooks []*pb
 	for _, q := range webhooks {
 		trial := proto.CloneOf(q)
 		trial.DryRun = true
-		ans, err := operator.SetWebhook(ctx, trial)
+		resp, err := operator.SetWebhook(ctx, trial)
 		if err != nil {
 			return fmt.Errorf("webhook %s: %w", q.GetWebhook().GetName(), err)
 		}
-		if !ans.GetChanged() {
+		if !resp.GetChanged() {
 			continue
 		}
 		change := Change{Kind: "webhook", Name: q.GetWebhook().GetName()}
-		if ans.GetBefore() != nil {
-			change.Setting, change.Old, change.New = "target", showWebhook(ans.GetBefore()), showWebhook(q.GetWebhook())
-			if ans.GetTokenChanged() && q.GetToken() == "" {
+		if resp.GetBefore() != nil {
+			change.Setting, change.Old, change.New = "target", showWebhook(resp.GetBefore()), showWebhook(q.GetWebhook())
+			if resp.GetTokenChanged() && q.GetToken() == "" {
 				change.New += " (no token)"
-			} else if ans.GetTokenChanged() {
+			} else if resp.GetTokenChanged() {
 				change.New += " (another token)"
 			}
 		}
@@ -204,7 +204,7 @@ func (s *Setup) checkWebhooksExist(ctx context.Context, c *client.Client) error 
 // checkFeed refuses to switch off the feed that the bucket's rules need.
 func (b wantedBucket) checkFeed() error {
 	if feed, rules := findWanted(b.settings, "feed"), findWanted(b.settings, "notifications"); feed.text == bucketsetting.KeepText(0) && rules.text != "" && rules.text != none {
-		return feed.at.errorf("notifications need the feed; give it a time, or leave it out")
+		return feed.at.errorf("notifications need the change feed; set feed to a duration, or leave it out")
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func TestApplyWebhooks(t *testing.T) {
 		webhook(", batch: 0"):    "from 1 to",
 		webhook(", buckets: []"): "leave it out",
 		"buckets: {docs: {notifications: [{webhook: hook, events: put}]}}": "events of S3",
-		"buckets: {docs: {feed: off, notifications: [{webhook: hook}]}}":   "need the feed",
+		"buckets: {docs: {feed: off, notifications: [{webhook: hook}]}}":   "need the change feed",
 	} {
 		if _, err := parse(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", text, err)

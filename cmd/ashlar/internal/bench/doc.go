@@ -3,7 +3,7 @@
 //
 // A run is a list of measurements. Each one starts a number of workers that repeat one
 // operation (see Ops) for a while, and counts operations, bytes
-// and latencies. Before and after, it reads the processor time of this process and of the
+// and latencies. Before and after, it reads the CPU time of this process and of the
 // servers whose process ids it knows.
 //
 // Limits are measurements without Ashlar: the same three files per block written durably

@@ -21,11 +21,11 @@ type Result struct {
 	P50  float64 `json:"p50_ms"`
 	P95  float64 `json:"p95_ms"`
 	P99  float64 `json:"p99_ms"`
-	// Processor seconds per 1,000,000,000 bytes moved; 0 where no bytes moved or
+	// CPU seconds per 1,000,000,000 bytes moved; 0 where no bytes moved or
 	// no server process is known.
 	ClientCPUPerGB float64 `json:"client_cpu_seconds_per_gb"`
 	ServerCPUPerGB float64 `json:"server_cpu_seconds_per_gb"`
-	// Processor microseconds per operation.
+	// CPU microseconds per operation.
 	ClientCPUPerOp float64 `json:"client_cpu_us_per_operation"`
 	ServerCPUPerOp float64 `json:"server_cpu_us_per_operation"`
 }

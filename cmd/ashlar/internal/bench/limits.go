@@ -45,7 +45,7 @@ const folders = 256
 // commitSize is the size of the log entry that commits a small object, in bytes.
 const commitSize = 256
 
-// requestSize is the size of a small answer, in bytes.
+// requestSize is the size of a small response, in bytes.
 const requestSize = 64
 
 // limit is a measurement without Ashlar. open prepares it and returns the operation.
@@ -205,16 +205,16 @@ func serveFromMemory(l *limit, c *Content, ofServer, ofClient *tls.Config) (func
 	go func() { _ = server.Serve(ln) }()
 	client := &fasthttp.Client{MaxConnsPerHost: l.concurrency, MaxResponseBodySize: l.size + 1, TLSConfig: ofClient}
 	requests := make([]*fasthttp.Request, l.concurrency)
-	answers := make([]*fasthttp.Response, l.concurrency)
+	responses := make([]*fasthttp.Response, l.concurrency)
 	for i := range requests {
-		requests[i], answers[i] = &fasthttp.Request{}, &fasthttp.Response{}
+		requests[i], responses[i] = &fasthttp.Request{}, &fasthttp.Response{}
 		requests[i].SetRequestURI(uri)
 	}
 	return func(_ context.Context, worker, _ int) error {
-		if err := client.Do(requests[worker], answers[worker]); err != nil {
+		if err := client.Do(requests[worker], responses[worker]); err != nil {
 			return err
 		}
-		if n := len(answers[worker].Body()); n != l.size {
+		if n := len(responses[worker].Body()); n != l.size {
 			return fmt.Errorf("got %d of %d bytes", n, l.size)
 		}
 		return nil

@@ -31,7 +31,7 @@ type Processes struct {
 type process struct {
 	name string
 	cmd  *exec.Cmd
-	// ended is closed when the process has ended.
+	// ended is closed when the process has exited.
 	ended chan struct{}
 }
 
@@ -52,14 +52,14 @@ func (p *Processes) Start(name, path string, words ...string) error {
 	}
 	one := &process{name, cmd, make(chan struct{})}
 	go func() {
-		_ = cmd.Wait() // Its log says why it has ended.
+		_ = cmd.Wait() // Its log says why it has exited.
 		close(one.ended)
 	}()
 	p.started = append(p.started, one)
 	return nil
 }
 
-// Await repeats check until it succeeds. It fails if a process has ended.
+// Await repeats check until it succeeds. It fails if a process has exited.
 func (p *Processes) Await(ctx context.Context, check func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -68,7 +68,7 @@ func (p *Processes) Await(ctx context.Context, check func(context.Context) error
 		for _, one := range p.started {
 			select {
 			case <-one.ended:
-				return protocol.Errorf(protocol.Unavailable, "the server %s of this run has ended; its log is in %s", one.name, p.Dir)
+				return protocol.Errorf(protocol.Unavailable, "the server %s of this run has exited; its log is in %s", one.name, p.Dir)
 			default:
 			}
 		}
@@ -93,7 +93,7 @@ func (p *Processes) PIDs() []int {
 // Stop kills all servers. Nobody needs their data, and some take many seconds to shut down.
 func (p *Processes) Stop() {
 	for _, one := range p.started {
-		_ = one.cmd.Process.Kill() // It may have ended.
+		_ = one.cmd.Process.Kill() // It may have exited.
 	}
 	for _, one := range p.started {
 		<-one.ended

@@ -9,24 +9,24 @@ import (
 	"time"
 )
 
-// ticksPerSecond is USER_HZ, the unit of processor time in /proc/PID/stat (proc(5)). For
+// ticksPerSecond is USER_HZ, the unit of CPU time in /proc/PID/stat (proc(5)). For
 // programs, Linux always uses 100.
 const ticksPerSecond = 100
 
-// Usage is processor time, user and system together.
+// Usage is CPU time, user and system together.
 type Usage struct {
 	Own, Servers time.Duration
 }
 
-// Processors reads the processor time of this process and of the servers.
+// Processors reads the CPU time of this process and of the servers.
 type Processors struct {
-	// Servers are process ids. For a process that has ended, the last known time counts.
+	// Servers are process ids. For a process that has exited, the last known time counts.
 	Servers []int
 
 	last map[int]time.Duration
 }
 
-// ReadUsage returns the processor time used so far.
+// ReadUsage returns the CPU time used so far.
 func (p *Processors) ReadUsage() Usage {
 	u := Usage{Own: ownProcessorTime()}
 	if p.last == nil {

@@ -48,7 +48,7 @@ type Options struct {
 	Spawn, CompareTLS bool
 	// S3 is measured instead of a cluster, if it has a URL.
 	S3 Endpoint
-	// ServerPIDs are the process ids of servers on this machine. Their processor time and
+	// ServerPIDs are the process ids of servers on this machine. Their CPU time and
 	// their memory are counted too.
 	ServerPIDs []int
 	// Dir holds the files of the run; empty is the system's temporary folder.

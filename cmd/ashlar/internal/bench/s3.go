@@ -54,7 +54,7 @@ func newS3Store(e Endpoint) (*s3Store, error) {
 	u, err := url.Parse(e.URL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
 		// The text is not shown, because it may have a secret.
-		return nil, protocol.Errorf(protocol.InvalidArgument, "--s3 is a URL without a key and without a bucket, such as http://127.0.0.1:7480")
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--s3 must be a URL without a key and without a bucket, such as http://127.0.0.1:7480")
 	}
 	if e.Bucket != "" {
 		if err := protocol.CheckBucket(e.Bucket); err != nil {
@@ -121,7 +121,7 @@ func describeRefusal(q s3test.Request, status int, text []byte) error {
 	if message := cmp.Or(findElement(text, "Explanation"), findElement(text, "Message")); message != "" {
 		said += ": " + message
 	}
-	return &refusal{code, fmt.Sprintf("%s %s: the endpoint answers %d %s", q.Method, q.Path, status, protocol.Quote(said))}
+	return &refusal{code, fmt.Sprintf("%s %s: the endpoint responded with %d %s", q.Method, q.Path, status, protocol.Quote(said))}
 }
 
 // findElement returns the text of the first XML element with this name, or "". encoding/xml would take longer
@@ -189,7 +189,7 @@ func (s *s3Store) count(ctx context.Context, prefix string) (n int, err error) {
 		}
 		token := findElement(text, "NextContinuationToken")
 		if token == "" || token == query.Get("continuation-token") {
-			return n, fmt.Errorf("the listing of %s does not go on after %d objects", s.pathOf(prefix), n)
+			return n, fmt.Errorf("the listing of %s does not continue after %d objects", s.pathOf(prefix), n)
 		}
 		query.Set("continuation-token", token)
 	}

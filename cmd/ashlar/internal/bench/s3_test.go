@@ -45,7 +45,7 @@ func TestOnS3(t *testing.T) {
 	}
 }
 
-// options returns a run in which each worker runs once. before sees each request, and returns true if it has answered.
+// options returns a run in which each worker runs once. before sees each request, and returns true if it has responded.
 func (b bed) options(before func(http.ResponseWriter, *http.Request) bool, ops ...string) Options {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if before == nil || !before(w, r) {

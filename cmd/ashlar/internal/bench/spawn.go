@@ -111,7 +111,7 @@ func (s *Spawned) secure() (ofMeta, ofBlock []string, err error) {
 	return flags(files[trust.Meta]), flags(files[trust.Block]), nil
 }
 
-// issue writes a certificate with its key and authority to one file in dir.
+// issue writes a certificate with its key and CA to one file in dir.
 func issue(dir string, a *authority.Authority, role trust.Roles) (trust.Files, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

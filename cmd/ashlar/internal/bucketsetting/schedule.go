@@ -59,7 +59,7 @@ func parseSchedule(input string) (s client.SnapshotSchedule, err error) {
 		}
 	}
 	if s.Every == 0 {
-		return wrong("say with every how often a snapshot is taken")
+		return wrong("add every=TIME to say how often a snapshot is taken")
 	}
 	if err := s.Check(); err != nil {
 		return wrong(protocol.AsError(err).Detail)

@@ -16,7 +16,7 @@ import (
 
 // The error of a parser says what the value must be. The caller puts the name of the flag or field before it.
 
-// parseCopies reads a number of copies, or default, which is 0.
+// parseCopies reads a replication factor, or default, which is 0.
 func parseCopies(text string) (int, error) {
 	if strings.EqualFold(text, "default") {
 		return 0, nil
@@ -99,7 +99,7 @@ func parseCodeFlag(text string, change *client.BucketChange) error {
 // parseCodeInFile refuses auto, because a server applies its file before the other machines have joined.
 func parseCodeInFile(text string) (client.Code, error) {
 	if strings.EqualFold(text, "auto") {
-		return 0, errors.New("a code such as 6+3, because what auto chooses depends on the nodes that have joined so far")
+		return 0, errors.New("an erasure code such as 6+3, because what auto chooses depends on the nodes that have joined so far")
 	}
 	return parseCode(text)
 }

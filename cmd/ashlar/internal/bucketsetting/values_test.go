@@ -27,7 +27,7 @@ func TestTrash(t *testing.T) {
 	}
 }
 
-// TestCopies: a number of copies that was read is printed in a form that is read as the
+// TestCopies: a replication factor that was read is printed in a form that is read as the
 // same number.
 func TestCopies(t *testing.T) {
 	for text, want := range map[string]int{"default": 0, "1": 1, "5": 5} {

@@ -90,7 +90,7 @@ func TestRefusals(t *testing.T) {
 		"a: 1\nb: \xff\n":                     "line 2: not valid UTF-8",
 		"a: [1\n":                             "line 1",
 		"a: 'b\n":                             "line ",
-		"endpoints: [a]\nendpoints: [b]\n":    "line 2: key \"endpoints\" stands on line 1",
+		"endpoints: [a]\nendpoints: [b]\n":    "line 2: key \"endpoints\" is on line 1",
 		"endpoints: [a]\nendpoints: {b: c}\n": "either a value or settings below it, not both; set the value as ASHLAR_ENDPOINTS",
 		"metaserver:\n  quorum: many\n":       "--quorum",
 		"metaserver:\n  dir: [a, b]\n":        "want one value",
@@ -98,9 +98,9 @@ func TestRefusals(t *testing.T) {
 		"- a\n":                               "want KEY: VALUE",
 		"a: &x 1\nb: *x\n":                    "want a value",
 		"---\na: 1\n---\nb: 2\n":              "more than one document",
-		"endpoints: [[a]]\n":                  "a list holds plain values",
+		"endpoints: [[a]]\n":                  "a list can hold only plain values",
 		"a: {b: {c: {d: {e: {f: 1}}}}}\n":     "want KEY: VALUE",
-		"\"\": 1\n":                           "a key is a plain word",
+		"\"\": 1\n":                           "a key must be a plain word",
 		"x: \"" + strings.Repeat("a", 1<<20):  "larger than",
 	} {
 		err := Apply(newWorld().sub, Places{File: writeConfigFile(t, text), Env: fakeEnv()})

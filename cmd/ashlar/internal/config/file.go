@@ -94,9 +94,9 @@ func explainYAMLError(text []byte, err error) error {
 		bad := func(r rune) bool { return r < ' ' && r != '\t' && r != '\r' || r == 0x7f }
 		switch {
 		case !utf8.ValidString(line):
-			return fmt.Errorf("line %d: not valid UTF-8", i+1)
+			return fmt.Errorf("line %d: not valid UTF-8; save the file as UTF-8", i+1)
 		case strings.ContainsFunc(line, bad):
-			return fmt.Errorf("line %d: a control character", i+1)
+			return fmt.Errorf("line %d: a control character; remove it", i+1)
 		case strings.HasPrefix(strings.TrimLeft(line, " "), "\t") && strings.TrimSpace(line) != "":
 			return fmt.Errorf("line %d: begins with a tab; YAML is indented by spaces", i+1)
 		case strings.Contains(line, ":\u00a0"):
@@ -130,7 +130,7 @@ func (p *parser) parseMapping(prefix string, n *yaml.Node, depth int) error {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		name, value := n.Content[i], n.Content[i+1]
 		if name.Kind != yaml.ScalarNode || name.Value == "" {
-			return fmt.Errorf("line %d: a key is a plain word", name.Line)
+			return fmt.Errorf("line %d: a key must be a plain word", name.Line)
 		}
 		key := prefix + name.Value
 		isSection := value.Kind == yaml.MappingNode
@@ -138,7 +138,7 @@ func (p *parser) parseMapping(prefix string, n *yaml.Node, depth int) error {
 			if first.isSection != isSection {
 				return fmt.Errorf("line %d: %s is on line %d already. The file holds either a value or settings below it, not both; set the value as %s", name.Line, protocol.Quote(key), first.line, EnvName(key))
 			}
-			return fmt.Errorf("line %d: key %s stands on line %d already", name.Line, protocol.Quote(key), first.line)
+			return fmt.Errorf("line %d: key %s is on line %d already; remove one of them", name.Line, protocol.Quote(key), first.line)
 		}
 		p.seen[key] = place{name.Line, isSection}
 		if err := p.parseValue(key, name.Line, value, depth); err != nil {
@@ -154,7 +154,7 @@ func (p *parser) parseValue(key string, line int, n *yaml.Node, depth int) error
 		return p.parseMapping(key+".", n, depth+1)
 	case yaml.ScalarNode:
 		if isNull(n) {
-			return fmt.Errorf("line %d: key %s has no value", line, protocol.Quote(key))
+			return fmt.Errorf("line %d: key %s has no value; give it one, or remove the line", line, protocol.Quote(key))
 		}
 		p.entries = append(p.entries, Entry{key, []string{n.Value}, line})
 		return nil
@@ -162,7 +162,7 @@ func (p *parser) parseValue(key string, line int, n *yaml.Node, depth int) error
 		values := []string{}
 		for _, item := range n.Content {
 			if item.Kind != yaml.ScalarNode || isNull(item) {
-				return fmt.Errorf("line %d: a list holds plain values only", item.Line)
+				return fmt.Errorf("line %d: a list can hold only plain values", item.Line)
 			}
 			values = append(values, item.Value)
 		}

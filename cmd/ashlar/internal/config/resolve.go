@@ -92,7 +92,7 @@ func WarnOfMistyped(root *cobra.Command, environ []string, warn func(text string
 			continue
 		}
 		if near := spell.Nearest(word, names, nil); near != "" {
-			warn(fmt.Sprintf("%s is no setting; did you mean %s%s?", name, EnvPrefix, strings.ToUpper(near)))
+			warn(fmt.Sprintf("%s is not a setting; did you mean %s%s?", name, EnvPrefix, strings.ToUpper(near)))
 		}
 	}
 }
@@ -129,7 +129,7 @@ func applyAll(cmd *cobra.Command, places Places) ([]Setting, error) {
 		case IsConfirmation(f):
 			s.Source += "; " + source + " is ignored"
 			if places.Warn != nil && !isDefault(values, f.DefValue) {
-				places.Warn(fmt.Sprintf("%s is ignored: --%s is taken from the command line only, each time anew", strings.TrimPrefix(source, "environment "), f.Name))
+				places.Warn(fmt.Sprintf("%s is ignored: --%s is taken from the command line only; type it there each time", strings.TrimPrefix(source, "environment "), f.Name))
 			}
 		default:
 			s.Source = source

@@ -71,7 +71,7 @@ func ExplainBadValue(f *pflag.Flag, value string, err error) error {
 	case kind == "uint32":
 		return fmt.Errorf("want a whole number from 0 to %d, not %s", uint32(math.MaxUint32), protocol.Quote(value))
 	}
-	return fmt.Errorf("want a whole number from 0 on, not %s", protocol.Quote(value))
+	return fmt.Errorf("want a whole number of 0 or more, not %s", protocol.Quote(value))
 }
 
 type timeValue struct {
@@ -86,7 +86,7 @@ func (v *timeValue) Set(input string) error {
 	case err != nil:
 		return err
 	case d < 0 && !v.negative:
-		return errors.New("a time is not negative")
+		return errors.New("a duration cannot be negative")
 	}
 	return v.Value.Set(d.String())
 }

@@ -97,7 +97,7 @@ func TestGiven(t *testing.T) {
 func TestMistypedVariables(t *testing.T) {
 	v, told := newValues(fakeEnv()), ""
 	WarnOfMistyped(v.root, []string{"ASHLAR_DEV_PROT=1", "ASHLAR_DEV_PORT=1", "ASHLAR_CONFIG=x", "ASHLAR_BIN=x", "DEV_PROT=1", "ASHLAR_SOMETHING_ELSE=1"}, func(text string) { told += text + "\n" })
-	if told != "ASHLAR_DEV_PROT is no setting; did you mean ASHLAR_DEV_PORT?\n" {
+	if told != "ASHLAR_DEV_PROT is not a setting; did you mean ASHLAR_DEV_PORT?\n" {
 		t.Errorf("told %q", told)
 	}
 }

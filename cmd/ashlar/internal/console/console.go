@@ -32,12 +32,12 @@ func New(cfg web.Config, history *overview.History) (*Console, error) {
 	return &Console{server, cfg, history}, nil
 }
 
-// Run ends old sign-ins and notes how the cluster grows, until ctx ends.
+// Run ends old sign-ins and notes how the cluster grows, until ctx is done.
 func (c *Console) Run(ctx context.Context) {
 	for ok := true; ok; ok = sleep.For(ctx, upkeepEvery) {
 		c.EndExpired()
 		if err := c.history.NoteSpace(ctx, c.cfg.Client, time.Now()); err != nil {
-			c.cfg.Logger.Debug("the console could not note how much is stored", "err", err)
+			c.cfg.Logger.Debug("the console could not save the history of used space, so its forecast may be incomplete", "err", err)
 		}
 	}
 }

@@ -121,7 +121,7 @@ func TestPoliciesSeeTheBrowser(t *testing.T) {
 		backup := web.BucketURL(protocol.BackupBucket, "/upload", "name", "a", "id", "1", "size", "1", "offset", "0", "type", protocol.TypeBackup)
 		b.Do("PUT", backup, strings.NewReader("x")).Expect(403)
 		setting := web.BucketURL(protocol.GatewayBucket, "/upload", "name", "a", "id", "1", "size", "1", "offset", "0")
-		c.SignIn(c.CreateKey("gateway")).Do("PUT", setting, strings.NewReader("x")).Expect(403, "the cluster's own")
+		c.SignIn(c.CreateKey("gateway")).Do("PUT", setting, strings.NewReader("x")).Expect(403, "internal to the cluster")
 		job, err := c.Client.DeletePrefix(t.Context(), "near", "a")
 		must(t, err)
 		c.SignIn(c.CreateKey("all:far")).Post(web.BucketURL("far", "/job/cancel", "job", job.String())).Expect(404)

@@ -1,6 +1,6 @@
 package console_test
 
-//lint:file-ignore SA1019 Only WrapConn lets a test lose an answer of a metaserver.
+//lint:file-ignore SA1019 Only WrapConn lets a test lose a response of a metaserver.
 
 import (
 	"cmp"
@@ -31,7 +31,7 @@ func isSignedIn(b *consoletest.Browser) bool {
 	return !strings.HasPrefix(b.Get("/nothing").URL, "/signin")
 }
 
-// losingConn breaks in place of an answer whenever loses says so.
+// losingConn breaks in place of a response whenever loses says so.
 type losingConn struct {
 	net.Conn
 	loses func() bool
@@ -161,7 +161,7 @@ func TestSignIn(t *testing.T) {
 		revoked, rotated := c.CreateKey("admin"), c.CreateKey("all:docs")
 		one, two := c.SignIn(revoked), c.SignIn(rotated)
 		must(t, operator.RevokeKey(t.Context(), revoked.ID))
-		one.Get("/").Expect(200, "Your sign-in has ended")
+		one.Get("/").Expect(200, "You were signed out")
 		if !isSignedIn(two) {
 			t.Fatal("the sign-in of another key has ended")
 		}

@@ -82,14 +82,14 @@ func (b *bed) stat(h protocol.Hash) client.BlockStat {
 func (b *bed) hashesOf(bucket, name string) (hashes []protocol.Hash) {
 	b.t.Helper()
 	for q, more := (&pb.LookupRequest{Bucket: bucket, Name: name}), true; more; {
-		var ans pb.LookupAnswer
-		must(b.t, b.c.Ask(b.t.Context(), protocol.PathLookup, q, &ans))
-		refs, err := client.BlockRefsFromWire(&ans)
+		var resp pb.LookupAnswer
+		must(b.t, b.c.Ask(b.t.Context(), protocol.PathLookup, q, &resp))
+		refs, err := client.BlockRefsFromWire(&resp)
 		must(b.t, err)
 		for _, ref := range refs {
 			hashes, q.Offset = append(hashes, ref.Hash), uint64(ref.Offset)+uint64(ref.Size)
 		}
-		more = ans.GetMore()
+		more = resp.GetMore()
 	}
 	return hashes
 }
@@ -186,7 +186,7 @@ func (b *bed) giveUp(i int) {
 	wait.Until(b.t, "the node is removed", func() bool { return admin.New(b.c).Remove(b.t.Context(), uint32(node), true) == nil })
 }
 
-// awaitSilence waits until the leader has noticed that a blockserver does not answer.
+// awaitSilence waits until the leader has noticed that a blockserver does not respond.
 func (b *bed) awaitSilence() {
 	b.t.Helper()
 	wait.Until(b.t, "the node is silent", func() bool {

@@ -143,7 +143,7 @@ func TestAStripeThatVanishedUnnoticed(t *testing.T) {
 	b.expectContent("coded", "x", content)
 }
 
-// Stand-ins answer from the dropped copies, so the object can be read until the deletes go on.
+// Stand-ins answer from the dropped copies, so the object can be read until the deletes continue.
 func TestDroppedCopiesDoNotHideALostStripe(t *testing.T) {
 	tier.Need(t, tier.Full)
 	b := newBed(t, 5)

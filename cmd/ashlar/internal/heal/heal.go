@@ -73,7 +73,7 @@ type Result struct {
 	ShortOfNodes uint64 `json:"blocks_short_of_nodes"`
 	// UnderReplicatedBlocks is the whole cluster's count at the end. It includes those that an earlier run has mended.
 	UnderReplicatedBlocks uint64 `json:"under_replicated_blocks"`
-	// SilentNodes do not answer, so what only they have counts as lost. FullNodes take no copies.
+	// SilentNodes do not respond, so what only they have counts as lost. FullNodes take no copies.
 	SilentNodes int `json:"silent_nodes"`
 	FullNodes   int `json:"full_nodes"`
 	// LostBlocks are still unreadable. DamagedObjects use them, and Damaged has the first 10,000 of those.
@@ -98,11 +98,11 @@ type Object struct {
 func (r Result) Err() error {
 	switch {
 	case r.DamagedObjects > 0 && r.SilentNodes > 0:
-		return protocol.Errorf(protocol.DataLost, "objects that cannot be read: %d; nodes that do not answer and may have their blocks: %d; delete no object before those are started or given up", r.DamagedObjects, r.SilentNodes)
+		return protocol.Errorf(protocol.DataLost, "objects that cannot be read: %d; nodes that do not respond and may have their blocks: %d; delete no object until those are started or removed", r.DamagedObjects, r.SilentNodes)
 	case r.DamagedObjects > 0:
 		return protocol.Errorf(protocol.DataLost, "objects that stay damaged: %d; run `ashlar heal` with another source: --from-login, --from-disk or --from-files", r.DamagedObjects)
 	case r.UnprotectedBlocks > 0:
-		return protocol.Errorf(protocol.Unavailable, "every object can be read, but mended blocks lack copies: %d; the cluster goes on making them, and `ashlar status` says what it waits for", r.UnprotectedBlocks)
+		return protocol.Errorf(protocol.Unavailable, "every object can be read, but recovered blocks lack copies: %d; the cluster continues to replicate them, and `ashlar status` says what it waits for", r.UnprotectedBlocks)
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (r Result) RepairErr() error {
 	if r.DryRun || r.UnderReplicatedBlocks == 0 || r.SilentNodes+r.FullNodes == 0 {
 		return nil
 	}
-	return protocol.Errorf(protocol.Unavailable, "blocks that lack copies: %d; nodes that do not answer or are full: %d; `ashlar status` names them", r.UnderReplicatedBlocks, r.SilentNodes+r.FullNodes)
+	return protocol.Errorf(protocol.Unavailable, "blocks that lack copies: %d; nodes that do not respond or are full: %d; `ashlar status` names them", r.UnderReplicatedBlocks, r.SilentNodes+r.FullNodes)
 }
 
 // healer is one Run.

@@ -14,8 +14,8 @@ func (r *round) searchNodes(ctx context.Context) error {
 		return err
 	}
 	return forEach(ctx, r.missing(), func(ctx context.Context, b *block) error {
-		for i := 0; i < len(f.answering) && !b.found.Load(); i++ {
-			if err := r.offer(ctx, "cluster", r.nodeReader(b.hash, f.answering[i])); err != nil {
+		for i := 0; i < len(f.responding) && !b.found.Load(); i++ {
+			if err := r.offer(ctx, "cluster", r.nodeReader(b.hash, f.responding[i])); err != nil {
 				return err
 			}
 		}

@@ -55,7 +55,7 @@ func (r *round) inspectBlocks(ctx context.Context) error {
 			b.copies = max(int(info.GetRedundancy()), copiesLikeCode(info))
 			r.addStripes(b, info)
 			for _, c := range trustedFiles(info) {
-				if f.answers(uint32(c.node)) {
+				if f.responds(uint32(c.node)) {
 					counted[c] = append(counted[c], b)
 				}
 			}
@@ -157,8 +157,8 @@ func wantedStrength(info *pb.BlockInfoAnswer) int {
 // fleet describes the nodes of the cluster.
 type fleet struct {
 	// members counts the nodes on which blocks belong.
-	members   int
-	answering []protocol.NodeID
+	members    int
+	responding []protocol.NodeID
 }
 
 func (h *healer) readFleet(ctx context.Context) (f fleet, err error) {
@@ -171,17 +171,19 @@ func (h *healer) readFleet(ctx context.Context) (f fleet, err error) {
 			f.members++
 		}
 		if n.GetReachable() {
-			f.answering = append(f.answering, protocol.NodeID(n.GetNode()))
+			f.responding = append(f.responding, protocol.NodeID(n.GetNode()))
 		}
 	}
 	return f, err
 }
 
-func (f fleet) answers(node uint32) bool { return slices.Contains(f.answering, protocol.NodeID(node)) }
+func (f fleet) responds(node uint32) bool {
+	return slices.Contains(f.responding, protocol.NodeID(node))
+}
 
-// strength is the block's strength by the trusted files on nodes that answer.
+// strength is the block's strength by the trusted files on nodes that respond.
 func (f fleet) strength(info *pb.BlockInfoAnswer) (strength int) {
-	counts := func(c *pb.BlockCopy) bool { return c.GetTrusted() && f.answers(c.GetNode()) }
+	counts := func(c *pb.BlockCopy) bool { return c.GetTrusted() && f.responds(c.GetNode()) }
 	for _, c := range info.GetCopies() {
 		if counts(c) {
 			strength++

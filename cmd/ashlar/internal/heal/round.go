@@ -218,5 +218,5 @@ func canceled(ctx context.Context) error {
 	if ctx.Err() == nil {
 		return nil
 	}
-	return protocol.Errorf(protocol.Canceled, "healing was stopped, and the next run goes on with what is left: %w", context.Cause(ctx))
+	return protocol.Errorf(protocol.Canceled, "healing was stopped; run the command again to continue: %w", context.Cause(ctx))
 }

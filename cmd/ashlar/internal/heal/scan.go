@@ -26,13 +26,13 @@ func (h *healer) scan(ctx context.Context) error {
 	r := h.newRound()
 	for _, q := range h.listRequests() {
 		for more := true; more; {
-			ans, err := admin.New(h.Cluster).Contents(ctx, q)
+			resp, err := admin.New(h.Cluster).Contents(ctx, q)
 			if protocol.KindOf(err) == protocol.NotFound {
 				return protocol.Errorf(protocol.Unsupported, "the leader runs a release that cannot list the blocks of objects; upgrade the metaservers")
 			} else if err != nil {
 				return err
 			}
-			checked, err := h.checkPages(ctx, ans.GetPages())
+			checked, err := h.checkPages(ctx, resp.GetPages())
 			if err != nil {
 				return err
 			}
@@ -41,7 +41,7 @@ func (h *healer) scan(ctx context.Context) error {
 					return err
 				}
 			}
-			q.After, more = ans.GetNext(), len(ans.GetNext()) > 0
+			q.After, more = resp.GetNext(), len(resp.GetNext()) > 0
 		}
 	}
 	if err := r.mend(ctx); err != nil {
@@ -82,9 +82,9 @@ func (h *healer) checkPages(ctx context.Context, pages []*pb.ContentPage) ([]che
 	if err != nil {
 		return nil, err
 	}
-	// A stand-in may answer from a dropped file that waits for its delete, and a silent node costs a timeout. The round
+	// A stand-in may respond from a dropped file that waits for its delete, and a silent node costs a timeout. The round
 	// tries both, after it has looked at the stripe.
-	isLeftOut := func(c *pb.Copy) bool { return c.GetStandIn() || !f.answers(c.GetNode()) }
+	isLeftOut := func(c *pb.Copy) bool { return c.GetStandIn() || !f.responds(c.GetNode()) }
 	checked, unknown := make([]checkedPage, len(pages)), map[protocol.Hash]client.BlockRef{}
 	for i, p := range pages {
 		if content := p.GetContent(); content != nil {
@@ -172,7 +172,7 @@ func (o *object) isSame(other *object) bool {
 	return o.Kind == other.Kind && o.Bucket == other.Bucket && o.Name == other.Name && o.Version == other.Version
 }
 
-// countObjects adds objects to the result when all their rounds have ended.
+// countObjects adds objects to the result when all their rounds have finished.
 func (h *healer) countObjects(objects []*object) {
 	for _, o := range objects {
 		switch {

@@ -60,7 +60,7 @@ func (s *siteSearch) succeeded(err error) bool {
 		s.notef("the key may not read everything at the other site; one with more rights may find more")
 	default:
 		if s.notef("the other site: %v", err); s.failures.Add(1) == maxSiteFailures {
-			s.notef("the other site has failed %d times in a row, and was not searched to its end", maxSiteFailures)
+			s.notef("the other site has failed %d times in a row, and was not searched completely; check it, and run the command again", maxSiteFailures)
 		}
 	}
 	return false
@@ -125,15 +125,15 @@ func (s *siteSearch) searchObject(ctx context.Context, source client.Source, spa
 	var likely map[span][]*block
 	isCut := map[span]bool{}
 	for more := true; more && s.goesOn(ctx); {
-		var ans pb.LookupAnswer
-		if !s.succeeded(s.Site.Ask(ctx, protocol.PathLookup, q, &ans)) {
+		var resp pb.LookupAnswer
+		if !s.succeeded(s.Site.Ask(ctx, protocol.PathLookup, q, &resp)) {
 			return nil
 		}
-		refs, err := client.BlockRefsFromWire(&ans)
+		refs, err := client.BlockRefsFromWire(&resp)
 		if !s.succeeded(err) {
 			return nil
 		}
-		likely, more = spans[int64(ans.GetObject().GetSize())], ans.GetMore() && len(refs) > 0
+		likely, more = spans[int64(resp.GetObject().GetSize())], resp.GetMore() && len(refs) > 0
 		for _, ref := range refs {
 			if at := (span{ref.Offset, ref.Size}); likely[at] != nil {
 				isCut[at] = true

@@ -69,7 +69,7 @@ func (r *round) decodeStripes(ctx context.Context) error {
 	return r.decodeMissing(ctx, f)
 }
 
-// decodeMissing goes on while it finds blocks, because a block can be in two stripes. It decodes one block at a time,
+// decodeMissing continues while it finds blocks, because a block can be in two stripes. It decodes one block at a time,
 // which needs memory for several pieces.
 func (r *round) decodeMissing(ctx context.Context, f fleet) error {
 	for before := int64(-1); before != r.open.Load(); {
@@ -120,7 +120,7 @@ func (r *round) addPiece(ctx context.Context, f fleet, d *parity.Decoder, s *str
 	if b := r.byHash[hash]; b != nil && b.read != nil && b.source != "stripes" {
 		readers = append(readers, b.read) // a dry run has not stored it
 	}
-	for _, node := range f.answering {
+	for _, node := range f.responding {
 		readers = append(readers, r.nodeReader(hash, node))
 	}
 	for _, read := range readers {

@@ -84,7 +84,7 @@ func readFile[T any](path string, parse func([]byte) (T, error)) (value T, err e
 func read[T any](name string, r io.Reader, parse func([]byte) (T, error)) (value T, err error) {
 	content, err := io.ReadAll(io.LimitReader(r, maxSize+1))
 	if err == nil && len(content) > maxSize {
-		err = fmt.Errorf("a file with a key has at most %d bytes", maxSize)
+		err = fmt.Errorf("a key file can have at most %d bytes", maxSize)
 	}
 	if err == nil {
 		value, err = parse(content)
@@ -223,7 +223,7 @@ func cutValue(text string, forShell bool) (value, rest string, err error) {
 	opening, width := utf8.DecodeRuneInString(strings.TrimSpace(text))
 	if closing, quoted := closingQuotes[opening]; quoted {
 		if value, text, quoted = strings.Cut(strings.TrimSpace(text)[width:], closing); !quoted {
-			return "", "", errors.New("the quote before the value is not closed")
+			return "", "", errors.New("the quote before the value is not closed; add the closing quote")
 		}
 		if opening == '"' && strings.Contains(value, `\`) {
 			return "", "", errors.New("programs read a backslash in double quotes differently; put the value in single quotes")

@@ -25,7 +25,7 @@ func TestParseMoment(t *testing.T) {
 			t.Errorf("%q is %+v: %v", text, got, err)
 		}
 	}
-	// None of these may pass for the present.
+	// None of these may pass for the current state.
 	for _, text := range []string{"", "0.0", "0", "0s", "-2h", "90", "14:05", "2026-02-30", "0001-01-01T00:00:00Z", "last monday"} {
 		if got, err := ParseMoment(text, at(20, 0, 0)); err == nil {
 			t.Errorf("%q is %+v", text, got)

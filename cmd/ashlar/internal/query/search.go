@@ -44,7 +44,7 @@ func AddCondition(q *client.Query, condition, input string, now time.Time) error
 func addTag(q *client.Query, text string) error {
 	key, value, found := strings.Cut(text, "=")
 	if !found {
-		return protocol.Errorf(protocol.InvalidArgument, "a tag is KEY=VALUE, not %s", protocol.Quote(text))
+		return protocol.Errorf(protocol.InvalidArgument, "a tag must be KEY=VALUE, not %s", protocol.Quote(text))
 	}
 	if _, twice := q.Tags[key]; twice {
 		return protocol.Errorf(protocol.InvalidArgument, "an object has one value for each key; search for each value by itself")

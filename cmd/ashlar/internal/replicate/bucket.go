@@ -55,7 +55,7 @@ type bucket struct {
 	held client.Version
 	// window bounds the running steps.
 	window int64
-	// progress tells the watchdog that the work goes on.
+	// progress tells the watchdog that the work continues.
 	progress func()
 
 	// storing protects the head, which the reporter stores too. The lanes belong to the steps.
@@ -75,7 +75,7 @@ func newBucket(r *replicator, name string) *bucket {
 	return &bucket{replicator: r, name: name, selection: r.Filter.selectIn(name), log: r.Logger.With("bucket", name), window: maxWindow, result: Result{Bucket: name}}
 }
 
-// run returns when a single run has caught up or given up, or when ctx ends.
+// run returns when a single run has caught up or given up, or when ctx is done.
 func (b *bucket) run(ctx context.Context) {
 	var reporter sync.WaitGroup
 	defer reporter.Wait()
@@ -182,7 +182,7 @@ type remarks struct{ settings, damage, snapshots, locked, older string }
 func (b *bucket) changeRemarks(change func(*remarks)) {
 	b.count(func(r *Result) {
 		change(&b.remarks)
-		versions := strings.Join(joinLines(b.remarks.locked, b.remarks.older).List(), "; ") // A report has room for one.
+		versions := strings.Join(joinLines(b.remarks.locked, b.remarks.older).List(), "; ") // A report has space for one.
 		r.Lacks, r.Notes = joinLines(b.remarks.settings, b.remarks.damage), joinLines(b.remarks.snapshots, versions)
 	})
 }

@@ -95,7 +95,7 @@ func (c *cursors) storeHead(ctx context.Context, target *client.Client) error {
 	return err
 }
 
-// countLeftOut sums up the lanes of the present pass.
+// countLeftOut sums up the lanes of the current pass.
 func (c *cursors) countLeftOut() (conflicts, failures uint64) {
 	for _, l := range c.lanes {
 		if l.value.GetPass() == c.head.GetPass() {
@@ -105,7 +105,7 @@ func (c *cursors) countLeftOut() (conflicts, failures uint64) {
 	return conflicts, failures
 }
 
-// hasHidden reports whether the source has hidden a part of a version in the present pass.
+// hasHidden reports whether the source has hidden a part of a version in the current pass.
 func (c *cursors) hasHidden() bool {
 	return slices.ContainsFunc(c.lanes[:], func(l lane) bool { return l.value.GetPass() == c.head.GetPass() && l.value.GetHidden() > 0 })
 }

@@ -7,7 +7,7 @@
 // Package carry says what is copied. Settings (settings.go) and keys (keys.go) wait in the target's log, without effect,
 // until a promotion (promote.go).
 //
-// All state lies in cursors of the target's bucket (cursors.go), so a replicator has no disk, and any other can go on.
+// All state lies in cursors of the target's bucket (cursors.go), so a replicator has no disk, and any other can continue.
 // Planning turns names or events into a batch of steps. Their blocks are fetched at the same time. Their commits go
 // through lanes: each name belongs to one, and each lane commits in order.
 //

@@ -29,7 +29,7 @@ func ParseFilter(include, exclude []string) (Filter, error) {
 		}
 		r.include = i < len(include)
 		if slices.Contains(f.rules, rule{r.bucket, r.prefix, r.wildcard, !r.include}) {
-			return f, protocol.Errorf(protocol.InvalidArgument, "%s is both included and excluded", protocol.Quote(text))
+			return f, protocol.Errorf(protocol.InvalidArgument, "%s is both included and excluded; remove it from --include or from --exclude", protocol.Quote(text))
 		}
 		f.rules = append(f.rules, r)
 	}
@@ -51,7 +51,7 @@ func parseRule(text string) (r rule, err error) {
 	case r.wildcard:
 		return r, nil
 	case isOwnBucket(r.bucket):
-		return r, protocol.Errorf(protocol.InvalidArgument, "each cluster has a bucket %s of its own, which is never replicated", r.bucket)
+		return r, protocol.Errorf(protocol.InvalidArgument, "each cluster has a bucket %s of its own, which is never replicated; leave it out", r.bucket)
 	}
 	return r, cmp.Or(protocol.CheckBucket(r.bucket), protocol.CheckPrefix(r.prefix))
 }

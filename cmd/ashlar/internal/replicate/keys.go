@@ -33,7 +33,7 @@ type keyCopy struct {
 	stillValid []string
 }
 
-// copyKeys goes on after an error with a single key, and returns the first.
+// copyKeys continues after an error with a single key, and returns the first.
 func (r *replicator) copyKeys(ctx context.Context, source following) (k *keyCopy, err error) {
 	k = &keyCopy{replicator: r, source: r.Source.Cluster()}
 	for _, c := range []*client.Client{r.Source, r.Target} {
@@ -79,14 +79,14 @@ func (k *keyCopy) checkNotRestored(ctx context.Context, source following) error 
 	}
 	status, err := k.Source.Status(ctx)
 	if err == nil && status.GetVersion().GetGeneration() != source.position.Generation {
-		return refuse("the source was restored from a backup, so the keys stay as they were before; fail over and back, or go on with --start-over")
+		return refuse("the source was restored from a backup, so the keys stay as they were before; fail over and back, or continue with --start-over")
 	}
 	return atSource(err)
 }
 
 func (k *keyCopy) askSource(ctx context.Context, q *pb.KeyExportRequest) (*pb.KeyExportAnswer, error) {
-	ans, err := admin.New(k.Source).ExportKeys(ctx, q)
-	return ans, atSource(err)
+	resp, err := admin.New(k.Source).ExportKeys(ctx, q)
+	return resp, atSource(err)
 }
 
 // listKeys passes the source's valid or revoked keys to fn. The buckets wait for it, so it ends whatever the source sends.
@@ -96,21 +96,21 @@ func listKeys(ctx context.Context, ask func(context.Context, *pb.KeyExportReques
 		most = maxRevokedKeys
 	}
 	for q, listed := (&pb.KeyExportRequest{Revoked: revoked}), 0; ; {
-		ans, err := ask(ctx, q)
+		resp, err := ask(ctx, q)
 		if err != nil {
 			return err
 		}
-		if listed += len(ans.GetKeys()); listed > most {
+		if listed += len(resp.GetKeys()); listed > most {
 			return protocol.Errorf(protocol.LimitExceeded, "the source lists more than %d keys", most)
 		}
-		for _, key := range ans.GetKeys() {
+		for _, key := range resp.GetKeys() {
 			if key.GetId() <= q.After {
-				return protocol.Errorf(protocol.Corrupt, "the source lists its keys out of order")
+				return protocol.Errorf(protocol.Corrupt, "the source lists its keys out of order; check that it runs a released version")
 			}
 			q.After = key.GetId()
 			fn(key)
 		}
-		if !ans.GetMore() || len(ans.GetKeys()) == 0 {
+		if !resp.GetMore() || len(resp.GetKeys()) == 0 {
 			return nil
 		}
 	}
@@ -133,14 +133,14 @@ func (k *keyCopy) copyKey(ctx context.Context, key *pb.KeyInfo) error {
 		k.waiting++
 		return nil
 	}
-	ans, err := k.askSource(ctx, &pb.KeyExportRequest{Id: id})
+	resp, err := k.askSource(ctx, &pb.KeyExportRequest{Id: id})
 	if err != nil {
 		return err
 	}
-	if len(ans.GetKeys()) != 1 || ans.GetKeys()[0].GetId() != id {
+	if len(resp.GetKeys()) != 1 || resp.GetKeys()[0].GetId() != id {
 		return atSource(errors.New("the response is about another key"))
 	}
-	err = k.store(ctx, &pb.StandbyKey{Key: ans.GetKeys()[0]}, ans.GetSecret())
+	err = k.store(ctx, &pb.StandbyKey{Key: resp.GetKeys()[0]}, resp.GetSecret())
 	if err == nil {
 		k.waiting++
 	}
@@ -181,11 +181,11 @@ func (k *keyCopy) followRevocations(ctx context.Context, rejoined client.Version
 				return err
 			}
 		}
-		ans, err := admin.New(k.Target).PromoteKey(ctx, &pb.KeyPromoteRequest{Id: id, Rejoined: pbversion.To(rejoined)})
+		resp, err := admin.New(k.Target).PromoteKey(ctx, &pb.KeyPromoteRequest{Id: id, Rejoined: pbversion.To(rejoined)})
 		if err != nil {
 			return err
 		}
-		if ans.GetOutcome() == protocol.KeyKept {
+		if resp.GetOutcome() == protocol.KeyKept {
 			k.stillValid = append(k.stillValid, protocol.Quote(id))
 		}
 	}
@@ -195,15 +195,15 @@ func (k *keyCopy) followRevocations(ctx context.Context, rejoined client.Version
 func readStandbyKeys(ctx context.Context, target *client.Client) (map[string]*pb.StandbyKey, error) {
 	keys := map[string]*pb.StandbyKey{}
 	for q := (&pb.KeyStandbyListRequest{}); ; {
-		ans, err := admin.New(target).StandbyKeys(ctx, q)
+		resp, err := admin.New(target).StandbyKeys(ctx, q)
 		if err != nil {
 			return nil, err
 		}
-		for _, s := range ans.GetKeys() {
+		for _, s := range resp.GetKeys() {
 			q.After = s.GetKey().GetId()
 			keys[q.After] = s
 		}
-		if !ans.GetMore() || len(ans.GetKeys()) == 0 {
+		if !resp.GetMore() || len(resp.GetKeys()) == 0 {
 			return keys, nil
 		}
 	}
@@ -212,9 +212,9 @@ func readStandbyKeys(ctx context.Context, target *client.Client) (map[string]*pb
 // hasStandbyKeys reports whether the first page of the target's standby keys has one of the source. It only chooses a note.
 func (r *replicator) hasStandbyKeys(ctx context.Context) bool {
 	source := r.Source.Cluster()
-	ans, err := admin.New(r.Target).StandbyKeys(ctx, &pb.KeyStandbyListRequest{})
+	resp, err := admin.New(r.Target).StandbyKeys(ctx, &pb.KeyStandbyListRequest{})
 	return err == nil &&
-		slices.ContainsFunc(ans.GetKeys(), func(s *pb.StandbyKey) bool { return bytes.Equal(s.GetSource(), source[:]) })
+		slices.ContainsFunc(resp.GetKeys(), func(s *pb.StandbyKey) bool { return bytes.Equal(s.GetSource(), source[:]) })
 }
 
 func forgetStandbyKey(ctx context.Context, target *client.Client, id string) error {
@@ -299,8 +299,8 @@ func findUnsentKeys(ctx context.Context, c *client.Client) (map[string]bool, err
 // promoteKey replaces a key of the target only if that has not changed since the version rejoined.
 func (p Promoter) promoteKey(ctx context.Context, key *pb.KeyInfo, rejoined client.Version) KeyPromotion {
 	done := KeyPromotion{ID: key.GetId(), Name: key.GetName()}
-	ans, err := admin.New(p.Target).PromoteKey(ctx, &pb.KeyPromoteRequest{Id: done.ID, Rejoined: pbversion.To(rejoined), Overwrite: p.Overwrite, DryRun: p.DryRun})
-	if done.Outcome = ans.GetOutcome(); err == nil && !p.DryRun && done.Outcome != protocol.KeyKept {
+	resp, err := admin.New(p.Target).PromoteKey(ctx, &pb.KeyPromoteRequest{Id: done.ID, Rejoined: pbversion.To(rejoined), Overwrite: p.Overwrite, DryRun: p.DryRun})
+	if done.Outcome = resp.GetOutcome(); err == nil && !p.DryRun && done.Outcome != protocol.KeyKept {
 		err = forgetStandbyKey(ctx, p.Target, done.ID)
 	}
 	switch {

@@ -41,9 +41,9 @@ func (b *bucket) mend(ctx context.Context) error {
 		return err
 	case done.DamagedObjects > 0:
 		for _, o := range done.Damaged[:min(len(done.Damaged), maxLoggedDamage)] {
-			b.log.Warn("an object is damaged here, and the source cannot mend it", "name", o.Name, "version_id", o.VersionID, "kind", o.Kind)
+			b.log.Warn("an object is damaged here, and the source cannot repair it", "name", o.Name, "version_id", o.VersionID, "kind", o.Kind)
 		}
-		lack = fmt.Sprintf("objects that cannot be read here, and that the source cannot mend: %d, such as %s; `ashlar heal %s` lists them and takes other sources",
+		lack = fmt.Sprintf("objects that cannot be read here, and that the source cannot repair: %d, such as %s; `ashlar heal %s` lists them and takes other sources",
 			done.DamagedObjects, protocol.Quote(done.Damaged[0].Name), b.name)
 	case done.Err() != nil:
 		lack = done.Err().Error()

@@ -33,7 +33,7 @@ func (b *bucket) plan(ctx context.Context) error {
 	case source.State == client.BucketAbsent && b.head == nil:
 		return refuse("the source has no bucket %s", b.name)
 	case source.State == client.BucketAbsent:
-		return refuse("the source has no bucket %s any more; this copy stays, and `ashlar replicate promote %[1]s` ends its replication", b.name)
+		return refuse("the source has no bucket %s any more; this copy stays, and `ashlar replicate promote %[1]s` stops its replication", b.name)
 	}
 	if err := b.checkTarget(ctx); err != nil {
 		return err
@@ -113,7 +113,7 @@ func (b *bucket) rejoins() bool {
 func (b *bucket) mayStartOver() bool { return b.StartOver && !b.restarted }
 
 // checkTarget refuses a bucket that is in use at the target, unless the operator has chosen it. Otherwise the source
-// could write into any bucket here, and give it object lock for good, by making one of the same name.
+// could write into any bucket here, and give it object lock permanently, by making one of the same name.
 func (b *bucket) checkTarget(ctx context.Context) error {
 	if b.head != nil || b.rejoins() || b.mayStartOver() || slices.Contains(b.Filter.namedBuckets(), b.name) {
 		return nil
@@ -151,7 +151,7 @@ func (b *bucket) openFeed(ctx context.Context, source *client.Bucket) (client.Fe
 		return feed, atSource(err)
 	}
 	if err = b.Source.AddFeedReader(ctx, b.name, b.Hold, ""); errors.Is(err, client.ErrUnauthorized) {
-		return feed, refuse("nothing is held back for %s; at the source, run `ashlar feed hold %s %[1]s --reader-key KEY` with the id of this replication's key", b.Hold, b.name)
+		return feed, refuse("the feed at the source keeps no events for the reader %s; at the source, run `ashlar feed hold %s %[1]s --reader-key KEY` with the id of this replication's key", b.Hold, b.name)
 	}
 	b.held = client.Version{}
 	return feed, atSource(err)
@@ -176,11 +176,11 @@ func (b *bucket) checkSource(source client.Bucket, feed client.Feed) (startsOver
 	return false, err
 }
 
-// checkHistory takes the source's present version.
-func (b *bucket) checkHistory(present client.Version) error {
-	if position := pbversion.From(b.head.GetPosition()); present.Generation != position.Generation || present.Less(position) {
+// checkHistory takes the source's current version.
+func (b *bucket) checkHistory(current client.Version) error {
+	if position := pbversion.From(b.head.GetPosition()); current.Generation != position.Generation || current.Less(position) {
 		return refuse("the source was restored from a backup, so this copy of %s may have objects that it has lost; "+
-			"fail over and back to save them (docs/operate/second-site.md), or go on with --start-over", b.name)
+			"fail over and back to save them (docs/operate/second-site.md), or continue with --start-over", b.name)
 	}
 	return nil
 }
@@ -227,17 +227,17 @@ func (b *bucket) needsPass(feed client.Feed) bool {
 	case b.rejoins(), b.head.GetPromoted(), !b.restarted && (b.Compare || b.Overwrite && conflicts > 0), !slices.Equal(b.head.GetFilter(), b.selection.hash()):
 		return true
 	case b.hasStandby && !b.head.GetThorough(), !b.restarted && (b.Purge && !b.head.GetPurges() || b.hasHidden()):
-		b.log.Info("this run may bring what earlier ones have left out; comparing both buckets")
+		b.log.Info("this run may copy what earlier ones have left out; comparing both buckets")
 		return true
 	case !b.head.GetComparing() && pbversion.From(b.head.GetPosition()).Less(feed.Oldest):
-		// A comparison goes on even so. Otherwise one that takes longer than the feed keeps its events would never end.
+		// A comparison continues even so. Otherwise one that takes longer than the feed keeps its events would never end.
 		b.log.Warn("the source's feed lacks changes that are not replicated; comparing both buckets")
 		return true
 	}
 	return false
 }
 
-// canKeepPlace reports whether the feed can go on where it is, after a comparison. Only the feed tells a version that the
+// canKeepPlace reports whether the feed can continue where it is, after a comparison. Only the feed tells a version that the
 // source has restored below newer ones from one that the target has expired.
 func (b *bucket) canKeepPlace(feed client.Feed) bool {
 	return !b.rejoins() && !b.head.GetPromoted() && !pbversion.From(b.head.GetPosition()).Less(feed.Oldest) &&
@@ -250,8 +250,8 @@ func (b *bucket) beginPass(ctx context.Context, source client.Bucket, feed clien
 	if err != nil {
 		return err
 	}
-	if present := pbversion.From(status.GetVersion()); present.Less(b.Rejoin) {
-		return refuse("--rejoin %s is no version of this cluster, which is at %s; `ashlar replicate status` at the source shows the right one", b.Rejoin, present)
+	if current := pbversion.From(status.GetVersion()); current.Less(b.Rejoin) {
+		return refuse("--rejoin %s is not a version of this cluster, which is at %s; `ashlar replicate status` at the source shows the right one", b.Rejoin, current)
 	}
 	head := b.copyHead()
 	if startsOver {
@@ -310,11 +310,11 @@ func (b *bucket) resetLanes(ctx context.Context, keepsPlace bool) error {
 	}
 	// Until now, a run of the earlier pass could commit later events. The feed must not bring them again.
 	if !keepsPlace && b.head.GetComparing() && b.head.GetAfter() == "" {
-		present, err := b.readPresent(ctx)
+		current, err := b.readPresent(ctx)
 		if err != nil {
 			return err
 		}
-		b.changeHead(func(head *pb.Replica) { head.Position = pbversion.To(present) })
+		b.changeHead(func(head *pb.Replica) { head.Position = pbversion.To(current) })
 	}
 	// A promotion in the meantime has not seen the new lanes. It has changed the head, so this fails.
 	return b.checkpoint(ctx)

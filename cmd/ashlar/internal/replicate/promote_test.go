@@ -303,7 +303,7 @@ func testSettingsComeBack(s *sites) {
 	}
 	s.requireSameSettings()
 
-	// The second site must not go on deleting by rules that the first has given up.
+	// The second site must not continue deleting by rules that the first has given up.
 	s.replicate(Config{Rejoin: promoted.Complete})
 	s.expireAfter(s.source, 365)
 	if s.replicate(Config{}); carry.Lifecycle.Has(s.settings(s.target)) {
@@ -472,13 +472,13 @@ func testKeys(s *sites) {
 	}
 	works := func(c *client.Client, key access.Key) bool {
 		q := &pb.KeyImportRequest{Id: key.ID, Secret: key.SecretText(), Update: true, KeepName: true, KeepGrants: true, DryRun: true}
-		ans, err := admin.New(c).ImportKey(ctx, q)
-		return err == nil && ans.GetBefore().GetOwner() == "finance" && ans.GetBefore().GetEndsUnixMs() != 0
+		resp, err := admin.New(c).ImportKey(ctx, q)
+		return err == nil && resp.GetBefore().GetOwner() == "finance" && resp.GetBefore().GetEndsUnixMs() != 0
 	}
 	rotate := func(c *client.Client, key access.Key) access.Key {
-		ans, err := admin.New(c).RotateKey(ctx, key.ID, 0)
+		resp, err := admin.New(c).RotateKey(ctx, key.ID, 0)
 		s.must(err)
-		key, err = access.NewKey(key.ID, ans.GetSecret())
+		key, err = access.NewKey(key.ID, resp.GetSecret())
 		s.must(err)
 		return key
 	}

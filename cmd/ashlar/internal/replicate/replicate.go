@@ -38,7 +38,7 @@ const (
 type Config struct {
 	Source, Target *client.Client
 	Filter         Filter
-	// Every makes the run a service, which looks for changes at this interval until its context ends.
+	// Every makes the run a service, which looks for changes at this interval until its context is done.
 	Every time.Duration
 	// DryRun changes nothing on either side, and counts what a run would do.
 	DryRun bool
@@ -52,7 +52,7 @@ type Config struct {
 	Overwrite bool
 	// Compare begins a new pass. Like a new Rejoin, it also reads all objects here, and mends them from the source.
 	Compare bool
-	// StartOver goes on with a source that is another one than before, or was restored from a backup. It also ends
+	// StartOver continues with a source that is another one than before, or was restored from a backup. It also ends
 	// a promotion.
 	StartOver bool
 	// Rejoin is what Promote has returned at the source: the target's own objects up to this version are no conflicts.

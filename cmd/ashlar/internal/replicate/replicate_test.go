@@ -335,7 +335,7 @@ func testBucketsAreApart(s *sites) {
 		}
 	}
 
-	// A service goes on by itself when the cause is gone, and finds new buckets.
+	// A service continues by itself when the cause is gone, and finds new buckets.
 	var failed atomic.Bool
 	cfg.Every, cfg.Pause = 10*time.Millisecond, 5*time.Millisecond
 	cfg.Progress = func(r Result) {
@@ -390,7 +390,7 @@ func testHold(s *sites) {
 	}
 }
 
-// testStaleRun: a run stands still between reading the source and its commit, while another goes on.
+// testStaleRun: a run stands still between reading the source and its commit, while another continues.
 func testStaleRun(s *sites) {
 	for i, meanwhile := range []func(){
 		func() { s.replicate(Config{}) },

@@ -104,9 +104,9 @@ func (s *sites) withKey(q *pb.KeyCreateRequest) *client.Client {
 func (s *sites) isPublic(c *client.Client, name string) bool { return s.mayRead(c, "", name) }
 
 func (s *sites) mayRead(c *client.Client, key, name string) bool {
-	ans, err := admin.New(c).KeyCan(s.Context(), &pb.KeyCanRequest{Id: key, Action: "s3:GetObject", Bucket: s.bucket, Name: name})
+	resp, err := admin.New(c).KeyCan(s.Context(), &pb.KeyCanRequest{Id: key, Action: "s3:GetObject", Bucket: s.bucket, Name: name})
 	s.must(err)
-	return ans.GetAllowed()
+	return resp.GetAllowed()
 }
 
 // with runs a test with a new bucket at the source, which has a feed.
@@ -224,9 +224,9 @@ func (s *sites) status(c *client.Client) Status {
 
 // findings returns the codes of the target's findings that name the bucket.
 func (s *sites) findings() (codes []string) {
-	ans, err := admin.New(s.target).Findings(s.Context(), false)
+	resp, err := admin.New(s.target).Findings(s.Context(), false)
 	s.must(err)
-	for _, f := range ans.GetFindings() {
+	for _, f := range resp.GetFindings() {
 		if strings.Contains(f.GetWhat(), s.bucket) {
 			codes = append(codes, f.GetCode())
 		}

@@ -65,7 +65,7 @@ type turn struct {
 	hidden error
 }
 
-// runSteps returns when all steps have ended. After an error, each lane has committed its steps up to some point.
+// runSteps returns when all steps have finished. After an error, each lane has committed its steps up to some point.
 func (b *bucket) runSteps(ctx context.Context, steps []step) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -95,13 +95,13 @@ func (r *replicator) chooses(bucket string) bool {
 
 // findHidden asks whether the source has buckets that the key does not see, unless the filter names all that it wants.
 func (r *replicator) findHidden(ctx context.Context) (lack, note string, err error) {
-	var ans pb.BucketListAnswer
-	switch err := r.Source.Ask(ctx, protocol.PathBucketList, &pb.BucketListRequest{Limit: 1, AskHidden: true}, &ans); {
+	var resp pb.BucketListAnswer
+	switch err := r.Source.Ask(ctx, protocol.PathBucketList, &pb.BucketListRequest{Limit: 1, AskHidden: true}, &resp); {
 	case err != nil:
 		return "", "", atSource(err)
-	case ans.HasHidden == nil:
+	case resp.HasHidden == nil:
 		return "", "the source is too old to say whether it hides other owners' buckets, legal holds or ACLs from this key; upgrade it", nil
-	case !ans.GetHasHidden() || r.Filter.namesAll():
+	case !resp.GetHasHidden() || r.Filter.namesAll():
 		return "", "", nil
 	case r.VisibleOnly:
 		return "", "the source has buckets that this key does not see, and they are not copied", nil
@@ -130,7 +130,7 @@ func (r *replicator) surveyKeys(ctx context.Context, source following) (waiting 
 	if len(k.ofCluster) > 0 {
 		notes = append(notes, "keys with the grant admin or gateway are not copied: "+nameSome(k.ofCluster))
 	}
-	return k.waiting, lack, strings.Join(notes, "; ") // A report has room for one.
+	return k.waiting, lack, strings.Join(notes, "; ") // A report has space for one.
 }
 
 // following is what the heads of a cluster say about one source.

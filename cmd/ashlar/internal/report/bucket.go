@@ -14,7 +14,7 @@ type Bucket struct {
 	// TrashKeepMs is how long the trash keeps deleted and overwritten objects, in
 	// milliseconds; 0 means there is no trash.
 	TrashKeepMs int64 `json:"trash_keep_ms"`
-	// Redundancy is the number of copies for objects that are put from now on; 0 means
+	// Redundancy is the replication factor for objects that are put from now on; 0 means
 	// the cluster's default.
 	Redundancy int `json:"redundancy"`
 	// Code is the erasure code that they get instead, such as 6+3.
@@ -73,7 +73,7 @@ func BucketOf(b client.Bucket) Bucket {
 
 // Renewed is what `ashlar bucket renew -o json` prints.
 type Renewed struct {
-	// Seen counts all objects, Renewed those that asked for another number of copies or code.
+	// Seen counts all objects, Renewed those that asked for another replication factor or code.
 	Seen    int64 `json:"seen"`
 	Renewed int64 `json:"renewed"`
 	// Bytes is the sum of the sizes of the renewed objects.

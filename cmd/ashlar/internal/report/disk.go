@@ -46,7 +46,7 @@ func ReadDisks(ctx context.Context, nodes *rpc.Client, n *pb.BlockNode) ([]Disk,
 		return nil, protocol.Errorf(protocol.Internal, "the status of %s cannot be read: %w", n.GetAddress(), err)
 	}
 	if status.GetRegistered() && status.GetNode() != n.GetNode() {
-		return nil, protocol.Errorf(protocol.Unavailable, "another node, %d, answers at %s; start the right one there", status.GetNode(), n.GetAddress())
+		return nil, protocol.Errorf(protocol.Unavailable, "another node, %d, responds at %s; start the right one there", status.GetNode(), n.GetAddress())
 	}
 	return DisksOf(n.GetNode(), status), nil
 }

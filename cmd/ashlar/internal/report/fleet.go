@@ -34,7 +34,7 @@ type Node struct {
 	OwedDeletes    uint64 `json:"owed_deletes"`
 	CriticalBlocks uint64 `json:"critical_blocks"`
 	// The leader observes Answers, UsedBytes, FreeBytes, Full and BadDisks.
-	// SilentSinceUnixMs is when the node stopped answering; 0 if it answers.
+	// SilentSinceUnixMs is when the node stopped responding; 0 if it responds.
 	Answers           bool   `json:"answers"`
 	SilentSinceUnixMs int64  `json:"silent_since_unix_ms"`
 	BadDisks          uint32 `json:"bad_disks"`
@@ -114,7 +114,7 @@ type Stop struct {
 	Critical       []string `json:"critical"`
 }
 
-// StopOf converts an answer about node from the wire format.
+// StopOf converts a response about node from the wire format.
 func StopOf(node uint32, a *pb.NodeStopAnswer) Stop {
 	s := Stop{Node: node, MayStop: a.GetMayStop(), Why: a.GetWhy(), CriticalBlocks: a.GetCriticalBlocks(), Critical: []string{}}
 	for packed := a.GetCritical(); len(packed) >= protocol.HashSize; packed = packed[protocol.HashSize:] {

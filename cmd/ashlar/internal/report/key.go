@@ -24,7 +24,7 @@ type Key struct {
 	Secret string `json:"secret,omitempty"`
 }
 
-// KeyOf converts the answer of a metaserver.
+// KeyOf converts the response of a metaserver.
 func KeyOf(k *pb.KeyInfo, secret string) Key {
 	out := Key{
 		ID: k.GetId(), Name: k.GetName(), CreatedUnixMs: k.GetCreatedUnixMs(), UsedUnixMs: k.GetUsedUnixMs(),

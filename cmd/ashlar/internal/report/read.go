@@ -14,26 +14,26 @@ import (
 
 // AllIsWellText describes a cluster without problems.
 func (s *Status) AllIsWellText() string {
-	answer := uint64(0)
+	responding := uint64(0)
 	for _, b := range s.Blockservers {
 		if b.Reachable {
-			answer++
+			responding++
 		}
 	}
-	return fmt.Sprintf("%s and %s answer, and every block has its copies", text.Count(uint64(len(s.Metaservers)), "metaserver"), text.Count(answer, "blockserver"))
+	return fmt.Sprintf("%s and %s respond, and every block has its copies", text.Count(uint64(len(s.Metaservers)), "metaserver"), text.Count(responding, "blockserver"))
 }
 
-// ReadStatus asks for the status, the findings, the nodes and the jobs. With stale, any metaserver may answer.
+// ReadStatus asks for the status, the findings, the nodes and the jobs. With stale, any metaserver may respond.
 func ReadStatus(ctx context.Context, c *client.Client, stale bool) (s Status, err error) {
 	var opts []client.Option
 	if stale {
 		opts = append(opts, client.WithLevel(client.Stale))
 	}
-	answer, err := c.Status(ctx, opts...)
+	status, err := c.Status(ctx, opts...)
 	if err != nil {
 		return s, err
 	}
-	s = StatusOf(answer)
+	s = StatusOf(status)
 	found, err := ReadFindings(ctx, c, stale)
 	if err != nil {
 		return s, err
@@ -55,13 +55,13 @@ func ReadStatus(ctx context.Context, c *client.Client, stale bool) (s Status, er
 	return s, nil
 }
 
-// ReadFindings asks for the problems of the cluster. The leader answers; with stale, any
-// metaserver may answer.
+// ReadFindings asks for the problems of the cluster. The leader responds; with stale, any
+// metaserver may respond.
 func ReadFindings(ctx context.Context, c *client.Client, stale bool) (Doctor, error) {
 	operator := admin.New(c)
-	ans, err := operator.Findings(ctx, stale)
+	resp, err := operator.Findings(ctx, stale)
 	if protocol.KindOf(err) != protocol.NotFound {
-		return Doctor{Findings: FindingsOf(ans.GetFindings()), AnsweredBy: ans.GetAnsweredBy(), Survivals: SurvivalsOf(ans)}, err
+		return Doctor{Findings: FindingsOf(resp.GetFindings()), AnsweredBy: resp.GetAnsweredBy(), Survivals: SurvivalsOf(resp)}, err
 	}
 	// Older metaservers do not know the request for findings. For them, this command looks
 	// for problems in the cluster's status.

@@ -3,7 +3,7 @@ package report
 import "github.com/ashlar/ashlar/cmd/inventory"
 
 // Salvaged is the result of `ashlar salvage`. It counts blocks that objects use, and of which no node that
-// answered has a good file.
+// responded has a good file.
 type Salvaged struct {
 	// Salvaged were computed from parity, and stored unless DryRun is set.
 	Salvaged uint64 `json:"salvaged_blocks"`
@@ -11,7 +11,7 @@ type Salvaged struct {
 	// Decodable are made again by the cluster itself. Lost cannot be computed.
 	Decodable uint64 `json:"decodable_blocks"`
 	Lost      uint64 `json:"lost_blocks"`
-	// Unasked are the nodes that did not answer.
+	// Unasked are the nodes that did not respond.
 	Unasked []uint32 `json:"unasked_nodes"`
 }
 

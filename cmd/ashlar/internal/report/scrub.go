@@ -19,7 +19,7 @@ type Scrub struct {
 	// WithinSeconds is the time within which everything is to be verified.
 	WithinSeconds uint64 `json:"within_seconds"`
 	Paused        bool   `json:"paused"`
-	// PassPermille is how much of the present pass is done; 1000 between two passes.
+	// PassPermille is how much of the current pass is done; 1000 between two passes.
 	PassPermille uint32 `json:"pass_permille"`
 	Files        uint64 `json:"files"`
 	Bytes        uint64 `json:"bytes"`
@@ -128,7 +128,7 @@ type Damaged struct {
 	Version   string `json:"version"`
 	VersionID string `json:"version_id,omitempty"`
 	// MissingBlocks is how many blocks of the object cannot be read. UnreachableBlocks of them are not lost, but on
-	// nodes or disks that do not answer.
+	// nodes or disks that do not respond.
 	MissingBlocks     uint64 `json:"missing_blocks"`
 	UnreachableBlocks uint64 `json:"unreachable_blocks,omitempty"`
 }

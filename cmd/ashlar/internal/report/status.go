@@ -37,7 +37,7 @@ type Status struct {
 	// Paused lists the classes of background work that are paused.
 	Paused []string `json:"paused"`
 	// AtRiskBlocks is the number of blocks with too few copies on nodes and disks that
-	// answer. UnreadableBlocks of them have no such copy. While AtRiskAtMost is true, the
+	// respond. UnreadableBlocks of them have no such copy. While AtRiskAtMost is true, the
 	// leader is still counting, and the true numbers may be lower.
 	AtRiskBlocks     uint64 `json:"at_risk_blocks"`
 	UnreadableBlocks uint64 `json:"unreadable_blocks"`
@@ -128,12 +128,12 @@ type Metaserver struct {
 	// Role is "leader", "voter", "non-voter" or "joining".
 	Role    string `json:"role"`
 	Answers bool   `json:"answers"`
-	// SilentSinceUnixMs is when the server stopped answering. It is 0 if the server
-	// answers or the time is not known.
+	// SilentSinceUnixMs is when the server stopped responding. It is 0 if the server
+	// responds or the time is not known.
 	SilentSinceUnixMs int64 `json:"silent_since_unix_ms"`
 }
 
-// StateText returns the role, or says that the server does not answer, and since when.
+// StateText returns the role, or says that the server does not respond, and since when.
 func (m Metaserver) StateText() string {
 	if !m.Answers {
 		return "silent" + SinceText(m.SilentSinceUnixMs)
@@ -148,7 +148,7 @@ type Blockserver struct {
 	Zone    string `json:"zone"`
 	// State is "joining", "up", "down" and so on.
 	State string `json:"state"`
-	// Reachable: the leader gets answers from the blockserver at this moment.
+	// Reachable: the leader gets responses from the blockserver at this moment.
 	Reachable     bool   `json:"reachable"`
 	Suspect       bool   `json:"suspect"`
 	CapacityBytes uint64 `json:"capacity_bytes"`
@@ -161,7 +161,7 @@ type Blockserver struct {
 	Full           bool   `json:"full"`
 	// Away: the node's copies are made again on other nodes.
 	Away bool `json:"away"`
-	// SilentSinceUnixMs is when the node stopped answering the leader; 0 if it answers.
+	// SilentSinceUnixMs is when the node stopped responding to the leader; 0 if it responds.
 	SilentSinceUnixMs int64 `json:"silent_since_unix_ms"`
 	// BadDisks counts the node's disks that have failed or are missing.
 	BadDisks uint32 `json:"bad_disks"`
@@ -178,14 +178,14 @@ func (s *Status) UnreadableText() string {
 	lost := fmt.Sprintf("%d of them are lost", s.LostBlocks)
 	switch rest := s.UnreadableBlocks - s.LostBlocks; {
 	case s.LostBlocks == 0:
-		return fmt.Sprintf("%d of them have none that answers", rest)
+		return fmt.Sprintf("%d of them have no reachable copy", rest)
 	case rest > 0:
-		return fmt.Sprintf("%s, and %d more have none that answers", lost, rest)
+		return fmt.Sprintf("%s, and %d more have no reachable copy", lost, rest)
 	}
 	return lost
 }
 
-// IsFromLeader reports whether the leader answered. Only the leader observes the
+// IsFromLeader reports whether the leader responded. Only the leader observes the
 // blockservers.
 func (s *Status) IsFromLeader() bool {
 	for _, m := range s.Metaservers {

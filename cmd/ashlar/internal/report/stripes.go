@@ -39,7 +39,7 @@ type Coding struct {
 	StripesByStrength []uint64 `json:"stripes_by_strength"`
 }
 
-// codingOf returns nil if no bucket has ever had a code.
+// codingOf returns nil if no bucket has ever had an erasure code.
 func codingOf(s *pb.ClusterStatus) *Coding {
 	if len(s.GetCodes()) == 0 {
 		return nil
@@ -95,7 +95,7 @@ func (c *Coding) StripesText() string {
 }
 
 // StripesSurviveText says how many more nodes may fail now. It assumes that the weakest stripe has a piece on each
-// node that is in doubt. It returns "" without stripes, or unless the leader has answered.
+// node that is in doubt. It returns "" without stripes, or unless the leader has responded.
 func (s *Status) StripesSurviveText() string {
 	if s.Coding == nil || !s.IsFromLeader() {
 		return ""
@@ -126,7 +126,7 @@ func FitCode(ctx context.Context, c *client.Client, code client.Code) findings.F
 	return findings.FitOf(code, status.GetNodes())
 }
 
-// CodeText says what a code costs, and what it survives on these nodes.
+// CodeText says what an erasure code costs, and what it survives on these nodes.
 func CodeText(code protocol.Code, fit findings.Fit) string {
 	factor := strconv.FormatFloat(float64(code.Pieces())/float64(code.Data()), 'g', 3, 64)
 	line := fmt.Sprintf("%s: %s times the size, survives the loss of %s", code, factor, text.Count(uint64(code.Parity()), "node"))
@@ -141,7 +141,7 @@ func CodeText(code protocol.Code, fit findings.Fit) string {
 
 var pieceUses = map[string]string{
 	"needed": "data", "parity": "parity", "unused": "data that no object uses", "replaced": "data that is in a newer stripe",
-	"other": "data that asks for copies or another code",
+	"other": "data that needs replication or another erasure code",
 }
 
 // PieceUseText says what a piece is to its stripe.

@@ -3,7 +3,7 @@ package report
 import "github.com/ashlar/ashlar/protocol/pb"
 
 // Survivals says what the cluster survives while all its servers run, and what it survives now. Both are absent unless the
-// leader answers. Survives is also absent if the leader has never seen the disk of a server that is down.
+// leader responds. Survives is also absent if the leader has never seen the disk of a server that is down.
 type Survivals struct {
 	Survives    *Survival `json:"survives,omitempty"`
 	SurvivesNow *Survival `json:"survives_now,omitempty"`
@@ -26,13 +26,13 @@ type Outcome struct {
 	Name string `json:"name,omitempty"`
 	// Data is "kept", "all-but-newest" or "lost".
 	Data string `json:"data"`
-	// KeepsRunning: reads and writes go on without an operator.
+	// KeepsRunning: reads and writes continue without an operator.
 	KeepsRunning bool `json:"keeps_running"`
 }
 
 // SurvivalsOf converts from the wire format.
-func SurvivalsOf(ans *pb.FindingsAnswer) Survivals {
-	return Survivals{survivalOf(ans.GetSurvives()), survivalOf(ans.GetSurvivesNow())}
+func SurvivalsOf(resp *pb.FindingsAnswer) Survivals {
+	return Survivals{survivalOf(resp.GetSurvives()), survivalOf(resp.GetSurvivesNow())}
 }
 
 func survivalOf(s *pb.Survival) *Survival {

@@ -12,7 +12,7 @@ type Verified struct {
 	// problems.
 	Counts   map[inventory.Wrong]uint64 `json:"counts"`
 	Findings []inventory.Finding        `json:"findings"`
-	// Unasked are the nodes that did not answer. Their files were not checked.
+	// Unasked are the nodes that did not respond. Their files were not checked.
 	Unasked []uint32 `json:"unasked"`
 	// Scrub says when the blockservers last read and checked all files. It is absent until the
 	// leader has asked them.
@@ -32,9 +32,9 @@ func (v Verified) Err() error {
 	case c[inventory.NoPiece]+c[inventory.OtherForm] > 0:
 		return protocol.Errorf(protocol.Corrupt, "stripes lack %d pieces, and %d do not fit their parity; `ashlar explain HASH` shows the stripe of each", c[inventory.NoPiece], c[inventory.OtherForm])
 	case v.Drift || v.Broken != "":
-		return protocol.Errorf(protocol.Corrupt, "the metadata does not add up: %s; take a backup (`ashlar cluster backup`) and report it", v.CountersText())
+		return protocol.Errorf(protocol.Corrupt, "the metadata is inconsistent: %s; take a backup (`ashlar cluster backup`) and report it", v.CountersText())
 	case len(v.Unasked) > 0:
-		return protocol.Errorf(protocol.Unavailable, "nodes %v did not answer, and their files were not looked at; start them and verify again", v.Unasked)
+		return protocol.Errorf(protocol.Unavailable, "nodes %v did not respond, so their files were not checked; start them and verify again", v.Unasked)
 	}
 	return nil
 }
@@ -43,9 +43,9 @@ func (v Verified) Err() error {
 func (v Verified) CountersText() string {
 	switch {
 	case v.Broken != "":
-		return "a rule is broken: " + v.Broken
+		return "an invariant is violated: " + v.Broken
 	case v.Drift:
-		return "they differ from what the rows add up to"
+		return "they differ from the sums of the rows"
 	}
 	return "right"
 }

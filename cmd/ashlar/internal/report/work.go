@@ -44,7 +44,7 @@ type Explanation struct {
 	RowsScanned uint64 `json:"rows_scanned"`
 	Work        []Work `json:"work"`
 	// InFlight lists the nodes that are carrying out an order for this block, and
-	// SilentNodes the nodes that do not answer.
+	// SilentNodes the nodes that do not respond.
 	InFlight    []uint32 `json:"in_flight"`
 	SilentNodes []uint32 `json:"silent_nodes"`
 	WaitsFor    string   `json:"waits_for"`
@@ -155,7 +155,7 @@ func ParseClass(word string) (uint32, error) {
 	return 0, protocol.Errorf(protocol.InvalidArgument, "there is no class %s; the classes are redundancy, move, delete, condemn, reap, scrub, code, rebuild, recode and seal", protocol.Quote(word))
 }
 
-// ExplanationOf converts an answer from the wire format.
+// ExplanationOf converts a response from the wire format.
 func ExplanationOf(a *pb.ExplainAnswer) Explanation {
 	b := a.GetBlock()
 	e := Explanation{

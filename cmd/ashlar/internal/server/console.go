@@ -38,7 +38,7 @@ func (s *runningServer) openConsole() (err error) {
 	}
 	address := cmp.Or(f.Listen, net.JoinHostPort(host, strconv.Itoa(s.cfg.Machine.BasePort+machine.ConsolePort)))
 	if scheme := s.gateway.cfg; scheme.Certificate == nil && !scheme.AllowHTTP && gateway.CheckAddress(address, "") != nil {
-		err = protocol.Errorf(protocol.InvalidArgument, "the console uses the S3 gateway's certificate, and that has none; put --console-listen on loopback, or add --https-cert or --allow-http")
+		err = protocol.Errorf(protocol.InvalidArgument, "the console uses the S3 gateway's certificate, but the gateway has none; put --console-listen on loopback, or add --https-cert or --allow-http")
 	} else {
 		s.console, err = OpenConsolePort(address, f.URL, scheme)
 	}

@@ -15,11 +15,11 @@ func CopyObject(ctx context.Context, c *client.Client, path *carry.Path, from cl
 	if path == carry.Move {
 		do = c.Move
 	}
-	// If this fails for good, so does the copy, and with the better message.
+	// If this fails permanently, so does the copy, and with the better message.
 	source, _ := c.Stat(ctx, from.Bucket, from.Name, client.WithVersionID(from.VersionID), client.At(from.At))
 	if !from.At.IsZero() && source.VersionID != "" { // A read of the past shows no lock.
-		present, _ := c.Stat(ctx, from.Bucket, from.Name, client.WithVersionID(source.VersionID))
-		source.Lock, source.LockHidden = present.Lock, present.LockHidden
+		current, _ := c.Stat(ctx, from.Bucket, from.Name, client.WithVersionID(source.VersionID))
+		source.Lock, source.LockHidden = current.Lock, current.LockHidden
 	}
 	made, err := do(ctx, from, bucket, name, opts...)
 	atRisk := slices.DeleteFunc(path.Version.With(carry.Conditional, carry.LeftOut), func(p *carry.VersionProperty) bool { return !p.Has(source) && !hides(source, p) })

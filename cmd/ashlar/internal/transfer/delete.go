@@ -39,7 +39,7 @@ func (m *mover) mayDelete(target string) bool {
 	if m.failed.Load() == m.special {
 		return true
 	}
-	m.noteLoss(target, "--delete is skipped, because not everything was copied; mend that or use --exclude, and run the command again")
+	m.noteLoss(target, "--delete is skipped, because not everything was copied; fix that or use --exclude, and run the command again")
 	return false
 }
 

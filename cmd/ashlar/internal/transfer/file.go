@@ -93,7 +93,7 @@ func (f File) putOnce(ctx context.Context, c *client.Client, done func(int64), m
 		err = retry(ctx, try)
 	}
 	if err == nil && file.grew {
-		err = fmt.Errorf("%w: stored are the %d bytes that it had when it was opened", ErrGrowing, object.Size)
+		err = fmt.Errorf("%w: the %d bytes that it had when it was opened are stored", ErrGrowing, object.Size)
 	}
 	return object, err
 }

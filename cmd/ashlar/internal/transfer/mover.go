@@ -55,7 +55,7 @@ type Config struct {
 	// DryRun: change nothing, and call Planned, which may be nil, for each step.
 	DryRun  bool
 	Planned func(Step)
-	// At is the version of the log at which a download or a copy reads its source; zero is the present.
+	// At is the version of the log at which a download or a copy reads its source; zero is the current state.
 	At client.Version
 	// Metadata is added to the metadata of each uploaded file.
 	Metadata map[string]string
@@ -122,7 +122,7 @@ type mover struct {
 
 func newMover(cfg Config, direction string) (*mover, error) {
 	if cfg.Parallel < 1 || cfg.Parallel > MaxParallel {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "--parallel is 1 to %d, not %d", MaxParallel, cfg.Parallel)
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--parallel must be 1 to %d, not %d", MaxParallel, cfg.Parallel)
 	}
 	if cfg.Progress == nil {
 		cfg.Progress = &terminal.Progress{}

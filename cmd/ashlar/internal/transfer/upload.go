@@ -274,7 +274,7 @@ func ListLosses(it localfs.Item) []string {
 		out = append(out, "its set-user-id, set-group-id and sticky bits are not kept")
 	}
 	if !it.HasTime() {
-		out = append(out, "its time of modification is not kept: the year is not in 0 to 9999")
+		out = append(out, "its modification time is not kept: the year is not in 0 to 9999")
 	}
 	return out
 }

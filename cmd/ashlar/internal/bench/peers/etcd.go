@@ -40,9 +40,9 @@ func (m *measurement) measureEtcd(ctx context.Context) error {
 			return err
 		}
 		err = m.drive(ctx, bench.Work{Name: bench.OpLookup, Concurrency: concurrency, Do: func(ctx context.Context, worker, n int) error {
-			answer, err := c.Get(ctx, readName(worker*7+n))
-			if err == nil && len(answer.Kvs) != 1 {
-				err = fmt.Errorf("%d values for one key", len(answer.Kvs))
+			response, err := c.Get(ctx, readName(worker*7+n))
+			if err == nil && len(response.Kvs) != 1 {
+				err = fmt.Errorf("%d values for one key", len(response.Kvs))
 			}
 			return err
 		}})

@@ -52,7 +52,7 @@ func run(ctx context.Context) error {
 	flag.Uint64Var(&o.seed, "seed", 1, "number that the data is made from")
 	flag.Parse()
 	if o.only != "" && o.only != bench.OpPut && o.only != bench.OpGet {
-		return fmt.Errorf("--only is put or get, not %q", o.only)
+		return fmt.Errorf("--only must be put or get, not %q", o.only)
 	}
 	pids, err := parseNumbers(o.pids)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bench"
 )
 
-// assigned is the answer of a SeaweedFS master that assigns an id to a new file.
+// assigned is the response of a SeaweedFS master that assigns an id to a new file.
 type assigned struct {
 	ID    string `json:"fid"`
 	URL   string `json:"url"`
@@ -113,20 +113,20 @@ func (w *weed) do(ctx context.Context, method, url string, body []byte) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	answer, err := w.http.Do(r)
+	response, err := w.http.Do(r)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
+	defer response.Body.Close()
 	b := bytes.Buffer{}
-	if answer.ContentLength > 0 {
-		b.Grow(int(answer.ContentLength) + bytes.MinRead)
+	if response.ContentLength > 0 {
+		b.Grow(int(response.ContentLength) + bytes.MinRead)
 	}
-	if _, err := io.Copy(&b, answer.Body); err != nil {
+	if _, err := io.Copy(&b, response.Body); err != nil {
 		return nil, err
 	}
-	if answer.StatusCode >= 300 {
-		return nil, fmt.Errorf("%s %s: %s: %s", method, url, answer.Status, strings.TrimSpace(b.String()))
+	if response.StatusCode >= 300 {
+		return nil, fmt.Errorf("%s %s: %s: %s", method, url, response.Status, strings.TrimSpace(b.String()))
 	}
 	return b.Bytes(), nil
 }

@@ -92,10 +92,10 @@ func parsePlan(args []string, log io.Writer) (*plan, error) {
 		}
 	}
 	if flags.NArg() > 0 {
-		return nil, fmt.Errorf("%q is no flag; see --help", flags.Arg(0))
+		return nil, fmt.Errorf("%q is not a flag; see --help", flags.Arg(0))
 	}
 	if p.rounds < 1 || p.Objects < 1 || p.Duration <= 0 || p.timeout <= 0 || len(*sizes) == 0 || len(p.Concurrency) == 0 || slices.Min(p.Concurrency) < 1 {
-		return nil, errors.New("--rounds, --objects, --duration, --timeout, --size and --concurrency are more than 0")
+		return nil, errors.New("--rounds, --objects, --duration, --timeout, --size and --concurrency must be above 0")
 	}
 	return p, errors.Join(checkNames("--ops", p.Ops, operations), checkNames("--stores", *names, all), p.parseSizes(*sizes, *large, *set), p.findStores(*names))
 }

@@ -69,9 +69,9 @@ func (s store) open(ctx context.Context, p *bench.Processes, program, minioIP st
 	err := p.Await(ctx, func(ctx context.Context) error {
 		// An earlier try may have created the bucket. Only the put shows whether the store is ready.
 		_, _ = c.Do(ctx, s3test.Request{Method: http.MethodPut, Path: "/" + bucket})
-		answer, err := c.Do(ctx, s3test.Request{Method: http.MethodPut, Path: "/" + bucket + "/ready", Body: draw.Bytes(bench.MixSize)})
-		if err == nil && answer.Status != http.StatusOK {
-			err = fmt.Errorf("a put gets %d %s", answer.Status, answer.Code())
+		resp, err := c.Do(ctx, s3test.Request{Method: http.MethodPut, Path: "/" + bucket + "/ready", Body: draw.Bytes(bench.MixSize)})
+		if err == nil && resp.Status != http.StatusOK {
+			err = fmt.Errorf("a put gets %d %s", resp.Status, resp.Code())
 		}
 		return err
 	})
@@ -217,7 +217,7 @@ func checkMinIOIP(ip net.IP) error {
 			}
 		}
 	}
-	return fmt.Errorf("--minio-ip is an address of the loopback interface, not %s", ip)
+	return fmt.Errorf("--minio-ip must be an address of the loopback interface, not %s", ip)
 }
 
 func expectOK(ctx context.Context, url string) error {

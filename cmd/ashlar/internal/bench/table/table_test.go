@@ -57,7 +57,7 @@ func TestCommandLines(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"--stores minio1": "leave minio1 out", "--stores other": "--stores has some of", "--ops commit": "--ops has some of",
-		"--size 0": "1 byte to 1 GiB", "--concurrency 0": "more than 0", "short": "no flag",
+		"--size 0": "1 byte to 1 GiB", "--concurrency 0": "must be above 0", "short": "not a flag",
 		"--stores minio4 --minio " + program + " --minio-ip 0.0.0.0": "address of the loopback interface",
 	} {
 		if _, err := parse(line); err == nil || !strings.Contains(err.Error(), want) {
@@ -66,7 +66,7 @@ func TestCommandLines(t *testing.T) {
 	}
 }
 
-// TestFailedStoreLeavesTheTable: the run goes on after a store that does not start, and names its logs.
+// TestFailedStoreLeavesTheTable: the run continues after a store that does not start, and names its logs.
 func TestFailedStoreLeavesTheTable(t *testing.T) {
 	program, err := exec.LookPath("false")
 	if err != nil {

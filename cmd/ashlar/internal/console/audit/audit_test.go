@@ -41,7 +41,7 @@ func TestAudit(t *testing.T) {
 	op.Get("/audit?kind=key-created").Expect(200, key.ID, other.ID).ExpectNo("busy")
 	op.Get("/audit?key="+key.ID).Expect(200, "key-created key "+key.ID, "bucket-created made").ExpectNo(other.ID, "busy")
 	op.Get("/audit?hash="+strings.Repeat("1", 64)).Expect(200, "No such rows")
-	for query, text := range map[string]string{"name=b": "bucket of the object", "kind=x": "no kind", "after=1": "no position"} {
+	for query, text := range map[string]string{"name=b": "bucket of the object", "kind=x": "no kind", "after=1": "not a position"} {
 		op.Get("/audit?"+query).Expect(200, text, "Filter")
 	}
 

@@ -47,7 +47,7 @@ func parsePosition(text string) (position, error) {
 	version, err := protocol.ParseVersion(first)
 	sequence, sequenceErr := strconv.ParseUint(second, 10, 32)
 	if err != nil || sequenceErr != nil {
-		return position{}, protocol.Errorf(protocol.InvalidArgument, "%s is no position in the audit log; go to its first page", protocol.Quote(text))
+		return position{}, protocol.Errorf(protocol.InvalidArgument, "%s is not a position in the audit log; go to its first page", protocol.Quote(text))
 	}
 	return position{version, uint32(sequence)}, nil
 }
@@ -69,8 +69,8 @@ func (r *reader) readBefore(end position, limit int) (rows []*pb.AuditRow, next 
 		return nil, position{}, err
 	}
 	oldest := position{Version: pbversion.From(bounds.GetOldest())}
-	if present := (position{Version: pbversion.From(bounds.GetVersion()).Next()}); end.IsZero() || present.isBefore(end) {
-		end = present
+	if current := (position{Version: pbversion.From(bounds.GetVersion()).Next()}); end.IsZero() || current.isBefore(end) {
+		end = current
 	}
 	for width := uint64(firstWidth); oldest.isBefore(end); {
 		if r.requests >= maxRequests {
@@ -108,20 +108,20 @@ func (r *reader) readWindow(start protocol.Version, end position, mayGiveUp bool
 	q.After, q.AfterSequence = precede(start), math.MaxUint32
 	for {
 		r.requests++
-		ans, err := r.ask(q)
+		resp, err := r.ask(q)
 		if err != nil {
 			return nil, false, err
 		}
-		for _, row := range ans.GetRows() {
+		for _, row := range resp.GetRows() {
 			if positionOf(row).isBefore(end) && r.keep(row) {
 				rows = append(rows, row)
 			}
 		}
-		isWhole = !ans.GetMore() || !(position{pbversion.From(ans.GetNext()), ans.GetNextSequence()}).isBefore(end)
+		isWhole = !resp.GetMore() || !(position{pbversion.From(resp.GetNext()), resp.GetNextSequence()}).isBefore(end)
 		if isWhole || mayGiveUp {
 			return rows, isWhole, nil
 		}
-		q.After, q.AfterSequence = ans.GetNext(), ans.GetNextSequence()
+		q.After, q.AfterSequence = resp.GetNext(), resp.GetNextSequence()
 	}
 }
 
@@ -140,9 +140,9 @@ func (r *reader) findEndBefore(end, oldest position) (_ position, err error) {
 		if err != nil || !v.Less(end.Version) {
 			return false
 		}
-		var ans *pb.AuditAnswer
-		ans, err = r.ask(&pb.AuditRequest{After: precede(v), AfterSequence: math.MaxUint32, Limit: 1})
-		return err == nil && len(ans.GetRows()) > 0 && positionOf(ans.GetRows()[0]).isBefore(end)
+		var resp *pb.AuditAnswer
+		resp, err = r.ask(&pb.AuditRequest{After: precede(v), AfterSequence: math.MaxUint32, Limit: 1})
+		return err == nil && len(resp.GetRows()) > 0 && positionOf(resp.GetRows()[0]).isBefore(end)
 	}
 	var last protocol.Version
 	for bit := uint32(1 << 31); bit > 0; bit >>= 1 {

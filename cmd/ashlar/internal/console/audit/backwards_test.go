@@ -9,21 +9,21 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// listForwards answers as the metaservers do, with small pages. A real cluster cannot give several generations quickly.
+// listForwards responds as the metaservers do, with small pages. A real cluster cannot give several generations quickly.
 func listForwards(log []*pb.AuditRow, pageRows int) func(*pb.AuditRequest) (*pb.AuditAnswer, error) {
 	return func(q *pb.AuditRequest) (*pb.AuditAnswer, error) {
-		ans := &pb.AuditAnswer{Oldest: log[0].Version, Version: log[len(log)-1].Version}
+		resp := &pb.AuditAnswer{Oldest: log[0].Version, Version: log[len(log)-1].Version}
 		after := position{pbversion.From(q.After), q.AfterSequence}
 		for _, row := range log {
 			if !after.isBefore(positionOf(row)) {
 				continue
 			}
-			if ans.More = len(ans.Rows) == pageRows; ans.More {
+			if resp.More = len(resp.Rows) == pageRows; resp.More {
 				break
 			}
-			ans.Rows, ans.Next, ans.NextSequence = append(ans.Rows, row), row.Version, row.Sequence
+			resp.Rows, resp.Next, resp.NextSequence = append(resp.Rows, row), row.Version, row.Sequence
 		}
-		return ans, nil
+		return resp, nil
 	}
 }
 

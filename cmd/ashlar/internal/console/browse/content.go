@@ -115,7 +115,7 @@ func readPreview(r *web.Request, o client.Object, which ...client.Option) previe
 		head = head[:len(head)-1] // the cut may have split a character
 	}
 	if !utf8.Valid(head) || bytes.IndexByte(head, 0) >= 0 {
-		return preview{Reason: "It is no text, image, audio or video."}
+		return preview{Reason: "It is not text, an image, audio or video."}
 	}
 	return preview{Kind: "text", Text: string(head), IsCut: isCut}
 }

@@ -40,7 +40,7 @@ func (it item) Item() string { return it.encode() }
 func parseItem(text string) (it item, err error) {
 	kind, escaped, found := strings.Cut(text, ":")
 	if it.Name, err = url.QueryUnescape(escaped); err != nil || !found {
-		return it, protocol.Errorf(protocol.InvalidArgument, "the selection is damaged; load the page again")
+		return it, protocol.Errorf(protocol.InvalidArgument, "the selection is not valid; load the page again")
 	}
 	if it.IsFolder = kind == folderItem; !it.IsFolder {
 		it.Version, err = protocol.ParseVersion(kind)

@@ -82,7 +82,7 @@ func cancelJob(r *web.Request) error {
 	}
 	said := "Canceled the job; what it has done stays done"
 	if err := r.Direct.CancelPrefix(r.DirectContext(), id); errors.Is(err, client.ErrPreconditionFailed) {
-		said = "The job had ended already"
+		said = "The job had already finished"
 	} else if err != nil {
 		return err
 	}

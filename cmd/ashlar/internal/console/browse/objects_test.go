@@ -68,7 +68,7 @@ func TestOddNames(t *testing.T) {
 		s.Post(s.link(s.Get(p.URL), "/rename"), "to", "plain").Expect(200, "Renamed")
 		s.expect("plain", content)
 		s.Post(s.url("/delete"), "item", findAll(s.Get(s.url("")), itemPattern)[0]).Expect(200)
-		s.Post(s.url("/trash/empty"), "confirm", "docs").Expect(200, "for good")
+		s.Post(s.url("/trash/empty"), "confirm", "docs").Expect(200, "permanently")
 	}
 }
 
@@ -238,14 +238,14 @@ func TestShare(t *testing.T) {
 		if _, body := fetch(t, link); body != "shared" {
 			t.Errorf("the URL gives %q", body)
 		}
-		if ans, _ := fetch(t, strings.Replace(link, ".txt?", ".txt2?", 1)); ans.StatusCode != 403 {
-			t.Errorf("the URL opens another object: %s", ans.Status)
+		if resp, _ := fetch(t, strings.Replace(link, ".txt?", ".txt2?", 1)); resp.StatusCode != 403 {
+			t.Errorf("the URL opens another object: %s", resp.Status)
 		}
 		who.Post(s.url("/object/share", "name", name), "for", "8d").Expect(400, "7 days")
 	}
 	s.as("list:docs").Post(s.url("/object/share", "name", name), "for", "1h").Expect(403)
 
-	// The key of this sign-in ends with it, and the URL must not.
+	// The key of this sign-in expires with it, and the URL must not.
 	link, err := web.CreateLink(t.Context(), s.Client, s.Console.URL)
 	must(t, err)
 	b := consoletest.NewBrowser(t, s.Console.URL)
@@ -256,9 +256,9 @@ func TestShare(t *testing.T) {
 	must(t, err)
 	gateway, err := s3.New(s3.Config{Client: s.Client, Keys: keys})
 	must(t, err)
-	ans := httptest.NewRecorder()
-	if gateway.ServeHTTP(ans, httptest.NewRequest("GET", link, nil)); ans.Body.String() != "shared" {
-		t.Errorf("after the sign-in has ended, the URL gives %q", ans.Body)
+	resp := httptest.NewRecorder()
+	if gateway.ServeHTTP(resp, httptest.NewRequest("GET", link, nil)); resp.Body.String() != "shared" {
+		t.Errorf("after the sign-in has ended, the URL gives %q", resp.Body)
 	}
 }
 

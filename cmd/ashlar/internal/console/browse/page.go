@@ -6,7 +6,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 )
 
-// scanTime is how long a page goes on to ask for rows before it shows what it has.
+// scanTime is how long a page continues to ask for rows before it shows what it has.
 const scanTime = 100 * time.Millisecond
 
 // limitScan ends a listing after scanTime, and sets reached to the name behind which it continues.

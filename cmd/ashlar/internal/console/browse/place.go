@@ -19,7 +19,7 @@ type place struct {
 	Bucket string
 	// Settings are zero if the key may not read them, as one for a prefix.
 	Settings client.Bucket
-	// At is the moment as links carry it, and empty for the present.
+	// At is the moment as links carry it, and empty for the current state.
 	At       string
 	Snapshot string
 	Moment   client.Moment
@@ -37,7 +37,7 @@ func versionParam(r *web.Request, name string) (client.Version, error) {
 
 func isRefusal(err error) bool { return errors.Is(err, client.ErrUnauthorized) }
 
-// isOutOfReach reports that a page must do without an answer: the key lacks the right, or the cluster the feature level.
+// isOutOfReach reports that a page must do without a response: the key lacks the right, or the cluster the feature level.
 func isOutOfReach(err error) bool {
 	return isRefusal(err) || protocol.KindOf(err) == protocol.Unsupported
 }
@@ -137,5 +137,5 @@ func folderOf(name string) string {
 
 func baseOf(name string) string { return name[len(folderOf(name)):] }
 
-// toastName is a name for a toast, which has little room.
+// toastName is a name for a toast, which has little space.
 func toastName(name string) string { return protocol.Quote(baseOf(name)) }

@@ -62,7 +62,7 @@ func share(r *web.Request) error {
 	return v.render(r)
 }
 
-// createShareKey is for an operator who has signed in with a link. The new key ends with the URL. Nobody learns its
+// createShareKey is for an operator who has signed in with a link. The new key expires with the URL. Nobody learns its
 // secret, so it opens only this object, although its grant is for a prefix.
 func createShareKey(r *web.Request, v objectView, valid time.Duration) (s3.OneKey, error) {
 	prefix := v.Name

@@ -94,5 +94,5 @@ func emptyTrash(r *web.Request) error {
 	} else if err != nil {
 		return err
 	}
-	return r.Done(web.BucketURL(bucket, "/trash"), "Deleted "+what+" for good")
+	return r.Done(web.BucketURL(bucket, "/trash"), "Deleted "+what+" permanently")
 }

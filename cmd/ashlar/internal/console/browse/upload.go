@@ -43,7 +43,7 @@ type upload struct {
 	received int64
 }
 
-// uploadState is the answer to a part.
+// uploadState is the response to a part.
 type uploadState struct {
 	Received int64 `json:"received"`
 	Done     bool  `json:"done,omitempty"`
@@ -77,7 +77,7 @@ func (all *uploads) receivePart(r *web.Request) error {
 			state.Exists = &existing{o.Version.String(), o.Size}
 		}
 	}
-	// A browser reads no answer before it has sent its whole request.
+	// A browser reads no response before it has sent its whole request.
 	_, _ = io.Copy(io.Discard, io.LimitReader(r.Body, maxPart))
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func (all *uploads) store(r *web.Request) (uploadState, error) {
 	size, badSize := strconv.ParseUint(param(r, "size"), 10, 63)
 	offset, badOffset := strconv.ParseUint(param(r, "offset"), 10, 63)
 	if badSize != nil || badOffset != nil || key.id == "" || len(key.id) > maxUploadID || r.ContentLength < 0 || r.ContentLength > min(maxPart, int64(size)-int64(offset)) {
-		return uploadState{}, protocol.Errorf(protocol.InvalidArgument, "a part needs an id, an offset and a length of at most %d bytes, within the size of its file", maxPart)
+		return uploadState{}, protocol.Errorf(protocol.InvalidArgument, "a part needs an id, an offset and a length of at most %d bytes, within the size of its file; load the page again", maxPart)
 	}
 	u, isDone := all.find(key)
 	switch {

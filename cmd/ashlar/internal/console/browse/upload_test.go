@@ -26,12 +26,12 @@ func randomText(n int) string {
 // fetch reads an address without a sign-in.
 func fetch(t *testing.T, address string) (*http.Response, string) {
 	t.Helper()
-	ans, err := http.Get(address)
+	resp, err := http.Get(address)
 	must(t, err)
-	defer ans.Body.Close()
-	body, err := io.ReadAll(ans.Body)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
 	must(t, err)
-	return ans, string(body)
+	return resp, string(body)
 }
 
 func TestUploadInParts(t *testing.T) {
@@ -64,10 +64,10 @@ func TestUploadInParts(t *testing.T) {
 	key := s.CreateKey("read:docs")
 	link, err := s3.Share(t.Context(), nil, s.S3, s3.OneKey{ID: key.ID, Secret: key.SecretText()}, "docs", "film", time.Hour)
 	must(t, err)
-	ans, body := fetch(t, link)
+	resp, body := fetch(t, link)
 	etag := fmt.Sprintf("%x", md5.Sum([]byte(content)))
-	if body != content || ans.Header.Get("Etag") != `"`+etag+`"` || ans.Header.Get("Content-Type") != "video/mp4" {
-		t.Fatalf("an S3 client gets %d bytes with %v", len(body), ans.Header)
+	if body != content || resp.Header.Get("Etag") != `"`+etag+`"` || resp.Header.Get("Content-Type") != "video/mp4" {
+		t.Fatalf("an S3 client gets %d bytes with %v", len(body), resp.Header)
 	}
 	s.Get(s.url("/object", "name", "film")).Expect(200, etag, "video/mp4").ExpectNo("ashlar-gateway")
 }

@@ -17,7 +17,7 @@ const (
 	maxKeyUploads = 32
 	// maxUploadPause is how long an upload waits for its next bytes.
 	maxUploadPause = 10 * time.Minute
-	// maxFinishedUploads bounds the uploads that are remembered in case their last answer was lost.
+	// maxFinishedUploads bounds the uploads that are remembered in case their last response was lost.
 	maxFinishedUploads = 1024
 	maxUploadID        = 64
 )
@@ -64,7 +64,7 @@ func (all *uploads) add(key uploadKey, u *upload) (*upload, error) {
 	}
 	if own >= maxKeyUploads || len(all.running) >= maxUploads {
 		u.abort()
-		return nil, protocol.Errorf(protocol.Busy, "too many uploads are running: %d of yours, and %d in all; try again when some have ended", own, len(all.running))
+		return nil, protocol.Errorf(protocol.Busy, "too many uploads are running: %d of yours, and %d in all; try again when some have finished", own, len(all.running))
 	}
 	all.running[key] = u
 	u.idle = time.AfterFunc(maxUploadPause, u.abort)

@@ -60,12 +60,12 @@ func setBucket(r *web.Request, change client.BucketChange) error {
 		_, err = r.Client.SetBucket(r.Context(), name, change)
 	}
 	if errors.Is(err, client.ErrNotAdopted) {
-		return protocol.Errorf(protocol.KindOf(err), "a gateway keeps the settings of this bucket; an operator moves them with `ashlar s3 adopt %s`", name)
+		return protocol.Errorf(protocol.KindOf(err), "a gateway keeps the settings of this bucket; an operator moves them into the metadata with `ashlar s3 adopt %s`", name)
 	}
 	return err
 }
 
-// setCopies refuses a bucket with a code, because any number of copies would end it. The page may be older than the code.
+// setCopies refuses a bucket with an erasure code, because setting a replication factor would turn that off. The page may be older than the erasure code.
 func setCopies(r *web.Request, name string, change client.BucketChange) error {
 	b, err := r.Client.Bucket(r.Context(), name)
 	if err != nil {

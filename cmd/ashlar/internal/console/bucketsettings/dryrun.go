@@ -75,7 +75,7 @@ func reviewRules(r *web.Request, s storedRules) (v review, err error) {
 func (v *review) try(r *web.Request, rules *lifecycle.Config) (err error) {
 	days := cmp.Or(r.FormValue("days"), "0")
 	if v.Days, err = strconv.Atoi(days); err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "a dry run looks a number of days ahead, not %s", protocol.Quote(days))
+		return protocol.Errorf(protocol.InvalidArgument, "the look-ahead of a dry run must be a number of days, not %s", protocol.Quote(days))
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), r.Stretch(dryRunTime))
 	defer cancel()

@@ -45,7 +45,7 @@ func readShownRules(r *web.Request) (storedRules, error) {
 func (s storedRules) find(id string) (int, error) {
 	at := slices.IndexFunc(s.Rules, func(rule lifecycle.Rule) bool { return rule.ID == id })
 	if at < 0 {
-		return at, protocol.Errorf(protocol.NotFound, "bucket %s has no lifecycle rule %s", s.Bucket.Name, protocol.Quote(id))
+		return at, protocol.Errorf(protocol.NotFound, "bucket %s has no lifecycle rule %s; load the page again", s.Bucket.Name, protocol.Quote(id))
 	}
 	return at, nil
 }

@@ -12,7 +12,7 @@ import (
 type settingsView struct {
 	client.Bucket
 	IsOperator bool
-	// CodeEffect says what the code costs and survives. It is "" without one.
+	// CodeEffect says what the erasure code costs and survives. It is "" without one.
 	CodeEffect string
 	// Usage is nil below feature level 3. Rules and Policy are nil if the key may not read them.
 	Usage  *client.Usage
@@ -80,7 +80,7 @@ func (settingsView) CopyChoices() (choices []int) {
 func readBucket(r *web.Request, opts ...client.Option) (client.Bucket, error) {
 	b, err := r.Client.Bucket(r.Context(), r.PathValue("bucket"), opts...)
 	if err == nil && b.State == client.BucketAbsent {
-		err = protocol.Errorf(protocol.NoSuchBucket, "there is no bucket %s", b.Name)
+		err = protocol.Errorf(protocol.NoSuchBucket, "there is no bucket %s; the page Buckets lists those that you may see", b.Name)
 	}
 	return b, err
 }

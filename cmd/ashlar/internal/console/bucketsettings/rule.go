@@ -139,13 +139,13 @@ func fromForm(form url.Values) (rule lifecycle.Rule, err error) {
 	for _, f := range numberFields(&rule) {
 		if text := form.Get(f.name); text != "" {
 			if *f.value, err = strconv.ParseInt(text, 10, 64); err != nil || *f.value < 1 {
-				return rule, protocol.Errorf(protocol.InvalidArgument, "a number of %s is 1 or more, not %s", f.unit, protocol.Quote(text))
+				return rule, protocol.Errorf(protocol.InvalidArgument, "the number of %s must be 1 or more, not %s", f.unit, protocol.Quote(text))
 			}
 		}
 	}
 	if text := form.Get("expire-on"); text != "" {
 		if rule.Date, err = time.Parse(time.DateOnly, text); err != nil || !lifecycle.IsDate(rule.Date) {
-			return rule, protocol.Errorf(protocol.InvalidArgument, "a date is written as 2030-01-31, not %s", protocol.Quote(text))
+			return rule, protocol.Errorf(protocol.InvalidArgument, "a date must look like 2030-01-31, not %s", protocol.Quote(text))
 		}
 	}
 	var errLarger error

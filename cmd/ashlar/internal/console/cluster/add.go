@@ -14,7 +14,7 @@ type addView struct {
 	// Line has a token, so it is shown only once.
 	Line  string
 	Valid time.Duration
-	// The token ends with the key that has this id, if any.
+	// The token expires with the key that has this id, if any.
 	KeyID          string
 	KeyIsTemporary bool
 	// Joining has the nodes that wait for an operator, and AddURL their plan.

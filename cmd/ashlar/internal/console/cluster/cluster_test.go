@@ -97,8 +97,8 @@ func TestPages(t *testing.T) {
 	t.Run("a drain says what it waits for, and ends", func(t *testing.T) {
 		tier.Need(t, tier.Full)
 		must(t, c.Cluster.KillBlockserver(1))
-		operator.Await("/cluster", fmt.Sprintf(`href="/cluster/nodes/%d" data-state="silent"`, killed)).Expect(200, "No answer", "Nodes to watch")
-		operator.Get(fmt.Sprint("/cluster/nodes/", killed)).Expect(200, "fell silent")
+		operator.Await("/cluster", fmt.Sprintf(`href="/cluster/nodes/%d" data-state="silent"`, killed)).Expect(200, "No response", "Nodes to watch")
+		operator.Get(fmt.Sprint("/cluster/nodes/", killed)).Expect(200, "stopped responding")
 
 		plan := operator.Get(drain).Expect(200, fmt.Sprintf("Node %d gains blocks and does not respond", killed))
 		operator.Post(drain, "plan", stampOf(t, plan)).Expect(200, fmt.Sprint("Drain of node ", first), "Cancel the drain")

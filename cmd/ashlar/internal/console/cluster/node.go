@@ -36,7 +36,7 @@ func describeNode(n report.Node, wire *pb.BlockNode, isObserved bool) node {
 	case n.State == "maintenance":
 		d.Tone = "warn"
 	case isSilent:
-		d.Mark, d.Tone, d.Label = "silent", "bad", "No answer"
+		d.Mark, d.Tone, d.Label = "silent", "bad", "No response"
 		if n.State != "up" && n.State != "down" {
 			d.Label += ", " + n.State
 		}

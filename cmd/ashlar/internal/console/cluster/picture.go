@@ -37,7 +37,7 @@ type machine struct {
 // DrainURL returns the address of the plan that drains the machine, or "" if there is nothing to drain.
 func (m *machine) DrainURL() string { return planURL("drain", m.Nodes, node.CanDrain) }
 
-// IsSilent reports whether no server of the machine answers.
+// IsSilent reports whether no server of the machine responds.
 func (m *machine) IsSilent() bool {
 	return !slices.ContainsFunc(m.Nodes, func(n node) bool { return n.Mark != "silent" }) &&
 		!slices.ContainsFunc(m.Metaservers, func(s report.Metaserver) bool { return s.Answers })

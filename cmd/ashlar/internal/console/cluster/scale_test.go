@@ -23,7 +23,7 @@ import (
 
 var scaleNodes = flag.Int("nodes", 300, "nodes in BenchmarkPages")
 
-// holdPort returns an address that stays the test's, and where nobody answers.
+// holdPort returns an address that stays the test's, and where nobody responds.
 func holdPort(t testing.TB) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)

@@ -83,7 +83,7 @@ func describeRepair(s *report.Status) task {
 		t.Tone = "bad"
 	}
 	if unreachable := s.UnreadableBlocks - s.LostBlocks; unreachable > 0 {
-		t.Text += fmt.Sprintf(", and %d have no copy that answers", unreachable)
+		t.Text += fmt.Sprintf(", and %d have no reachable copy", unreachable)
 	}
 	if s.LostBlocks > 0 {
 		t.Text += fmt.Sprintf(", and %d are lost", s.LostBlocks)
@@ -100,7 +100,7 @@ func describeRepair(s *report.Status) task {
 	case slices.Contains(s.Paused, "redundancy"):
 		t.State, t.WaitsFor = "Paused", "`ashlar resync resume`"
 	case len(silent) > 0:
-		t.State, t.WaitsFor = "Waiting", "an answer of "+nameNodes(silent)+", or the time after which the copies are made again elsewhere"
+		t.State, t.WaitsFor = "Waiting", "a response from "+nameNodes(silent)+", or the timeout after which the copies are re-replicated"
 	}
 	for _, j := range s.Jobs {
 		if j.Kind == "rebuild" && t.WaitsFor == "" {
@@ -170,7 +170,7 @@ func describeReplication(s replicate.Status) task {
 	case protocol.PhaseFailed:
 		t.Tone, t.WaitsFor = "bad", "an operator: "+s.Error
 	case protocol.PhasePromoted:
-		t.Tone, t.Text = "", "the replication has ended"
+		t.Tone, t.Text = "", "replication has stopped"
 	}
 	if leftOut := s.Conflicts + s.Failures; leftOut > 0 && s.Phase != protocol.PhasePromoted {
 		t.Tone = slices.MinFunc([]string{t.Tone, "warn"}, compareTones)

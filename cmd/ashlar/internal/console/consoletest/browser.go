@@ -79,12 +79,12 @@ func (b *Browser) Do(method, path string, body io.Reader, header ...string) *Pag
 		}
 	}
 	r.Host = r.Header.Get("Host")
-	ans, err := b.HTTP.Do(r)
+	resp, err := b.HTTP.Do(r)
 	Must(b.t, err)
-	defer ans.Body.Close()
-	text, err := io.ReadAll(ans.Body)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
 	Must(b.t, err)
-	return &Page{Status: ans.StatusCode, Header: ans.Header, Body: string(text), URL: ans.Request.URL.RequestURI(), t: b.t}
+	return &Page{Status: resp.StatusCode, Header: resp.Header, Body: string(text), URL: resp.Request.URL.RequestURI(), t: b.t}
 }
 
 var (
@@ -103,7 +103,7 @@ func (p *Page) has(text string) bool {
 	return strings.Contains(p.Body, text) || strings.Contains(p.Text(), text)
 }
 
-// Expect ends the test unless the page has this status and shows these texts.
+// Expect fails the test unless the page has this status and shows these texts.
 func (p *Page) Expect(status int, texts ...string) *Page {
 	p.t.Helper()
 	if p.Status != status {
@@ -117,7 +117,7 @@ func (p *Page) Expect(status int, texts ...string) *Page {
 	return p
 }
 
-// ExpectNo ends the test if one of the texts is in the page or its markup.
+// ExpectNo fails the test if one of the texts is in the page or its markup.
 func (p *Page) ExpectNo(texts ...string) *Page {
 	p.t.Helper()
 	for _, text := range texts {

@@ -108,7 +108,7 @@ func Start(t testing.TB, opts ...ashlartest.Option) *Console {
 	return c
 }
 
-// Must ends the test if there is an error.
+// Must fails the test if there is an error.
 func Must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {

@@ -21,7 +21,7 @@ type mark struct{ Class, Text string }
 
 var (
 	markCopy      = mark{"good", "Copy"}
-	markSilent    = mark{"silent", "Copy that does not answer"}
+	markSilent    = mark{"silent", "Copy on a node that does not respond"}
 	markUntrusted = mark{"untrusted", "Copy that is not trusted"}
 	markWanted    = mark{"wanted", "Copy to be made"}
 	markSurplus   = mark{"surplus", "File to be deleted"}
@@ -58,7 +58,7 @@ func (b block) markOf(c report.Copy) mark {
 	return markCopy
 }
 
-// GoodCopies counts the trusted copies on nodes that answer.
+// GoodCopies counts the trusted copies on nodes that respond.
 func (b block) GoodCopies() (n uint32) {
 	for _, c := range b.Copies {
 		if b.markOf(c) == markCopy {
@@ -91,7 +91,7 @@ func (b block) Tone() string {
 func (b block) Waits() string {
 	var reasons []string
 	for _, node := range b.silentHolders() {
-		reasons = append(reasons, fmt.Sprintf("node %d does not answer", node))
+		reasons = append(reasons, fmt.Sprintf("node %d does not respond", node))
 	}
 	if !strings.HasPrefix(b.WaitsFor, "nothing:") {
 		reasons = append(reasons, b.WaitsFor)
@@ -108,9 +108,9 @@ func judge(blocks []block, where string) verdict {
 	for _, b := range blocks {
 		tones[b.Tone()]++
 	}
-	parts, unreadable := "copies", "No trusted copy answers"
+	parts, unreadable := "copies", "No trusted copy is reachable"
 	if slices.ContainsFunc(blocks, block.IsCoded) {
-		parts, unreadable = "copies or pieces", "No trusted copy answers, and too few pieces do"
+		parts, unreadable = "copies or pieces", "No trusted copy is reachable, and too few pieces are"
 	}
 	say := func(tone, icon, text string) verdict {
 		if len(blocks) > 1 {

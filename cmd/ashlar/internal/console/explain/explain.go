@@ -55,6 +55,6 @@ func search(r *web.Request) error {
 const skipScan = 1
 
 func askLeader(ctx context.Context, c *client.Client, hash protocol.Hash, scan uint32) (report.Explanation, error) {
-	ans, err := admin.New(c).ExplainBlock(ctx, hash, scan)
-	return report.ExplanationOf(ans), err
+	resp, err := admin.New(c).ExplainBlock(ctx, hash, scan)
+	return report.ExplanationOf(resp), err
 }

@@ -144,10 +144,10 @@ func TestExplain(t *testing.T) {
 	// Nodes fail.
 	node := c.Cluster.NodeOf(0)
 	must(t, c.Cluster.KillBlockserver(0))
-	operator.Await(addressOf(name), fmt.Sprintf("2 of 3 Node %d does not answer", node)).Expect(200, "too few good copies: 7 of the 7 blocks", "Copy that does not answer")
+	operator.Await(addressOf(name), fmt.Sprintf("2 of 3 Node %d does not respond", node)).Expect(200, "too few good copies: 7 of the 7 blocks", "Copy on a node that does not respond")
 	must(t, c.Cluster.KillBlockserver(1))
 	must(t, c.Cluster.KillBlockserver(2))
-	operator.Await(addressOf(name), "No trusted copy answers: 7 of the 7 blocks")
+	operator.Await(addressOf(name), "No trusted copy is reachable: 7 of the 7 blocks")
 }
 
 // BenchmarkLargeObject measures pages of an object with 100,000 blocks. Each should take less than 200 ms.

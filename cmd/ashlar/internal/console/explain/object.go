@@ -96,14 +96,14 @@ func (v *objectView) lookUp(ctx context.Context, c *client.Client, offset uint64
 		q.At = pbversion.To(at)
 	}
 	for more := true; more && len(hashes) < pageBlocks; {
-		ans := &pb.LookupAnswer{}
-		if err := c.Ask(ctx, protocol.PathLookup, q, ans); err != nil {
+		resp := &pb.LookupAnswer{}
+		if err := c.Ask(ctx, protocol.PathLookup, q, resp); err != nil {
 			return nil, err
 		}
 		if v.Info == nil {
-			v.Info, v.From, v.To = ans.GetObject(), ans.GetFirstOffset(), ans.GetFirstOffset()
+			v.Info, v.From, v.To = resp.GetObject(), resp.GetFirstOffset(), resp.GetFirstOffset()
 		}
-		sizes, packed := ans.GetBlocks().GetPlainSizes(), ans.GetBlocks().GetHashes()
+		sizes, packed := resp.GetBlocks().GetPlainSizes(), resp.GetBlocks().GetHashes()
 		if len(packed) != len(sizes)*protocol.HashSize {
 			return nil, protocol.Errorf(protocol.Internal, "the metaserver sent %d bytes of hashes for %d blocks", len(packed), len(sizes))
 		}
@@ -112,7 +112,7 @@ func (v *objectView) lookUp(ctx context.Context, c *client.Client, offset uint64
 			hashes, v.Blocks = append(hashes, hash), append(v.Blocks, block{Offset: v.To, URL: v.URL("hash", hash.String())})
 			v.To += uint64(size)
 		}
-		more, q.Offset, q.IfVersion = ans.GetMore() && len(sizes) > 0, v.To, v.Info.GetVersion()
+		more, q.Offset, q.IfVersion = resp.GetMore() && len(sizes) > 0, v.To, v.Info.GetVersion()
 	}
 	return hashes, nil
 }

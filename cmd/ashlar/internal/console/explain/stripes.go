@@ -53,7 +53,7 @@ func (b block) WantedStrength() uint32 {
 	return strength
 }
 
-// silentHolders returns the nodes that do not answer, and have a copy of the block or a piece that it relies on.
+// silentHolders returns the nodes that do not respond, and have a copy of the block or a piece that it relies on.
 func (b block) silentHolders() (nodes []uint32) {
 	for _, c := range b.Copies {
 		if b.markOf(c) == markSilent {

@@ -22,10 +22,10 @@ func TestConditionOfCodedBlock(t *testing.T) {
 	}{
 		{"sealed", nil, 2, "ok", ""},
 		{"sealed", []uint32{4}, 2, "ok", ""},
-		{"sealed", []uint32{1}, 1, "warn", "node 1 does not answer"},
-		{"sealed", []uint32{2, 3}, 1, "warn", "node 2 does not answer; node 3 does not answer"},
-		{"sealed", []uint32{1, 3}, 0, "bad", "node 1 does not answer; node 3 does not answer"},
-		{"forming", []uint32{1}, 0, "bad", "node 1 does not answer"},
+		{"sealed", []uint32{1}, 1, "warn", "node 1 does not respond"},
+		{"sealed", []uint32{2, 3}, 1, "warn", "node 2 does not respond; node 3 does not respond"},
+		{"sealed", []uint32{1, 3}, 0, "bad", "node 1 does not respond; node 3 does not respond"},
+		{"forming", []uint32{1}, 0, "bad", "node 1 does not respond"},
 	} {
 		s := client.Stripe{Code: code, State: c.state}
 		for node := range client.NodeID(3) {

@@ -59,11 +59,11 @@ func editKey(r *web.Request) error {
 	if policy := readPolicy(r); apply.PolicyText(policy) != apply.PolicyText(k.Policy) {
 		q.Policy = &policy
 	}
-	ans, err := r.Admin.ImportKey(r.Context(), q)
+	resp, err := r.Admin.ImportKey(r.Context(), q)
 	if err != nil {
 		return err
 	}
-	return r.Done(k.URL(), "Saved the key "+describeKey(r, ans.GetKey()).Title())
+	return r.Done(k.URL(), "Saved the key "+describeKey(r, resp.GetKey()).Title())
 }
 
 func rotateKey(r *web.Request) error {

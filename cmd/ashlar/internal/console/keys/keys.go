@@ -1,7 +1,7 @@
 // Package keys has the console's pages for access keys: the list, one key, and the forms that create, edit, rotate and
 // revoke a key. They are for operators, and do what `ashlar key` does.
 //
-// A secret is shown once. It is only in the answer to the POST that made it: the console keeps no copy, no address
+// A secret is shown once. It is only in the response to the POST that made it: the console keeps no copy, no address
 // has it, and the page removes it when the browser leaves, so that the Back button cannot show it again.
 package keys
 

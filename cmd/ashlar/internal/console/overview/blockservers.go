@@ -38,7 +38,7 @@ func NewScraper(c *client.Client, nodes *rpc.Client) *Scraper {
 	return &Scraper{Traffic: NewTraffic("Reads and writes of blocks on all blockservers, since this console started", time.Now()), client: c, nodes: nodes}
 }
 
-// Run scrapes until ctx ends.
+// Run scrapes until ctx is done.
 func (s *Scraper) Run(ctx context.Context) {
 	tick := time.NewTicker(scrapeEvery)
 	defer tick.Stop()
@@ -77,7 +77,7 @@ func (s *Scraper) Scrape(ctx context.Context, now time.Time) {
 			return err
 		})
 	}
-	_ = fetching.Wait() // the findings name the blockservers that do not answer
+	_ = fetching.Wait() // the findings name the blockservers that do not respond
 	s.Traffic.mu.Lock()
 	defer s.Traffic.mu.Unlock()
 	into := s.Traffic.findSlot(slotNumber(now.Add(-scrapeEvery / 2)))

@@ -72,7 +72,7 @@ func judgeHealth(s *report.Status) health {
 	case warnings > 0:
 		return health{"warn", "alert", "The cluster works, but needs attention", text.Count(uint64(warnings), "warning") + "."}
 	case !s.IsFromLeader():
-		return health{"warn", "alert", "The leader has not answered in time", "This is what another metaserver knows. It may be old."}
+		return health{"warn", "alert", "The leader did not respond in time", "This is what another metaserver knows. It may be old."}
 	}
 	return health{"ok", "check", "All is well", s.AllIsWellText() + "."}
 }

@@ -31,7 +31,7 @@ type space struct {
 	Deduplicated, Compressed uint64
 	// Garbage is one copy of the blocks that wait for garbage collection.
 	Garbage uint64
-	// Capacity and Free are those of the blockservers that answer. They are 0 without a leader.
+	// Capacity and Free are those of the blockservers that respond. They are 0 without a leader.
 	Capacity, Free, Used uint64
 }
 

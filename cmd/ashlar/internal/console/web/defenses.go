@@ -74,7 +74,7 @@ func newCookie(r *http.Request, value string) *http.Cookie {
 	if r.TLS != nil {
 		c.Name = "__Host-" + c.Name
 	}
-	c.Secure = r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://") // a proxy may have ended TLS
+	c.Secure = r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://") // a proxy may have terminated TLS
 	return c
 }
 

@@ -27,7 +27,7 @@ var errNotAGateway error = protocol.Errorf(protocol.Unauthorized, "this console 
 func (s *Server) delegateToBrowser(r *Request) error {
 	// The metaservers let the sender's rights count in these.
 	if bucket := r.PathValue("bucket"); bucket == protocol.BackupBucket || bucket == protocol.GatewayBucket {
-		return protocol.Errorf(protocol.Unauthorized, "the bucket %s is the cluster's own", bucket)
+		return protocol.Errorf(protocol.Unauthorized, "the bucket %s is internal to the cluster; choose another one", bucket)
 	}
 	d := &delegate{gateway: admin.New(s.cfg.Client), key: r.Who.Key, facts: s.collectFacts(r.Request), timeout: s.pageLimit()}
 	switch err := d.RenewTicket(r.Context()); {
@@ -88,8 +88,8 @@ func (d *delegate) RenewTicket(ctx context.Context) error {
 	day, text := time.Now().UTC().Format("20060102"), []byte("ashlar console")
 	mac := hmac.New(sha256.New, d.key.SigningKey(day, s3.DefaultRegion, "s3"))
 	mac.Write(text)
-	ans, err := d.gateway.Ticket(ctx, &pb.KeyTicketRequest{Id: d.key.ID, Day: day, Region: s3.DefaultRegion, Texts: [][]byte{text}, Signature: mac.Sum(nil)})
-	switch outcome := ans.GetOutcome(); {
+	resp, err := d.gateway.Ticket(ctx, &pb.KeyTicketRequest{Id: d.key.ID, Day: day, Region: s3.DefaultRegion, Texts: [][]byte{text}, Signature: mac.Sum(nil)})
+	switch outcome := resp.GetOutcome(); {
 	case err != nil:
 		return err
 	case outcome == pb.KeyTicketAnswer_NOT_A_GATEWAY:
@@ -97,9 +97,9 @@ func (d *delegate) RenewTicket(ctx context.Context) error {
 	case outcome == pb.KeyTicketAnswer_OLD_SIGNATURE:
 		return protocol.Errorf(protocol.Unauthorized, "the console's clock is days behind those of the metaservers; correct it")
 	case outcome != pb.KeyTicketAnswer_GIVEN:
-		return protocol.RefusedKey.Errorf("the key or its secret has ended; sign in again")
+		return protocol.RefusedKey.Errorf("the key or its secret has expired or was revoked; sign in again")
 	}
-	encoded, err := (&access.Delegation{Ticket: access.Ticket(ans.GetTicket()), Facts: d.facts}).Encode()
+	encoded, err := (&access.Delegation{Ticket: access.Ticket(resp.GetTicket()), Facts: d.facts}).Encode()
 	if err == nil {
 		d.encoded.Store(&encoded)
 	}

@@ -7,7 +7,7 @@
 //
 // Invariants:
 //
-//   - No page runs without a sign-in, and a sign-in ends with its key: the cluster is asked at every request.
+//   - No page runs without a sign-in, and a sign-in is valid no longer than its key: the cluster is asked at every request.
 //   - GET changes nothing, and no other method is served unless the console's own pages have sent it.
 //   - Scripts and styles come only from the embedded assets. Stored bytes are served only after [Request.Sandbox].
 //   - A cluster without TLS checks no keys, so there the console accepts none but its own ([Config.OwnKey]).

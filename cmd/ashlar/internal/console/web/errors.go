@@ -31,9 +31,9 @@ func explainError(err error) (status int, title string, p problem) {
 	case protocol.Unauthorized:
 		status, title = http.StatusForbidden, "Not allowed"
 	case protocol.Unavailable, protocol.NotLeader:
-		status, title, p.Next = http.StatusServiceUnavailable, "The cluster does not answer", "Try again. If it lasts, `ashlar doctor` names the servers to start."
+		status, title, p.Next = http.StatusServiceUnavailable, "The cluster does not respond", "Try again. If it persists, `ashlar doctor` names the servers to start."
 	case protocol.UnknownOutcome:
-		p.Next = "The change may still take effect. Look before you repeat it."
+		p.Next = "The change may still take effect. Check before you repeat it."
 	}
 	if o, found := errors.AsType[*protocol.Obstacle](err); found && p.Next == "" {
 		p.Next = Sentence(o.Next)

@@ -6,8 +6,8 @@ import "context"
 func PreferLeader[T any](r *Request, read func(ctx context.Context, stale bool) (T, error)) (T, error) {
 	waiting, cancel := context.WithTimeout(r.Context(), r.Patience())
 	defer cancel()
-	if answer, err := read(waiting, false); err == nil {
-		return answer, nil
+	if response, err := read(waiting, false); err == nil {
+		return response, nil
 	}
 	return read(r.Context(), true)
 }

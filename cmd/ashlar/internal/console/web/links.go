@@ -72,7 +72,7 @@ func CreateLink(ctx context.Context, c *client.Client, console string) (string, 
 }
 
 func refuseLink() error {
-	return protocol.RefusedToken.Errorf("this link was used already, or is older than %.0f minutes", LinkLifetime.Minutes())
+	return protocol.RefusedToken.Errorf("this link was used already, or is older than %.0f minutes; `ashlar console link` prints a new one", LinkLifetime.Minutes())
 }
 
 // redeemKey exchanges the key in a link of CreateLink for one that lasts as long as a sign-in.
@@ -102,7 +102,7 @@ func (s *Server) redeemKey(ctx context.Context, token string) (*signIn, error) {
 	in.revokeKey = func() {
 		ctx, cancel := context.WithTimeout(context.Background(), s.cfg.CheckTimeout)
 		defer cancel()
-		_ = admin.New(in.client).RevokeKey(ctx, in.key.ID) // if the cluster does not answer, the key still expires
+		_ = admin.New(in.client).RevokeKey(ctx, in.key.ID) // if the cluster does not respond, the key still expires
 	}
 	if err := claimKey(ctx, in.client, info); err != nil {
 		in.release()
@@ -113,7 +113,7 @@ func (s *Server) redeemKey(ctx context.Context, token string) (*signIn, error) {
 }
 
 // claimKey gives the key of a link a secret that nobody gets. Of two browsers with one link, only one succeeds. A revocation
-// cannot tell that: after a lost answer, the winner would find the key gone too.
+// cannot tell that: after a lost response, the winner would find the key gone too.
 func claimKey(ctx context.Context, c *client.Client, link *pb.KeyInfo) error {
 	secret := access.Secret(draw.Bytes(len(access.Secret{})))
 	err := c.Ask(ctx, protocol.PathKeyRotate, &pb.KeyRotateRequest{Id: link.GetId(), Secret: secret.Text(), IfVersion: link.GetVersion()}, &pb.KeyRotateAnswer{})

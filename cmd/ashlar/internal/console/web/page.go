@@ -87,7 +87,7 @@ type place struct {
 	Icon string
 }
 
-// Render answers with a template of the route's section.
+// Render responds with a template of the route's section.
 func (r *Request) Render(file string, p Page) error {
 	t := r.pages[file]
 	if t == nil {

@@ -56,10 +56,10 @@ func (r *Request) parseForm() error {
 	r.Body = http.MaxBytesReader(r.W, r.Body, maxForm)
 	err := r.ParseForm()
 	if _, isLarge := errors.AsType[*http.MaxBytesError](err); isLarge {
-		return protocol.Errorf(protocol.TooLarge, "a form has at most %d KiB", maxForm>>10)
+		return protocol.Errorf(protocol.TooLarge, "a form can have at most %d KiB; shorten the input", maxForm>>10)
 	}
 	if err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "the address or the form is damaged: %w", err)
+		return protocol.Errorf(protocol.InvalidArgument, "the URL or the form is not valid; load the page again: %w", err)
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (r *Request) Done(address, toast string) error {
 	return nil
 }
 
-// JSON answers a script.
+// JSON responds to a script.
 func (r *Request) JSON(v any) error { return r.writeJSON(http.StatusOK, v) }
 
 func (r *Request) writeJSON(status int, v any) error {

@@ -139,7 +139,7 @@ func New(cfg Config, sections ...Section) (s *Server, err error) {
 func ParseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.Path != "" && u.Path != "/" {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "the address of a console is like https://console.example.com, without a path, not %s", protocol.Quote(text))
+		return nil, protocol.Errorf(protocol.InvalidArgument, "the address of a console must look like https://console.example.com, without a path, not %s", protocol.Quote(text))
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
 }

@@ -39,7 +39,7 @@ func (r *Request) askForSignIn(hasEnded bool) error {
 		http.Redirect(r.W, r.Request, URL("/signin", "ended", ended, "next", next), http.StatusSeeOther)
 		return nil
 	}
-	return r.writeJSON(http.StatusUnauthorized, problem{Error: "Your sign-in has ended. Sign in again."})
+	return r.writeJSON(http.StatusUnauthorized, problem{Error: "Your sign-in has expired. Sign in again."})
 }
 
 // localAddress returns address if it cannot lead to another site, and else that of the first page.
@@ -93,13 +93,13 @@ func (s *Server) authenticate(r *Request) (in *signIn, err error) {
 	if link != "" {
 		return nil, refuseLink()
 	}
-	// The cluster's answer would tell which ids exist.
-	return nil, protocol.RefusedKey.Errorf("the access key ID or the secret is wrong, or the key has ended")
+	// The cluster's response would tell which ids exist.
+	return nil, protocol.RefusedKey.Errorf("the access key ID or the secret is wrong, or the key has expired or was revoked")
 }
 
 func (s *Server) signInAsOwner(ctx context.Context) *signIn {
 	in := &signIn{client: s.cfg.Client, key: s.cfg.Key}
-	in.isOperator.Store(in.key.ID == "")  // for the bad day on which check gets no answer
+	in.isOperator.Store(in.key.ID == "")  // in case check gets no response
 	_ = in.check(ctx, s.cfg.CheckTimeout) // every page checks again
 	return in
 }
@@ -107,7 +107,7 @@ func (s *Server) signInAsOwner(ctx context.Context) *signIn {
 func (s *Server) openWithKey(ctx context.Context, id, secret string) (*signIn, error) {
 	key, err := access.NewKey(id, secret)
 	if err != nil || key.ID == "" || s.cfg.OpenWithKey == nil {
-		return nil, protocol.RefusedKey.Errorf("this is no key of the cluster")
+		return nil, protocol.RefusedKey.Errorf("this is not a key of the cluster; sign in with one from `ashlar key create`")
 	}
 	opening, cancel := context.WithTimeout(ctx, s.stretch(openTimeout))
 	defer cancel()
@@ -128,7 +128,7 @@ func hideServers(err error) error {
 	if protocol.KindOf(err) == protocol.Unauthorized {
 		return err
 	}
-	return protocol.Errorf(protocol.Unavailable, "the metaservers do not answer, so the key cannot be checked. `ashlar doctor` shows why")
+	return protocol.Errorf(protocol.Unavailable, "the metaservers do not respond, so the key cannot be checked. `ashlar doctor` shows why")
 }
 
 func (s *Server) signOut(r *Request) error {

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// SignInLifetime is how long a sign-in lasts, unless its key ends before.
+	// SignInLifetime is how long a sign-in lasts, unless its key expires before.
 	SignInLifetime = 12 * time.Hour
 	// maxSignIns bounds all sign-ins, and maxSignInsPerKey those of one key or of links. A new one ends the oldest.
 	maxSignIns, maxSignInsPerKey = 256, 16
@@ -49,13 +49,13 @@ type signIn struct {
 
 func (in *signIn) hasExpired(now time.Time) bool { return now.Sub(in.began) >= SignInLifetime }
 
-// check asks the cluster about the rights of the sign-in. Unauthorized means that its key has ended.
+// check asks the cluster about the rights of the sign-in. Unauthorized means that its key has expired or was revoked.
 func (in *signIn) check(ctx context.Context, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	operator := admin.New(in.client)
-	ans, err := operator.Ticket(ctx, &pb.KeyTicketRequest{})
-	isOperator := ans.GetIsOperator()
+	resp, err := operator.Ticket(ctx, &pb.KeyTicketRequest{})
+	isOperator := resp.GetIsOperator()
 	if protocol.KindOf(err) == protocol.Unsupported { // below feature level 3; the key was accepted
 		if _, err = operator.Members(ctx, true); protocol.KindOf(err) == protocol.Unauthorized {
 			err = nil

@@ -45,7 +45,7 @@ func (c *Certificate) Get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	defer c.mu.Unlock()
 	if since := time.Since(c.looked); since >= reloadEvery {
 		if err := c.read(); err != nil {
-			c.log.Warn("the certificate for S3 clients is not valid now; the one that was read before stays in use", "err", err)
+			c.log.Warn("the certificate for S3 clients is not valid now; the one that was read before stays in use until the file is corrected", "err", err)
 		}
 	}
 	return c.used, nil
@@ -96,7 +96,7 @@ func NewOwnClient(source CertificateSource) *http.Client {
 	isOwn := func(state tls.ConnectionState) error {
 		own, err := source.Get(nil)
 		if err == nil && !own.Leaf.Equal(state.PeerCertificates[0]) {
-			err = protocol.Errorf(protocol.Unauthorized, "another server than this gateway answers at its address")
+			err = protocol.Errorf(protocol.Unauthorized, "a different server responds at this gateway's address; check the address, and any proxy in front of it")
 		}
 		return err
 	}

@@ -86,16 +86,16 @@ func TestAnswersOfEverySize(t *testing.T) {
 		get := func(size, piece int, connection string) {
 			conn := listener.send(t, fmt.Sprintf("GET /%d/%d HTTP/1.1\r\nHost: x\r\nConnection: %s\r\n\r\n", size, piece, connection))
 			defer conn.Close()
-			ans, err := http.ReadResponse(bufio.NewReader(pausingClient{conn}), nil)
+			resp, err := http.ReadResponse(bufio.NewReader(pausingClient{conn}), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got, err := io.ReadAll(ans.Body); err != nil || !bytes.Equal(got, content[:size]) {
+			if got, err := io.ReadAll(resp.Body); err != nil || !bytes.Equal(got, content[:size]) {
 				t.Fatalf("%d bytes in pieces of %d, %s: got %d bytes, %v", size, piece, connection, len(got), err)
 			}
 		}
 		for _, connection := range []string{"keep-alive", "close"} {
-			// The headers have fewer than 200 bytes, so some of these answers have a multiple of 4096 bytes.
+			// The headers have fewer than 200 bytes, so some of these responds have a multiple of 4096 bytes.
 			for size := 4096 - 200; size <= 4096; size++ {
 				get(size, size, connection)
 				get(size+4096, 4096, connection)
@@ -106,7 +106,7 @@ func TestAnswersOfEverySize(t *testing.T) {
 	})
 }
 
-// TestCloseBesideStalledClient: a client that does not read its answer cannot keep the server from closing.
+// TestCloseBesideStalledClient: a client that does not read its response cannot keep the server from closing.
 func TestCloseBesideStalledClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := make(chan error)
@@ -142,7 +142,7 @@ func TestClientLeaves(t *testing.T) {
 	}
 }
 
-// TestRequestsAtOnce: a client may send its next request before it has the answer to the last one. A line may be longer
+// TestRequestsAtOnce: a client may send its next request before it has the response to the last one. A line may be longer
 // than the buffer of net/http.
 func TestRequestsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

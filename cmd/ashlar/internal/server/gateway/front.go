@@ -14,9 +14,9 @@ import (
 // openPatience is how long a request waits for a gateway that waits for its cluster. Later, the SDK waits as long.
 const openPatience = 30 * time.Second
 
-// front is the handler of the server. It answers while there is no gateway yet.
+// front is the handler of the server. It responds while there is no gateway yet.
 type front struct {
-	// refuse answers without a gateway.
+	// refuse responds without a gateway.
 	refuse func(http.ResponseWriter, *http.Request, error)
 	// settled is closed when gateway is set, or never will be.
 	settled chan struct{}
@@ -45,7 +45,7 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}))
 }
 
-// Refuse answers a request with err.
+// Refuse responds to a request with err.
 func (f *front) Refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if g := f.current(); g != nil {
 		g.Refuse(w, r, err)
@@ -64,7 +64,7 @@ func (f *front) current() *s3.Gateway {
 	}
 }
 
-// awaitRequests returns when the running requests have ended, and so have been logged.
+// awaitRequests returns when the running requests have finished, and so have been logged.
 func (f *front) awaitRequests() {
 	f.running.Lock()
 	defer f.running.Unlock()

@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	// defaultDrain is how long running requests may take after the context ends.
+	// defaultDrain is how long running requests may take after the context is done.
 	defaultDrain = 10 * time.Second
 	// cleanEvery is the time between two searches for abandoned uploads.
 	cleanEvery = time.Hour
@@ -64,7 +64,7 @@ type Config struct {
 	// S3 describes the gateway. It needs a Logger. Its MaxMemory comes from Limits, and its Client and Keys from Connect.
 	S3     s3.Config
 	Limits Limits
-	// Connect may wait for the cluster until its context ends. The client must stay open until Serve has returned.
+	// Connect may wait for the cluster until its context is done. The client must stay open until Serve has returned.
 	Connect func(context.Context) (*client.Client, s3.Keys, error)
 	// Ready is called when requests are served, unless it is nil.
 	Ready func() error
@@ -80,7 +80,7 @@ type Config struct {
 	drain time.Duration
 }
 
-// Serve serves S3 clients on listener until ctx ends, and closes the listener. It answers health checks from the start,
+// Serve serves S3 clients on listener until ctx is done, and closes the listener. It responds to health checks from the start,
 // also while it waits for the cluster.
 func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 	cfg.S3.MaxMemory = cfg.Limits.Memory
@@ -126,7 +126,7 @@ func newServer(handler *front, cfg Config) *http.Server {
 	return server
 }
 
-// runGateway gives handler its gateway, and then looks after abandoned uploads until ctx ends.
+// runGateway gives handler its gateway, and then looks after abandoned uploads until ctx is done.
 func runGateway(ctx context.Context, handler *front, cfg Config) (err error) {
 	cfg.S3.Client, cfg.S3.Keys, err = cfg.Connect(ctx)
 	if issued, ok := cfg.Certificate.(*IssuedCertificate); ok && err == nil {

@@ -108,7 +108,7 @@ func (c *IssuedCertificate) update(ctx context.Context, cluster *client.Client) 
 	asking, cancel := context.WithTimeout(ctx, issueTimeout)
 	defer cancel()
 	trusted, err := admin.New(cluster).HTTPSCertificate(asking, &pb.CertificateHttpsRequest{})
-	// Without an answer, only the age counts. An outage of the cluster is no news about a young certificate.
+	// Without a response, only the age counts. An outage of the cluster is no news about a young certificate.
 	if !c.isDue(trusted.GetAuthorities(), time.Now()) {
 		return nil
 	}
@@ -157,11 +157,11 @@ func (c *IssuedCertificate) renew(ctx context.Context, cluster *client.Client) e
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	ans, err := admin.New(cluster).HTTPSCertificate(ctx, &pb.CertificateHttpsRequest{Key: public, Hosts: c.hosts})
+	resp, err := admin.New(cluster).HTTPSCertificate(ctx, &pb.CertificateHttpsRequest{Key: public, Hosts: c.hosts})
 	if err != nil {
 		return err
 	}
-	text := slices.Concat(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ans.GetCertificate()}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
+	text := slices.Concat(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: resp.GetCertificate()}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
 	next, err := tls.X509KeyPair(text, text)
 	if err != nil {
 		return err

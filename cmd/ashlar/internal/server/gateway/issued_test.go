@@ -54,12 +54,12 @@ func TestIssuedCertificate(t *testing.T) {
 		return c
 	}
 	authorities := func() (all [][]byte) {
-		var ans pb.CertificateHttpsAnswer
+		var resp pb.CertificateHttpsAnswer
 		wait.Until(t, "the cluster names its CAs", func() bool {
-			ans.Reset()
-			return cluster.Ask(t.Context(), protocol.PathCertificateHTTPS, &pb.CertificateHttpsRequest{}, &ans) == nil
+			resp.Reset()
+			return cluster.Ask(t.Context(), protocol.PathCertificateHTTPS, &pb.CertificateHttpsRequest{}, &resp) == nil
 		})
-		return ans.GetAuthorities()
+		return resp.GetAuthorities()
 	}
 	issued := open(hosts...)
 	// verify checks the certificate as Go does, and as OpenSSL does for Python 3.13.

@@ -34,7 +34,7 @@ func (r Resources) FitCache(size int64) int64 { return min(size, r.Memory/8) }
 // Fit gives the zero fields of l, except Cache, defaults that fit the process. It refuses values that do not fit.
 func (r Resources) Fit(l Limits) (Limits, error) {
 	if l.Memory != 0 && l.Memory < s3.MinMemory {
-		return l, protocol.Errorf(protocol.InvalidArgument, "--max-memory is at least %s", text.Size(s3.MinMemory))
+		return l, protocol.Errorf(protocol.InvalidArgument, "--max-memory must be at least %s", text.Size(s3.MinMemory))
 	}
 	// Garbage and sockets add half at full load.
 	if need := l.Memory + l.Memory/2 + l.Cache; l.Memory != 0 && need > r.Memory {
@@ -47,7 +47,7 @@ func (r Resources) Fit(l Limits) (Limits, error) {
 	// A quarter of the files is for connections to the cluster.
 	conns := max(r.Files-r.Files/4-connlimit.MaxGuests, minConns)
 	if int64(l.Conns) > conns {
-		return l, protocol.Errorf(protocol.InvalidArgument, "--max-connections is at most %d, because this process may open %d files; raise that with `ulimit -n`, or LimitNOFILE in systemd", conns, r.Files)
+		return l, protocol.Errorf(protocol.InvalidArgument, "--max-connections must be at most %d, because this process may open %d files; raise that with `ulimit -n`, or LimitNOFILE in systemd", conns, r.Files)
 	}
 	l.Memory = cmp.Or(l.Memory, max(min(s3.DefaultMaxMemory, (r.Memory-l.Cache)/2), s3.MinMemory))
 	l.Conns = cmp.Or(l.Conns, int(min(conns, l.Memory/memoryPerConn)))

@@ -17,11 +17,11 @@ import (
 const (
 	// maxPageConns bounds the connections of browsers, and maxPageConnsPerAddress those from one address.
 	maxPageConns, maxPageConnsPerAddress = 256, 192
-	// pageDrain is how long running requests of browsers may take after the context ends.
+	// pageDrain is how long running requests of browsers may take after the context is done.
 	pageDrain = time.Second
 )
 
-// ServePages serves browsers until ctx ends, with the certificate and the rules for plain HTTP of a gateway. It uses only
+// ServePages serves browsers until ctx is done, with the certificate and the rules for plain HTTP of a gateway. It uses only
 // these fields of cfg, and its logger. Plain HTTP that is not allowed is redirected to HTTPS.
 func ServePages(ctx context.Context, listeners []net.Listener, pages http.Handler, cfg Config) error {
 	server := newHTTPServer(pages, cfg.S3.Logger)

@@ -63,19 +63,19 @@ func NewMetrics() *Metrics {
 			Name: "ashlar_s3_requests_total", Help: "Requests, by operation (label operation) and result (label code: ok, or the code of the error).",
 		}, []string{"operation", "code"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "ashlar_s3_request_duration_seconds", Help: "Time from receiving the headers of a request until its answer was sent, by operation.",
+			Name: "ashlar_s3_request_duration_seconds", Help: "Time from receiving the headers of a request until its response was sent, by operation.",
 			Buckets: prometheus.ExponentialBuckets(0.0005, 2.5, 14),
 		}, []string{"operation"}),
 		cut: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "ashlar_s3_responses_cut_total", Help: "Responses that ended early, by cause: client, stall, fault or shutdown.",
 		}, []string{"cause"}),
 		received: prometheus.NewCounter(prometheus.CounterOpts{Name: "ashlar_s3_received_bytes_total", Help: "Bytes in the bodies of requests."}),
-		sent:     prometheus.NewCounter(prometheus.CounterOpts{Name: "ashlar_s3_sent_bytes_total", Help: "Bytes in the bodies of answers."}),
+		sent:     prometheus.NewCounter(prometheus.CounterOpts{Name: "ashlar_s3_sent_bytes_total", Help: "Bytes in the bodies of responses."}),
 		bucketRequests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "ashlar_s3_bucket_requests_total", Help: "Requests for a bucket or its objects, by bucket and operation.",
 		}, []string{"bucket", "operation"}),
 		bucketReceived: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ashlar_s3_bucket_received_bytes_total", Help: "Bytes in the bodies of requests, by bucket."}, []string{"bucket"}),
-		bucketSent:     prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ashlar_s3_bucket_sent_bytes_total", Help: "Bytes in the bodies of answers, by bucket."}, []string{"bucket"}),
+		bucketSent:     prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ashlar_s3_bucket_sent_bytes_total", Help: "Bytes in the bodies of responses, by bucket."}, []string{"bucket"}),
 		buckets:        map[string]bool{},
 		successes:      map[bucketOperation]*series{},
 	}
@@ -93,7 +93,7 @@ func (m *Metrics) Gatherer() prometheus.Gatherer { return m.registry }
 // watchCertificate adds when the certificate for S3 clients ends.
 func (m *Metrics) watchCertificate(source CertificateSource) {
 	opts := prometheus.GaugeOpts{
-		Name: "ashlar_s3_certificate_expiry_timestamp_seconds", Help: "When the certificate for S3 clients ends, in Unix seconds.", ConstLabels: prometheus.Labels{"certificate": "https"},
+		Name: "ashlar_s3_certificate_expiry_timestamp_seconds", Help: "When the certificate for S3 clients expires, in Unix seconds.", ConstLabels: prometheus.Labels{"certificate": "https"},
 	}
 	m.registry.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 {
 		if c, err := source.Get(nil); err == nil && c.Leaf != nil {
@@ -181,7 +181,7 @@ func (m *Metrics) Count(r s3.Served) {
 	}
 }
 
-// Serve answers GET /metrics on listener until the listener is closed.
+// Serve responds to GET /metrics on listener until the listener is closed.
 func (m *Metrics) Serve(listener net.Listener) {
 	mux := http.NewServeMux()
 	process := prometheus.NewRegistry()
@@ -229,7 +229,7 @@ type accessLine struct {
 	Agent     string  `json:"agent,omitempty"`
 }
 
-// Write writes the line of a request. If the disk is full, lines are lost, and the gateway goes on.
+// Write writes the line of a request. If the disk is full, lines are lost, and the gateway continues.
 func (l *AccessLog) Write(r s3.Served) {
 	line, err := json.Marshal(accessLine{
 		Time: r.At.UTC().Format("2006-01-02T15:04:05.000Z"), Request: r.ID, Remote: r.Remote, Key: r.KeyID, Operation: r.Operation, Method: r.Method, Path: r.Path,
@@ -239,6 +239,6 @@ func (l *AccessLog) Write(r s3.Served) {
 		_, err = l.file.Write(append(line, '\n'))
 	}
 	if wasBroken := l.broken.Swap(err != nil); err != nil && !wasBroken {
-		l.log.Warn("the access log cannot be written; its lines are lost until that works again", "err", err)
+		l.log.Warn("the access log cannot be written; its lines are lost until that works again, so check its disk", "err", err)
 	}
 }

@@ -76,7 +76,7 @@ func (c *dualConn) Read(p []byte) (int, error) {
 	if err := conn.Handshake(); err != nil {
 		c.listener.log.Debug("a TLS handshake has failed", "remote", c.RemoteAddr(), "err", err)
 		_ = c.Conn.Close()
-		return 0, io.EOF // net/http would answer another error in plain text
+		return 0, io.EOF // net/http would send any other error in plain text
 	}
 	c.secured.Store(&securedConn{conn, conn.ConnectionState()})
 	return conn.Read(p)

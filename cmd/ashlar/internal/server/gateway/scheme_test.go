@@ -50,9 +50,9 @@ func TestSchemes(t *testing.T) {
 		film := g.putFilm(1 << 20)
 		for endpoint, allowed := range map[string]bool{plain.Endpoint: allowHTTP, "http://" + local.Addr().String(): true} {
 			plain.Endpoint = endpoint
-			ans, err := plain.Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: "/media/film"})
-			if err != nil || bytes.Equal(ans.Body, film) != allowed || !allowed && (ans.Status != http.StatusBadRequest || !bytes.Contains(ans.Body, []byte("--allow-http"))) {
-				t.Fatalf("AllowHTTP %v, %s: %.300s, %v", allowHTTP, endpoint, fmt.Sprint(ans), err)
+			resp, err := plain.Do(t.Context(), s3test.Request{Method: http.MethodGet, Path: "/media/film"})
+			if err != nil || bytes.Equal(resp.Body, film) != allowed || !allowed && (resp.Status != http.StatusBadRequest || !bytes.Contains(resp.Body, []byte("--allow-http"))) {
+				t.Fatalf("AllowHTTP %v, %s: %.300s, %v", allowHTTP, endpoint, fmt.Sprint(resp), err)
 			}
 		}
 		if _, status := g.get("/minio/health/live"); status != "200" {
@@ -68,13 +68,13 @@ func TestSchemes(t *testing.T) {
 // completeUpload returns the Location of a multipart upload.
 func (g *running) completeUpload() string {
 	send := func(method string, query url.Values, body, element string) (string, http.Header) {
-		ans, err := g.signed.Do(g.t.Context(), s3test.Request{Method: method, Path: "/media/parts", Query: query, Body: []byte(body)})
-		if err != nil || ans.Status != http.StatusOK {
-			g.t.Fatalf("%s %v: %+v, %v", method, query, ans, err)
+		resp, err := g.signed.Do(g.t.Context(), s3test.Request{Method: method, Path: "/media/parts", Query: query, Body: []byte(body)})
+		if err != nil || resp.Status != http.StatusOK {
+			g.t.Fatalf("%s %v: %+v, %v", method, query, resp, err)
 		}
-		_, text, _ := strings.Cut(string(ans.Body), "<"+element+">")
+		_, text, _ := strings.Cut(string(resp.Body), "<"+element+">")
 		text, _, _ = strings.Cut(text, "<")
-		return text, ans.Header
+		return text, resp.Header
 	}
 	id, _ := send(http.MethodPost, url.Values{"uploads": {""}}, "", "UploadId")
 	_, part := send(http.MethodPut, url.Values{"uploadId": {id}, "partNumber": {"1"}}, "x", "")

@@ -70,8 +70,8 @@ func startGateway(t *testing.T, cfg Config, wrap func(net.Listener) net.Listener
 
 func (g *running) must(r s3test.Request) {
 	g.t.Helper()
-	if ans, err := g.signed.Do(g.t.Context(), r); err != nil || ans.Status != http.StatusOK {
-		g.t.Fatalf("%s %s: %+v, %v", r.Method, r.Path, ans, err)
+	if resp, err := g.signed.Do(g.t.Context(), r); err != nil || resp.Status != http.StatusOK {
+		g.t.Fatalf("%s %s: %+v, %v", r.Method, r.Path, resp, err)
 	}
 }
 

@@ -63,7 +63,7 @@ func (c *slowConn) Write(p []byte) (int, error) {
 	}
 }
 
-// CloseWrite tells the client that the answer is complete.
+// CloseWrite tells the client that the response is complete.
 func (c *slowConn) CloseWrite() error { return closeWrite(c.Conn) }
 
 func closeWrite(c net.Conn) error {

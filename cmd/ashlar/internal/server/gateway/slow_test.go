@@ -82,15 +82,15 @@ func (c *stallingConn) Write(p []byte) (int, error) {
 	return n, errors.Join(err, os.ErrDeadlineExceeded)
 }
 
-// TestServeSlowClient: a slow client gets the rest of its answer too.
+// TestServeSlowClient: a slow client gets the rest of its response too.
 func TestServeSlowClient(t *testing.T) {
 	g := startGateway(t, Config{}, func(l net.Listener) net.Listener { return stallingListener{l} })
-	ans, err := http.Get("http://" + g.address)
+	resp, err := http.Get("http://" + g.address)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if body, err := io.ReadAll(ans.Body); err != nil || !strings.HasSuffix(string(body), "</Error>") {
+	if body, err := io.ReadAll(resp.Body); err != nil || !strings.HasSuffix(string(body), "</Error>") {
 		t.Errorf("got %q, %v", body, err)
 	}
-	_ = ans.Body.Close()
+	_ = resp.Body.Close()
 }

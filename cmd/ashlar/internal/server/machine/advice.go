@@ -53,7 +53,7 @@ func (m *Machine) troubleOf(id string) error {
 // advice is a line of the log, with the command that it is about.
 type advice struct{ text, command string }
 
-// keepAdvising logs what an operator can do about failed disks and a lost quorum, until ctx ends.
+// keepAdvising logs what an operator can do about failed disks and a lost quorum, until ctx is done.
 func (m *Machine) keepAdvising(ctx context.Context) {
 	var last advice
 	var said time.Time
@@ -101,7 +101,7 @@ func (m *Machine) findTrouble(isLeaderless bool) (broken []entry, group *replica
 	return broken, nil
 }
 
-// findSilentMachines returns the other machines whose voters do not answer.
+// findSilentMachines returns the other machines whose voters do not respond.
 func (m *Machine) findSilentMachines(ctx context.Context) (names []string) {
 	if !isClosed(m.connected) {
 		return nil
@@ -122,17 +122,17 @@ func (m *Machine) advise(broken []entry, voters, silentMachines []string) advice
 	switch {
 	case takesQuorum(broken, voters):
 		return advice{
-			fmt.Sprintf("the store is down, because the metadata has no quorum without %s. If it is lost for good, %s; that brings the store back%s", describeDisks(broken), how, describeLoss(len(voters))),
+			fmt.Sprintf("the store is down, because the metadata has no quorum without %s. If it is lost permanently, %s; that brings the store back%s", describeDisks(broken), how, describeLoss(len(voters))),
 			m.lostCommand(idsOf(broken), nil, len(voters) > 2),
 		}
 	case len(silentMachines) > 0:
 		return advice{
-			fmt.Sprintf("the store is down, because the metadata has no quorum without the machines %v. Start them. Only if they are lost for good, %s. That damages all objects that need their disks. %s", silentMachines, how, previewAdvice),
+			fmt.Sprintf("the store is down, because the metadata has no quorum without the machines %v. Start them. Only if they are lost permanently, %s. That damages all objects that need their disks. %s", silentMachines, how, previewAdvice),
 			m.lostCommand(idsOf(broken), silentMachines, true),
 		}
 	case len(broken) > 0:
 		return advice{
-			fmt.Sprintf("this machine runs without %s. If it is lost for good, mount a new disk in its place, if you have one; then %s", describeDisks(broken), how),
+			fmt.Sprintf("this machine runs without %s. If it is lost permanently, mount a new disk in its place, if you have one; then %s", describeDisks(broken), how),
 			m.lostCommand(idsOf(broken), nil, false),
 		}
 	}

@@ -89,9 +89,9 @@ func (c *Config) check() error {
 	case len(c.Disks) == 0 || len(c.Disks) > maxDisks:
 		return refuse("a machine has 1 to %d disks, not %d; name one folder on each", maxDisks, len(c.Disks))
 	case c.BasePort < 0 || c.BasePort > maxBasePort:
-		return refuse("--base-port is at most %d, not %d", maxBasePort, c.BasePort)
+		return refuse("--base-port must be at most %d, not %d", maxBasePort, c.BasePort)
 	case c.Zone != "" && c.Zone != cleanName(c.Zone):
-		return refuse("--zone has at most %d letters, digits and signs of ASCII, and no spaces; %s does not", protocol.MaxZoneLength, protocol.Quote(c.Zone))
+		return refuse("--zone must be at most %d printable ASCII characters without spaces, not %s", protocol.MaxZoneLength, protocol.Quote(c.Zone))
 	case c.AcceptLoss && len(c.Lost) == 0:
 		return refuse("--accept-loss needs --lost, which names the disk or machine that is gone")
 	case c.Advertise != "" && c.Listen == "":

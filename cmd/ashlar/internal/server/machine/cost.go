@@ -38,10 +38,10 @@ func (m *Machine) checkCost(voters int) error {
 	c, err := m.findCost()
 	switch {
 	case err != nil && m.cfg.AcceptLoss:
-		m.log.Warn("what --lost costs cannot be counted; `ashlar scrub damaged` lists it afterwards", "error", err)
+		m.log.Warn("the data that --lost would lose cannot be counted; `ashlar scrub damaged` lists it afterwards", "error", err)
 		return nil
 	case err != nil:
-		return refuse("nothing was done: what --lost costs cannot be counted, because %s. Start the machines that have the metadata; or go on without knowing it:\n\n  %s\n", protocol.AsError(err).Detail, command)
+		return refuse("nothing was done: the data that --lost would lose cannot be counted, because %s. Start the machines that have the metadata; or continue without the count:\n\n  %s\n", protocol.AsError(err).Detail, command)
 	}
 	for _, name := range r.machines {
 		if !slices.Contains(c.machines, name) && !slices.Contains(c.former, name) {
@@ -63,15 +63,15 @@ func (m *Machine) checkCost(voters int) error {
 		return nil
 	}
 	if others := m.listOthers(c.machines, r.machines); others != noMachine {
-		text += "\n\nThis counts on the disks of " + others + "."
+		text += "\n\nThis relies on the disks of " + others + "."
 	}
 	if mayLoseChanges {
 		text += "\n\nIf the metadata has lost its quorum, the last changes may be lost too."
 	}
 	if c.Damaged.Total() > 0 {
-		text += "\n\nKeep the old disks, if you have them: `ashlar heal` mends objects from them, from a second site, or from the original files."
+		text += "\n\nKeep the old disks, if you have them: `ashlar heal` recovers objects from them, from a second site, or from the original files."
 	}
-	return refuse("nothing was done; it needs --accept-loss.\n\n%s\n\nTo go on:\n\n  %s\n", text, command)
+	return refuse("nothing was done; it needs --accept-loss.\n\n%s\n\nTo continue:\n\n  %s\n", text, command)
 }
 
 const noMachine = "none"
@@ -94,7 +94,7 @@ func (m *Machine) findCost() (cost, error) {
 	}
 	d, _ := m.findSurvivor()
 	if d == nil {
-		return c, fmt.Errorf("no disk here has metadata, and no leader tells it (%w)", err)
+		return c, fmt.Errorf("no disk here has metadata, and no leader responds (%w)", err)
 	}
 	err = metaserver.Inspect(d.file(metaFolder), func(r state.Reader) (err error) {
 		c, err = m.readCost(r)
@@ -125,7 +125,7 @@ func (m *Machine) askCost(ctx context.Context) (c cost, err error) {
 	}
 	c.noteMachines(status, all)
 	if gone := m.listLostNodes(status); len(gone) > 0 {
-		// The nodes of this machine do not answer yet, so unreachable blocks say nothing.
+		// The nodes of this machine do not respond yet, so unreachable blocks say nothing.
 		c.Count, err = damage.CountAll(damage.Objects(ctx, cluster, damage.Query{Without: gone}))
 	}
 	return c, err

@@ -9,7 +9,7 @@
 //
 // [Machine.Run] founds a cluster or joins one, and starts the roles. The machine's login has the
 // role admin; with it, the machine makes the join tokens that its roles need. A role whose disk
-// fails is stopped, and started again later. The others go on. A disk or another machine is
+// fails is stopped, and started again later. The others continue. A disk or another machine is
 // given up only if the operator names it in Config.Lost (lost.go).
 //
 // Invariants, by name:

@@ -39,7 +39,7 @@ func inspect(path string) folder {
 	}
 	switch f.marker, f.err = readMarker(filepath.Join(path, markerFile)); {
 	case f.err == nil && find(f.marker.Disks, f.marker.Disk) == nil:
-		f.marker, f.err = nil, protocol.Errorf(protocol.Corrupt, "%s is damaged: it does not name its own disk", filepath.Join(path, markerFile))
+		f.marker, f.err = nil, protocol.Errorf(protocol.Corrupt, "%s is damaged: it does not name its own disk; start without this disk, or give it up with --lost", filepath.Join(path, markerFile))
 		return f
 	case !errors.Is(f.err, fs.ErrNotExist):
 		return f
@@ -124,7 +124,7 @@ func (d *disk) check() error {
 	case errors.Is(err, fs.ErrNotExist):
 		err = protocol.Errorf(protocol.Disk, "%s has no %s any more: the disk was unmounted or emptied", d.path, markerFile)
 	case err == nil && m.Disk != d.id:
-		err = protocol.Errorf(protocol.Disk, "%s is another disk now", d.path)
+		err = protocol.Errorf(protocol.Disk, "%s is another disk now; mount the original one", d.path)
 	case err == nil:
 		return d.acquire()
 	}

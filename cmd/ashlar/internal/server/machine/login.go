@@ -67,7 +67,7 @@ func (m *Machine) saveLogin(f *join.File) error {
 	return m.onEachDisk(func(d *disk) error { return f.Save(d.file(loginFile)) })
 }
 
-// spreadLogin copies the newest login, with the present addresses, to all disks and to Config.ShareLogin.
+// spreadLogin copies the newest login, with the current addresses, to all disks and to Config.ShareLogin.
 func (m *Machine) spreadLogin(servers join.Servers) error {
 	m.saving.Lock()
 	defer m.saving.Unlock()
@@ -107,7 +107,7 @@ func (m *Machine) checkJoin() error {
 	case (len(m.cfg.Join) > 0) != (m.cfg.Token != ""):
 		return refuse("a new machine needs both --join and --token; `ashlar token create --machine` prints the whole line on a machine of the cluster")
 	case login != "" && len(m.cfg.Join)+len(m.cfg.Peers) == 0:
-		return refuse("this machine has begun to join a cluster, so it founds no second one; add --join and --token again. For a new cluster, empty its folders")
+		return refuse("this machine has begun to join a cluster, so it does not create a second one; add --join and --token again. For a new cluster, empty its folders")
 	case hostport.IsLoopback(m.cfg.Advertise) && slices.ContainsFunc(m.cfg.Join, isFar):
 		return refuse("--join needs --listen, the name or address at which the other machines reach this one")
 	}
@@ -213,7 +213,7 @@ func (m *Machine) logInWith(ctx context.Context, token string, d *disk, node str
 		return err
 	}
 	if cluster := m.snapshot().Cluster; f.Cluster != cluster {
-		return refuse("--token is for cluster %s, and the disks belong to cluster %s", f.Cluster, cluster)
+		return refuse("--token is for cluster %s, and the disks belong to cluster %s; use a token of that cluster, or empty folders", f.Cluster, cluster)
 	}
 	// After a crash, the record must not claim a blockserver that the login does not name: it could not be revived.
 	if err := m.update(func(r *record) { r.LoginDisk = "" }); err != nil {
@@ -258,7 +258,7 @@ func (m *Machine) connect(ctx context.Context) error {
 			}
 		}
 		if isPassing(err) && len(m.cfg.Join) > 0 {
-			_ = m.renewLogin(ctx) // the answer has the addresses of the metaservers, which may all have moved
+			_ = m.renewLogin(ctx) // the response has the addresses of the metaservers, which may all have moved
 		}
 		m.client = c
 		return err
@@ -382,7 +382,7 @@ func (m *Machine) createToken(ctx context.Context, certificate string, role trus
 	return m.createTokenFor(ctx, certificate, access.Key{}, role, uses, valid)
 }
 
-// createTokenFor is createToken for a token that ends with an admin key, unless that is zero.
+// createTokenFor is createToken for a token that expires with an admin key, unless that is zero.
 func (m *Machine) createTokenFor(ctx context.Context, certificate string, key access.Key, role trust.Roles, uses uint32, valid time.Duration) (token, leader string, err error) {
 	err = m.askLeader(ctx, certificate, func(c *admin.Client, address string) error {
 		c.UseKey(key)
@@ -424,7 +424,7 @@ func (m *Machine) awaitToken(ctx context.Context, role trust.Roles) (token strin
 }
 
 // sharedToken is one join token for the blockservers that start together, because a cluster has
-// room for fewer tokens than two machines can have disks.
+// space for fewer tokens than two machines can have disks.
 type sharedToken struct {
 	mu   sync.Mutex
 	text string

@@ -74,7 +74,7 @@ func (m *Machine) chooseSurvivor() (int, error) {
 	case len(awaited) == 0:
 		r.survivor = survivor
 	default:
-		return 0, refuse("the metadata has no quorum without %s. If it is only unmounted or left out, mount it and name it. If it is lost for good, this brings the store back%s:\n\n  %s\n",
+		return 0, refuse("the metadata has no quorum without %s. If it is only unmounted or left out, mount it and name it. If it is lost permanently, this brings the store back%s:\n\n  %s\n",
 			describeDisks(missing), describeLoss(len(voters)), m.lostCommand(idsOf(missing), r.machines, len(voters) > 2))
 	}
 	return len(voters), nil
@@ -86,7 +86,7 @@ func (m *Machine) checkWithoutMetadata(missing, awaited []entry) error {
 	hasMeta := func(e entry) bool { return e.Meta.Number != 0 }
 	if m.record.Cluster.IsZero() {
 		if slices.ContainsFunc(awaited, hasMeta) {
-			return refuse("a cluster was begun on a disk that is missing, so no second one is founded. Mount and name %s. If it is lost for good, this begins anew:\n\n  %s\n",
+			return refuse("a cluster was created on a disk that is missing, so a second one is not created. Mount and name %s. If it is lost permanently, this starts a new cluster:\n\n  %s\n",
 				describeDisks(awaited), m.lostCommand(idsOf(missing), nil, false))
 		}
 		return nil
@@ -94,7 +94,7 @@ func (m *Machine) checkWithoutMetadata(missing, awaited []entry) error {
 	givenUp := slices.DeleteFunc(slices.Clone(missing), func(e entry) bool { return !hasMeta(e) || find(awaited, e.ID) != nil })
 	if len(givenUp) > 0 && len(m.otherMetaservers())+len(m.cfg.Join) == 0 && !m.cfg.AcceptLoss {
 		return refuse("--lost would give up all metadata that this machine knows of, on %s. Mount it if you can. "+
-			"If it is lost for good, restore the metadata from a backup, and add --join; or add --accept-loss", describeDisks(givenUp))
+			"If it is lost permanently, restore the metadata from a backup, and add --join; or add --accept-loss", describeDisks(givenUp))
 	}
 	return nil
 }
@@ -226,11 +226,11 @@ func (m *Machine) removeMachine(ctx context.Context, status *pb.ClusterStatus, n
 	var nodes []uint32
 	for _, n := range nodesIn(status, name) {
 		if n.GetReachable() && n.GetAnswered() {
-			m.log.Warn("--lost is ignored, because that machine answers; stop it first, or drain its nodes", "machine", name)
+			m.log.Warn("--lost is ignored, because that machine responds; stop it first, or drain its nodes", "machine", name)
 			return nil
 		}
 		if n.GetReachable() {
-			return protocol.Errorf(protocol.Unavailable, "the leader does not know yet whether node %d answers", n.GetNode())
+			return protocol.Errorf(protocol.Unavailable, "the leader does not know yet whether node %d responds", n.GetNode())
 		}
 		nodes = append(nodes, n.GetNode())
 	}

@@ -32,7 +32,7 @@ func TestAStartWithoutTheOnlyMetaserver(t *testing.T) {
 		lost, accepted bool
 		refusal        string
 	}{
-		"founding":           {refusal: "no second one"},
+		"founding":           {refusal: "a second one"},
 		"founding, given up": {lost: true},
 		"given up":           {cluster: protocol.ID{1}, lost: true, refusal: "all metadata"},
 		"loss accepted":      {cluster: protocol.ID{1}, lost: true, accepted: true},

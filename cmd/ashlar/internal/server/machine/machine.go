@@ -144,7 +144,7 @@ func (m *Machine) GrowthFile() string { return m.disks[0].file(GrowthFileName) }
 // IsNew reports whether the machine has neither founded nor joined a cluster yet.
 func (m *Machine) IsNew() bool { return m.snapshot().Cluster.IsZero() && m.findMetaFolder() == nil }
 
-// Run runs the servers until ctx ends or the machine cannot go on, and then stops them.
+// Run runs the servers until ctx is done or the machine cannot continue, and then stops them.
 func (m *Machine) Run(parent context.Context) error {
 	becomeMember := func() {}
 	if len(m.cfg.Peers) > 0 {
@@ -258,7 +258,7 @@ func union(lists ...[]string) (all []string) {
 	return all
 }
 
-// retry calls try until it succeeds, fails for a reason that waiting does not mend, or ctx ends.
+// retry calls try until it succeeds, fails for a reason that waiting does not fix, or ctx is done.
 func (m *Machine) retry(ctx context.Context, what string, try func(context.Context) error) error {
 	remind := time.Now().Add(quietWait)
 	for pause := firstPause; ; pause = min(pause+pause/2, lastPause) {

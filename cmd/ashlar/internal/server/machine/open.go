@@ -144,7 +144,7 @@ func (m *Machine) addDisk(f folder) error {
 	}
 	m.disks = append(m.disks, d)
 	if _, err := os.Stat(d.file(markerFile)); !errors.Is(err, fs.ErrNotExist) {
-		return refuse("%s became a disk of another process at this moment; start again", d.path)
+		return refuse("%s became a disk of another process just now; start again", d.path)
 	}
 	slot := m.record.freeSlot()
 	if slot < 0 {
@@ -245,7 +245,7 @@ func (m *Machine) refuseWiped(ctx context.Context) error {
 	if err != nil {
 		return protocol.Errorf(protocol.Disk, "%w", err)
 	}
-	return refuse("a cluster expects a machine at this address, so no second one is founded: %s has called. If the disks are not mounted, mount them. "+
+	return refuse("a cluster expects a machine at this address, so a second one is not created: %s has called. If the disks are not mounted, mount them. "+
 		"If they are lost, add --join and --token, which `ashlar token create --machine` prints on another machine. "+
 		"If the cluster is meant to be new, stop the machines of the old one and delete %s", caller, note)
 }

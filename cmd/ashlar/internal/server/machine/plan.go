@@ -125,7 +125,7 @@ func findRecord(folders []folder, memories []memory) (*record, error) {
 	for _, m := range memories {
 		for _, f := range marked {
 			if m.Machine == newest.Machine && find(m.Lost, f.marker.Disk) != nil && find(newest.Lost, f.marker.Disk) == nil {
-				return nil, refuse("%s is disk %s, which was given up with --lost, so its data is out of date; mount the disks that the store went on with. If they are gone too, delete %s", f.path, f.marker.Disk, m.file)
+				return nil, refuse("%s is disk %s, which was given up with --lost, so its data is out of date; mount the disks that the store continued with. If they are gone too, delete %s", f.path, f.marker.Disk, m.file)
 			}
 		}
 	}
@@ -139,7 +139,7 @@ func (f folder) isUnmounted(former *entry) bool {
 }
 
 func (f folder) refuseForeign() error {
-	return refuse("%s is not empty (it has %s), and no disk of `ashlar server`; name an empty folder, such as %s", f.path, protocol.Quote(f.foreign), filepath.Join(f.path, "ashlar"))
+	return refuse("%s is not empty (it has %s), and is not a disk of `ashlar server`; name an empty folder, such as %s", f.path, protocol.Quote(f.foreign), filepath.Join(f.path, "ashlar"))
 }
 
 func (f folder) explainUnmounted() string {
@@ -159,9 +159,9 @@ func checkFirstStart(f folder, memories []memory, format bool) error {
 	for _, m := range memories {
 		switch former := m.formerDisk(f.path); {
 		case f.isUnmounted(former):
-			return refuse("%s was a disk of cluster %s, and nothing is mounted at %s now; mount the disk. If that store is gone for good, delete %s", f.path, m.Cluster, former.Mount, m.file)
+			return refuse("%s was a disk of cluster %s, and nothing is mounted at %s now; mount the disk. If that store is gone permanently, delete %s", f.path, m.Cluster, former.Mount, m.file)
 		case former != nil && !format:
-			return refuse("%s was a disk of cluster %s, and is empty now; put the disk back. To begin anew with empty disks, start once with --format", f.path, m.Cluster)
+			return refuse("%s was a disk of cluster %s, and is empty now; put the disk back. To start over with empty disks, start once with --format", f.path, m.Cluster)
 		}
 	}
 	return nil

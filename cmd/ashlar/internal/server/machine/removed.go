@@ -10,34 +10,34 @@ import (
 )
 
 // awaitVersion returns the version of the cluster's metadata; zero if the cluster refuses to tell.
-func (m *Machine) awaitVersion(ctx context.Context) (present protocol.Version) {
+func (m *Machine) awaitVersion(ctx context.Context) (current protocol.Version) {
 	select {
 	case <-m.connected:
 	case <-ctx.Done():
-		return present
+		return current
 	}
 	_ = m.retry(ctx, "the status of the cluster", func(ctx context.Context) error {
 		status, err := m.client.Status(ctx)
 		if err == nil {
-			present = pbversion.From(status.GetVersion())
+			current = pbversion.From(status.GetVersion())
 		}
 		return err
 	})
-	return present
+	return current
 }
 
 // clearMetaFolder takes away the folder of a removed metaserver, which had the version held. It deletes
-// the folder only if the cluster, at the version present, has all that is in it. After a recovery or a
+// the folder only if the cluster, at its current version, has all that is in it. After a recovery or a
 // restore, or if the leader runs on an old copy of its disk, the folder may be the best metadata there is.
-func clearMetaFolder(d *disk, server string, held, present protocol.Version, log *slog.Logger) error {
-	if held.Generation == 0 || held.Generation == present.Generation && !present.Less(held) {
+func clearMetaFolder(d *disk, server string, held, current protocol.Version, log *slog.Logger) error {
+	if held.Generation == 0 || held.Generation == current.Generation && !current.Less(held) {
 		log.Info("the cluster does not need this metaserver any more, so its folder is deleted", "disk", d.id)
 		return metaserver.Discard(d.file(metaFolder))
 	}
 	aside, err := metaserver.SetAside(d.file(metaFolder), server)
 	if err == nil {
-		log.Warn("the cluster has gone on without this metaserver. Its folder may have writes that the cluster lacks; delete it if nothing is missing",
-			"folder", aside, "version", held, "cluster_version", present)
+		log.Warn("the cluster has continued without this metaserver. Its folder may have writes that the cluster lacks; delete it if nothing is missing",
+			"folder", aside, "version", held, "cluster_version", current)
 	}
 	return err
 }

@@ -36,7 +36,7 @@ func (m *Machine) checkRestore() error {
 	return nil
 }
 
-// restoreCluster starts the first metaserver of the new group. If it is interrupted, the same line goes on.
+// restoreCluster starts the first metaserver of the new group. If it is interrupted, the same command continues it.
 func (m *Machine) restoreCluster(ctx context.Context) error {
 	wanted := m.cfg.Restore
 	d := m.findMetaFolder()

@@ -35,7 +35,7 @@ const (
 	blockMemory = 1 << 30
 )
 
-// keepRunning runs a role on a disk until ctx ends or run returns nil. After a failure it starts
+// keepRunning runs a role on a disk until ctx is done or run returns nil. After a failure it starts
 // the role again, because the disk may have got free space, or be mounted again.
 func (m *Machine) keepRunning(ctx context.Context, d *disk, role string, run func(context.Context, *disk) error) {
 	backoff := sleep.Backoff{First: firstRestart, Max: lastRestart}
@@ -84,7 +84,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// watch returns when a server or its disk has failed, or ctx has ended. It calls check now and
+// watch returns when a server or its disk has failed, or ctx is done. It calls check now and
 // then, and when ready is closed.
 func watch(ctx context.Context, d *disk, wait func() error, ready <-chan struct{}, check func() error) error {
 	ended := make(chan error, 1)
@@ -118,7 +118,7 @@ func (m *Machine) closeServer(d *disk, role string, close func(context.Context) 
 	}
 }
 
-var errOtherCA = errors.New("the blockserver's certificate is from a CA that the cluster has left")
+var errOtherCA = errors.New("the blockserver's certificate is from a CA that the cluster no longer uses")
 
 func (m *Machine) runBlockserver(ctx context.Context, d *disk) error {
 	err := m.runBlockserverOnce(ctx, d)

@@ -20,7 +20,7 @@ const (
 	startPatience, firstPatience = 10 * time.Second, 2 * time.Minute
 )
 
-// keepUp adapts the machine to the cluster until ctx ends. It closes ready when all roles have
+// keepUp adapts the machine to the cluster until ctx is done. It closes ready when all roles have
 // started: what is acknowledged from then on is on as many disks as it should be.
 func (m *Machine) keepUp(ctx context.Context) {
 	var led, said time.Time
@@ -42,7 +42,7 @@ func (m *Machine) keepUp(ctx context.Context) {
 		}
 		if err != nil && !isPassing(err) && ctx.Err() == nil && time.Since(said) > remindEvery {
 			said = time.Now()
-			m.log.Warn("this machine cannot follow the cluster, and tries again", "error", err)
+			m.log.Warn("this machine could not apply the cluster's state, and will retry", "error", err)
 		}
 		pause := upkeepEvery
 		if !isClosed(m.ready) && status != nil {

@@ -83,7 +83,7 @@ func (m *Machine) createRecoveryKey(ctx context.Context) (string, error) {
 	return key.Text(), nil
 }
 
-// Invite returns the values of Config.Join and Config.Token for so many other machines. The token ends with key,
+// Invite returns the values of Config.Join and Config.Token for so many other machines. The token expires with key,
 // unless that is zero. Call it after AwaitClient.
 func (m *Machine) Invite(ctx context.Context, key access.Key, machines uint32, valid time.Duration) (address, token string, err error) {
 	login, _ := m.findLogin()

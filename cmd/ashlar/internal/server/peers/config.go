@@ -56,7 +56,7 @@ func (c Config) Check() error {
 	}
 	for i, peer := range c.Peers {
 		if slices.Contains(c.Peers[:i], peer) {
-			return protocol.Errorf(protocol.InvalidArgument, "the peer %s is in the list twice", peer)
+			return protocol.Errorf(protocol.InvalidArgument, "the peer %s is in the list twice; remove one", peer)
 		}
 	}
 	return nil

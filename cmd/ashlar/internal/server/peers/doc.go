@@ -15,5 +15,5 @@
 //   - The secret is never sent. Both sides prove it for one TLS connection (wire.go), so a proof is of no use on another
 //     one. Without a proof a client learns nothing, and a response counts as silence.
 //
-// Whoever can answer at a peer's address sees a proof, and can test guesses against it. So the secret must be random.
+// Whoever can respond at a peer's address sees a proof, and can test guesses against it. So the secret must be random.
 package peers

@@ -21,7 +21,7 @@ const (
 )
 
 // Find is for a machine that belongs to no cluster and holds no data. It waits until the machine can join a cluster, and
-// returns an invitation, or until it must found one, and returns nil. It fails only if ctx ends. If the invitation is of
+// returns an invitation, or until it must found one, and returns nil. It fails only if ctx is done. If the invitation is of
 // no use and the machine is still empty, call Find again.
 func (p *Port) Find(ctx context.Context) (*Invitation, error) {
 	p.empty.Store(true)
@@ -83,11 +83,11 @@ func decide(cfg Config, reports []report) (next step) {
 		}
 		switch {
 		case r.err != nil:
-			wait("does not answer: %v", r.err)
+			wait("does not respond: %v", r.err)
 		case r.Cluster != "": // under any name: to join is always safe
 			next.members, clusters = append(next.members, r.peer), append(clusters, r.Cluster)
 		case r.Self != r.peer:
-			wait("is answered by %s: DNS is out of date, or --listen there is not the name in --peers", r.Self)
+			wait("is served by %s: DNS is out of date, or --listen there is not the name in --peers", r.Self)
 		case !r.Empty:
 			wait("is starting, and may hold data")
 		case r.First != cfg.Peers[0]:
@@ -121,7 +121,7 @@ func (p *Port) askAll(ctx context.Context) []report {
 	return reports
 }
 
-// ask sends one request. It resolves the name anew, because a container gets another address at each start.
+// ask sends one request. It resolves the name again, because a container gets another address at each start.
 func (p *Port) ask(ctx context.Context, peer string, q request, timeout time.Duration) (r response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

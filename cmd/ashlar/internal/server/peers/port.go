@@ -35,7 +35,7 @@ const (
 	remindEvery = 30 * time.Second
 )
 
-// Port answers the other machines. It is safe for concurrent use.
+// Port responds to the other machines. It is safe for concurrent use.
 type Port struct {
 	cfg      Config
 	listener net.Listener
@@ -46,7 +46,7 @@ type Port struct {
 
 	empty  atomic.Bool
 	member atomic.Pointer[member]
-	// inviting has room for one invitation at a time.
+	// inviting has space for one invitation at a time.
 	inviting chan struct{}
 	// warned is when a refusal was logged last, in nanoseconds.
 	warned atomic.Int64
@@ -57,7 +57,7 @@ type member struct {
 	invite  func(context.Context) (Invitation, error)
 }
 
-// Start answers on listener until Close. Until Find or SetMember, it says that this machine may hold data.
+// Start responds on listener until Close. Until Find or SetMember, it says that this machine may hold data.
 func Start(listener net.Listener, cfg Config) (*Port, error) {
 	if err := cfg.Check(); err != nil {
 		return nil, err
@@ -174,7 +174,7 @@ func (p *Port) invite(ctx context.Context, m *member) (Invitation, error) {
 	select {
 	case p.inviting <- struct{}{}:
 	case <-ctx.Done():
-		return Invitation{}, protocol.Errorf(protocol.Busy, "too many machines ask at once")
+		return Invitation{}, protocol.Errorf(protocol.Busy, "too many machines ask at once; this one will retry")
 	}
 	defer time.AfterFunc(invitePause, func() { <-p.inviting })
 	return m.invite(ctx)

@@ -50,7 +50,7 @@ type Service struct {
 	phase phase
 }
 
-// Start begins to report, if env has NOTIFY_SOCKET. When ctx ends, it reports STOPPING.
+// Start begins to report, if env has NOTIFY_SOCKET. When ctx is done, it reports STOPPING.
 func Start(ctx context.Context, env func(name string) (string, bool)) *Service {
 	socket, _ := env("NOTIFY_SOCKET")
 	if socket == "" {

@@ -54,7 +54,7 @@ func parsePattern(text string) (p pattern, err error) {
 				part = "[^" + part[2:]
 			}
 			if _, err := regexp.Compile(part); err != nil {
-				return refuse("has " + part + ", which is no set of characters such as [a-z]")
+				return refuse("has " + part + ", which is not a set of characters such as [a-z]")
 			}
 		case c == '{':
 			part, braces = "(?:", braces+1

@@ -31,7 +31,7 @@ func TestWalkKeepsItsOrder(t *testing.T) {
 	}
 }
 
-// TestOnlyWhatHoldsNoFilesIsUnsupported: sync --delete goes on after Unsupported.
+// TestOnlyWhatHoldsNoFilesIsUnsupported: sync --delete continues after Unsupported.
 func TestOnlyWhatHoldsNoFilesIsUnsupported(t *testing.T) {
 	entries, err := fstest.MapFS{"junction": {Mode: fs.ModeIrregular}, "cloud": {Mode: fs.ModeIrregular | fs.ModeDir}, "pipe": {Mode: fs.ModeNamedPipe}}.ReadDir(".")
 	must(t, err)

@@ -1,9 +1,9 @@
-// Sends one file to the console in parts. upload.go is the other side: it answers each part with how much has arrived.
+// Sends one file to the console in parts. upload.go is the other side: it responds to each part with how much has arrived.
 
 const partSize = 8 << 20;
 // After this many failures without progress, a person must retry. The pauses between them add up to about a minute.
 const maxFailures = 7;
-// A request that moves no byte and gets no answer for this many milliseconds is sent again.
+// A request that moves no byte and gets no response for this many milliseconds is sent again.
 const maxStall = 120_000;
 
 class PartError extends Error {
@@ -14,7 +14,7 @@ class PartError extends Error {
 }
 
 function readError(xhr) {
-  const message = [xhr.response?.error, xhr.response?.next].filter(Boolean).join(" ") || `The console answered with status ${xhr.status}.`;
+  const message = [xhr.response?.error, xhr.response?.next].filter(Boolean).join(" ") || `The console responded with status ${xhr.status}.`;
   return new PartError(message, [0, 408, 429, 502, 503, 504].includes(xhr.status));
 }
 
@@ -87,13 +87,13 @@ export class Transfer {
       const part = this.file.slice(offset, offset + partSize);
       try {
         const url = `${this.url}?${this.#query({ offset, type: this.file.type, replaces: this.replaces })}`;
-        const answer = await sendPart(url, part, signal, (bytes) => {
+        const resp = await sendPart(url, part, signal, (bytes) => {
           this.sent = offset + bytes;
           onChange();
         });
-        this.sent = this.received = answer.received;
+        this.sent = this.received = resp.received;
         this.trouble = "";
-        if (answer.done || answer.exists) return answer;
+        if (resp.done || resp.exists) return resp;
         if (this.received <= offset) throw new PartError("The upload was interrupted.", true);
         if (this.received > furthest) [failures, furthest] = [0, this.received];
       } catch (error) {

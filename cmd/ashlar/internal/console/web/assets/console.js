@@ -10,7 +10,7 @@ export async function request(url, init = {}) {
   try {
     response = await fetch(url, init);
   } catch (error) {
-    throw error.name === "AbortError" ? error : new Error("The console does not answer. Check that its server runs.");
+    throw error.name === "AbortError" ? error : new Error("The console does not respond. Check that its server runs.");
   }
   if (response.ok) return response;
   if (response.status === 401) {
