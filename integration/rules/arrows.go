@@ -132,7 +132,7 @@ var testHelpers = []string{"integration", "internal/tier", "cmd/ashlar/internal/
 
 // CheckArrows finds imports that point up or sideways, folders that are not in rooms, and
 // libraries used outside their owner. Tests may also import the top layer and the other
-// packages of their own role. Every package may import internal, which knows no role.
+// packages of their own role, and those of cmd anything. Every package may import internal, which knows no role.
 func CheckArrows(t *Tree) []Finding {
 	var out []Finding
 	for _, p := range t.Packages {
@@ -174,7 +174,7 @@ func explainArrow(dir string, r *room, test bool, imported string) string {
 		return ""
 	}
 	role, _, _ := strings.Cut(dir, "/")
-	if test && (isInAny(ours, topLayer) || isWithin(ours, role) || isWithin(ours, "protocol")) {
+	if test && (role == "cmd" || isInAny(ours, topLayer) || isWithin(ours, role) || isWithin(ours, "protocol")) {
 		return ""
 	}
 	return fmt.Sprintf("%s must not import %s: arrows go down only, and roles meet in protocol", dir, ours)
