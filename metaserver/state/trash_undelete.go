@@ -158,7 +158,7 @@ func (a *applier) findTrashed(q *pb.UndeleteRequest) (t *record.Trashed, err err
 		return others <= maxFormerScan
 	}))
 	if others > maxFormerScan {
-		return nil, protocol.Errorf(protocol.LimitExceeded, "the search for %s in the trash stopped after %d versions of other buckets named %s; find the version with `ashlar ls --deleted`, and name it with --version", protocol.Quote(q.Name), maxFormerScan, q.Bucket)
+		return nil, protocol.Errorf(protocol.LimitExceeded, "the search for %s in the trash stopped after %d versions of other buckets named %s; find the version with `ashlar ls --deleted` (with --former for a deleted bucket), and name it with --version", protocol.Quote(q.Name), maxFormerScan, q.Bucket)
 	}
 	return t, nil
 }

@@ -183,6 +183,8 @@ func (b *bucket) compareName(name string, theirs, ours []version) (steps []step)
 	for _, v := range ours {
 		oursByID[v.id] = v
 	}
+	// The feed brings what is later. After an interruption, a lane may be ahead of the head.
+	fed := pbversion.From(b.head.GetPosition()).Max(pbversion.From(b.lanes[laneOf(name)].value.GetPosition()))
 	var missing []version
 	common := false
 	for _, v := range theirs {
@@ -192,7 +194,7 @@ func (b *bucket) compareName(name string, theirs, ours []version) (steps []step)
 			if common = true; !v.marker {
 				steps = append(steps, step{kind: stepUpdate, name: name, version: v})
 			}
-		case !common && !pbversion.From(b.head.GetPosition()).Less(v.first): // the feed brings later ones
+		case !common && !fed.Less(v.first):
 			missing = append(missing, v)
 		case common:
 			b.noteOlderMissing(name, v)

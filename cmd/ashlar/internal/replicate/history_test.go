@@ -129,6 +129,27 @@ func testRestoredBeforeComparison(s *sites) {
 	}
 }
 
+// testLaneAheadOfComparison: a run has ended between the commit of a lane and that of the head. The next one has a wider filter.
+func testLaneAheadOfComparison(s *sites) {
+	left := "left out"
+	for laneOf(left) != laneOf("a") {
+		left += "."
+	}
+	narrow := Config{Filter: s.filter(s.bucket+"/a", "")}
+	s.replicate(narrow)
+	before, err := readCursors(s.Context(), s.target, s.bucket)
+	s.must(err)
+	s.put(s.source, left, "1")
+	s.put(s.source, "a", "1")
+	s.replicate(narrow)
+	after, err := readCursors(s.Context(), s.target, s.bucket)
+	s.must(err)
+	after.head = before.head
+	s.must(after.storeHead(s.Context(), s.target))
+	s.replicate(Config{})
+	s.requireEqual()
+}
+
 // testPromotedVersion: a version becomes current again after the target has let it expire.
 func testPromotedVersion(s *sites) {
 	for _, cfg := range []Config{{}, {Purge: true}} {

@@ -43,6 +43,7 @@ func TestReplicate(t *testing.T) {
 	s.with("promoted too early", plain, testPromotedTooEarly)
 	s.with("batches", versioned, testBatches)
 	s.with("restored versions", versioned, testRestoredVersions)
+	s.with("lane ahead", versioned, testLaneAheadOfComparison)
 	s.with("restored before a comparison", versioned, testRestoredBeforeComparison)
 	s.with("promoted version", versioned, testPromotedVersion)
 	s.with("changing versioning", plain, testChangingVersioning)
