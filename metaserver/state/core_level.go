@@ -37,7 +37,7 @@ import (
 //	   buckets have versioning, and objects the counted time of their put (version_apply.go)
 //	   buckets have their usage counted (quota_usage.go), and can have a quota (quota_enforce.go)
 //	   snapshots (snapshot_apply.go), and the past of buckets with a trash (snapshot_span.go, snapshot_horizon.go, snapshot_dates.go)
-//	   object lock (lock_rules.go), and the last resort (lock_guard.go)
+//	   object lock (lock_rules.go), and the last resort (lock_lastcopies.go)
 //	   versions of other stores can be imported, with a cursor (import_commit.go)
 //	   redundancy and quorum can be changed, or follow the nodes and their zones (cluster_setredundancy.go);
 //	   a drop leaves copies on nodes that are up (block_drop.go)

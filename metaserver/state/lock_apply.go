@@ -66,7 +66,7 @@ func (a *applier) nameLockChanges(old, next *record.Lock, c *pb.LockChange) (cha
 	return changed
 }
 
-// lastResort begins or ends the hour in which the guards of lock_guard.go give way. It lifts no lock of an object.
+// lastResort begins or ends the hour in which the guards of lock_lastcopies.go give way. It lifts no lock of an object.
 func (a *applier) lastResort(q *pb.LastResortRequest) *record.Result {
 	locks, changed := a.cluster.Locks, "ended"
 	if locks == nil {

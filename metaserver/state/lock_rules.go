@@ -14,7 +14,7 @@ import (
 // has passed the date too. So a wrong clock can only keep data longer.
 //
 // A bucket with object lock has versioning enabled for good. So overwrites and deletes by name only move a version
-// to the history, and releaseVersion is the one place that has to ask. lock_guard.go protects the blocks.
+// to the history, and releaseVersion is the one place that has to ask. lock_lastcopies.go protects the blocks.
 
 // lockField is the entry of bucketFields for object lock. It follows that of versioning.
 var lockField = bucketField{

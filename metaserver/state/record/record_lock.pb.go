@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Locks is what object lock means for the whole cluster (state/lock_guard.go).
+// Locks is what object lock means for the whole cluster (state/lock_lastcopies.go).
 type Locks struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in LockStatus.
