@@ -36,14 +36,14 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Metaserver {{ $labels.instance }} does not answer.
+          summary: Metaserver {{ $labels.instance }} does not respond.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/machine.md#replace-a-metaserver
       - alert: AshlarBlockserverDown
         expr: up{ashlar_role="blockserver"} == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Node {{ $labels.ashlar_node }} at {{ $labels.instance }} does not answer. Its machine or its disk may have failed.
+          summary: Node {{ $labels.ashlar_node }} at {{ $labels.instance }} does not respond. Its machine or its disk may have failed.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/machine.md#see-what-is-missing
       - alert: AshlarServerUnreachable
         expr: |-
