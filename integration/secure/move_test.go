@@ -100,7 +100,9 @@ func turnOnTLS(t *testing.T, ctx context.Context, c *cluster.Cluster) trust.File
 
 	before := load(t, ctx, client.Config{Endpoints: c.Endpoints()})
 	made := o.must(inTheClear + "cluster make-authority")
-	first := slices.IndexFunc(c.Meta, func(m *cluster.Member) bool { return strings.Contains(made, "the CA on the metaserver at "+m.Admin+";") })
+	first := slices.IndexFunc(c.Meta, func(m *cluster.Member) bool {
+		return strings.Contains(made, "the CA on the metaserver at "+m.Admin+";")
+	})
 	if first < 0 {
 		t.Fatalf("%s names no metaserver", made)
 	}

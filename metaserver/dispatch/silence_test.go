@@ -13,7 +13,7 @@ import (
 func TestWhySilent(t *testing.T) {
 	for want, err := range map[string]error{
 		"it refuses this metaserver: the clock says": protocol.RefusedExpired.Errorf("the clock says"),
-		"another cluster responds at its address; ":   protocol.Errorf(protocol.WrongCluster, "x"),
+		"another cluster responds at its address; ":  protocol.Errorf(protocol.WrongCluster, "x"),
 		"it runs another release":                    protocol.Errorf(protocol.Unsupported, "raft port: status 4"),
 		"none of its disks works":                    protocol.Errorf(protocol.Disk, "none of its disks works"),
 	} {

@@ -165,7 +165,7 @@ func TestWhatKeepsCodingFromBeginning(t *testing.T) {
 	b.commitBlocks(4)
 	b.elapsed += 2 * codeAfterMs
 	for why, change := range map[string]func(*schedule.Node){
-		"do not respond: 2":          func(n *schedule.Node) { n.Reachable = false },
+		"do not respond: 2":         func(n *schedule.Node) { n.Reachable = false },
 		"are full: 2":               func(n *schedule.Node) { n.Full = true },
 		"without erasure coding: 2": func(n *schedule.Node) { n.LacksPieces = true },
 	} {
