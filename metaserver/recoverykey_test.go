@@ -98,7 +98,7 @@ func TestRecoveryKey(t *testing.T) {
 	for name, c := range map[string]struct{ backup, key, says string }{
 		"a typing error":           {path, typo, "typing error"},
 		"another key":              {path, another.Text(), "needs the one that ends in " + b.Secrets.KeyName()},
-		"nothing typed":            {path, "", "no recovery key"},
+		"nothing typed":            {path, "", "not a recovery key"},
 		"a backup without secrets": {bare, invitation.RecoveryKey, "has no secrets"},
 		"no backup":                {"", invitation.RecoveryKey, "add --restore-from"},
 	} {

@@ -55,7 +55,7 @@ func TestDeploy(t *testing.T) {
 	page := p.open("operate/large-clusters")
 	p.await("a cluster that is well", func() bool {
 		out, _ := p.try("you$", "ashlar status")
-		return strings.HasPrefix(out, "All is well: 3 metaservers and 3 blockservers answer")
+		return strings.HasPrefix(out, "All is well: 3 metaservers and 3 blockservers respond")
 	})
 	p.must("you$", "mkdir photos && echo sea >photos/sea.jpg")
 	if listed := p.follow(page.blocks("Use the cluster", 2)[1]); !strings.Contains(listed, "photos/sea.jpg") {

@@ -111,7 +111,7 @@ func (o *own) must(script string) string {
 func (o *own) isWell(servers string) bool {
 	var err error
 	o.last, err = o.try("ashlar status")
-	return err == nil && strings.HasPrefix(o.last, "All is well: "+servers+" answer")
+	return err == nil && strings.HasPrefix(o.last, "All is well: "+servers+" respond")
 }
 
 // joinToken finds a join token and its id.

@@ -150,7 +150,7 @@ func TestPage(t *testing.T) {
 			t.Fatal("a server has ended")
 		default:
 		}
-		return err == nil && strings.HasPrefix(out, "All is well: 3 metaservers and 3 blockservers answer")
+		return err == nil && strings.HasPrefix(out, "All is well: 3 metaservers and 3 blockservers respond")
 	})
 	if out, err := p.run(use); err != nil {
 		t.Fatalf("%v: %s", err, out)

@@ -87,7 +87,7 @@ func TestRecoveryKey(t *testing.T) {
 	o.loseMetaservers()
 	// A wrong key is refused before there is a folder.
 	restore := "ashlar metaserver --dir wrong --restore-from before --restore-generation 2 --recovery-key-file - </dev/null 2>&1"
-	if out, err := o.try(restore); err == nil || !strings.Contains(out, "no recovery key") {
+	if out, err := o.try(restore); err == nil || !strings.Contains(out, "not a recovery key") {
 		t.Errorf("without a key: %v: %s", err, out)
 	}
 	if out, err := o.try("ls -d wrong"); err == nil {

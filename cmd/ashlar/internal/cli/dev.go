@@ -128,10 +128,10 @@ func (f *devFlags) serveClients(ctx context.Context, a *app.App, cluster *embedd
 	history := overview.NewHistory(filepath.Join(f.dir, machine.GrowthFileName), traffic)
 	history.FileSystems = overview.FindFileSystems(cluster)
 	console, err := f.startConsole(ctx, web.Config{Client: c, OwnKey: key, Logger: logger}, history, &p)
-	defer console.Close()
 	if err != nil {
 		a.Screen.Notef("ashlar: warning: the console is not served: %s", err)
 	}
+	defer console.Close()
 	if p.S3 == nil {
 		if err := f.announce(a, p); err != nil {
 			return err

@@ -48,7 +48,7 @@ func TestSmallIsNotWrong(t *testing.T) {
 	wait.Until(t, "all is well", func() bool {
 		code, _, _ := run("doctor")
 		_, stdout, _ := run("status")
-		return code == 0 && strings.HasPrefix(stdout, "All is well: 1 metaserver and 1 blockserver answer") &&
+		return code == 0 && strings.HasPrefix(stdout, "All is well: 1 metaserver and 1 blockserver respond") &&
 			strings.Contains(stdout, "survives  the loss of no disk, not of this machine\n")
 	})
 	var s report.Status

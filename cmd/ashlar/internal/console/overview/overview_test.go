@@ -17,7 +17,7 @@ func TestOverview(t *testing.T) {
 	t.Parallel()
 	c := consoletest.Start(t)
 	operator := c.SignInOperator()
-	operator.Await("/", "All is well", "3 blockservers answer", "Create a bucket", "If one machine is lost Data would be lost")
+	operator.Await("/", "All is well", "3 blockservers respond", "Create a bucket", "If one machine is lost Data would be lost")
 
 	for _, name := range []string{"a", "b", "c"} {
 		if _, err := c.Client.Put(t.Context(), "docs", name, bytes.NewReader(make([]byte, 1<<20))); err != nil {
