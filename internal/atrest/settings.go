@@ -1,0 +1,55 @@
+package atrest
+
+import (
+	"cmp"
+	"context"
+	"crypto/ecdh"
+	"log/slog"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// Keys are the keys that may open a folder. Each may be nil. The zero value opens only plain folders.
+type Keys struct {
+	// Root opens folders, and encrypts new ones.
+	Root *RootKey
+	// OldRoot opens folders that [Folder.Update] has not wrapped for Root yet.
+	OldRoot *RootKey
+	// Recovery is the cluster's recovery key. Only tools have it.
+	Recovery *ecdh.PrivateKey
+}
+
+// Settings say where the root key comes from. The zero value means that there is none.
+type Settings struct {
+	// File, Command and OldFile are --root-key-file, --root-key-command and --old-root-key-file.
+	File, Command, OldFile string
+	// Tries bounds the runs of Command. 0 means that it is retried until the context ends, as servers do.
+	Tries int
+}
+
+// Load reads the root keys. It refuses a File on the file system of one of dataDirs; tools that only read pass
+// none. The error is InvalidArgument, Unavailable after the last try, or Canceled. log may be nil.
+func (s Settings) Load(ctx context.Context, dataDirs []string, log *slog.Logger) (keys Keys, err error) {
+	switch {
+	case s.File != "" && s.Command != "":
+		return Keys{}, protocol.Errorf(protocol.InvalidArgument, "use --root-key-file or --root-key-command, not both")
+	case s.OldFile != "" && s.File == "" && s.Command == "":
+		return Keys{}, protocol.Errorf(protocol.InvalidArgument, "--old-root-key-file needs the new root key too: add --root-key-file or --root-key-command")
+	case s.OldFile != "":
+		if keys.OldRoot, err = ReadRootKey(s.OldFile); err != nil {
+			return Keys{}, err
+		}
+	}
+	switch {
+	case s.File != "":
+		if keys.Root, err = ReadRootKey(s.File); err == nil {
+			err = checkApart(s.File, dataDirs)
+		}
+	case s.Command != "":
+		keys.Root, err = fetchRootKey(ctx, s.Command, s.Tries, cmp.Or(log, slog.New(slog.DiscardHandler)))
+	}
+	if err != nil {
+		return Keys{}, err
+	}
+	return keys, nil
+}
