@@ -1,0 +1,22 @@
+// Package ssec is the format of objects that are encrypted with a key of the S3 client (SSE-C).
+//
+// An object has a [Mark] in its metadata. Its stored bytes are its parts, each in sealed chunks. An object of a multipart
+// upload ends in an index of its parts, so whatever copies the blocks and the metadata has all that is needed to decrypt.
+//
+// All keys come from the client's key and the object's random salt, by HKDF-SHA256:
+//
+//	"check"                 is stored, and tells a wrong key from damage
+//	"mark"                  authenticates marks (HMAC-SHA256)
+//	"note"                  seals short texts, such as checksums (AES-256-GCM with a random nonce)
+//	"part" number salt      seals the chunks of one part (AES-256-GCM); each attempt to send a part has a new salt
+//
+// Invariants, by name:
+//
+//   - One use. No key seals two chunks with the same nonce, because only [Keys.Encrypt] seals, under a salt that it draws.
+//   - Nothing unverified. A byte is returned only after its chunk's tag was checked. The tag fixes the object, the part, the
+//     chunk's place, and whether it is the last. The mark fixes the size and the index, and the index the parts and their order.
+//
+// S3 clients complete an upload without their key. So the upload keeps the [Signer], which decrypts nothing. Whoever can
+// read it before the completion can choose among the parts that were sent, as whoever may complete the upload can.
+// The name of an object is not authenticated, because a move needs no key.
+package ssec
