@@ -27,7 +27,7 @@ import (
 // An entry:
 //
 //	 0    1  event: 1 stored, 2 touched, 3 deleted, 4 settled, 5 set aside, 6 kept
-//	 1   32  hash
+//	 1   32  hash; on an encrypted disk, the name of the block's file
 //	33   12  version of the block; if deleted, the version below which it was deleted
 //	45    4  length of the block file in bytes; 0 if touched
 //	49       the block file, if stored

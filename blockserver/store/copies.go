@@ -107,7 +107,7 @@ func (d *disk) openBlock(h protocol.Hash, update bool) (durable.File, blockfile.
 	if update {
 		open = d.fs.OpenUpdate
 	}
-	file, err := open(blockName(h))
+	file, err := open(d.blockName(h))
 	if err != nil {
 		if durable.IsAbsent(err) {
 			return nil, blockfile.Header{}, err
@@ -132,13 +132,16 @@ func (d *disk) parseHeader(content []byte) (blockfile.Header, error) {
 	if err == nil && head.Cluster != d.cluster() {
 		err = protocol.Errorf(protocol.Corrupt, "the file belongs to cluster %s", head.Cluster)
 	}
+	if err == nil && head.Encrypted != (d.key() != nil) {
+		err = protocol.Errorf(protocol.Corrupt, "only one of the file and its disk is encrypted")
+	}
 	return head, err
 }
 
 // readStored appends the frames of an open block to dst. A file that is shorter
 // than its header says is Corrupt.
-func (d *disk) readStored(file durable.File, head blockfile.Header, dst []byte) ([]byte, error) {
-	begin, size := len(dst), int(head.StoredSize)
+func (d *disk) readStored(h protocol.Hash, file durable.File, head blockfile.Header, dst []byte) ([]byte, error) {
+	begin, size := len(dst), int(head.FileSize()-blockfile.HeaderSize)
 	dst = slices.Grow(dst, size)[:begin+size]
 	_, err := file.ReadAt(dst[begin:], blockfile.HeaderSize)
 	switch {
@@ -147,7 +150,11 @@ func (d *disk) readStored(file durable.File, head blockfile.Header, dst []byte) 
 	case err != nil:
 		return dst[:begin], d.wrapError("read", err)
 	}
-	return dst, nil
+	frames, err := blockfile.OpenFrames(d.key(), h, dst[begin:])
+	if len(frames) < size {
+		dst = append(dst[:begin], frames...)
+	}
+	return dst, err
 }
 
 // verifyCopy reads h's file on d and checks everything about it. A bad file is
@@ -162,12 +169,12 @@ func (s *Store) verifyCopy(ctx context.Context, d *disk, h protocol.Hash) error 
 	if err != nil {
 		return d.wrapError("stat", err)
 	}
-	if size != int64(blockfile.HeaderSize)+int64(head.StoredSize) {
-		return protocol.Errorf(protocol.Corrupt, "the file has %d bytes; its header says %d", size, blockfile.HeaderSize+int64(head.StoredSize))
+	if size != head.FileSize() {
+		return protocol.Errorf(protocol.Corrupt, "the file has %d bytes; its header says %d", size, head.FileSize())
 	}
 	buf := getBuffer()
 	defer putBuffer(buf)
-	if *buf, err = d.readStored(file, head, *buf); err != nil {
+	if *buf, err = d.readStored(h, file, head, *buf); err != nil {
 		return err
 	}
 	codec, err := s.codecs.get(ctx)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -19,29 +20,32 @@ type play struct {
 	script func(*world) error
 	strict bool
 	wrap   func(durable.FS) durable.FS
+	keys   atrest.Keys
 }
 
 // newPlays returns the first start on an empty disk, and the long script on one that
 // was formatted before, with a journal and without.
-func newPlays(t *testing.T) []play {
+func newPlays(t *testing.T) []play { return newPlaysWith(t, atrest.Keys{}) }
+
+func newPlaysWith(t *testing.T, keys atrest.Keys) []play {
 	formatted := func(wrap func(durable.FS) durable.FS) func() *crashfs.FS {
-		w := &world{t: t, disk: crashfs.New(crashfs.Config{}), wrap: wrap}
+		w := &world{t: t, disk: crashfs.New(crashfs.Config{}), wrap: wrap, keys: keys}
 		if err := runInOrder(w.open, w.close); err != nil {
 			t.Fatal(err)
 		}
 		return w.disk.SyncedCopy
 	}
 	return []play{
-		{"formatting", func() *crashfs.FS { return crashfs.New(crashfs.Config{}) }, (*world).runFirstStart, true, nil},
-		{"verbs", formatted(nil), (*world).runScript, true, nil},
-		{"turns of the journal", formatted(nil), (*world).turns, true, nil},
-		{"verbs without a journal", formatted(bare), (*world).runScript, true, bare},
+		{"formatting", func() *crashfs.FS { return crashfs.New(crashfs.Config{}) }, (*world).runFirstStart, true, nil, keys},
+		{"verbs", formatted(nil), (*world).runScript, true, nil, keys},
+		{"turns of the journal", formatted(nil), (*world).turns, true, nil, keys},
+		{"verbs without a journal", formatted(bare), (*world).runScript, true, bare, keys},
 	}
 }
 
 // run runs the script. hook is called before each operation of the disk.
 func (p play) run(t *testing.T, hook func(crashfs.Op) *crashfs.Fault) (*world, error) {
-	w := &world{t: t, disk: p.disk(), strict: p.strict, wrap: p.wrap}
+	w := &world{t: t, disk: p.disk(), strict: p.strict, wrap: p.wrap, keys: p.keys}
 	w.disk.SetHook(hook)
 	return w, p.script(w)
 }
@@ -97,13 +101,14 @@ func isThorough() bool {
 
 // TestCrashAnywhere cuts the power before and after every operation that changes something,
 // and loses the unsynced bytes in several ways. Every acknowledgement must still be true.
-func TestCrashAnywhere(t *testing.T) {
-	t.Parallel()
+func TestCrashAnywhere(t *testing.T) { onBothKindsOfDisk(t, testCrashAnywhere) }
+
+func testCrashAnywhere(t *testing.T, keys atrest.Keys) {
 	ways := uint64(2)
 	if isThorough() {
 		ways = 4
 	}
-	for _, p := range newPlays(t) {
+	for _, p := range newPlaysWith(t, keys) {
 		if err := p.crashAt(t, sample(selectChanges(p.recordOps(t))), ways); err != nil {
 			t.Fatalf("%s: %v", p.name, err)
 		}
@@ -137,9 +142,10 @@ func (p play) crashAt(t *testing.T, ops []crashfs.Op, ways uint64) error {
 
 // TestKillAnywhere kills the process instead. Its unsynced writes stay visible to the next
 // process, until the power is cut too.
-func TestKillAnywhere(t *testing.T) {
-	t.Parallel()
-	for _, p := range newPlays(t) {
+func TestKillAnywhere(t *testing.T) { onBothKindsOfDisk(t, testKillAnywhere) }
+
+func testKillAnywhere(t *testing.T, keys atrest.Keys) {
+	for _, p := range newPlaysWith(t, keys) {
 		for _, op := range sample(selectChanges(p.recordOps(t))) {
 			w, err := p.run(t, failAt(op.Index, crashfs.ErrCrashed, op.Index%2 == 0))
 			if !errors.Is(err, crashfs.ErrCrashed) {
@@ -160,13 +166,14 @@ func TestKillAnywhere(t *testing.T) {
 
 // TestCrashAfterCrash cuts the power again at every verb that changes something while the
 // store recovers, and in the first ones after.
-func TestCrashAfterCrash(t *testing.T) {
-	t.Parallel()
+func TestCrashAfterCrash(t *testing.T) { onBothKindsOfDisk(t, testCrashAfterCrash) }
+
+func testCrashAfterCrash(t *testing.T, keys atrest.Keys) {
 	step := tier.Pick(7, 3, 3)
 	if isThorough() {
 		step = 1
 	}
-	for _, p := range newPlays(t)[1:] {
+	for _, p := range newPlaysWith(t, keys)[1:] {
 		ops := selectChanges(p.recordOps(t))
 		for part := range 6 {
 			first := ops[len(ops)*(part+1)/7]
@@ -248,7 +255,11 @@ func TestTouchRewritesAfterAFailedSync(t *testing.T) {
 // TestForeignFilesDoNotStopARecount: after a crash, the store counts its files again. Like
 // a listing, it ignores everything that is not a directory of blocks.
 func TestForeignFilesDoNotStopARecount(t *testing.T) {
-	w := &world{t: t, disk: crashfs.New(crashfs.Config{})}
+	onBothKindsOfDisk(t, testForeignFilesDoNotStopARecount)
+}
+
+func testForeignFilesDoNotStopARecount(t *testing.T, keys atrest.Keys) {
+	w := &world{t: t, keys: keys, disk: crashfs.New(crashfs.Config{})}
 	if err := runInOrder(w.open, w.register, func() error { return w.put(0, 3) }); err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -87,9 +86,9 @@ func (s *Store) deleteCopies(h protocol.Hash, below protocol.Version) (result De
 func (s *Store) removeCopy(c copyOf, h protocol.Hash, below protocol.Version) error {
 	s.sound.remove(h)
 	d := c.disk
-	change := entry{event: deleted, hash: h, version: below, length: blockfile.HeaderSize + int64(c.head.StoredSize)}
+	change := entry{event: deleted, hash: h, version: below, length: c.head.FileSize()}
 	remove := func() error {
-		if err := d.fs.Remove(blockName(h)); err != nil && !durable.IsAbsent(err) {
+		if err := d.fs.Remove(d.blockName(h)); err != nil && !durable.IsAbsent(err) {
 			return d.wrapWriteError("remove", err)
 		}
 		d.refusedAt.Store(nil)
@@ -103,7 +102,7 @@ func (s *Store) removeCopy(c copyOf, h protocol.Hash, below protocol.Version) er
 		return err
 	}
 	d.countChange(&change)
-	return d.syncDir(leafName(h))
+	return d.syncDir(d.leafName(h))
 }
 
 // RaiseHighestSeen raises the highest version that every working disk has met to v, if it

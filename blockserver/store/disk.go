@@ -2,7 +2,6 @@ package store
 
 import (
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"io"
 	"log/slog"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -55,6 +55,13 @@ type disk struct {
 	journal *journal
 	fresh   fresh
 
+	// keys open the disk. folder and names are nil if it is plain (encryption.go).
+	keys   atrest.Keys
+	folder *atrest.Folder
+	names  *atrest.Names
+	// foundLeaves: see listHiddenLeaves.
+	foundLeaves atomic.Pointer[[Folders]bool]
+
 	// doubted means that the device has returned an error since the last Probe.
 	doubted atomic.Bool
 
@@ -84,11 +91,18 @@ type disk struct {
 
 // topName returns the directory of all hashes with the same first byte as h, leafName that
 // of the same first two bytes, and blockName the file of h.
-func topName(h protocol.Hash) string { return dirData + "/" + hex.EncodeToString(h[:1]) }
+func (d *disk) topName(h protocol.Hash) string { return dirData + "/" + d.leafOf(h)[:2] }
 
-func leafName(h protocol.Hash) string { return topName(h) + "/" + hex.EncodeToString(h[1:2]) }
+func (d *disk) leafName(h protocol.Hash) string { return leafPath(d.leafOf(h)) }
 
-func blockName(h protocol.Hash) string { return leafName(h) + "/" + h.String() }
+func (d *disk) blockName(h protocol.Hash) string {
+	return d.leafName(h) + "/" + d.names.Encrypt(h).String()
+}
+
+// leafOf returns the four digits of h's directory on this disk, and leafPath the path of such a directory.
+func (d *disk) leafOf(h protocol.Hash) string { return leafDigits(d.names.Folder(leafNumber(h))) }
+
+func leafPath(digits string) string { return dirData + "/" + digits[:2] + "/" + digits[2:] }
 
 // leafNumber returns the number of h's directory.
 func leafNumber(h protocol.Hash) uint16 { return binary.BigEndian.Uint16(h[:2]) }
@@ -172,7 +186,7 @@ func (d *disk) state() DiskState {
 		st.QuarantinedBytes += uint64(bad.size)
 	}
 	d.mu.Unlock()
-	st.FoundBad = d.foundBad.Load()
+	st.FoundBad, st.Key, st.RecoveryKey = d.foundBad.Load(), d.key(), d.recoveryKeyName()
 	st.Failure, st.Retired = d.checkUsable(), d.retired.Load()
 	space, err := d.space()
 	if err != nil && st.Failure == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -49,9 +50,10 @@ func checkExpectedKind(err error) error {
 // TestFaultAnywhere makes one operation fail, each in turn, with EIO or ENOSPC, before or
 // after its effect. The test then continues, and also crashes the disk. Every response must be
 // true or a typed error.
-func TestFaultAnywhere(t *testing.T) {
-	t.Parallel()
-	p := newPlays(t)[1]
+func TestFaultAnywhere(t *testing.T) { onBothKindsOfDisk(t, testFaultAnywhere) }
+
+func testFaultAnywhere(t *testing.T, keys atrest.Keys) {
+	p := newPlaysWith(t, keys)[1]
 	p.script, p.strict = (*world).runEveryStep, false
 	for n, op := range p.recordOps(t) {
 		for i, fault := range []crashfs.Fault{{Err: errIO}, {Err: errIO, After: true}, {Err: syscall.ENOSPC}} {
@@ -76,13 +78,15 @@ func TestFaultAnywhere(t *testing.T) {
 
 // TestCountsAfterAFailedRemoval: a delete or a move to quarantine fails, but the disk still works. The
 // block keeps its file, so the counts are right after a power cut, whatever came next.
-func TestCountsAfterAFailedRemoval(t *testing.T) {
+func TestCountsAfterAFailedRemoval(t *testing.T) { onBothKindsOfDisk(t, testCountsAfterAFailedRemoval) }
+
+func testCountsAfterAFailedRemoval(t *testing.T, keys atrest.Keys) {
 	removals := []func(*world) error{
 		func(w *world) error { return w.delete(0, 5) }, func(w *world) error { return w.quarantine(0) },
 	}
 	for i, fail := range removals {
 		for n, next := range append(removals, func(w *world) error { return w.touch(0, 6) }, func(*world) error { return nil }) {
-			w := &world{t: t, disk: crashfs.New(crashfs.Config{}), strict: true}
+			w := &world{t: t, keys: keys, disk: crashfs.New(crashfs.Config{}), strict: true}
 			if err := runInOrder(w.open, w.register, func() error { return w.put(0, 3) }, func() error { return w.put(1, 4) }); err != nil {
 				t.Fatal(err)
 			}
@@ -109,14 +113,16 @@ func TestCountsAfterAFailedRemoval(t *testing.T) {
 
 // TestCountsAfterAFullSync: the journal notes a large block, but its file finds no space when it is synced. The
 // counts are right after a power cut, whenever it comes, and whatever came next.
-func TestCountsAfterAFullSync(t *testing.T) {
+func TestCountsAfterAFullSync(t *testing.T) { onBothKindsOfDisk(t, testCountsAfterAFullSync) }
+
+func testCountsAfterAFullSync(t *testing.T, keys atrest.Keys) {
 	nexts := []func(*world) error{
 		func(*world) error { return nil }, func(w *world) error { return w.put(1, 4) }, func(w *world) error { return w.delete(1, 9) },
 	}
-	begin := newPlays(t)[1]
+	begin := newPlaysWith(t, keys)[1]
 	for n, next := range nexts {
 		for cut := 0; ; cut++ {
-			w := &world{t: t, disk: begin.disk(), strict: true}
+			w := &world{t: t, keys: keys, disk: begin.disk(), strict: true}
 			if err := runInOrder(w.open, w.register, func() error { return w.put(0, 3) }); err != nil {
 				t.Fatal(err)
 			}
@@ -320,8 +326,10 @@ func TestFailedSyncIsFinal(t *testing.T) {
 }
 
 // TestFullDisk fills the file system itself.
-func TestFullDisk(t *testing.T) {
-	w := &world{t: t, disk: crashfs.New(crashfs.Config{Capacity: 20 << 10})}
+func TestFullDisk(t *testing.T) { onBothKindsOfDisk(t, testFullDisk) }
+
+func testFullDisk(t *testing.T, keys atrest.Keys) {
+	w := &world{t: t, keys: keys, disk: crashfs.New(crashfs.Config{Capacity: 20 << 10})}
 	if err := runInOrder(w.open, w.register); err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 
-	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -26,7 +25,7 @@ func (s *Store) FirstLock() protocol.Version {
 // readFirstLock is called when the disks are open. If a file is damaged, the leader sends the version again.
 func (s *Store) readFirstLock() {
 	for _, d := range s.disks {
-		text, _ := durable.ReadFile(d.fs, nameFirstLock, maxFirstLockSize)
+		text, _ := d.readFile(nameFirstLock, maxFirstLockSize)
 		v, err := protocol.ParseVersion(strings.TrimSpace(string(text)))
 		if known := s.FirstLock(); err == nil && (known.IsZero() || v.Less(known)) {
 			s.firstLock.Store(&v)

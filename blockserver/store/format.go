@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -42,8 +43,7 @@ func (s *Store) formatDisks(cfg *Config, agreed *marker) error {
 	}
 	slices.SortFunc(agreed.Disks, func(a, b protocol.ID) int { return bytes.Compare(a[:], b[:]) })
 	return s.runOnEachDisk(func(d *disk) error {
-		want := *agreed
-		want.Disk = d.marker.Disk
+		want := d.ownMarker(*agreed, d.marker.Disk)
 		if d.marker.equal(want) {
 			return nil
 		}
@@ -82,9 +82,9 @@ func (d *disk) checkEmpty() error {
 	}
 	folders := []folder{
 		{".", []string{dirData, dirTmp, dirQuarantine, "lost+found"}},
-		{dirData, append(topDigits(), path.Base(nameAcks), path.Base(nameLock))},
+		{dirData, append(topDigits(), path.Base(nameAcks), path.Base(nameLock), atrest.KeyFile, atrest.KeyFileCopy)},
 		// Formatting makes only these files there. Other files would be deleted at the next start.
-		{dirTmp, []string{path.Base(nameAcksTmp), path.Base(nameMarkerTmp)}},
+		{dirTmp, []string{path.Base(nameAcksTmp), path.Base(nameMarkerTmp), path.Base(nameKeyTmp)}},
 		{dirQuarantine, nil},
 	}
 	for _, top := range topDigits() {
@@ -158,9 +158,12 @@ func (d *disk) format(agreed *marker, random io.Reader) error {
 	if err := durable.ReplaceFile(d.fs, nameAcks, nameAcksTmp, newAcksFile(id)); err != nil {
 		return d.wrapError("write "+nameAcks, err)
 	}
+	if err := d.createKey(); err != nil {
+		return err
+	}
 	agreed.Disks = append(agreed.Disks, id)
-	mine := *agreed
-	mine.Disk, mine.Disks = id, slices.Clone(agreed.Disks)
+	mine := d.ownMarker(*agreed, id)
+	mine.Disks = slices.Clone(agreed.Disks)
 	return d.writeMarker(mine)
 }
 

@@ -59,7 +59,7 @@ func (d *disk) keepFresh(h protocol.Hash, size int64) {
 	}
 	for _, old := range d.fresh.add(h, size) {
 		// The block may be deleted by now, and nothing depends on the cache.
-		if file, err := d.fs.Open(blockName(old)); err == nil {
+		if file, err := d.fs.Open(d.blockName(old)); err == nil {
 			file.ForgetCache(blockfile.HeaderSize)
 			_ = file.Close()
 		}

@@ -81,7 +81,7 @@ func (s *Store) openNewestCopy(ctx context.Context, h protocol.Hash) (*Block, er
 // them; the receiver checks them against the hash, or CheckStored does. Errors: Corrupt, Disk.
 func (b *Block) AppendStored(dst []byte) ([]byte, error) {
 	b.disk.fresh.noteRead(b.Info.Hash)
-	return b.disk.readStored(b.file, b.head, dst)
+	return b.disk.readStored(b.Info.Hash, b.file, b.head, dst)
 }
 
 // CheckStored verifies the frames from AppendStored against the block's hash. If they are

@@ -259,7 +259,9 @@ func (j *journal) appendBatch(jobs []*job, count uint64) error {
 	t := batch{number: j.next, offset: h.used, highest: j.disk.acks.highestSeen(), acks: count, disk: j.disk.id()}
 	for _, job := range jobs {
 		if job.change.event != nothing {
-			t.entries = append(t.entries, job.change)
+			e := job.change
+			e.hash = j.disk.names.Encrypt(e.hash)
+			t.entries = append(t.entries, e)
 			h.behind = h.behind || !job.change.event.isSynced()
 		}
 	}

@@ -4,6 +4,7 @@ import "github.com/ashlar/ashlar/protocol"
 
 // JournaledFile says where a half of a journal has a block's file.
 type JournaledFile struct {
+	// Hash is encrypted if the disk is, as in the name of the file.
 	Hash           protocol.Hash
 	Offset, Length int64
 }

@@ -68,14 +68,14 @@ func (s *Store) describeBlock(h protocol.Hash) (Info, bool) {
 func (s *Store) walkHashes(after protocol.Hash) func(yield func(protocol.Hash, error) bool) {
 	return func(yield func(protocol.Hash, error) bool) {
 		bad := s.quarantinedAfter(after)
-		for _, top := range topDigits()[after[0]:] {
-			leaves, err := s.listLeaves(top, bad)
+		for top := int(after[0]); top < 256; top++ {
+			leaves, err := s.listLeaves(byte(top), bad)
 			if err != nil {
 				yield(protocol.Hash{}, err)
 				return
 			}
 			for _, leaf := range leaves {
-				if leaf < hex.EncodeToString(after[:2]) {
+				if leaf < leafNumber(after) {
 					continue
 				}
 				found, err := s.listLeafHashes(leaf, bad)
@@ -93,26 +93,28 @@ func (s *Store) walkHashes(after protocol.Hash) func(yield func(protocol.Hash, e
 	}
 }
 
-// listLeaves returns the leaf folders below the folder top, on all disks, each as four
-// digits. It includes the leaf folders of the copies in quarantine, which are in bad.
-func (s *Store) listLeaves(top string, bad map[string][]protocol.Hash) ([]string, error) {
-	set := map[string]bool{}
+// listLeaves returns the first two bytes of the hashes that begin with top and have a leaf folder
+// on some disk, or a copy in quarantine. Those copies are in bad.
+func (s *Store) listLeaves(top byte, bad map[uint16][]protocol.Hash) ([]uint16, error) {
+	set := map[uint16]bool{}
 	for _, d := range s.disks {
 		if d.retired.Load() {
 			continue
 		}
-		entries, err := d.fs.ReadDir(dirData + "/" + top)
-		if err != nil {
-			return nil, d.wrapError("list "+dirData+"/"+top, err)
+		list := d.listFolders
+		if d.names != nil {
+			list = d.listHiddenLeaves
 		}
-		for _, e := range entries {
-			if _, ok := parseLeafEntry(e); ok {
-				set[top+e.Name] = true
-			}
+		leaves, err := list(top)
+		if err != nil {
+			return nil, err
+		}
+		for _, leaf := range leaves {
+			set[leaf] = true
 		}
 	}
 	for leaf := range bad {
-		if leaf[:2] == top {
+		if byte(leaf>>8) == top {
 			set[leaf] = true
 		}
 	}
@@ -129,18 +131,18 @@ func parseLeafEntry(e durable.Entry) (second byte, ok bool) {
 	return b[0], true
 }
 
-// leafDigits returns the first four digits of the hashes in a leaf folder.
+// leafDigits returns the four digits of a leaf folder.
 func leafDigits(folder uint16) string {
 	return hex.EncodeToString([]byte{byte(folder >> 8), byte(folder)})
 }
 
-func (s *Store) listLeafHashes(leaf string, bad map[string][]protocol.Hash) ([]protocol.Hash, error) {
+func (s *Store) listLeafHashes(leaf uint16, bad map[uint16][]protocol.Hash) ([]protocol.Hash, error) {
 	all := slices.Clone(bad[leaf])
 	for _, d := range s.disks {
 		if d.retired.Load() {
 			continue
 		}
-		found, err := d.listLeafHashes(leaf)
+		found, err := d.listLeafHashes(leafDigits(d.names.Folder(leaf)))
 		if err != nil {
 			return nil, err
 		}
@@ -153,7 +155,7 @@ func (s *Store) listLeafHashes(leaf string, bad map[string][]protocol.Hash) ([]p
 // listLeafHashes returns the hashes in the leaf folder with these four digits; none if the
 // folder is absent. It skips files that do not belong there.
 func (d *disk) listLeafHashes(leaf string) ([]protocol.Hash, error) {
-	dir := dirData + "/" + leaf[:2] + "/" + leaf[2:]
+	dir := leafPath(leaf)
 	entries, err := d.fs.ReadDir(dir)
 	if durable.IsAbsent(err) {
 		return nil, nil
@@ -164,7 +166,7 @@ func (d *disk) listLeafHashes(leaf string) ([]protocol.Hash, error) {
 	hashes := make([]protocol.Hash, 0, len(entries))
 	for _, e := range entries {
 		h, err := protocol.ParseHash(e.Name)
-		if err != nil || e.Name[:4] != leaf {
+		if h = d.names.Decrypt(h); err != nil || d.leafOf(h) != leaf {
 			d.log.Warn("foreign file among the blocks; it is ignored, so move it out of the data folder", "path", d.path, "name", protocol.Quote(dir+"/"+e.Name))
 			continue
 		}
@@ -174,9 +176,9 @@ func (d *disk) listLeafHashes(leaf string) ([]protocol.Hash, error) {
 }
 
 // quarantinedAfter returns the hashes above after that have a copy in quarantine, by the
-// four digits of their leaf folder.
-func (s *Store) quarantinedAfter(after protocol.Hash) map[string][]protocol.Hash {
-	bad := map[string][]protocol.Hash{}
+// first two bytes.
+func (s *Store) quarantinedAfter(after protocol.Hash) map[uint16][]protocol.Hash {
+	bad := map[uint16][]protocol.Hash{}
 	for _, d := range s.disks {
 		if d.retired.Load() {
 			continue
@@ -184,7 +186,7 @@ func (s *Store) quarantinedAfter(after protocol.Hash) map[string][]protocol.Hash
 		d.mu.Lock()
 		for h := range d.quarantined {
 			if after.Compare(h) < 0 {
-				leaf := hex.EncodeToString(h[:2])
+				leaf := leafNumber(h)
 				bad[leaf] = append(bad[leaf], h)
 			}
 		}

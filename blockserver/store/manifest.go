@@ -4,7 +4,6 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -53,7 +52,7 @@ func (s *Store) replaceOnAllDisks(name string, text []byte) error {
 		if d.retired.Load() || d.checkUsable() != nil {
 			continue
 		}
-		if err := durable.ReplaceFile(d.fs, name, d.newTmpName(), text); err != nil {
+		if err := d.replaceFile(name, d.newTmpName(), text); err != nil {
 			last = d.wrapCreateError("write "+name, err)
 			continue
 		}
@@ -85,7 +84,7 @@ func (s *Store) newestManifest(slot int) (newest protocol.Manifest, text []byte,
 		if d.retired.Load() {
 			continue
 		}
-		content, bad := durable.ReadFile(d.fs, manifestName(slot), protocol.MaxManifest)
+		content, bad := d.readFile(manifestName(slot), protocol.MaxManifest)
 		if bad != nil {
 			continue
 		}

@@ -16,7 +16,9 @@ const (
 	// format. It refuses a disk with a journal, because it would miss the blocks that are only
 	// in the journal.
 	markerFormat = 2
-	maxMarker    = 64 << 10
+	// An encrypted disk has format 3. An older version would take its block files for corrupt.
+	encryptedMarkerFormat = 3
+	maxMarker             = 64 << 10
 )
 
 // marker is the content of data/ashlar-disk.json. It says which node the disk belongs to. A
@@ -32,6 +34,8 @@ type marker struct {
 	// Disks are the disks of the node that this disk's marker knows. If the folder of one
 	// of them is empty, that disk is missing: it may be unmounted.
 	Disks []protocol.ID `json:"disks"`
+	// Key is the id of the folder key, if the disk is encrypted.
+	Key string `json:"key,omitempty"`
 }
 
 func (m marker) encode() ([]byte, error) {
@@ -53,8 +57,8 @@ func parseMarker(content []byte) (marker, error) {
 	if err := json.Unmarshal(content, &probe); err != nil {
 		return marker{}, protocol.Errorf(protocol.Corrupt, "%s is unreadable: %v", nameMarker, err)
 	}
-	if probe.Format < 1 || probe.Format > markerFormat {
-		return marker{}, protocol.Errorf(protocol.Unsupported, "%s has format %d; this program reads formats 1 to %d, so use a later release", nameMarker, probe.Format, markerFormat)
+	if probe.Format < 1 || probe.Format > encryptedMarkerFormat {
+		return marker{}, protocol.Errorf(protocol.Unsupported, "%s has format %d; this program reads formats 1 to %d, so use a later release", nameMarker, probe.Format, encryptedMarkerFormat)
 	}
 	var m marker
 	dec := json.NewDecoder(bytes.NewReader(content))
@@ -67,6 +71,9 @@ func parseMarker(content []byte) (marker, error) {
 	}
 	if m.Disk.IsZero() || m.Identity.IsZero() || len(m.Disks) > protocol.MaxDisks || slices.Contains(m.Disks, protocol.ID{}) {
 		return marker{}, protocol.Errorf(protocol.Corrupt, "%s names no disk or node, or too many disks", nameMarker)
+	}
+	if (m.Format == encryptedMarkerFormat) != (m.Key != "") {
+		return marker{}, protocol.Errorf(protocol.Corrupt, "%s names a key that does not fit its format %d", nameMarker, m.Format)
 	}
 	return m, nil
 }

@@ -46,7 +46,7 @@ func (s *Store) openDisks(cfg *Config) (err error) {
 	for _, dir := range cfg.Dirs {
 		s.disks = append(s.disks, &disk{
 			log: s.log, path: dir.Path, fs: dir.FS, capacity: dir.Capacity, marks: s.marks, failed: s.failed,
-			quarantined: map[protocol.Hash]badCopy{},
+			keys: cfg.Keys, quarantined: map[protocol.Hash]badCopy{},
 		})
 	}
 	if err := s.runOnEachDisk((*disk).openAndLock); err != nil {
@@ -60,6 +60,9 @@ func (s *Store) openDisks(cfg *Config) (err error) {
 		return err
 	}
 	if err := s.formatDisks(cfg, agreed); err != nil {
+		return err
+	}
+	if err := s.runOnEachDisk((*disk).updateKeyFiles); err != nil {
 		return err
 	}
 	s.findShares()
@@ -131,6 +134,9 @@ func (d *disk) lockAndReadMarker() error {
 	m, err := parseMarker(content)
 	if err != nil {
 		return protocol.Errorf(protocol.KindOf(err), "%s: %w", d.path, err)
+	}
+	if err := d.openKey(m); err != nil {
+		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

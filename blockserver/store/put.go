@@ -166,13 +166,15 @@ func (s *Store) storeNew(adm *admission, p parcel, v protocol.Version, why purpo
 }
 
 func (s *Store) storeOnDisk(d *disk, adm *admission, p parcel, v protocol.Version) (*held, error) {
-	size := blockfile.HeaderSize + int64(len(p.stored))
-	head := blockfile.NewHeader(v, p.plainSize, uint32(len(p.stored)), adm.cluster)
+	head := d.newHeader(p, v, adm.cluster)
+	size := head.FileSize()
 	if err := d.reserve(size); err != nil {
 		return nil, err
 	}
 	defer d.reserved.Add(-size)
 	d.acks.raiseHighestSeen(v)
+	p, release := d.sealParcel(p)
+	defer release()
 	job, err := d.writeBlockFile(p, head)
 	if err != nil {
 		return nil, err
@@ -211,8 +213,8 @@ func (d *disk) makeLeaf(h protocol.Hash) error {
 	if d.leafState(h) != leafUnknown {
 		return nil
 	}
-	if err := d.fs.Mkdir(leafName(h)); err != nil && !errors.Is(err, fs.ErrExist) {
-		return d.wrapCreateError("make "+leafName(h), err)
+	if err := d.fs.Mkdir(d.leafName(h)); err != nil && !errors.Is(err, fs.ErrExist) {
+		return d.wrapCreateError("make "+d.leafName(h), err)
 	}
 	d.noteLeafState(h, leafThere)
 	return nil
@@ -222,11 +224,11 @@ func (d *disk) makeLeaf(h protocol.Hash) error {
 // share a sync here, because the file system combines the syncs that wait.
 func (d *disk) syncNames(h protocol.Hash) error {
 	if d.leafState(h) == leafDurable {
-		return d.syncDir(leafName(h))
+		return d.syncDir(d.leafName(h))
 	}
-	top := sync.OnceValue(func() error { return d.syncDir(topName(h)) })
+	top := sync.OnceValue(func() error { return d.syncDir(d.topName(h)) })
 	go top()
-	if err := errors.Join(d.syncDir(leafName(h)), top()); err != nil {
+	if err := errors.Join(d.syncDir(d.leafName(h)), top()); err != nil {
 		return err
 	}
 	d.noteLeafState(h, leafDurable)
@@ -300,7 +302,7 @@ func (d *disk) writeBlockFile(p parcel, head blockfile.Header) (*job, error) {
 // nameBlockFile renames the file tmp to the name of h's block. After an error neither name
 // exists, or the disk has failed.
 func (d *disk) nameBlockFile(tmp string, h protocol.Hash) error {
-	err := d.fs.Rename(tmp, blockName(h))
+	err := d.fs.Rename(tmp, d.blockName(h))
 	switch {
 	case err == nil:
 		return nil
@@ -309,7 +311,7 @@ func (d *disk) nameBlockFile(tmp string, h protocol.Hash) error {
 	}
 	// The rename may have taken effect anyway. The next Put must not find a name that
 	// is not durable.
-	return errors.Join(d.wrapError("rename", err), d.removeName(tmp), d.removeName(blockName(h)))
+	return errors.Join(d.wrapError("rename", err), d.removeName(tmp), d.removeName(d.blockName(h)))
 }
 
 // tmpFile is a temporary file that was written and is still open.

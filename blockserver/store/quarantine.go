@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
-	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -103,8 +102,8 @@ func (s *Store) quarantineCopy(d *disk, h protocol.Hash) (protocol.Version, erro
 
 // moveToQuarantine moves h's file to quarantine, durably.
 func (d *disk) moveToQuarantine(h protocol.Hash, v protocol.Version) error {
-	if err := d.fs.Rename(blockName(h), quarantineName(h, v)); err != nil {
-		if _, gone := d.fs.Stat(blockName(h)); gone != nil {
+	if err := d.fs.Rename(d.blockName(h), d.quarantineName(h, v)); err != nil {
+		if _, gone := d.fs.Stat(d.blockName(h)); gone != nil {
 			// The file may have been moved anyway. Then the store would forget its
 			// version, so the disk counts as failed.
 			return d.markFailed("quarantine", err)
@@ -113,12 +112,12 @@ func (d *disk) moveToQuarantine(h protocol.Hash, v protocol.Version) error {
 	}
 	// After a crash during an earlier quarantine, the file may have both names. Then Rename
 	// succeeds, but leaves both.
-	if _, err := d.fs.Stat(blockName(h)); err == nil {
-		if err := d.fs.Remove(blockName(h)); err != nil {
+	if _, err := d.fs.Stat(d.blockName(h)); err == nil {
+		if err := d.fs.Remove(d.blockName(h)); err != nil {
 			return d.markFailed("quarantine", err)
 		}
 	}
-	return errors.Join(d.syncDir(dirQuarantine), d.syncDir(leafName(h)))
+	return errors.Join(d.syncDir(dirQuarantine), d.syncDir(d.leafName(h)))
 }
 
 // badCopy describes the copies of a block in quarantine: the highest version and the bytes
@@ -137,7 +136,7 @@ func (d *disk) noteQuarantined(h protocol.Hash, v protocol.Version, size int64) 
 // readVersionAndSize returns the version and length of a bad file, as far as they can be
 // read.
 func (d *disk) readVersionAndSize(h protocol.Hash) (protocol.Version, int64, error) {
-	entry, err := d.fs.Stat(blockName(h))
+	entry, err := d.fs.Stat(d.blockName(h))
 	if err != nil {
 		return protocol.Version{}, 0, d.wrapError("stat", err)
 	}
@@ -145,11 +144,11 @@ func (d *disk) readVersionAndSize(h protocol.Hash) (protocol.Version, int64, err
 	if err != nil {
 		return d.highestSeen(), entry.Size, nil
 	}
-	return head.Version(), blockfile.HeaderSize + int64(head.StoredSize), file.Close()
+	return head.Version(), head.FileSize(), file.Close()
 }
 
-func quarantineName(h protocol.Hash, v protocol.Version) string {
-	return dirQuarantine + "/" + h.String() + "-" + v.String()
+func (d *disk) quarantineName(h protocol.Hash, v protocol.Version) string {
+	return dirQuarantine + "/" + d.names.Encrypt(h).String() + "-" + v.String()
 }
 
 // loadQuarantine reads which copies were moved to quarantine before this start. Their
@@ -163,7 +162,7 @@ func (d *disk) loadQuarantine() error {
 	defer d.mu.Unlock()
 	for _, e := range entries {
 		digits, version, _ := strings.Cut(e.Name, "-")
-		h, err1 := protocol.ParseHash(digits)
+		name, err1 := protocol.ParseHash(digits)
 		v, err2 := protocol.ParseVersion(version)
 		if err := errors.Join(err1, err2); err != nil {
 			d.log.Warn("foreign file in quarantine; it is ignored, so move it out of the data folder", "path", d.path, "name", protocol.Quote(e.Name))
@@ -173,7 +172,7 @@ func (d *disk) loadQuarantine() error {
 		if err != nil {
 			return d.wrapError("stat "+e.Name, err)
 		}
-		d.noteQuarantined(h, v, entry.Size)
+		d.noteQuarantined(d.names.Decrypt(name), v, entry.Size)
 		d.acks.raiseHighestSeen(v)
 	}
 	return nil
@@ -202,8 +201,9 @@ func (d *disk) removeQuarantined(h protocol.Hash) error {
 	if err != nil {
 		return d.wrapError("list "+dirQuarantine, err)
 	}
+	prefix := d.names.Encrypt(h).String() + "-"
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name, h.String()+"-") {
+		if !strings.HasPrefix(e.Name, prefix) {
 			continue
 		}
 		if err := d.fs.Remove(dirQuarantine + "/" + e.Name); err != nil && !durable.IsAbsent(err) {

@@ -6,7 +6,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -120,13 +119,13 @@ func (d *disk) countFile(h protocol.Hash) {
 	file, head, err := d.openBlock(h, false)
 	if err == nil {
 		_ = file.Close()
-		d.used.Add(blockfile.HeaderSize + int64(head.StoredSize))
+		d.used.Add(head.FileSize())
 		d.acks.raiseHighestSeen(head.Version())
 		return
 	}
 	// The block is checked again, and moved to quarantine, when it is used.
 	d.log.Warn("block file is unreadable", "path", d.path, "hash", h.String(), "err", err)
-	if entry, err := d.fs.Stat(blockName(h)); err == nil {
+	if entry, err := d.fs.Stat(d.blockName(h)); err == nil {
 		d.used.Add(entry.Size)
 	}
 }

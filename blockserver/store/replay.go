@@ -36,6 +36,7 @@ func (d *disk) replay(first uint64) (next uint64, counted bool, err error) {
 	blocks := map[protocol.Hash]changes{}
 	for _, t := range batches {
 		for _, e := range t.entries {
+			e.hash = d.names.Decrypt(e.hash)
 			d.countChange(&e)
 			blocks[e.hash] = blocks[e.hash].add(e)
 		}
@@ -195,7 +196,7 @@ func (d *disk) redoChange(e entry, sync bool) error {
 	case deleted:
 		return d.deleteAgain(e, sync)
 	case setAside:
-		if _, err := d.fs.Stat(blockName(e.hash)); durable.IsAbsent(err) {
+		if _, err := d.fs.Stat(d.blockName(e.hash)); durable.IsAbsent(err) {
 			return nil
 		}
 		return d.moveToQuarantine(e.hash, e.version)
@@ -269,7 +270,7 @@ func (d *disk) storeAgain(e entry, sync bool) error {
 // file and needs no space on the disk. If the result is false, the caller has to write a new file, unless
 // the disk has failed.
 func (d *disk) reuseFile(tmp string, h protocol.Hash, sync bool, head, frames []byte) bool {
-	if err := d.fs.Rename(blockName(h), tmp); err != nil {
+	if err := d.fs.Rename(d.blockName(h), tmp); err != nil {
 		return false
 	}
 	err := d.overwriteFile(tmp, sync, head, frames)
@@ -308,7 +309,7 @@ func (d *disk) overwriteFile(name string, sync bool, head, frames []byte) error 
 // touchAgain raises the version in a block's file again. The block's bytes are durable, but
 // both version slots may have been written since the last sync, so both may be torn.
 func (d *disk) touchAgain(e entry, sync bool) error {
-	file, err := d.fs.OpenUpdate(blockName(e.hash))
+	file, err := d.fs.OpenUpdate(d.blockName(e.hash))
 	if durable.IsAbsent(err) {
 		return nil // the crash interrupted a delete or a quarantine
 	}
@@ -353,11 +354,11 @@ func (d *disk) deleteAgain(e entry, sync bool) error {
 			return nil
 		}
 	}
-	if err := d.fs.Remove(blockName(e.hash)); err != nil && !durable.IsAbsent(err) {
+	if err := d.fs.Remove(d.blockName(e.hash)); err != nil && !durable.IsAbsent(err) {
 		return d.wrapWriteError("remove", err)
 	}
 	if sync {
-		return d.syncDir(leafName(e.hash))
+		return d.syncDir(d.leafName(e.hash))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -76,14 +77,16 @@ func (f *filler) isFull() bool { return f.store.Disks()[0].Full }
 // TestMarks fills a disk and empties it again. Clients are refused first, copies ordered by
 // the leader later, and both until the disk is below the low mark. Operations that need no
 // space always work.
-func TestMarks(t *testing.T) {
+func TestMarks(t *testing.T) { onBothKindsOfDisk(t, testMarks) }
+
+func testMarks(t *testing.T, keys atrest.Keys) {
 	for _, limit := range []string{"file system", "capacity"} {
 		t.Run(limit, func(t *testing.T) {
 			dir := store.Dir{Path: "disk", FS: crashfs.New(crashfs.Config{Capacity: 1 << 20})}
 			if limit == "capacity" {
 				dir.FS, dir.Capacity = crashfs.New(crashfs.Config{Capacity: 1 << 30}), 1<<20
 			}
-			f := newFiller(t, store.Config{Dirs: []store.Dir{dir}, Marks: store.Marks{High: 80, Low: 50, Reserve: 20}}, 10_000)
+			f := newFiller(t, store.Config{Keys: keys, Dirs: []store.Dir{dir}, Marks: store.Marks{High: 80, Low: 50, Reserve: 20}}, 10_000)
 			if n := f.putUntilFull(false); n < 58 || n > 63 || !f.isFull() {
 				t.Fatalf("%d blocks of a hundredth were taken below 60%%, full %v", n, f.isFull())
 			}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"slices"
 	"syscall"
@@ -18,25 +19,29 @@ import (
 // a hash.
 const Folders = 1 << 16
 
-// maxFile is the size of the largest block file.
-const maxFile = blockfile.HeaderSize + protocol.MaxStoredSize
-
 // ListFolders lists, in order, the folders of a disk that exist and whose first byte is top.
 func (s *Store) ListFolders(disk int, top byte) ([]int, error) {
 	if err := s.beginOperation(context.Background()); err != nil {
 		return nil, err
 	}
 	defer s.endOperation()
-	d := s.disks[disk]
-	dir := topName(protocol.Hash{top})
+	found, err := s.disks[disk].listFolders(top)
+	var folders []int
+	for _, folder := range found {
+		folders = append(folders, int(folder))
+	}
+	return folders, err
+}
+
+func (d *disk) listFolders(top byte) (folders []uint16, err error) {
+	dir := dirData + "/" + hex.EncodeToString([]byte{top})
 	entries, err := d.fs.ReadDir(dir)
 	if err != nil {
 		return nil, d.wrapError("list "+dir, err)
 	}
-	var folders []int
 	for _, e := range entries {
 		if second, ok := parseLeafEntry(e); ok {
-			folders = append(folders, int(top)<<8|int(second))
+			folders = append(folders, uint16(top)<<8|uint16(second))
 		}
 	}
 	return folders, nil
@@ -92,12 +97,12 @@ func (s *Store) Scrub(ctx context.Context, disk int, h protocol.Hash, buf *[]byt
 
 // verifyPastCache reads h's file past the page cache and checks everything about it.
 func (s *Store) verifyPastCache(ctx context.Context, d *disk, h protocol.Hash, buf *[]byte) (head blockfile.Header, size int64, err error) {
-	content, err := d.fs.ReadPastCache(blockName(h), maxFile, *buf)
+	content, err := d.fs.ReadPastCache(d.blockName(h), blockfile.MaxFileSize, *buf)
 	switch {
 	case durable.IsAbsent(err):
 		return head, 0, protocol.Errorf(protocol.NotFound, "block %s is gone", h)
 	case errors.Is(err, syscall.EFBIG):
-		return head, maxFile, protocol.Errorf(protocol.Corrupt, "the file is longer than any block file")
+		return head, blockfile.MaxFileSize, protocol.Errorf(protocol.Corrupt, "the file is longer than any block file")
 	case err != nil:
 		return head, 0, d.wrapError("read", err)
 	}
@@ -105,15 +110,19 @@ func (s *Store) verifyPastCache(ctx context.Context, d *disk, h protocol.Hash, b
 	if head, err = d.parseHeader(content); err != nil {
 		return head, size, err
 	}
-	if want := blockfile.HeaderSize + int64(head.StoredSize); size != want {
+	if want := head.FileSize(); size != want {
 		return head, size, protocol.Errorf(protocol.Corrupt, "the file has %d bytes; its header says %d", size, want)
+	}
+	frames, err := blockfile.OpenFrames(d.key(), h, content[blockfile.HeaderSize:])
+	if err != nil {
+		return head, size, err
 	}
 	codec, err := s.codecs.get(ctx)
 	if err != nil {
 		return head, size, err
 	}
 	defer s.codecs.put(codec)
-	return head, size, codec.Check(h, content[blockfile.HeaderSize:], head.PlainSize)
+	return head, size, codec.Check(h, frames, head.PlainSize)
 }
 
 // isBadFile reports whether err means that a file is useless: its bytes are wrong, or every
@@ -149,7 +158,7 @@ func (s *Store) LoadScrubNotes(disk int) ([]byte, error) {
 	}
 	defer s.endOperation()
 	d := s.disks[disk]
-	content, err := durable.ReadFile(d.fs, nameScrub, maxScrub)
+	content, err := d.readFile(nameScrub, maxScrub)
 	if durable.IsAbsent(err) {
 		return nil, nil
 	}
@@ -170,7 +179,7 @@ func (s *Store) SaveScrubNotes(disk int, content []byte) error {
 	if err := d.checkUsable(); err != nil {
 		return err
 	}
-	if err := durable.ReplaceFile(d.fs, nameScrub, nameScrubTmp, content); err != nil {
+	if err := d.replaceFile(nameScrub, nameScrubTmp, content); err != nil {
 		return d.wrapCreateError("write "+nameScrub, err)
 	}
 	return nil

@@ -10,14 +10,14 @@ import (
 )
 
 // SeekStored returns the block's file at the beginning of its frames, for the kernel to send. It is valid until Close. The result
-// is nil if AppendStored has to read the frames: the file system is not the real one, the file has a wrong length, or its
+// is nil if AppendStored has to read the frames: the file system is not the real one, the file is encrypted or has a wrong length, or its
 // first frame is not one that every client can decode.
 func (b *Block) SeekStored() *os.File {
 	file := durable.SystemFile(b.file)
-	if file == nil {
+	if file == nil || b.head.Encrypted {
 		return nil
 	}
-	if size, err := b.file.Size(); err != nil || size != blockfile.HeaderSize+int64(b.head.StoredSize) {
+	if size, err := b.file.Size(); err != nil || size != b.head.FileSize() {
 		return nil
 	}
 	var begin [blockfile.MaxFrameHeader]byte

@@ -16,6 +16,7 @@
 //	data/ashlar-disk.json        the marker: cluster, node, identity, disk
 //	data/ashlar-acks             the count of acknowledgements, two slots
 //	data/ashlar-journal-0        changes that may not be durable in block files; also -1
+//	data/ashlar-key.json         the key of an encrypted disk, wrapped; also -copy.json
 //	data/ashlar-lock             locked while a process uses the disk
 //	data/ashlar-metadata-0       which blocks are a backup of the metadata; also -1, -2
 //	data/ashlar-object-lock      since which version the cluster has had object lock
@@ -45,6 +46,8 @@
 //     below its low mark. Touches and deletes need no space and always work.
 //   - Absent is all disks: while a disk is missing or retired, a block that is on no other
 //     disk is neither absent nor deleted, and the response is Disk (missing.go).
+//   - Nothing plain on an encrypted disk: no frames, hash or manifest reach it unencrypted, not
+//     even in a name or the journal (encryption.go).
 //   - One lock per hash: checking a file and changing it are one step under the lock.
 //     Incoming bytes are verified before it is taken.
 //
@@ -61,6 +64,7 @@ import (
 	"sync/atomic"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -89,6 +93,9 @@ type Config struct {
 	Journal int64
 	// Random is the source of random ids; nil means crypto/rand.
 	Random io.Reader
+	// Keys open encrypted disks. With a root key, new disks are encrypted; plain ones stay plain.
+	// If none of the keys opens a disk, Open returns InvalidArgument and changes no file.
+	Keys atrest.Keys
 }
 
 // Dir is one disk.
@@ -219,6 +226,10 @@ type DiskState struct {
 	Failure error
 	// Retired means that the disk has failed and the node is registered without it.
 	Retired bool
+	// Key is the folder key; nil if the disk is plain. RecoveryKey is the name of the recovery key
+	// that opens the disk, if one does.
+	Key         *atrest.Key
+	RecoveryKey string
 }
 
 // Disks describes the disks, in the order of Config.Dirs.

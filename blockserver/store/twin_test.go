@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/durable/crashfs"
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/tier"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -68,8 +69,9 @@ func (w *twin) quarantine(h protocol.Hash) protocol.Kind {
 
 // TestTwin runs random operations on a store with three disks and on the twin, with
 // restarts and power cuts between them. Both must give the same responses.
-func TestTwin(t *testing.T) {
-	t.Parallel()
+func TestTwin(t *testing.T) { onBothKindsOfDisk(t, testTwin) }
+
+func testTwin(t *testing.T, keys atrest.Keys) {
 	for seed := range tier.Pick[uint64](4, 12, 12) {
 		luck := rand.New(rand.NewPCG(seed, 1))
 		disks := []*crashfs.FS{crashfs.New(crashfs.Config{}), crashfs.New(crashfs.Config{}), crashfs.New(crashfs.Config{})}
@@ -78,7 +80,7 @@ func TestTwin(t *testing.T) {
 			for i, d := range disks {
 				dirs = append(dirs, store.Dir{Path: fmt.Sprintf("disk%d", i), FS: d})
 			}
-			s, err := openRegistered(store.Config{Dirs: dirs, Journal: smallJournal})
+			s, err := openRegistered(store.Config{Keys: keys, Dirs: dirs, Journal: smallJournal})
 			if err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
 			}

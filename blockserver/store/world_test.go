@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
 	"github.com/ashlar/ashlar/blockserver/store/storetest"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -47,6 +48,8 @@ type world struct {
 	strict bool
 	// wrap is what the store sees of the disk; nil is the disk itself.
 	wrap func(durable.FS) durable.FS
+	// keys make the disk an encrypted one.
+	keys atrest.Keys
 	// starts counts the registrations. It is used as the incarnation.
 	starts protocol.Incarnation
 }
@@ -89,7 +92,7 @@ func (w *world) open() error {
 	if w.wrap != nil {
 		dir.FS = w.wrap(w.disk)
 	}
-	s, err := store.Open(store.Config{Dirs: []store.Dir{dir}, Random: rand.NewChaCha8([32]byte{1}), Journal: smallJournal})
+	s, err := store.Open(store.Config{Dirs: []store.Dir{dir}, Random: rand.NewChaCha8([32]byte{1}), Journal: smallJournal, Keys: w.keys})
 	w.store = s
 	return err
 }
@@ -296,7 +299,8 @@ func (w *world) checkCounts() error {
 	for _, item := range items {
 		if item.State == store.Good {
 			blocks++
-			bytes += uint64(item.StoredSize) + blockfile.HeaderSize
+			head := blockfile.Header{StoredSize: item.StoredSize, Encrypted: w.keys.Root != nil}
+			bytes += uint64(head.FileSize())
 		}
 		if w.store.HighestSeen().Less(item.Version) {
 			return fmt.Errorf("highest seen %s, a file is at %s", w.store.HighestSeen(), item.Version)

@@ -7,6 +7,8 @@
 // slots in the header ever change. They change one at a time, so that a torn write leaves
 // the other one intact ([Header.RaiseVersion]).
 //
+// In an encrypted folder the frames are sealed, and zstd refuses the file ([SealFrames]).
+//
 // A [Codec] turns received bytes into stored bytes and back, with bounded memory. It trusts
 // the sizes in a frame only up to the declared size, and checks the plain bytes against the
 // hash before it returns them.

@@ -45,7 +45,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type Header struct {
 	PlainSize, StoredSize uint32
 	Cluster               protocol.ID
-	slots                 [2]slot
+	// Encrypted means that the frames are sealed ([SealFrames]).
+	Encrypted bool
+	slots     [2]slot
 }
 
 // slot is a version slot. good is false if the slot is torn or empty.
@@ -89,6 +91,7 @@ func (h *Header) RaiseVersion(v protocol.Version) (offset int64, slotBytes [Slot
 // Encode returns the header's bytes.
 func (h *Header) Encode() [HeaderSize]byte {
 	var b [HeaderSize]byte
+	magic, format := h.magicAndFormat()
 	binary.LittleEndian.PutUint32(b[0:], magic)
 	binary.LittleEndian.PutUint32(b[4:], HeaderSize-8)
 	copy(b[8:], sign)
@@ -112,6 +115,8 @@ func ParseHeader(in []byte) (Header, error) {
 		return Header{}, protocol.Errorf(protocol.Corrupt, "a block file's header has %d bytes; %d are there", HeaderSize, len(in))
 	}
 	b := (*[HeaderSize]byte)(in)
+	kind := Header{Encrypted: binary.LittleEndian.Uint32(b[0:]) == encryptedMagic}
+	magic, format := kind.magicAndFormat()
 	switch {
 	case binary.LittleEndian.Uint32(b[0:]) != magic || string(b[8:12]) != sign:
 		return Header{}, protocol.Errorf(protocol.Corrupt, "the file does not begin like a block file")
@@ -126,6 +131,7 @@ func ParseHeader(in []byte) (Header, error) {
 		PlainSize:  binary.BigEndian.Uint32(b[48:]),
 		StoredSize: binary.BigEndian.Uint32(b[52:]),
 		Cluster:    protocol.ID(b[56:72]),
+		Encrypted:  kind.Encrypted,
 		slots:      [2]slot{decodeSlot(b[slotsBegin : slotsBegin+SlotSize]), decodeSlot(b[slotsBegin+SlotSize : slotsEnd])},
 	}
 	switch {

@@ -33,7 +33,7 @@ func badIsAbsentFirst(t *testing.T, b *Bed) {
 		counter += 10
 		h := b.put(plain, counter, counter)
 		b.start()
-		b.editFile(0, blockPath(h), damage)
+		b.editFile(0, b.blockPath(h), damage)
 		_, err := b.Touch(t.Context(), h, version(counter))
 		if protocol.KindOf(err) != protocol.Quarantined {
 			t.Fatalf("%s: touch: %v", what, err)
@@ -64,13 +64,13 @@ func (b *Bed) wantQuarantined(h protocol.Hash) {
 	b.wantKind(protocol.Quarantined, err)
 	_, err = b.Verify(b.t.Context(), h)
 	b.wantKind(protocol.Quarantined, err)
-	if _, err := b.Disks[0].FS.Stat(blockPath(h)); !durable.IsAbsent(err) {
+	if _, err := b.Disks[0].FS.Stat(b.blockPath(h)); !durable.IsAbsent(err) {
 		b.t.Fatalf("the bad file is still there: %v", err)
 	}
 	entries, err := b.Disks[0].FS.ReadDir("quarantine")
 	found := 0
 	for _, e := range entries {
-		if bytes.HasPrefix([]byte(e.Name), []byte(h.String())) {
+		if bytes.HasPrefix([]byte(e.Name), []byte(b.fileName(h))) {
 			found++
 		}
 	}
@@ -90,7 +90,7 @@ func getNeverServesBad(t *testing.T, b *Bed) {
 		seed++
 		plain := Random(seed, 300)
 		h := b.put(plain, seed, seed)
-		b.editFile(0, blockPath(h), damage)
+		b.editFile(0, b.blockPath(h), damage)
 		blk, err := b.Get(t.Context(), h)
 		if err == nil {
 			_, err = blk.AppendPlain(nil)
@@ -104,9 +104,9 @@ func getNeverServesBad(t *testing.T, b *Bed) {
 	// The file is valid, but has the name of another block.
 	one, two := Random(1, 50), Random(2, 50)
 	h1, h2 := b.put(one, 1, 1), b.put(two, 2, 2)
-	content, err := durable.ReadFile(b.Disks[0].FS, blockPath(h2), 1<<20)
+	content, err := durable.ReadFile(b.Disks[0].FS, b.blockPath(h2), 1<<20)
 	b.wantKind(0, err)
-	b.editFile(0, blockPath(h1), func([]byte) []byte { return content })
+	b.editFile(0, b.blockPath(h1), func([]byte) []byte { return content })
 	blk, err := b.Get(t.Context(), h1)
 	b.wantKind(0, err)
 	defer blk.Close()
@@ -143,7 +143,7 @@ func foreignFilesStay(t *testing.T, b *Bed) {
 	b.start()
 	plain := Text(1, 500)
 	h := b.put(plain, 5, 5)
-	strays := []string{blockPath(h)[:len(blockPath(h))-64] + "note.txt", "quarantine/what", "data/readme"}
+	strays := []string{b.blockPath(h)[:len(b.blockPath(h))-64] + "note.txt", "quarantine/what", "data/readme"}
 	for _, stray := range strays {
 		b.wantKind(0, durable.WriteFile(b.Disks[0].FS, stray, []byte("mine")))
 	}

@@ -2,6 +2,8 @@ package storetest
 
 import (
 	"bytes"
+	"encoding/binary"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 
@@ -9,6 +11,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/durable"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -16,6 +19,7 @@ import (
 type Bed struct {
 	t     testing.TB
 	make  Maker
+	keys  atrest.Keys
 	Disks []store.Dir
 	*store.Store
 }
@@ -26,8 +30,8 @@ var (
 	Node    = protocol.NodeID(7)
 )
 
-func newBed(t testing.TB, make Maker) *Bed {
-	b := &Bed{t: t, make: make}
+func newBed(t testing.TB, make Maker, keys atrest.Keys) *Bed {
+	b := &Bed{t: t, make: make, keys: keys}
 	b.addDisk(0)
 	return b
 }
@@ -40,7 +44,7 @@ func (b *Bed) addDisk(capacity uint64) {
 // open opens the store without registering it.
 func (b *Bed) open() *store.Store {
 	b.t.Helper()
-	s, err := store.Open(store.Config{Dirs: b.Disks})
+	s, err := store.Open(store.Config{Dirs: b.Disks, Keys: b.keys})
 	if err != nil {
 		b.t.Fatalf("open: %v", err)
 	}
@@ -145,11 +149,13 @@ func (b *Bed) wantEmpty() {
 	b.wantNoTmpFiles()
 }
 
-// blockPath returns the path of h's file.
-func blockPath(h protocol.Hash) string {
-	s := h.String()
-	return "data/" + s[:2] + "/" + s[2:4] + "/" + s
+// blockPath returns the path of h's file on the first disk.
+func (b *Bed) blockPath(h protocol.Hash) string {
+	folder := b.Disk(0).Key.Names().Folder(binary.BigEndian.Uint16(h[:]))
+	return fmt.Sprintf("data/%02x/%02x/%s", folder>>8, folder&0xff, b.fileName(h))
 }
+
+func (b *Bed) fileName(h protocol.Hash) string { return b.Disk(0).Key.Names().Encrypt(h).String() }
 
 // editFile changes a file's bytes without the store's knowledge.
 func (b *Bed) editFile(disk int, file string, change func([]byte) []byte) {

@@ -90,38 +90,38 @@ func unmountedIsNotEmpty(t *testing.T, b *Bed) {
 	refused("no folder", store.Config{})
 	fs, path := b.make(t)
 	b.wantKind(0, fs.Mkdir("photos"))
-	refused("somebody else's folder", store.Config{Dirs: append(all[:2:2], store.Dir{Path: path, FS: fs})})
+	refused("somebody else's folder", store.Config{Keys: b.keys, Dirs: append(all[:2:2], store.Dir{Path: path, FS: fs})})
 	if _, err := fs.Stat("data"); !durable.IsAbsent(err) {
 		t.Fatalf("a refused folder was changed: %v", err)
 	}
 	fs, path = b.make(t)
 	b.wantKind(0, fs.Mkdir("tmp"))
 	b.wantKind(0, durable.WriteFile(fs, "tmp/thesis.txt", []byte("draft")))
-	refused("somebody else's tmp", store.Config{Dirs: append(all[:2:2], store.Dir{Path: path, FS: fs})})
+	refused("somebody else's tmp", store.Config{Keys: b.keys, Dirs: append(all[:2:2], store.Dir{Path: path, FS: fs})})
 	if _, err := fs.Stat("tmp/thesis.txt"); err != nil {
 		t.Fatalf("a refused folder was swept: %v", err)
 	}
 	fs, path = b.make(t)
-	other := &Bed{t: t, make: b.make, Disks: []store.Dir{{Path: path, FS: fs}}}
+	other := &Bed{t: t, make: b.make, keys: b.keys, Disks: []store.Dir{{Path: path, FS: fs}}}
 	other.start()
 	other.stop()
-	refused("another node's disk", store.Config{Dirs: append(all[:2:2], other.Disks[0])})
+	refused("another node's disk", store.Config{Keys: b.keys, Dirs: append(all[:2:2], other.Disks[0])})
 	b.editFile(1, "data/ashlar-disk.json", func([]byte) []byte { return []byte("{}") })
-	_, err := store.Open(store.Config{Dirs: all})
+	_, err := store.Open(store.Config{Keys: b.keys, Dirs: all})
 	b.wantKind(protocol.Unsupported, err)
-	s, err := store.Open(store.Config{Dirs: all[:1], Forget: []protocol.ID{lost}})
+	s, err := store.Open(store.Config{Keys: b.keys, Dirs: all[:1], Forget: []protocol.ID{lost}})
 	b.wantKind(0, err)
 	b.wantKind(0, s.Close())
 	b.Disks, b.Store = all[:1], nil
 	b.start()
 	b.wantKind(0, all[0].FS.Remove("data/ashlar-disk.json"))
 	b.stop()
-	refused("the marker is gone and blocks are there", store.Config{Dirs: all[:1]})
+	refused("the marker is gone and blocks are there", store.Config{Keys: b.keys, Dirs: all[:1]})
 }
 
 func oneOwner(t *testing.T, b *Bed) {
 	b.start()
-	if s, err := store.Open(store.Config{Dirs: b.Disks}); protocol.KindOf(err) != protocol.Disk {
+	if s, err := store.Open(store.Config{Keys: b.keys, Dirs: b.Disks}); protocol.KindOf(err) != protocol.Disk {
 		t.Fatalf("a second owner: %v, %v", s, err)
 	}
 	b.put(Text(1, 10), 1, 1)

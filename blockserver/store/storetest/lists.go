@@ -43,7 +43,7 @@ func listTellsStates(t *testing.T, b *Bed) {
 	aside := b.put(Text(2, 100), 2, 2)
 	unreadable := b.put(Text(3, 100), 3, 3)
 	b.wantKind(0, b.Quarantine(aside))
-	b.editFile(0, blockPath(unreadable), func(f []byte) []byte { return f[:10] })
+	b.editFile(0, b.blockPath(unreadable), func(f []byte) []byte { return f[:10] })
 	items, _, _, err := b.List(t.Context(), protocol.Hash{}, 10)
 	b.wantKind(0, err)
 	states := map[protocol.Hash]store.State{}

@@ -129,7 +129,7 @@ func newDiskBesideMissing(t *testing.T, b *Bed) {
 	b.stop()
 	fs, path := b.make(t)
 	b.Disks = []store.Dir{all[0], {Path: path, FS: fs}}
-	s, err := store.Open(store.Config{Dirs: b.Disks, Format: true})
+	s, err := store.Open(store.Config{Keys: b.keys, Dirs: b.Disks, Format: true})
 	b.wantKind(0, err)
 	b.wantKind(0, s.Close())
 	b.Store = nil

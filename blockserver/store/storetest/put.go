@@ -144,7 +144,7 @@ func adoptOnce(t *testing.T, b *Bed) {
 	}
 	b.stop()
 	other := func() protocol.ID { return protocol.ID{0xc2} }
-	_, err = store.Open(store.Config{Dirs: b.Disks, Cluster: other})
+	_, err = store.Open(store.Config{Keys: b.keys, Dirs: b.Disks, Cluster: other})
 	b.wantKind(protocol.WrongCluster, err)
 }
 

@@ -23,13 +23,13 @@ func scrubFindsDamage(t *testing.T, b *Bed) {
 		counter += 10
 		h := b.put(plain, counter, counter)
 		scrub(h, 0)
-		b.editFile(0, blockPath(h), damage)
+		b.editFile(0, b.blockPath(h), damage)
 		t.Log(what)
 		scrub(h, protocol.Quarantined)
 		found++
 		b.wantQuarantined(h)
 		scrub(h, protocol.NotFound)
-		if d := b.Store.Disk(0); d.Quarantined != 1 || d.QuarantinedBytes > 400 || d.FoundBad != found {
+		if d := b.Store.Disk(0); d.Quarantined != 1 || d.QuarantinedBytes > 400+uint64(len(d.Key.Seal(nil, "", nil, nil))) || d.FoundBad != found {
 			t.Fatalf("%s: %+v", what, d)
 		}
 		b.putReplacement(h, plain)
@@ -37,12 +37,12 @@ func scrubFindsDamage(t *testing.T, b *Bed) {
 	// Two valid files that have swapped their names.
 	one, two := Random(1, 50), Random(2, 50)
 	h1, h2 := b.put(one, counter, counter), b.put(two, counter, counter)
-	first, err := durable.ReadFile(b.Disks[0].FS, blockPath(h1), 1<<20)
+	first, err := durable.ReadFile(b.Disks[0].FS, b.blockPath(h1), 1<<20)
 	b.wantKind(0, err)
-	second, err := durable.ReadFile(b.Disks[0].FS, blockPath(h2), 1<<20)
+	second, err := durable.ReadFile(b.Disks[0].FS, b.blockPath(h2), 1<<20)
 	b.wantKind(0, err)
-	b.editFile(0, blockPath(h1), func([]byte) []byte { return second })
-	b.editFile(0, blockPath(h2), func([]byte) []byte { return first })
+	b.editFile(0, b.blockPath(h1), func([]byte) []byte { return second })
+	b.editFile(0, b.blockPath(h2), func([]byte) []byte { return first })
 	scrub(h1, protocol.Quarantined)
 	scrub(h2, protocol.Quarantined)
 	b.putReplacement(h1, one)
@@ -57,7 +57,7 @@ func (b *Bed) putReplacement(h protocol.Hash, plain []byte) {
 	b.wantPlain(h, plain, v.Counter)
 	entries, err := b.Disks[0].FS.ReadDir("quarantine")
 	for _, e := range entries {
-		if e.Name[:64] == h.String() {
+		if e.Name[:64] == b.fileName(h) {
 			b.t.Fatalf("%s stays set aside beside a good copy", h)
 		}
 	}

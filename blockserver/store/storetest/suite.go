@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/internal/atrest"
 )
 
 // Maker returns an empty file system for a disk, and a path that names the disk. It is
@@ -26,7 +27,12 @@ import (
 type Maker func(t testing.TB) (fs durable.FS, path string)
 
 // Run checks every rule on disks that make returns.
-func Run(t *testing.T, make Maker) {
+func Run(t *testing.T, make Maker) { run(t, make, atrest.Keys{}) }
+
+// RunEncrypted is Run with a root key, so that the disks are encrypted.
+func RunEncrypted(t *testing.T, make Maker) { run(t, make, atrest.Keys{Root: atrest.NewRootKey()}) }
+
+func run(t *testing.T, make Maker, keys atrest.Keys) {
 	for _, rule := range []struct {
 		name  string
 		check func(t *testing.T, b *Bed)
@@ -59,6 +65,6 @@ func Run(t *testing.T, make Maker) {
 		{"OneOwner", oneOwner},
 		{"Canceled", canceledEarly},
 	} {
-		t.Run(rule.name, func(t *testing.T) { rule.check(t, newBed(t, make)) })
+		t.Run(rule.name, func(t *testing.T) { rule.check(t, newBed(t, make, keys)) })
 	}
 }

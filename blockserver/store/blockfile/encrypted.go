@@ -1,0 +1,52 @@
+package blockfile
+
+import (
+	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// A block file in an encrypted folder has the same header, with a magic that zstd refuses and format 2. The frames
+// follow as one sealed record (package atrest), which authenticates the block's hash. The stored size is still the
+// length of the frames, because claims and stripes use it.
+//
+// The header stays plain, so a touch rewrites only a version slot. It is not authenticated: the hash confirms both
+// sizes, and a block whose header is damaged can still be recovered.
+const (
+	encryptedMagic  = 0x58485341 // "ASHX"
+	encryptedFormat = 2
+	sealPurpose     = "block"
+)
+
+// MaxFileSize is the length of the largest block file.
+const MaxFileSize = HeaderSize + protocol.MaxStoredSize + atrest.Overhead
+
+// FileSize returns the length that the file with this header has.
+func (h *Header) FileSize() int64 {
+	size := HeaderSize + int64(h.StoredSize)
+	if h.Encrypted {
+		size += atrest.Overhead
+	}
+	return size
+}
+
+func (h *Header) magicAndFormat() (uint32, uint16) {
+	if h.Encrypted {
+		return encryptedMagic, encryptedFormat
+	}
+	return magic, format
+}
+
+// SealFrames appends to dst what follows the header in the file of block h.
+func SealFrames(key *atrest.Key, h protocol.Hash, frames, dst []byte) []byte {
+	return key.Seal(dst, sealPurpose, frames, h[:])
+}
+
+// OpenFrames decrypts what follows the header in the file of block h, in place. The frames are a part of body, or
+// all of it if key is nil. The error is Corrupt.
+func OpenFrames(key *atrest.Key, h protocol.Hash, body []byte) (frames []byte, err error) {
+	if key == nil {
+		return body, nil
+	}
+	begin := min(len(body), atrest.SaltSize)
+	return key.Open(body[begin:begin], sealPurpose, body, h[:])
+}

@@ -1,0 +1,167 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"path"
+	"sync"
+
+	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/blockserver/store/blockfile"
+	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// A disk that is formatted while the store has a root key is encrypted, for ever. Other disks of the node may be
+// plain. In memory, the store knows only plain hashes; it encrypts them where they reach the disk: in the names of
+// files and folders, and in the journal. The marker, ashlar-acks and the headers of block files and batches stay
+// plain. They have only ids, counts, sizes and versions.
+
+const nameKeyTmp = dirTmp + "/key"
+
+// keyFiles is the folder data/ of a disk, as package atrest sees it.
+type keyFiles struct{ disk *disk }
+
+func (k keyFiles) Path() string { return k.disk.path }
+
+func (k keyFiles) Read(name string) ([]byte, error) {
+	return durable.ReadFile(k.disk.fs, dirData+"/"+name, atrest.MaxKeyFile)
+}
+
+func (k keyFiles) Replace(name string, content []byte) error {
+	if err := durable.ReplaceFile(k.disk.fs, dirData+"/"+name, nameKeyTmp, content); err != nil {
+		return k.disk.wrapCreateError("write "+name, err)
+	}
+	return nil
+}
+
+// openKey opens the folder key that the marker names, if any. It writes nothing.
+func (d *disk) openKey(m marker) (err error) {
+	if d.folder, err = atrest.OpenFolder(keyFiles{d}, d.keys); err != nil {
+		return err
+	}
+	d.names = d.key().Names()
+	return d.folder.CheckID(d.path, m.Key)
+}
+
+// createKey makes a new disk an encrypted one, if the store has a root key.
+func (d *disk) createKey() (err error) {
+	d.folder, err = atrest.CreateFolder(keyFiles{d}, d.keys)
+	d.names = d.key().Names()
+	return err
+}
+
+// updateKeyFiles repairs the key files, and rotates the root key. A full disk may start without a repair. It must
+// not start without a rotation, because the operator would destroy the old key then.
+func (d *disk) updateKeyFiles() error {
+	err := d.folder.Update()
+	if protocol.KindOf(err) == protocol.Full && d.keys.OldRoot == nil {
+		d.log.Warn("no space to repair the second copy of the key file", "path", d.path, "err", err)
+		return nil
+	}
+	return err
+}
+
+// key returns the folder key; nil on a plain disk.
+func (d *disk) key() *atrest.Key { return d.folder.Key() }
+
+// ownMarker returns what the disk's marker should say, if the node's markers agree on this.
+func (d *disk) ownMarker(agreed marker, id protocol.ID) marker {
+	agreed.Disk = id
+	if agreed.Key = d.key().ID(); agreed.Key != "" {
+		agreed.Format = encryptedMarkerFormat
+	}
+	return agreed
+}
+
+// SetRecoveryKey lets the recovery key with this public half open every encrypted disk that works, in place of an
+// earlier one. It writes only to disks that need it. The errors are InvalidArgument, Full and Disk.
+func (s *Store) SetRecoveryKey(ctx context.Context, public []byte) (err error) {
+	if err := s.beginOperation(ctx); err != nil {
+		return err
+	}
+	defer s.endOperation()
+	for _, d := range s.disks {
+		if d.checkUsable() == nil {
+			err = errors.Join(err, d.folder.SetRecovery(public))
+		}
+	}
+	return err
+}
+
+// recoveryKeyName returns the name of the recovery key that opens the disk; "" if none does.
+func (d *disk) recoveryKeyName() string {
+	if public := d.folder.Recovery(); public != nil {
+		return atrest.RecoveryKeyName(public)
+	}
+	return ""
+}
+
+// newHeader returns the header of p's file on this disk.
+func (d *disk) newHeader(p parcel, v protocol.Version, cluster protocol.ID) blockfile.Header {
+	head := blockfile.NewHeader(v, p.plainSize, uint32(len(p.stored)), cluster)
+	head.Encrypted = d.key() != nil
+	return head
+}
+
+// sealParcel returns p with the bytes that follow the header on this disk. It encrypts into a buffer of its own,
+// because other disks and other stores of the process may share p's. The caller must call release.
+func (d *disk) sealParcel(p parcel) (sealed parcel, release func()) {
+	if d.key() == nil {
+		return p, func() {}
+	}
+	buf := getBuffer()
+	*buf = blockfile.SealFrames(d.key(), p.hash, p.stored, *buf)
+	sealed, release = p, sync.OnceFunc(func() { putBuffer(buf) })
+	sealed.stored, sealed.written = *buf, func() {
+		if release(); p.written != nil {
+			p.written()
+		}
+	}
+	return sealed, release
+}
+
+// replaceFile replaces a small file durably. It is sealed on an encrypted disk.
+func (d *disk) replaceFile(name, tmp string, content []byte) error {
+	return durable.ReplaceFile(d.fs, name, tmp, d.key().SealFile(path.Base(name), content))
+}
+
+// readFile reads what replaceFile wrote, which has at most limit bytes.
+func (d *disk) readFile(name string, limit int64) ([]byte, error) {
+	if d.key() != nil {
+		limit += int64(atrest.FileOverhead)
+	}
+	stored, err := durable.ReadFile(d.fs, name, limit)
+	if err != nil {
+		return nil, err
+	}
+	return d.key().OpenFile(path.Base(name), stored)
+}
+
+// listHiddenLeaves does for an encrypted disk what a listing of one top folder does for a plain one: it returns the
+// first two bytes of the hashes that begin with first and may have a file. Their folders are all over the disk. So
+// it lists all top folders, but only once: the store removes no leaf folder, and knows those that it makes.
+func (d *disk) listHiddenLeaves(first byte) (prefixes []uint16, err error) {
+	found := d.foundLeaves.Load()
+	if found == nil {
+		found = new([Folders]bool)
+		for top := range 256 {
+			folders, err := d.listFolders(byte(top))
+			if err != nil {
+				return nil, err
+			}
+			for _, folder := range folders {
+				found[d.names.Prefix(folder)] = true
+			}
+		}
+		d.foundLeaves.Store(found)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for second := range uint16(256) {
+		if prefix := uint16(first)<<8 | second; found[prefix] || d.leaves[prefix] != leafUnknown {
+			prefixes = append(prefixes, prefix)
+		}
+	}
+	return prefixes, nil
+}
