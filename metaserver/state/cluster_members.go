@@ -18,6 +18,9 @@ func validatePutMetaMember(q *record.PutMetaMember) error {
 			return err
 		}
 	}
+	if err := validateFolderEncryption(m.Encryption); err != nil {
+		return err
+	}
 	return ValidateMachine(m.Machine)
 }
 
@@ -50,6 +53,10 @@ func (a *applier) putMetaMember(q *record.PutMetaMember) *record.Result {
 	member := &record.MetaMember{
 		Id: q.Member.Id, ClientAddress: q.Member.ClientAddress, RaftAddress: q.Member.RaftAddress,
 		AdminAddress: q.Member.AdminAddress, FeatureLevel: q.Member.FeatureLevel, Machine: q.Member.Machine,
+		Encryption: folderEncryption(q.Member.Encryption.GetState(), q.Member.Encryption.GetRecoveryKey()),
+	}
+	if err := CheckEncryption(a.cluster, "metaserver "+protocol.Quote(member.Id), member.Encryption.GetState()); err != nil {
+		return a.refuseWith(err)
 	}
 	if a.level() >= 2 && member.FeatureLevel < a.level() {
 		return a.refuse(protocol.Unsupported, "this cluster is at feature level %d and metaserver %s knows only level %d: install the release that the other metaservers run, and start it again", a.level(), protocol.Quote(member.Id), member.FeatureLevel)
@@ -80,7 +87,8 @@ func (a *applier) auditMetaMember(kind pb.AuditKind, m *record.MetaMember) {
 
 func sameMember(x, y *record.MetaMember) bool {
 	return x.ClientAddress == y.ClientAddress && x.RaftAddress == y.RaftAddress &&
-		x.AdminAddress == y.AdminAddress && x.FeatureLevel == y.FeatureLevel && x.Machine == y.Machine
+		x.AdminAddress == y.AdminAddress && x.FeatureLevel == y.FeatureLevel && x.Machine == y.Machine &&
+		x.Encryption.GetState() == y.Encryption.GetState() && x.Encryption.GetRecoveryKey() == y.Encryption.GetRecoveryKey()
 }
 
 func (a *applier) removeMetaMember(q *record.RemoveMetaMember) *record.Result {

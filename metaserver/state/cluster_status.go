@@ -29,6 +29,11 @@ func Status(r Reader) (*pb.ClusterStatus, error) {
 	}
 	status.Locks, status.Codes = lockStatus(c), c.Codes
 	status.BlockSizesUsed = c.BlockSizesUsed
+	recovery, err := RecoveryKey(r)
+	if err != nil {
+		return nil, err
+	}
+	status.EncryptionRequired, status.RecoveryKey, status.RecoveryPublicKey = c.EncryptionRequired, recovery.Name, recovery.PublicKey
 	authorities, err := Authorities(r)
 	if err != nil {
 		return nil, err
@@ -40,7 +45,7 @@ func Status(r Reader) (*pb.ClusterStatus, error) {
 		status.NotServing = protocol.AsError(rolledBackError(c)).Detail
 	}
 	for _, m := range members {
-		status.Members = append(status.Members, &pb.MetaMember{Id: m.Id, ClientAddress: m.ClientAddress, RaftAddress: m.RaftAddress, AdminAddress: m.AdminAddress, Machine: m.Machine})
+		status.Members = append(status.Members, &pb.MetaMember{Id: m.Id, ClientAddress: m.ClientAddress, RaftAddress: m.RaftAddress, AdminAddress: m.AdminAddress, Machine: m.Machine, Encryption: m.Encryption})
 	}
 	return status, nil
 }

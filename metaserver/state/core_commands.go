@@ -274,6 +274,10 @@ var commands = []command{
 		name: "set-redundancy", level: 3, body: (*record.Command).GetSetRedundancy, validate: validateSetRedundancy, apply: (*applier).setRedundancy,
 		rows: func(*record.SetRedundancy) int { return 2*fewRows + maxLayouts + rowsOfItem*MaxBatch },
 	},
+	&kind[record.RequireEncryption]{
+		name: "require-encryption", level: EncryptionLevel, body: (*record.Command).GetRequireEncryption, validate: validateRequireEncryption, apply: (*applier).requireEncryption,
+		rows: func(q *record.RequireEncryption) int { return 2*fewRows + protocol.MaxMetaservers + len(q.Observed) },
+	},
 	&kind[record.PutMetaMember]{name: "put-meta-member", body: (*record.Command).GetPutMetaMember, validate: validatePutMetaMember, apply: (*applier).putMetaMember, evenRolledBack: true},
 	&kind[record.RemoveMetaMember]{name: "remove-meta-member", body: (*record.Command).GetRemoveMetaMember, apply: (*applier).removeMetaMember, evenRolledBack: true},
 	&kind[record.StartGeneration]{

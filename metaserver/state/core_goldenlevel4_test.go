@@ -14,6 +14,7 @@ func sampleLevel4() []*record.Command {
 	all = append(all, sampleStandby()...)
 	all = append(all, sampleDeletedBuckets()...)
 	all = append(all, sampleZoneLoss())
+	all = append(all, sampleEncryption()...)
 	all = append(all, sampleCopyWithParts())
 	return all
 }
@@ -25,6 +26,7 @@ func sampleRowsLevel4() []sample {
 	all = append(all, sampleStandbyRows()...)
 	all = append(all, sampleRowsOfDeletedBuckets()...)
 	all = append(all, sampleRefusedZone())
+	all = append(all, sampleRowsOfEncryption()...)
 	all = append(all, sampleRowsLeftOut()...)
 	return all
 }

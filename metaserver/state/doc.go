@@ -38,6 +38,7 @@
 //   - key: access keys.
 //   - access: bucket policies and ACLs, as authorization reads them and apply checks them again.
 //   - cert: certificates, the certificate authority (CA) and join tokens.
+//   - encryption: which members encrypt their folders, and the requirement that all do.
 //   - backup: metadata backups, and recovery from them.
 //   - audit: the audit log.
 //

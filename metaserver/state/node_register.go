@@ -31,6 +31,9 @@ func validateRegister(q *pb.RegisterRequest) error {
 	if err := validateZone(q.Zone); err != nil {
 		return err
 	}
+	if err := validateEncryptionState(q.Encryption); err != nil {
+		return err
+	}
 	if len(q.Disks) == 0 || len(q.Disks) > protocol.MaxDisks {
 		return protocol.Errorf(protocol.InvalidArgument, "a node has 1 to %d disks, not %d", protocol.MaxDisks, len(q.Disks))
 	}
@@ -63,6 +66,9 @@ func (a *applier) registerNode(q *pb.RegisterRequest) *record.Result {
 	}
 	if a.cluster.Met != nil {
 		return a.refuseRolledBack()
+	}
+	if err := CheckEncryption(a.cluster, "the blockserver at "+q.Address, q.Encryption); err != nil {
+		return a.refuseWith(err)
 	}
 	id, known := a.nodeByIdentity(q.Identity)
 	if a.err != nil {
@@ -140,7 +146,7 @@ func (a *applier) beginIncarnation(id uint32, n *record.Node, q *pb.RegisterRequ
 	}
 	moved := a.takeRegisteredZone(id, n, q.Zone)
 	n.Incarnation = max(n.Incarnation, incarnationBase(a.cluster.Generation)) + 1
-	n.Start, n.Address = q.Start, q.Address
+	n.Start, n.Address, n.Encryption = q.Start, q.Address, q.Encryption
 	if hasRolledBackDisk(n.Disks, q.Disks) && a.m.enforces(RegisterCounts) {
 		n.InventoryDue = VersionToPB(version)
 		a.cluster.Suspects = suspects(a.m.nodes)

@@ -669,7 +669,8 @@ type DiskStatus struct {
 	// folder's part of it.
 	Shared bool `protobuf:"varint,16,opt,name=shared,proto3" json:"shared,omitempty"`
 	// Equal for all folders on one disk, whichever server has them; 0: not known.
-	Device        uint64 `protobuf:"varint,17,opt,name=device,proto3" json:"device,omitempty"`
+	Device        uint64            `protobuf:"varint,17,opt,name=device,proto3" json:"device,omitempty"`
+	Encryption    *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -821,6 +822,13 @@ func (x *DiskStatus) GetDevice() uint64 {
 		return x.Device
 	}
 	return 0
+}
+
+func (x *DiskStatus) GetEncryption() *FolderEncryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return nil
 }
 
 // ForgetDiskRequest tells a blockserver that one of its disks will not return.
@@ -1491,7 +1499,7 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\x05items\x18\x01 \x03(\v2\x18.ashlar.v1.InventoryItemR\x05items\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\rR\x04node\x12 \n" +
-	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\"\xd8\x03\n" +
+	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\"\x96\x04\n" +
 	"\n" +
 	"DiskStatus\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
@@ -1514,7 +1522,10 @@ const file_wire_blockserver_proto_rawDesc = "" +
 	"\amissing\x18\x0e \x01(\bR\amissing\x12&\n" +
 	"\x05scrub\x18\x0f \x01(\v2\x10.ashlar.v1.ScrubR\x05scrub\x12\x16\n" +
 	"\x06shared\x18\x10 \x01(\bR\x06shared\x12\x16\n" +
-	"\x06device\x18\x11 \x01(\x04R\x06device\"H\n" +
+	"\x06device\x18\x11 \x01(\x04R\x06device\x12<\n" +
+	"\n" +
+	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
+	"encryption\"H\n" +
 	"\x11ForgetDiskRequest\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x1f\n" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +
@@ -1615,8 +1626,9 @@ var file_wire_blockserver_proto_goTypes = []any{
 	(*OrdersAnswer)(nil),      // 16: ashlar.v1.OrdersAnswer
 	(*Version)(nil),           // 17: ashlar.v1.Version
 	(*Scrub)(nil),             // 18: ashlar.v1.Scrub
-	(*Recipe)(nil),            // 19: ashlar.v1.Recipe
-	(Outcome)(0),              // 20: ashlar.v1.Outcome
+	(*FolderEncryption)(nil),  // 19: ashlar.v1.FolderEncryption
+	(*Recipe)(nil),            // 20: ashlar.v1.Recipe
+	(Outcome)(0),              // 21: ashlar.v1.Outcome
 }
 var file_wire_blockserver_proto_depIdxs = []int32{
 	1,  // 0: ashlar.v1.ScrubRequest.action:type_name -> ashlar.v1.ScrubRequest.Action
@@ -1626,22 +1638,23 @@ var file_wire_blockserver_proto_depIdxs = []int32{
 	17, // 4: ashlar.v1.InventoryItem.version:type_name -> ashlar.v1.Version
 	7,  // 5: ashlar.v1.InventoryPage.items:type_name -> ashlar.v1.InventoryItem
 	18, // 6: ashlar.v1.DiskStatus.scrub:type_name -> ashlar.v1.Scrub
-	9,  // 7: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
-	17, // 8: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
-	17, // 9: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
-	0,  // 10: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
-	17, // 11: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
-	19, // 12: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
-	13, // 13: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
-	20, // 14: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
-	4,  // 15: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
-	19, // 16: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
-	15, // 17: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	19, // 7: ashlar.v1.DiskStatus.encryption:type_name -> ashlar.v1.FolderEncryption
+	9,  // 8: ashlar.v1.BlockserverStatus.disks:type_name -> ashlar.v1.DiskStatus
+	17, // 9: ashlar.v1.BlockserverStatus.highest_seen:type_name -> ashlar.v1.Version
+	17, // 10: ashlar.v1.BlockserverStatus.first_lock:type_name -> ashlar.v1.Version
+	0,  // 11: ashlar.v1.Order.kind:type_name -> ashlar.v1.OrderKind
+	17, // 12: ashlar.v1.Order.version:type_name -> ashlar.v1.Version
+	20, // 13: ashlar.v1.Order.recipe:type_name -> ashlar.v1.Recipe
+	13, // 14: ashlar.v1.OrdersRequest.orders:type_name -> ashlar.v1.Order
+	21, // 15: ashlar.v1.OrderAnswer.outcome:type_name -> ashlar.v1.Outcome
+	4,  // 16: ashlar.v1.OrderAnswer.ack:type_name -> ashlar.v1.Ack
+	20, // 17: ashlar.v1.OrderAnswer.surveyed:type_name -> ashlar.v1.Recipe
+	15, // 18: ashlar.v1.OrdersAnswer.answers:type_name -> ashlar.v1.OrderAnswer
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_wire_blockserver_proto_init() }

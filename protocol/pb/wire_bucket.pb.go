@@ -161,6 +161,8 @@ const (
 	SettingKind_SETTING_KIND_NOTIFICATIONS SettingKind = 8
 	// The protobuf form of Standby. Only operators store it, and it needs feature level 4.
 	SettingKind_SETTING_KIND_STANDBY SettingKind = 20
+	// The protobuf form of BucketEncryption. It needs feature level 4.
+	SettingKind_SETTING_KIND_ENCRYPTION SettingKind = 21
 )
 
 // Enum value maps for SettingKind.
@@ -176,6 +178,7 @@ var (
 		7:  "SETTING_KIND_LIFECYCLE",
 		8:  "SETTING_KIND_NOTIFICATIONS",
 		20: "SETTING_KIND_STANDBY",
+		21: "SETTING_KIND_ENCRYPTION",
 	}
 	SettingKind_value = map[string]int32{
 		"SETTING_KIND_UNKNOWN":             0,
@@ -188,6 +191,7 @@ var (
 		"SETTING_KIND_LIFECYCLE":           7,
 		"SETTING_KIND_NOTIFICATIONS":       8,
 		"SETTING_KIND_STANDBY":             20,
+		"SETTING_KIND_ENCRYPTION":          21,
 	}
 )
 
@@ -281,7 +285,7 @@ func (x BucketAdoptRequest_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BucketAdoptRequest_Step.Descriptor instead.
 func (BucketAdoptRequest_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{8, 0}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{9, 0}
 }
 
 // BucketInfo holds the settings of a bucket. The version is zero if no bucket ever had
@@ -566,6 +570,59 @@ func (x *PublicAccessBlock) GetRestrictPublicBuckets() bool {
 	return false
 }
 
+// BucketEncryption is S3's default encryption of a bucket. It changes nothing: the cluster encrypts all buckets or none.
+type BucketEncryption struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Algorithm        string                 `protobuf:"bytes,1,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
+	BucketKeyEnabled bool                   `protobuf:"varint,2,opt,name=bucket_key_enabled,json=bucketKeyEnabled,proto3" json:"bucket_key_enabled,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *BucketEncryption) Reset() {
+	*x = BucketEncryption{}
+	mi := &file_wire_bucket_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BucketEncryption) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BucketEncryption) ProtoMessage() {}
+
+func (x *BucketEncryption) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_bucket_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BucketEncryption.ProtoReflect.Descriptor instead.
+func (*BucketEncryption) Descriptor() ([]byte, []int) {
+	return file_wire_bucket_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BucketEncryption) GetAlgorithm() string {
+	if x != nil {
+		return x.Algorithm
+	}
+	return ""
+}
+
+func (x *BucketEncryption) GetBucketKeyEnabled() bool {
+	if x != nil {
+		return x.BucketKeyEnabled
+	}
+	return false
+}
+
 // BucketSetting is a setting of a bucket, or its change.
 type BucketSetting struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -582,7 +639,7 @@ type BucketSetting struct {
 
 func (x *BucketSetting) Reset() {
 	*x = BucketSetting{}
-	mi := &file_wire_bucket_proto_msgTypes[2]
+	mi := &file_wire_bucket_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -594,7 +651,7 @@ func (x *BucketSetting) String() string {
 func (*BucketSetting) ProtoMessage() {}
 
 func (x *BucketSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[2]
+	mi := &file_wire_bucket_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -607,7 +664,7 @@ func (x *BucketSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetting.ProtoReflect.Descriptor instead.
 func (*BucketSetting) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{2}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BucketSetting) GetKind() SettingKind {
@@ -675,7 +732,7 @@ type BucketChange struct {
 
 func (x *BucketChange) Reset() {
 	*x = BucketChange{}
-	mi := &file_wire_bucket_proto_msgTypes[3]
+	mi := &file_wire_bucket_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -687,7 +744,7 @@ func (x *BucketChange) String() string {
 func (*BucketChange) ProtoMessage() {}
 
 func (x *BucketChange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[3]
+	mi := &file_wire_bucket_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -700,7 +757,7 @@ func (x *BucketChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChange.ProtoReflect.Descriptor instead.
 func (*BucketChange) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{3}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BucketChange) GetOwner() string {
@@ -793,7 +850,7 @@ type BucketCreateRequest struct {
 
 func (x *BucketCreateRequest) Reset() {
 	*x = BucketCreateRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[4]
+	mi := &file_wire_bucket_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -805,7 +862,7 @@ func (x *BucketCreateRequest) String() string {
 func (*BucketCreateRequest) ProtoMessage() {}
 
 func (x *BucketCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[4]
+	mi := &file_wire_bucket_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -818,7 +875,7 @@ func (x *BucketCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketCreateRequest.ProtoReflect.Descriptor instead.
 func (*BucketCreateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{4}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BucketCreateRequest) GetCall() *Call {
@@ -857,7 +914,7 @@ type BucketUpdateRequest struct {
 
 func (x *BucketUpdateRequest) Reset() {
 	*x = BucketUpdateRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[5]
+	mi := &file_wire_bucket_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -869,7 +926,7 @@ func (x *BucketUpdateRequest) String() string {
 func (*BucketUpdateRequest) ProtoMessage() {}
 
 func (x *BucketUpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[5]
+	mi := &file_wire_bucket_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -882,7 +939,7 @@ func (x *BucketUpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketUpdateRequest.ProtoReflect.Descriptor instead.
 func (*BucketUpdateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{5}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BucketUpdateRequest) GetCall() *Call {
@@ -927,7 +984,7 @@ type BucketDeleteRequest struct {
 
 func (x *BucketDeleteRequest) Reset() {
 	*x = BucketDeleteRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[6]
+	mi := &file_wire_bucket_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -939,7 +996,7 @@ func (x *BucketDeleteRequest) String() string {
 func (*BucketDeleteRequest) ProtoMessage() {}
 
 func (x *BucketDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[6]
+	mi := &file_wire_bucket_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -952,7 +1009,7 @@ func (x *BucketDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketDeleteRequest.ProtoReflect.Descriptor instead.
 func (*BucketDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{6}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BucketDeleteRequest) GetCall() *Call {
@@ -989,7 +1046,7 @@ type BucketChangeAnswer struct {
 
 func (x *BucketChangeAnswer) Reset() {
 	*x = BucketChangeAnswer{}
-	mi := &file_wire_bucket_proto_msgTypes[7]
+	mi := &file_wire_bucket_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1001,7 +1058,7 @@ func (x *BucketChangeAnswer) String() string {
 func (*BucketChangeAnswer) ProtoMessage() {}
 
 func (x *BucketChangeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[7]
+	mi := &file_wire_bucket_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1014,7 +1071,7 @@ func (x *BucketChangeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketChangeAnswer.ProtoReflect.Descriptor instead.
 func (*BucketChangeAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{7}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BucketChangeAnswer) GetBucket() *BucketInfo {
@@ -1052,7 +1109,7 @@ type BucketAdoptRequest struct {
 
 func (x *BucketAdoptRequest) Reset() {
 	*x = BucketAdoptRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[8]
+	mi := &file_wire_bucket_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1064,7 +1121,7 @@ func (x *BucketAdoptRequest) String() string {
 func (*BucketAdoptRequest) ProtoMessage() {}
 
 func (x *BucketAdoptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[8]
+	mi := &file_wire_bucket_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1077,7 +1134,7 @@ func (x *BucketAdoptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketAdoptRequest.ProtoReflect.Descriptor instead.
 func (*BucketAdoptRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{8}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BucketAdoptRequest) GetBucket() string {
@@ -1117,7 +1174,7 @@ type AdoptItem struct {
 
 func (x *AdoptItem) Reset() {
 	*x = AdoptItem{}
-	mi := &file_wire_bucket_proto_msgTypes[9]
+	mi := &file_wire_bucket_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1129,7 +1186,7 @@ func (x *AdoptItem) String() string {
 func (*AdoptItem) ProtoMessage() {}
 
 func (x *AdoptItem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[9]
+	mi := &file_wire_bucket_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1142,7 +1199,7 @@ func (x *AdoptItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptItem.ProtoReflect.Descriptor instead.
 func (*AdoptItem) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{9}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AdoptItem) GetSource() string {
@@ -1203,7 +1260,7 @@ type BucketListRequest struct {
 
 func (x *BucketListRequest) Reset() {
 	*x = BucketListRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[10]
+	mi := &file_wire_bucket_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1215,7 +1272,7 @@ func (x *BucketListRequest) String() string {
 func (*BucketListRequest) ProtoMessage() {}
 
 func (x *BucketListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[10]
+	mi := &file_wire_bucket_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1228,7 +1285,7 @@ func (x *BucketListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketListRequest.ProtoReflect.Descriptor instead.
 func (*BucketListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{10}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BucketListRequest) GetPrefix() string {
@@ -1288,7 +1345,7 @@ type BucketListAnswer struct {
 
 func (x *BucketListAnswer) Reset() {
 	*x = BucketListAnswer{}
-	mi := &file_wire_bucket_proto_msgTypes[11]
+	mi := &file_wire_bucket_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1357,7 @@ func (x *BucketListAnswer) String() string {
 func (*BucketListAnswer) ProtoMessage() {}
 
 func (x *BucketListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[11]
+	mi := &file_wire_bucket_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1370,7 @@ func (x *BucketListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketListAnswer.ProtoReflect.Descriptor instead.
 func (*BucketListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{11}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BucketListAnswer) GetBuckets() []*BucketInfo {
@@ -1367,7 +1424,7 @@ type BucketSetRequest struct {
 
 func (x *BucketSetRequest) Reset() {
 	*x = BucketSetRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[12]
+	mi := &file_wire_bucket_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1436,7 @@ func (x *BucketSetRequest) String() string {
 func (*BucketSetRequest) ProtoMessage() {}
 
 func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[12]
+	mi := &file_wire_bucket_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1449,7 @@ func (x *BucketSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetRequest.ProtoReflect.Descriptor instead.
 func (*BucketSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{12}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BucketSetRequest) GetBucket() string {
@@ -1461,7 +1518,7 @@ type BucketSetAnswer struct {
 
 func (x *BucketSetAnswer) Reset() {
 	*x = BucketSetAnswer{}
-	mi := &file_wire_bucket_proto_msgTypes[13]
+	mi := &file_wire_bucket_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1473,7 +1530,7 @@ func (x *BucketSetAnswer) String() string {
 func (*BucketSetAnswer) ProtoMessage() {}
 
 func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[13]
+	mi := &file_wire_bucket_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1486,7 +1543,7 @@ func (x *BucketSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{13}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BucketSetAnswer) GetBucket() *BucketInfo {
@@ -1516,7 +1573,7 @@ type BucketGetRequest struct {
 
 func (x *BucketGetRequest) Reset() {
 	*x = BucketGetRequest{}
-	mi := &file_wire_bucket_proto_msgTypes[14]
+	mi := &file_wire_bucket_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1528,7 +1585,7 @@ func (x *BucketGetRequest) String() string {
 func (*BucketGetRequest) ProtoMessage() {}
 
 func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[14]
+	mi := &file_wire_bucket_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1541,7 +1598,7 @@ func (x *BucketGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetRequest.ProtoReflect.Descriptor instead.
 func (*BucketGetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{14}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BucketGetRequest) GetBucket() string {
@@ -1577,14 +1634,16 @@ type BucketGetAnswer struct {
 	Bucket  *BucketInfo            `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Version *Version               `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	// Gateways create buckets in the log: the cluster was founded so, or all buckets were adopted.
-	CreatesRows   bool `protobuf:"varint,3,opt,name=creates_rows,json=createsRows,proto3" json:"creates_rows,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CreatesRows bool `protobuf:"varint,3,opt,name=creates_rows,json=createsRows,proto3" json:"creates_rows,omitempty"`
+	// As in ClusterStatus.
+	EncryptionRequired bool `protobuf:"varint,330,opt,name=encryption_required,json=encryptionRequired,proto3" json:"encryption_required,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *BucketGetAnswer) Reset() {
 	*x = BucketGetAnswer{}
-	mi := &file_wire_bucket_proto_msgTypes[15]
+	mi := &file_wire_bucket_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1596,7 +1655,7 @@ func (x *BucketGetAnswer) String() string {
 func (*BucketGetAnswer) ProtoMessage() {}
 
 func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_bucket_proto_msgTypes[15]
+	mi := &file_wire_bucket_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1609,7 +1668,7 @@ func (x *BucketGetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketGetAnswer.ProtoReflect.Descriptor instead.
 func (*BucketGetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_bucket_proto_rawDescGZIP(), []int{15}
+	return file_wire_bucket_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *BucketGetAnswer) GetBucket() *BucketInfo {
@@ -1629,6 +1688,13 @@ func (x *BucketGetAnswer) GetVersion() *Version {
 func (x *BucketGetAnswer) GetCreatesRows() bool {
 	if x != nil {
 		return x.CreatesRows
+	}
+	return false
+}
+
+func (x *BucketGetAnswer) GetEncryptionRequired() bool {
+	if x != nil {
+		return x.EncryptionRequired
 	}
 	return false
 }
@@ -1673,7 +1739,10 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x11block_public_acls\x18\x01 \x01(\bR\x0fblockPublicAcls\x12,\n" +
 	"\x12ignore_public_acls\x18\x02 \x01(\bR\x10ignorePublicAcls\x12.\n" +
 	"\x13block_public_policy\x18\x03 \x01(\bR\x11blockPublicPolicy\x126\n" +
-	"\x17restrict_public_buckets\x18\x04 \x01(\bR\x15restrictPublicBuckets\"\xd4\x01\n" +
+	"\x17restrict_public_buckets\x18\x04 \x01(\bR\x15restrictPublicBuckets\"^\n" +
+	"\x10BucketEncryption\x12\x1c\n" +
+	"\talgorithm\x18\x01 \x01(\tR\talgorithm\x12,\n" +
+	"\x12bucket_key_enabled\x18\x02 \x01(\bR\x10bucketKeyEnabled\"\xd4\x01\n" +
 	"\rBucketSetting\x12*\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x16.ashlar.v1.SettingKindR\x04kind\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12,\n" +
@@ -1781,11 +1850,12 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x05level\x18\x02 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x123\n" +
 	"\vmin_version\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\n" +
 	"minVersion\x122\n" +
-	"\bsettings\x18\x04 \x03(\x0e2\x16.ashlar.v1.SettingKindR\bsettings\"\x91\x01\n" +
+	"\bsettings\x18\x04 \x03(\x0e2\x16.ashlar.v1.SettingKindR\bsettings\"\xc3\x01\n" +
 	"\x0fBucketGetAnswer\x12-\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x15.ashlar.v1.BucketInfoR\x06bucket\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12!\n" +
-	"\fcreates_rows\x18\x03 \x01(\bR\vcreatesRows*R\n" +
+	"\fcreates_rows\x18\x03 \x01(\bR\vcreatesRows\x120\n" +
+	"\x13encryption_required\x18\xca\x02 \x01(\bR\x12encryptionRequired*R\n" +
 	"\n" +
 	"Versioning\x12\x12\n" +
 	"\x0eVERSIONING_OFF\x10\x00\x12\x16\n" +
@@ -1797,7 +1867,7 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x15BUCKET_STATE_IMPLICIT\x10\x02\x12\x17\n" +
 	"\x13BUCKET_STATE_MARKED\x10\x03\x12\x19\n" +
 	"\x15BUCKET_STATE_ADOPTING\x10\x04\x12\x18\n" +
-	"\x14BUCKET_STATE_CREATED\x10\x05*\x9c\x02\n" +
+	"\x14BUCKET_STATE_CREATED\x10\x05*\xb9\x02\n" +
 	"\vSettingKind\x12\x18\n" +
 	"\x14SETTING_KIND_UNKNOWN\x10\x00\x12\x15\n" +
 	"\x11SETTING_KIND_TAGS\x10\x01\x12\x14\n" +
@@ -1808,7 +1878,8 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x13SETTING_KIND_POLICY\x10\x06\x12\x1a\n" +
 	"\x16SETTING_KIND_LIFECYCLE\x10\a\x12\x1e\n" +
 	"\x1aSETTING_KIND_NOTIFICATIONS\x10\b\x12\x18\n" +
-	"\x14SETTING_KIND_STANDBY\x10\x14B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
+	"\x14SETTING_KIND_STANDBY\x10\x14\x12\x1b\n" +
+	"\x17SETTING_KIND_ENCRYPTION\x10\x15B-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
 var (
 	file_wire_bucket_proto_rawDescOnce sync.Once
@@ -1823,7 +1894,7 @@ func file_wire_bucket_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_bucket_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_wire_bucket_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_wire_bucket_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_wire_bucket_proto_goTypes = []any{
 	(Versioning)(0),              // 0: ashlar.v1.Versioning
 	(BucketState)(0),             // 1: ashlar.v1.BucketState
@@ -1831,77 +1902,78 @@ var file_wire_bucket_proto_goTypes = []any{
 	(BucketAdoptRequest_Step)(0), // 3: ashlar.v1.BucketAdoptRequest.Step
 	(*BucketInfo)(nil),           // 4: ashlar.v1.BucketInfo
 	(*PublicAccessBlock)(nil),    // 5: ashlar.v1.PublicAccessBlock
-	(*BucketSetting)(nil),        // 6: ashlar.v1.BucketSetting
-	(*BucketChange)(nil),         // 7: ashlar.v1.BucketChange
-	(*BucketCreateRequest)(nil),  // 8: ashlar.v1.BucketCreateRequest
-	(*BucketUpdateRequest)(nil),  // 9: ashlar.v1.BucketUpdateRequest
-	(*BucketDeleteRequest)(nil),  // 10: ashlar.v1.BucketDeleteRequest
-	(*BucketChangeAnswer)(nil),   // 11: ashlar.v1.BucketChangeAnswer
-	(*BucketAdoptRequest)(nil),   // 12: ashlar.v1.BucketAdoptRequest
-	(*AdoptItem)(nil),            // 13: ashlar.v1.AdoptItem
-	(*BucketListRequest)(nil),    // 14: ashlar.v1.BucketListRequest
-	(*BucketListAnswer)(nil),     // 15: ashlar.v1.BucketListAnswer
-	(*BucketSetRequest)(nil),     // 16: ashlar.v1.BucketSetRequest
-	(*BucketSetAnswer)(nil),      // 17: ashlar.v1.BucketSetAnswer
-	(*BucketGetRequest)(nil),     // 18: ashlar.v1.BucketGetRequest
-	(*BucketGetAnswer)(nil),      // 19: ashlar.v1.BucketGetAnswer
-	(*Version)(nil),              // 20: ashlar.v1.Version
-	(*Amount)(nil),               // 21: ashlar.v1.Amount
-	(*DefaultRetention)(nil),     // 22: ashlar.v1.DefaultRetention
-	(*SnapshotRef)(nil),          // 23: ashlar.v1.SnapshotRef
-	(*SnapshotSchedule)(nil),     // 24: ashlar.v1.SnapshotSchedule
-	(*Precondition)(nil),         // 25: ashlar.v1.Precondition
-	(*Call)(nil),                 // 26: ashlar.v1.Call
-	(*AttributeChange)(nil),      // 27: ashlar.v1.AttributeChange
-	(Level)(0),                   // 28: ashlar.v1.Level
+	(*BucketEncryption)(nil),     // 6: ashlar.v1.BucketEncryption
+	(*BucketSetting)(nil),        // 7: ashlar.v1.BucketSetting
+	(*BucketChange)(nil),         // 8: ashlar.v1.BucketChange
+	(*BucketCreateRequest)(nil),  // 9: ashlar.v1.BucketCreateRequest
+	(*BucketUpdateRequest)(nil),  // 10: ashlar.v1.BucketUpdateRequest
+	(*BucketDeleteRequest)(nil),  // 11: ashlar.v1.BucketDeleteRequest
+	(*BucketChangeAnswer)(nil),   // 12: ashlar.v1.BucketChangeAnswer
+	(*BucketAdoptRequest)(nil),   // 13: ashlar.v1.BucketAdoptRequest
+	(*AdoptItem)(nil),            // 14: ashlar.v1.AdoptItem
+	(*BucketListRequest)(nil),    // 15: ashlar.v1.BucketListRequest
+	(*BucketListAnswer)(nil),     // 16: ashlar.v1.BucketListAnswer
+	(*BucketSetRequest)(nil),     // 17: ashlar.v1.BucketSetRequest
+	(*BucketSetAnswer)(nil),      // 18: ashlar.v1.BucketSetAnswer
+	(*BucketGetRequest)(nil),     // 19: ashlar.v1.BucketGetRequest
+	(*BucketGetAnswer)(nil),      // 20: ashlar.v1.BucketGetAnswer
+	(*Version)(nil),              // 21: ashlar.v1.Version
+	(*Amount)(nil),               // 22: ashlar.v1.Amount
+	(*DefaultRetention)(nil),     // 23: ashlar.v1.DefaultRetention
+	(*SnapshotRef)(nil),          // 24: ashlar.v1.SnapshotRef
+	(*SnapshotSchedule)(nil),     // 25: ashlar.v1.SnapshotSchedule
+	(*Precondition)(nil),         // 26: ashlar.v1.Precondition
+	(*Call)(nil),                 // 27: ashlar.v1.Call
+	(*AttributeChange)(nil),      // 28: ashlar.v1.AttributeChange
+	(Level)(0),                   // 29: ashlar.v1.Level
 }
 var file_wire_bucket_proto_depIdxs = []int32{
-	20, // 0: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
+	21, // 0: ashlar.v1.BucketInfo.version:type_name -> ashlar.v1.Version
 	1,  // 1: ashlar.v1.BucketInfo.state:type_name -> ashlar.v1.BucketState
-	20, // 2: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
-	6,  // 3: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
-	20, // 4: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
+	21, // 2: ashlar.v1.BucketInfo.created:type_name -> ashlar.v1.Version
+	7,  // 3: ashlar.v1.BucketInfo.settings:type_name -> ashlar.v1.BucketSetting
+	21, // 4: ashlar.v1.BucketInfo.lifecycle:type_name -> ashlar.v1.Version
 	0,  // 5: ashlar.v1.BucketInfo.versioning:type_name -> ashlar.v1.Versioning
-	21, // 6: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
-	22, // 7: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
-	23, // 8: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
-	24, // 9: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	22, // 6: ashlar.v1.BucketInfo.quota:type_name -> ashlar.v1.Amount
+	23, // 7: ashlar.v1.BucketInfo.default_retention:type_name -> ashlar.v1.DefaultRetention
+	24, // 8: ashlar.v1.BucketInfo.shows:type_name -> ashlar.v1.SnapshotRef
+	25, // 9: ashlar.v1.BucketInfo.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
 	2,  // 10: ashlar.v1.BucketSetting.kind:type_name -> ashlar.v1.SettingKind
-	20, // 11: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
-	25, // 12: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
-	6,  // 13: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
+	21, // 11: ashlar.v1.BucketSetting.version:type_name -> ashlar.v1.Version
+	26, // 12: ashlar.v1.BucketSetting.precondition:type_name -> ashlar.v1.Precondition
+	7,  // 13: ashlar.v1.BucketChange.settings:type_name -> ashlar.v1.BucketSetting
 	0,  // 14: ashlar.v1.BucketChange.versioning:type_name -> ashlar.v1.Versioning
-	22, // 15: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
-	23, // 16: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
-	24, // 17: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
-	26, // 18: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
-	7,  // 19: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
-	26, // 20: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
-	7,  // 21: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
-	20, // 22: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
-	26, // 23: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
-	20, // 24: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
+	23, // 15: ashlar.v1.BucketChange.default_retention:type_name -> ashlar.v1.DefaultRetention
+	24, // 16: ashlar.v1.BucketChange.shows:type_name -> ashlar.v1.SnapshotRef
+	25, // 17: ashlar.v1.BucketChange.snapshot_schedule:type_name -> ashlar.v1.SnapshotSchedule
+	27, // 18: ashlar.v1.BucketCreateRequest.call:type_name -> ashlar.v1.Call
+	8,  // 19: ashlar.v1.BucketCreateRequest.change:type_name -> ashlar.v1.BucketChange
+	27, // 20: ashlar.v1.BucketUpdateRequest.call:type_name -> ashlar.v1.Call
+	8,  // 21: ashlar.v1.BucketUpdateRequest.change:type_name -> ashlar.v1.BucketChange
+	21, // 22: ashlar.v1.BucketUpdateRequest.if_version:type_name -> ashlar.v1.Version
+	27, // 23: ashlar.v1.BucketDeleteRequest.call:type_name -> ashlar.v1.Call
+	21, // 24: ashlar.v1.BucketDeleteRequest.created:type_name -> ashlar.v1.Version
 	4,  // 25: ashlar.v1.BucketChangeAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	20, // 26: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
+	21, // 26: ashlar.v1.BucketChangeAnswer.version:type_name -> ashlar.v1.Version
 	3,  // 27: ashlar.v1.BucketAdoptRequest.step:type_name -> ashlar.v1.BucketAdoptRequest.Step
-	13, // 28: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
-	20, // 29: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
-	6,  // 30: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
-	20, // 31: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
-	27, // 32: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
-	28, // 33: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
-	20, // 34: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
+	14, // 28: ashlar.v1.BucketAdoptRequest.items:type_name -> ashlar.v1.AdoptItem
+	21, // 29: ashlar.v1.AdoptItem.source_version:type_name -> ashlar.v1.Version
+	7,  // 30: ashlar.v1.AdoptItem.setting:type_name -> ashlar.v1.BucketSetting
+	21, // 31: ashlar.v1.AdoptItem.origin:type_name -> ashlar.v1.Version
+	28, // 32: ashlar.v1.AdoptItem.change:type_name -> ashlar.v1.AttributeChange
+	29, // 33: ashlar.v1.BucketListRequest.level:type_name -> ashlar.v1.Level
+	21, // 34: ashlar.v1.BucketListRequest.min_version:type_name -> ashlar.v1.Version
 	4,  // 35: ashlar.v1.BucketListAnswer.buckets:type_name -> ashlar.v1.BucketInfo
-	20, // 36: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
-	20, // 37: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
-	26, // 38: ashlar.v1.BucketSetRequest.call:type_name -> ashlar.v1.Call
+	21, // 36: ashlar.v1.BucketListAnswer.version:type_name -> ashlar.v1.Version
+	21, // 37: ashlar.v1.BucketSetRequest.if_version:type_name -> ashlar.v1.Version
+	27, // 38: ashlar.v1.BucketSetRequest.call:type_name -> ashlar.v1.Call
 	4,  // 39: ashlar.v1.BucketSetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	20, // 40: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
-	28, // 41: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
-	20, // 42: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
+	21, // 40: ashlar.v1.BucketSetAnswer.version:type_name -> ashlar.v1.Version
+	29, // 41: ashlar.v1.BucketGetRequest.level:type_name -> ashlar.v1.Level
+	21, // 42: ashlar.v1.BucketGetRequest.min_version:type_name -> ashlar.v1.Version
 	2,  // 43: ashlar.v1.BucketGetRequest.settings:type_name -> ashlar.v1.SettingKind
 	4,  // 44: ashlar.v1.BucketGetAnswer.bucket:type_name -> ashlar.v1.BucketInfo
-	20, // 45: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
+	21, // 45: ashlar.v1.BucketGetAnswer.version:type_name -> ashlar.v1.Version
 	46, // [46:46] is the sub-list for method output_type
 	46, // [46:46] is the sub-list for method input_type
 	46, // [46:46] is the sub-list for extension type_name
@@ -1919,16 +1991,16 @@ func file_wire_bucket_proto_init() {
 	file_wire_lock_proto_init()
 	file_wire_quota_proto_init()
 	file_wire_snapshot_proto_init()
-	file_wire_bucket_proto_msgTypes[3].OneofWrappers = []any{}
-	file_wire_bucket_proto_msgTypes[11].OneofWrappers = []any{}
+	file_wire_bucket_proto_msgTypes[4].OneofWrappers = []any{}
 	file_wire_bucket_proto_msgTypes[12].OneofWrappers = []any{}
+	file_wire_bucket_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_bucket_proto_rawDesc), len(file_wire_bucket_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

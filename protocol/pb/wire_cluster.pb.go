@@ -646,7 +646,8 @@ type MetaMember struct {
 	WhySilent string `protobuf:"bytes,9,opt,name=why_silent,json=whySilent,proto3" json:"why_silent,omitempty"`
 	// The label of its machine. A member without one counts as a machine of its own, and
 	// has no vote only while it joins.
-	Machine       string `protobuf:"bytes,10,opt,name=machine,proto3" json:"machine,omitempty"`
+	Machine       string            `protobuf:"bytes,10,opt,name=machine,proto3" json:"machine,omitempty"`
+	Encryption    *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -751,6 +752,13 @@ func (x *MetaMember) GetMachine() string {
 	return ""
 }
 
+func (x *MetaMember) GetEncryption() *FolderEncryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return nil
+}
+
 type ClusterStatus struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Cluster           []byte                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
@@ -802,8 +810,14 @@ type ClusterStatus struct {
 	Codes []*CodeUse `protobuf:"bytes,100,rep,name=codes,proto3" json:"codes,omitempty"`
 	// Some bucket has had a block size, so a client should ask for that of its bucket.
 	BlockSizesUsed bool `protobuf:"varint,140,opt,name=block_sizes_used,json=blockSizesUsed,proto3" json:"block_sizes_used,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// No member has a plain folder, and none is admitted. It never becomes false again.
+	EncryptionRequired bool `protobuf:"varint,310,opt,name=encryption_required,json=encryptionRequired,proto3" json:"encryption_required,omitempty"`
+	// The name of the recovery key; empty if the cluster has none.
+	RecoveryKey string `protobuf:"bytes,311,opt,name=recovery_key,json=recoveryKey,proto3" json:"recovery_key,omitempty"`
+	// Its public half. Only operators get it.
+	RecoveryPublicKey []byte `protobuf:"bytes,312,opt,name=recovery_public_key,json=recoveryPublicKey,proto3" json:"recovery_public_key,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ClusterStatus) Reset() {
@@ -1060,6 +1074,27 @@ func (x *ClusterStatus) GetBlockSizesUsed() bool {
 	return false
 }
 
+func (x *ClusterStatus) GetEncryptionRequired() bool {
+	if x != nil {
+		return x.EncryptionRequired
+	}
+	return false
+}
+
+func (x *ClusterStatus) GetRecoveryKey() string {
+	if x != nil {
+		return x.RecoveryKey
+	}
+	return ""
+}
+
+func (x *ClusterStatus) GetRecoveryPublicKey() []byte {
+	if x != nil {
+		return x.RecoveryPublicKey
+	}
+	return nil
+}
+
 // ClusterSetRequest changes the cluster's replication factor, its quorum or both. Give a number or
 // auto for each. Without either, the setting stays.
 type ClusterSetRequest struct {
@@ -1068,8 +1103,10 @@ type ClusterSetRequest struct {
 	Quorum         uint32                 `protobuf:"varint,2,opt,name=quorum,proto3" json:"quorum,omitempty"`
 	AutoRedundancy bool                   `protobuf:"varint,3,opt,name=auto_redundancy,json=autoRedundancy,proto3" json:"auto_redundancy,omitempty"`
 	AutoQuorum     bool                   `protobuf:"varint,4,opt,name=auto_quorum,json=autoQuorum,proto3" json:"auto_quorum,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Refused while a member has a plain folder. It needs feature level 4, and cannot be undone.
+	RequireEncryption bool `protobuf:"varint,310,opt,name=require_encryption,json=requireEncryption,proto3" json:"require_encryption,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ClusterSetRequest) Reset() {
@@ -1130,15 +1167,24 @@ func (x *ClusterSetRequest) GetAutoQuorum() bool {
 	return false
 }
 
+func (x *ClusterSetRequest) GetRequireEncryption() bool {
+	if x != nil {
+		return x.RequireEncryption
+	}
+	return false
+}
+
 type ClusterSetAnswer struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Before *RedundancySettings    `protobuf:"bytes,1,opt,name=before,proto3" json:"before,omitempty"`
 	After  *RedundancySettings    `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
 	// The sweep that now adds, moves or drops copies; 0 if none runs.
-	Sweep         uint64   `protobuf:"varint,3,opt,name=sweep,proto3" json:"sweep,omitempty"`
-	Version       *Version `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Sweep   uint64   `protobuf:"varint,3,opt,name=sweep,proto3" json:"sweep,omitempty"`
+	Version *Version `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	// As in ClusterStatus, after the change.
+	EncryptionRequired bool `protobuf:"varint,310,opt,name=encryption_required,json=encryptionRequired,proto3" json:"encryption_required,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ClusterSetAnswer) Reset() {
@@ -1197,6 +1243,13 @@ func (x *ClusterSetAnswer) GetVersion() *Version {
 		return x.Version
 	}
 	return nil
+}
+
+func (x *ClusterSetAnswer) GetEncryptionRequired() bool {
+	if x != nil {
+		return x.EncryptionRequired
+	}
+	return false
 }
 
 // RedundancySettings has the fields of the same names in ClusterStatus.
@@ -2004,7 +2057,7 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x0esealed_stripes\x18n \x01(\x04R\rsealedStripes\x12%\n" +
 	"\x0eending_stripes\x18o \x01(\x04R\rendingStripes\x12&\n" +
 	"\x0fstripes_by_lack\x18p \x03(\x04R\rstripesByLack\x12.\n" +
-	"\x13stripes_by_strength\x18q \x03(\x04R\x11stripesByStrength\"\xbb\x02\n" +
+	"\x13stripes_by_strength\x18q \x03(\x04R\x11stripesByStrength\"\xf9\x02\n" +
 	"\n" +
 	"MetaMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
@@ -2018,8 +2071,10 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\n" +
 	"why_silent\x18\t \x01(\tR\twhySilent\x12\x18\n" +
 	"\amachine\x18\n" +
-	" \x01(\tR\amachine\"\xb1\n" +
+	" \x01(\tR\amachine\x12<\n" +
 	"\n" +
+	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
+	"encryption\"\xb8\v\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
@@ -2060,8 +2115,11 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\fquorum_zones\x18H \x01(\rR\vquorumZones\x12+\n" +
 	"\x05locks\x182 \x01(\v2\x15.ashlar.v1.LockStatusR\x05locks\x12(\n" +
 	"\x05codes\x18d \x03(\v2\x12.ashlar.v1.CodeUseR\x05codes\x12)\n" +
-	"\x10block_sizes_used\x18\x8c\x01 \x01(\bR\x0eblockSizesUsedB\x0e\n" +
-	"\f_lost_blocks\"\x95\x01\n" +
+	"\x10block_sizes_used\x18\x8c\x01 \x01(\bR\x0eblockSizesUsed\x120\n" +
+	"\x13encryption_required\x18\xb6\x02 \x01(\bR\x12encryptionRequired\x12\"\n" +
+	"\frecovery_key\x18\xb7\x02 \x01(\tR\vrecoveryKey\x12/\n" +
+	"\x13recovery_public_key\x18\xb8\x02 \x01(\fR\x11recoveryPublicKeyB\x0e\n" +
+	"\f_lost_blocks\"\xc5\x01\n" +
 	"\x11ClusterSetRequest\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +
@@ -2069,12 +2127,14 @@ const file_wire_cluster_proto_rawDesc = "" +
 	"\x06quorum\x18\x02 \x01(\rR\x06quorum\x12'\n" +
 	"\x0fauto_redundancy\x18\x03 \x01(\bR\x0eautoRedundancy\x12\x1f\n" +
 	"\vauto_quorum\x18\x04 \x01(\bR\n" +
-	"autoQuorum\"\xc2\x01\n" +
+	"autoQuorum\x12.\n" +
+	"\x12require_encryption\x18\xb6\x02 \x01(\bR\x11requireEncryption\"\xf4\x01\n" +
 	"\x10ClusterSetAnswer\x125\n" +
 	"\x06before\x18\x01 \x01(\v2\x1d.ashlar.v1.RedundancySettingsR\x06before\x123\n" +
 	"\x05after\x18\x02 \x01(\v2\x1d.ashlar.v1.RedundancySettingsR\x05after\x12\x14\n" +
 	"\x05sweep\x18\x03 \x01(\x04R\x05sweep\x12,\n" +
-	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xb9\x01\n" +
+	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x120\n" +
+	"\x13encryption_required\x18\xb6\x02 \x01(\bR\x12encryptionRequired\"\xb9\x01\n" +
 	"\x12RedundancySettings\x12\x1e\n" +
 	"\n" +
 	"redundancy\x18\x01 \x01(\rR\n" +
@@ -2175,45 +2235,47 @@ var file_wire_cluster_proto_goTypes = []any{
 	(*LossOutcome)(nil),           // 18: ashlar.v1.LossOutcome
 	(*Finding)(nil),               // 19: ashlar.v1.Finding
 	(Level)(0),                    // 20: ashlar.v1.Level
-	(*Version)(nil),               // 21: ashlar.v1.Version
-	(*BlockNode)(nil),             // 22: ashlar.v1.BlockNode
-	(*AuthorityChange)(nil),       // 23: ashlar.v1.AuthorityChange
-	(*LockStatus)(nil),            // 24: ashlar.v1.LockStatus
-	(*CodeUse)(nil),               // 25: ashlar.v1.CodeUse
+	(*FolderEncryption)(nil),      // 21: ashlar.v1.FolderEncryption
+	(*Version)(nil),               // 22: ashlar.v1.Version
+	(*BlockNode)(nil),             // 23: ashlar.v1.BlockNode
+	(*AuthorityChange)(nil),       // 24: ashlar.v1.AuthorityChange
+	(*LockStatus)(nil),            // 25: ashlar.v1.LockStatus
+	(*CodeUse)(nil),               // 26: ashlar.v1.CodeUse
 }
 var file_wire_cluster_proto_depIdxs = []int32{
 	20, // 0: ashlar.v1.ClusterStatusRequest.level:type_name -> ashlar.v1.Level
-	21, // 1: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
-	21, // 2: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
-	21, // 3: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
-	3,  // 4: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
-	4,  // 5: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
-	22, // 6: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
-	21, // 7: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
-	23, // 8: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
-	24, // 9: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
-	25, // 10: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
-	8,  // 11: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
-	8,  // 12: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
-	21, // 13: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
-	20, // 14: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
-	4,  // 15: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
-	20, // 16: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
-	19, // 17: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
-	21, // 18: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
-	17, // 19: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
-	17, // 20: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
-	18, // 21: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
-	18, // 22: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
-	18, // 23: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
-	18, // 24: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
-	0,  // 25: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
-	1,  // 26: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	21, // 1: ashlar.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	22, // 2: ashlar.v1.ClusterStatus.version:type_name -> ashlar.v1.Version
+	22, // 3: ashlar.v1.ClusterStatus.watermark:type_name -> ashlar.v1.Version
+	22, // 4: ashlar.v1.ClusterStatus.first_of_generation:type_name -> ashlar.v1.Version
+	3,  // 5: ashlar.v1.ClusterStatus.counters:type_name -> ashlar.v1.Counters
+	4,  // 6: ashlar.v1.ClusterStatus.members:type_name -> ashlar.v1.MetaMember
+	23, // 7: ashlar.v1.ClusterStatus.nodes:type_name -> ashlar.v1.BlockNode
+	22, // 8: ashlar.v1.ClusterStatus.last_backup_version:type_name -> ashlar.v1.Version
+	24, // 9: ashlar.v1.ClusterStatus.authority_change:type_name -> ashlar.v1.AuthorityChange
+	25, // 10: ashlar.v1.ClusterStatus.locks:type_name -> ashlar.v1.LockStatus
+	26, // 11: ashlar.v1.ClusterStatus.codes:type_name -> ashlar.v1.CodeUse
+	8,  // 12: ashlar.v1.ClusterSetAnswer.before:type_name -> ashlar.v1.RedundancySettings
+	8,  // 13: ashlar.v1.ClusterSetAnswer.after:type_name -> ashlar.v1.RedundancySettings
+	22, // 14: ashlar.v1.ClusterSetAnswer.version:type_name -> ashlar.v1.Version
+	20, // 15: ashlar.v1.MemberListRequest.level:type_name -> ashlar.v1.Level
+	4,  // 16: ashlar.v1.MemberListAnswer.members:type_name -> ashlar.v1.MetaMember
+	20, // 17: ashlar.v1.FindingsRequest.level:type_name -> ashlar.v1.Level
+	19, // 18: ashlar.v1.FindingsAnswer.findings:type_name -> ashlar.v1.Finding
+	22, // 19: ashlar.v1.FindingsAnswer.version:type_name -> ashlar.v1.Version
+	17, // 20: ashlar.v1.FindingsAnswer.survives:type_name -> ashlar.v1.Survival
+	17, // 21: ashlar.v1.FindingsAnswer.survives_now:type_name -> ashlar.v1.Survival
+	18, // 22: ashlar.v1.Survival.disk:type_name -> ashlar.v1.LossOutcome
+	18, // 23: ashlar.v1.Survival.machine:type_name -> ashlar.v1.LossOutcome
+	18, // 24: ashlar.v1.Survival.zone:type_name -> ashlar.v1.LossOutcome
+	18, // 25: ashlar.v1.Survival.machines:type_name -> ashlar.v1.LossOutcome
+	0,  // 26: ashlar.v1.LossOutcome.data:type_name -> ashlar.v1.LossOutcome.Data
+	1,  // 27: ashlar.v1.Finding.severity:type_name -> ashlar.v1.Finding.Severity
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_wire_cluster_proto_init() }

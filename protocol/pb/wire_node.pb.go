@@ -23,6 +23,58 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// EncryptionState says what protects a data folder at rest.
+type EncryptionState int32
+
+const (
+	EncryptionState_ENCRYPTION_STATE_PLAIN EncryptionState = 0
+	// The server encrypts all that it writes.
+	EncryptionState_ENCRYPTION_STATE_ENCRYPTED EncryptionState = 1
+	// The operator says that the disk is encrypted below the file system.
+	EncryptionState_ENCRYPTION_STATE_DECLARED EncryptionState = 2
+)
+
+// Enum value maps for EncryptionState.
+var (
+	EncryptionState_name = map[int32]string{
+		0: "ENCRYPTION_STATE_PLAIN",
+		1: "ENCRYPTION_STATE_ENCRYPTED",
+		2: "ENCRYPTION_STATE_DECLARED",
+	}
+	EncryptionState_value = map[string]int32{
+		"ENCRYPTION_STATE_PLAIN":     0,
+		"ENCRYPTION_STATE_ENCRYPTED": 1,
+		"ENCRYPTION_STATE_DECLARED":  2,
+	}
+)
+
+func (x EncryptionState) Enum() *EncryptionState {
+	p := new(EncryptionState)
+	*p = x
+	return p
+}
+
+func (x EncryptionState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (EncryptionState) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_node_proto_enumTypes[0].Descriptor()
+}
+
+func (EncryptionState) Type() protoreflect.EnumType {
+	return &file_wire_node_proto_enumTypes[0]
+}
+
+func (x EncryptionState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use EncryptionState.Descriptor instead.
+func (EncryptionState) EnumDescriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{0}
+}
+
 type NodeState int32
 
 const (
@@ -71,11 +123,11 @@ func (x NodeState) String() string {
 }
 
 func (NodeState) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_node_proto_enumTypes[0].Descriptor()
+	return file_wire_node_proto_enumTypes[1].Descriptor()
 }
 
 func (NodeState) Type() protoreflect.EnumType {
-	return &file_wire_node_proto_enumTypes[0]
+	return &file_wire_node_proto_enumTypes[1]
 }
 
 func (x NodeState) Number() protoreflect.EnumNumber {
@@ -84,7 +136,7 @@ func (x NodeState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeState.Descriptor instead.
 func (NodeState) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{0}
+	return file_wire_node_proto_rawDescGZIP(), []int{1}
 }
 
 type BlockNode struct {
@@ -120,7 +172,9 @@ type BlockNode struct {
 	// As in BlockserverStatus, by the last response to that leader.
 	MakesPieces bool `protobuf:"varint,100,opt,name=makes_pieces,json=makesPieces,proto3" json:"makes_pieces,omitempty"`
 	// The zone that the node has registered with, if that was refused (RegisterAnswer).
-	RefusedZone   *string `protobuf:"bytes,260,opt,name=refused_zone,json=refusedZone,proto3,oneof" json:"refused_zone,omitempty"`
+	RefusedZone *string `protobuf:"bytes,260,opt,name=refused_zone,json=refusedZone,proto3,oneof" json:"refused_zone,omitempty"`
+	// The recovery key is observed by the answering leader.
+	Encryption    *FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -288,6 +342,69 @@ func (x *BlockNode) GetRefusedZone() string {
 	return ""
 }
 
+func (x *BlockNode) GetEncryption() *FolderEncryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return nil
+}
+
+// FolderEncryption describes a data folder, or all those of a node. If it is absent, they are plain.
+type FolderEncryption struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Of a node: plain if any folder is, or else declared if any is.
+	State EncryptionState `protobuf:"varint,1,opt,name=state,proto3,enum=ashlar.v1.EncryptionState" json:"state,omitempty"`
+	// The name of the recovery key that opens the folder; empty if none does. Of a node: empty unless one
+	// key opens all its encrypted folders.
+	RecoveryKey   string `protobuf:"bytes,2,opt,name=recovery_key,json=recoveryKey,proto3" json:"recovery_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FolderEncryption) Reset() {
+	*x = FolderEncryption{}
+	mi := &file_wire_node_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FolderEncryption) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FolderEncryption) ProtoMessage() {}
+
+func (x *FolderEncryption) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FolderEncryption.ProtoReflect.Descriptor instead.
+func (*FolderEncryption) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *FolderEncryption) GetState() EncryptionState {
+	if x != nil {
+		return x.State
+	}
+	return EncryptionState_ENCRYPTION_STATE_PLAIN
+}
+
+func (x *FolderEncryption) GetRecoveryKey() string {
+	if x != nil {
+		return x.RecoveryKey
+	}
+	return ""
+}
+
 // Scrub tells how far a disk or a node has come with verifying its block files.
 type Scrub struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -315,7 +432,7 @@ type Scrub struct {
 
 func (x *Scrub) Reset() {
 	*x = Scrub{}
-	mi := &file_wire_node_proto_msgTypes[1]
+	mi := &file_wire_node_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -327,7 +444,7 @@ func (x *Scrub) String() string {
 func (*Scrub) ProtoMessage() {}
 
 func (x *Scrub) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[1]
+	mi := &file_wire_node_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -340,7 +457,7 @@ func (x *Scrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scrub.ProtoReflect.Descriptor instead.
 func (*Scrub) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{1}
+	return file_wire_node_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Scrub) GetOldestUnixMs() int64 {
@@ -426,7 +543,7 @@ type DiskInfo struct {
 
 func (x *DiskInfo) Reset() {
 	*x = DiskInfo{}
-	mi := &file_wire_node_proto_msgTypes[2]
+	mi := &file_wire_node_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -438,7 +555,7 @@ func (x *DiskInfo) String() string {
 func (*DiskInfo) ProtoMessage() {}
 
 func (x *DiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[2]
+	mi := &file_wire_node_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -451,7 +568,7 @@ func (x *DiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskInfo.ProtoReflect.Descriptor instead.
 func (*DiskInfo) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{2}
+	return file_wire_node_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *DiskInfo) GetDisk() []byte {
@@ -496,14 +613,16 @@ type RegisterRequest struct {
 	// Drawn once per start, so that a repeated request counts as one start.
 	Start []byte `protobuf:"bytes,6,opt,name=start,proto3" json:"start,omitempty"`
 	// The earliest version of a FirstLockRequest. Restored metadata may not know it.
-	FirstLock     *Version `protobuf:"bytes,50,opt,name=first_lock,json=firstLock,proto3" json:"first_lock,omitempty"`
+	FirstLock *Version `protobuf:"bytes,50,opt,name=first_lock,json=firstLock,proto3" json:"first_lock,omitempty"`
+	// Of all its folders, as in FolderEncryption. Ignored below feature level 4.
+	Encryption    EncryptionState `protobuf:"varint,310,opt,name=encryption,proto3,enum=ashlar.v1.EncryptionState" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_wire_node_proto_msgTypes[3]
+	mi := &file_wire_node_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -515,7 +634,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[3]
+	mi := &file_wire_node_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -528,7 +647,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{3}
+	return file_wire_node_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RegisterRequest) GetIdentity() []byte {
@@ -580,6 +699,13 @@ func (x *RegisterRequest) GetFirstLock() *Version {
 	return nil
 }
 
+func (x *RegisterRequest) GetEncryption() EncryptionState {
+	if x != nil {
+		return x.Encryption
+	}
+	return EncryptionState_ENCRYPTION_STATE_PLAIN
+}
+
 type RegisterAnswer struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Node        uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -594,14 +720,18 @@ type RegisterAnswer struct {
 	// A bucket has asked for an erasure code, so the node may have to stand in for others.
 	HasCodes bool `protobuf:"varint,120,opt,name=has_codes,json=hasCodes,proto3" json:"has_codes,omitempty"`
 	// The node stays in its former zone, because blocks would no longer survive the loss of a zone.
-	ZoneRefused   bool `protobuf:"varint,260,opt,name=zone_refused,json=zoneRefused,proto3" json:"zone_refused,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ZoneRefused bool `protobuf:"varint,260,opt,name=zone_refused,json=zoneRefused,proto3" json:"zone_refused,omitempty"`
+	// The public half of the recovery key; empty if the cluster has none.
+	RecoveryPublicKey []byte `protobuf:"bytes,310,opt,name=recovery_public_key,json=recoveryPublicKey,proto3" json:"recovery_public_key,omitempty"`
+	// As in ClusterStatus.
+	EncryptionRequired bool `protobuf:"varint,311,opt,name=encryption_required,json=encryptionRequired,proto3" json:"encryption_required,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *RegisterAnswer) Reset() {
 	*x = RegisterAnswer{}
-	mi := &file_wire_node_proto_msgTypes[4]
+	mi := &file_wire_node_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -613,7 +743,7 @@ func (x *RegisterAnswer) String() string {
 func (*RegisterAnswer) ProtoMessage() {}
 
 func (x *RegisterAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[4]
+	mi := &file_wire_node_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -626,7 +756,7 @@ func (x *RegisterAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterAnswer.ProtoReflect.Descriptor instead.
 func (*RegisterAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{4}
+	return file_wire_node_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RegisterAnswer) GetNode() uint32 {
@@ -685,6 +815,20 @@ func (x *RegisterAnswer) GetZoneRefused() bool {
 	return false
 }
 
+func (x *RegisterAnswer) GetRecoveryPublicKey() []byte {
+	if x != nil {
+		return x.RecoveryPublicKey
+	}
+	return nil
+}
+
+func (x *RegisterAnswer) GetEncryptionRequired() bool {
+	if x != nil {
+		return x.EncryptionRequired
+	}
+	return false
+}
+
 // NodeKeysRequest asks for the keys with which a blockserver checks passes and seals claims.
 type NodeKeysRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -697,7 +841,7 @@ type NodeKeysRequest struct {
 
 func (x *NodeKeysRequest) Reset() {
 	*x = NodeKeysRequest{}
-	mi := &file_wire_node_proto_msgTypes[5]
+	mi := &file_wire_node_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -709,7 +853,7 @@ func (x *NodeKeysRequest) String() string {
 func (*NodeKeysRequest) ProtoMessage() {}
 
 func (x *NodeKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[5]
+	mi := &file_wire_node_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -722,7 +866,7 @@ func (x *NodeKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeKeysRequest.ProtoReflect.Descriptor instead.
 func (*NodeKeysRequest) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{5}
+	return file_wire_node_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *NodeKeysRequest) GetNode() uint32 {
@@ -750,15 +894,17 @@ type NodeKeysAnswer struct {
 	ClaimKeys []byte `protobuf:"bytes,4,opt,name=claim_keys,json=claimKeys,proto3" json:"claim_keys,omitempty"`
 	// The ids of all revoked certificates, one after the other. Empty if the list has not changed
 	// since the revoked_mark in the request.
-	Revoked       []byte `protobuf:"bytes,5,opt,name=revoked,proto3" json:"revoked,omitempty"`
-	RevokedMark   uint64 `protobuf:"varint,6,opt,name=revoked_mark,json=revokedMark,proto3" json:"revoked_mark,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Revoked     []byte `protobuf:"bytes,5,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	RevokedMark uint64 `protobuf:"varint,6,opt,name=revoked_mark,json=revokedMark,proto3" json:"revoked_mark,omitempty"`
+	// As in RegisterAnswer.
+	RecoveryPublicKey []byte `protobuf:"bytes,310,opt,name=recovery_public_key,json=recoveryPublicKey,proto3" json:"recovery_public_key,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *NodeKeysAnswer) Reset() {
 	*x = NodeKeysAnswer{}
-	mi := &file_wire_node_proto_msgTypes[6]
+	mi := &file_wire_node_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -770,7 +916,7 @@ func (x *NodeKeysAnswer) String() string {
 func (*NodeKeysAnswer) ProtoMessage() {}
 
 func (x *NodeKeysAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[6]
+	mi := &file_wire_node_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -783,7 +929,7 @@ func (x *NodeKeysAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeKeysAnswer.ProtoReflect.Descriptor instead.
 func (*NodeKeysAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{6}
+	return file_wire_node_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NodeKeysAnswer) GetFirst() uint32 {
@@ -828,6 +974,13 @@ func (x *NodeKeysAnswer) GetRevokedMark() uint64 {
 	return 0
 }
 
+func (x *NodeKeysAnswer) GetRecoveryPublicKey() []byte {
+	if x != nil {
+		return x.RecoveryPublicKey
+	}
+	return nil
+}
+
 type NodeListRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Level Level                  `protobuf:"varint,1,opt,name=level,proto3,enum=ashlar.v1.Level" json:"level,omitempty"`
@@ -839,7 +992,7 @@ type NodeListRequest struct {
 
 func (x *NodeListRequest) Reset() {
 	*x = NodeListRequest{}
-	mi := &file_wire_node_proto_msgTypes[7]
+	mi := &file_wire_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -851,7 +1004,7 @@ func (x *NodeListRequest) String() string {
 func (*NodeListRequest) ProtoMessage() {}
 
 func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[7]
+	mi := &file_wire_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -864,7 +1017,7 @@ func (x *NodeListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListRequest.ProtoReflect.Descriptor instead.
 func (*NodeListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{7}
+	return file_wire_node_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *NodeListRequest) GetLevel() Level {
@@ -913,7 +1066,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -925,7 +1078,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -938,7 +1091,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{8}
+	return file_wire_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *NodeInfo) GetNode() *BlockNode {
@@ -1063,7 +1216,7 @@ type NodeListAnswer struct {
 
 func (x *NodeListAnswer) Reset() {
 	*x = NodeListAnswer{}
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1228,7 @@ func (x *NodeListAnswer) String() string {
 func (*NodeListAnswer) ProtoMessage() {}
 
 func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1241,7 @@ func (x *NodeListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListAnswer.ProtoReflect.Descriptor instead.
 func (*NodeListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{9}
+	return file_wire_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *NodeListAnswer) GetNodes() []*NodeInfo {
@@ -1117,7 +1270,7 @@ type NodeStopRequest struct {
 
 func (x *NodeStopRequest) Reset() {
 	*x = NodeStopRequest{}
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1129,7 +1282,7 @@ func (x *NodeStopRequest) String() string {
 func (*NodeStopRequest) ProtoMessage() {}
 
 func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1142,7 +1295,7 @@ func (x *NodeStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopRequest.ProtoReflect.Descriptor instead.
 func (*NodeStopRequest) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{10}
+	return file_wire_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NodeStopRequest) GetNode() uint32 {
@@ -1175,7 +1328,7 @@ type NodeStopAnswer struct {
 
 func (x *NodeStopAnswer) Reset() {
 	*x = NodeStopAnswer{}
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1187,7 +1340,7 @@ func (x *NodeStopAnswer) String() string {
 func (*NodeStopAnswer) ProtoMessage() {}
 
 func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1200,7 +1353,7 @@ func (x *NodeStopAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStopAnswer.ProtoReflect.Descriptor instead.
 func (*NodeStopAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{11}
+	return file_wire_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NodeStopAnswer) GetMayStop() bool {
@@ -1251,7 +1404,7 @@ type NodeSetRequest struct {
 
 func (x *NodeSetRequest) Reset() {
 	*x = NodeSetRequest{}
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1263,7 +1416,7 @@ func (x *NodeSetRequest) String() string {
 func (*NodeSetRequest) ProtoMessage() {}
 
 func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1276,7 +1429,7 @@ func (x *NodeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetRequest.ProtoReflect.Descriptor instead.
 func (*NodeSetRequest) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{12}
+	return file_wire_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *NodeSetRequest) GetNode() uint32 {
@@ -1309,7 +1462,7 @@ type NodeSetAnswer struct {
 
 func (x *NodeSetAnswer) Reset() {
 	*x = NodeSetAnswer{}
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1321,7 +1474,7 @@ func (x *NodeSetAnswer) String() string {
 func (*NodeSetAnswer) ProtoMessage() {}
 
 func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1334,7 +1487,7 @@ func (x *NodeSetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSetAnswer.ProtoReflect.Descriptor instead.
 func (*NodeSetAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{13}
+	return file_wire_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *NodeSetAnswer) GetVersion() *Version {
@@ -1354,7 +1507,7 @@ type NodeRemoveRequest struct {
 
 func (x *NodeRemoveRequest) Reset() {
 	*x = NodeRemoveRequest{}
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1366,7 +1519,7 @@ func (x *NodeRemoveRequest) String() string {
 func (*NodeRemoveRequest) ProtoMessage() {}
 
 func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1379,7 +1532,7 @@ func (x *NodeRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveRequest.ProtoReflect.Descriptor instead.
 func (*NodeRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{14}
+	return file_wire_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *NodeRemoveRequest) GetNode() uint32 {
@@ -1405,7 +1558,7 @@ type NodeRemoveAnswer struct {
 
 func (x *NodeRemoveAnswer) Reset() {
 	*x = NodeRemoveAnswer{}
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1417,7 +1570,7 @@ func (x *NodeRemoveAnswer) String() string {
 func (*NodeRemoveAnswer) ProtoMessage() {}
 
 func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1430,7 +1583,7 @@ func (x *NodeRemoveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemoveAnswer.ProtoReflect.Descriptor instead.
 func (*NodeRemoveAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{15}
+	return file_wire_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *NodeRemoveAnswer) GetVersion() *Version {
@@ -1445,7 +1598,7 @@ var File_wire_node_proto protoreflect.FileDescriptor
 const file_wire_node_proto_rawDesc = "" +
 	"\n" +
 	"\x0fwire_node.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\"\xfd\x04\n" +
+	"wire.proto\"\xbb\x05\n" +
 	"\tBlockNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -1469,8 +1622,14 @@ const file_wire_node_proto_rawDesc = "" +
 	"why_silent\x18\x10 \x01(\tR\twhySilent\x12!\n" +
 	"\fshared_disks\x18\x11 \x01(\rR\vsharedDisks\x12!\n" +
 	"\fmakes_pieces\x18d \x01(\bR\vmakesPieces\x12'\n" +
-	"\frefused_zone\x18\x84\x02 \x01(\tH\x00R\vrefusedZone\x88\x01\x01B\x0f\n" +
-	"\r_refused_zone\"\xa8\x02\n" +
+	"\frefused_zone\x18\x84\x02 \x01(\tH\x00R\vrefusedZone\x88\x01\x01\x12<\n" +
+	"\n" +
+	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
+	"encryptionB\x0f\n" +
+	"\r_refused_zone\"g\n" +
+	"\x10FolderEncryption\x120\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x1a.ashlar.v1.EncryptionStateR\x05state\x12!\n" +
+	"\frecovery_key\x18\x02 \x01(\tR\vrecoveryKey\"\xa8\x02\n" +
 	"\x05Scrub\x12$\n" +
 	"\x0eoldest_unix_ms\x18\x01 \x01(\x03R\foldestUnixMs\x12%\n" +
 	"\x0ewithin_seconds\x18\x02 \x01(\x04R\rwithinSeconds\x12\x16\n" +
@@ -1488,7 +1647,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x04acks\x18\x02 \x01(\x04R\x04acks\x12%\n" +
 	"\x0ecapacity_bytes\x18\x03 \x01(\x04R\rcapacityBytes\x12\x1d\n" +
 	"\n" +
-	"used_bytes\x18\x04 \x01(\x04R\tusedBytes\"\x86\x02\n" +
+	"used_bytes\x18\x04 \x01(\x04R\tusedBytes\"\xc3\x02\n" +
 	"\x0fRegisterRequest\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\fR\bidentity\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -1497,7 +1656,10 @@ const file_wire_node_proto_rawDesc = "" +
 	"\fhighest_seen\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\vhighestSeen\x12\x14\n" +
 	"\x05start\x18\x06 \x01(\fR\x05start\x121\n" +
 	"\n" +
-	"first_lock\x182 \x01(\v2\x12.ashlar.v1.VersionR\tfirstLock\"\x97\x02\n" +
+	"first_lock\x182 \x01(\v2\x12.ashlar.v1.VersionR\tfirstLock\x12;\n" +
+	"\n" +
+	"encryption\x18\xb6\x02 \x01(\x0e2\x1a.ashlar.v1.EncryptionStateR\n" +
+	"encryption\"\xfa\x02\n" +
 	"\x0eRegisterAnswer\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
@@ -1506,10 +1668,12 @@ const file_wire_node_proto_rawDesc = "" +
 	"\aversion\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12#\n" +
 	"\rinventory_due\x18\x06 \x01(\bR\finventoryDue\x12\x1b\n" +
 	"\thas_codes\x18x \x01(\bR\bhasCodes\x12\"\n" +
-	"\fzone_refused\x18\x84\x02 \x01(\bR\vzoneRefused\"H\n" +
+	"\fzone_refused\x18\x84\x02 \x01(\bR\vzoneRefused\x12/\n" +
+	"\x13recovery_public_key\x18\xb6\x02 \x01(\fR\x11recoveryPublicKey\x120\n" +
+	"\x13encryption_required\x18\xb7\x02 \x01(\bR\x12encryptionRequired\"H\n" +
 	"\x0fNodeKeysRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12!\n" +
-	"\frevoked_mark\x18\x02 \x01(\x04R\vrevokedMark\"\xb9\x01\n" +
+	"\frevoked_mark\x18\x02 \x01(\x04R\vrevokedMark\"\xea\x01\n" +
 	"\x0eNodeKeysAnswer\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x18\n" +
 	"\apresent\x18\x02 \x01(\rR\apresent\x12\x1b\n" +
@@ -1517,7 +1681,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\n" +
 	"claim_keys\x18\x04 \x01(\fR\tclaimKeys\x12\x18\n" +
 	"\arevoked\x18\x05 \x01(\fR\arevoked\x12!\n" +
-	"\frevoked_mark\x18\x06 \x01(\x04R\vrevokedMark\"S\n" +
+	"\frevoked_mark\x18\x06 \x01(\x04R\vrevokedMark\x12/\n" +
+	"\x13recovery_public_key\x18\xb6\x02 \x01(\fR\x11recoveryPublicKey\"S\n" +
 	"\x0fNodeListRequest\x12&\n" +
 	"\x05level\x18\x01 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\bR\aremoved\"\xa8\x04\n" +
@@ -1565,7 +1730,11 @@ const file_wire_node_proto_rawDesc = "" +
 	"\vaccept_loss\x18\x02 \x01(\bR\n" +
 	"acceptLoss\"@\n" +
 	"\x10NodeRemoveAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion*\xc8\x01\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion*l\n" +
+	"\x0fEncryptionState\x12\x1a\n" +
+	"\x16ENCRYPTION_STATE_PLAIN\x10\x00\x12\x1e\n" +
+	"\x1aENCRYPTION_STATE_ENCRYPTED\x10\x01\x12\x1d\n" +
+	"\x19ENCRYPTION_STATE_DECLARED\x10\x02*\xc8\x01\n" +
 	"\tNodeState\x12\x16\n" +
 	"\x12NODE_STATE_UNKNOWN\x10\x00\x12\x16\n" +
 	"\x12NODE_STATE_JOINING\x10\x01\x12\x11\n" +
@@ -1588,49 +1757,54 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 	return file_wire_node_proto_rawDescData
 }
 
-var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_wire_node_proto_goTypes = []any{
-	(NodeState)(0),            // 0: ashlar.v1.NodeState
-	(*BlockNode)(nil),         // 1: ashlar.v1.BlockNode
-	(*Scrub)(nil),             // 2: ashlar.v1.Scrub
-	(*DiskInfo)(nil),          // 3: ashlar.v1.DiskInfo
-	(*RegisterRequest)(nil),   // 4: ashlar.v1.RegisterRequest
-	(*RegisterAnswer)(nil),    // 5: ashlar.v1.RegisterAnswer
-	(*NodeKeysRequest)(nil),   // 6: ashlar.v1.NodeKeysRequest
-	(*NodeKeysAnswer)(nil),    // 7: ashlar.v1.NodeKeysAnswer
-	(*NodeListRequest)(nil),   // 8: ashlar.v1.NodeListRequest
-	(*NodeInfo)(nil),          // 9: ashlar.v1.NodeInfo
-	(*NodeListAnswer)(nil),    // 10: ashlar.v1.NodeListAnswer
-	(*NodeStopRequest)(nil),   // 11: ashlar.v1.NodeStopRequest
-	(*NodeStopAnswer)(nil),    // 12: ashlar.v1.NodeStopAnswer
-	(*NodeSetRequest)(nil),    // 13: ashlar.v1.NodeSetRequest
-	(*NodeSetAnswer)(nil),     // 14: ashlar.v1.NodeSetAnswer
-	(*NodeRemoveRequest)(nil), // 15: ashlar.v1.NodeRemoveRequest
-	(*NodeRemoveAnswer)(nil),  // 16: ashlar.v1.NodeRemoveAnswer
-	(*Version)(nil),           // 17: ashlar.v1.Version
-	(Level)(0),                // 18: ashlar.v1.Level
+	(EncryptionState)(0),      // 0: ashlar.v1.EncryptionState
+	(NodeState)(0),            // 1: ashlar.v1.NodeState
+	(*BlockNode)(nil),         // 2: ashlar.v1.BlockNode
+	(*FolderEncryption)(nil),  // 3: ashlar.v1.FolderEncryption
+	(*Scrub)(nil),             // 4: ashlar.v1.Scrub
+	(*DiskInfo)(nil),          // 5: ashlar.v1.DiskInfo
+	(*RegisterRequest)(nil),   // 6: ashlar.v1.RegisterRequest
+	(*RegisterAnswer)(nil),    // 7: ashlar.v1.RegisterAnswer
+	(*NodeKeysRequest)(nil),   // 8: ashlar.v1.NodeKeysRequest
+	(*NodeKeysAnswer)(nil),    // 9: ashlar.v1.NodeKeysAnswer
+	(*NodeListRequest)(nil),   // 10: ashlar.v1.NodeListRequest
+	(*NodeInfo)(nil),          // 11: ashlar.v1.NodeInfo
+	(*NodeListAnswer)(nil),    // 12: ashlar.v1.NodeListAnswer
+	(*NodeStopRequest)(nil),   // 13: ashlar.v1.NodeStopRequest
+	(*NodeStopAnswer)(nil),    // 14: ashlar.v1.NodeStopAnswer
+	(*NodeSetRequest)(nil),    // 15: ashlar.v1.NodeSetRequest
+	(*NodeSetAnswer)(nil),     // 16: ashlar.v1.NodeSetAnswer
+	(*NodeRemoveRequest)(nil), // 17: ashlar.v1.NodeRemoveRequest
+	(*NodeRemoveAnswer)(nil),  // 18: ashlar.v1.NodeRemoveAnswer
+	(*Version)(nil),           // 19: ashlar.v1.Version
+	(Level)(0),                // 20: ashlar.v1.Level
 }
 var file_wire_node_proto_depIdxs = []int32{
-	0,  // 0: ashlar.v1.BlockNode.state:type_name -> ashlar.v1.NodeState
-	2,  // 1: ashlar.v1.BlockNode.scrub:type_name -> ashlar.v1.Scrub
-	3,  // 2: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
-	17, // 3: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
-	17, // 4: ashlar.v1.RegisterRequest.first_lock:type_name -> ashlar.v1.Version
-	17, // 5: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
-	18, // 6: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
-	1,  // 7: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
-	9,  // 8: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
-	17, // 9: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
-	17, // 10: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
-	0,  // 11: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
-	17, // 12: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
-	17, // 13: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	1,  // 0: ashlar.v1.BlockNode.state:type_name -> ashlar.v1.NodeState
+	4,  // 1: ashlar.v1.BlockNode.scrub:type_name -> ashlar.v1.Scrub
+	3,  // 2: ashlar.v1.BlockNode.encryption:type_name -> ashlar.v1.FolderEncryption
+	0,  // 3: ashlar.v1.FolderEncryption.state:type_name -> ashlar.v1.EncryptionState
+	5,  // 4: ashlar.v1.RegisterRequest.disks:type_name -> ashlar.v1.DiskInfo
+	19, // 5: ashlar.v1.RegisterRequest.highest_seen:type_name -> ashlar.v1.Version
+	19, // 6: ashlar.v1.RegisterRequest.first_lock:type_name -> ashlar.v1.Version
+	0,  // 7: ashlar.v1.RegisterRequest.encryption:type_name -> ashlar.v1.EncryptionState
+	19, // 8: ashlar.v1.RegisterAnswer.version:type_name -> ashlar.v1.Version
+	20, // 9: ashlar.v1.NodeListRequest.level:type_name -> ashlar.v1.Level
+	2,  // 10: ashlar.v1.NodeInfo.node:type_name -> ashlar.v1.BlockNode
+	11, // 11: ashlar.v1.NodeListAnswer.nodes:type_name -> ashlar.v1.NodeInfo
+	19, // 12: ashlar.v1.NodeListAnswer.version:type_name -> ashlar.v1.Version
+	19, // 13: ashlar.v1.NodeStopAnswer.version:type_name -> ashlar.v1.Version
+	1,  // 14: ashlar.v1.NodeSetRequest.state:type_name -> ashlar.v1.NodeState
+	19, // 15: ashlar.v1.NodeSetAnswer.version:type_name -> ashlar.v1.Version
+	19, // 16: ashlar.v1.NodeRemoveAnswer.version:type_name -> ashlar.v1.Version
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -1645,8 +1819,8 @@ func file_wire_node_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   16,
+			NumEnums:      2,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

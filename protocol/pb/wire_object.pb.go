@@ -617,9 +617,11 @@ type LookupRequest struct {
 	Markers bool `protobuf:"varint,11,opt,name=markers,proto3" json:"markers,omitempty"`
 	// From feature level 3 on: the object that was current at this log version. It must be that of a
 	// snapshot, or not before the bucket's horizon. It does not go with version_id.
-	At            *Version `protobuf:"bytes,80,opt,name=at,proto3" json:"at,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	At *Version `protobuf:"bytes,80,opt,name=at,proto3" json:"at,omitempty"`
+	// The caller never takes the bytes of an object with protocol.EncryptedKey for its content. Others are refused such objects.
+	KnowsEncrypted bool `protobuf:"varint,330,opt,name=knows_encrypted,json=knowsEncrypted,proto3" json:"knows_encrypted,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *LookupRequest) Reset() {
@@ -734,6 +736,13 @@ func (x *LookupRequest) GetAt() *Version {
 		return x.At
 	}
 	return nil
+}
+
+func (x *LookupRequest) GetKnowsEncrypted() bool {
+	if x != nil {
+		return x.KnowsEncrypted
+	}
+	return false
 }
 
 type ObjectInfo struct {
@@ -2179,7 +2188,7 @@ const file_wire_object_proto_rawDesc = "" +
 	"\x04hold\x18\x01 \x01(\fR\x04hold\":\n" +
 	"\n" +
 	"HoldAnswer\x12,\n" +
-	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x89\x03\n" +
+	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xb3\x03\n" +
 	"\rLookupRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -2196,7 +2205,8 @@ const file_wire_object_proto_rawDesc = "" +
 	"version_id\x18\n" +
 	" \x01(\tR\tversionId\x12\x18\n" +
 	"\amarkers\x18\v \x01(\bR\amarkers\x12\"\n" +
-	"\x02at\x18P \x01(\v2\x12.ashlar.v1.VersionR\x02at\"\xae\x06\n" +
+	"\x02at\x18P \x01(\v2\x12.ashlar.v1.VersionR\x02at\x12(\n" +
+	"\x0fknows_encrypted\x18\xca\x02 \x01(\bR\x0eknowsEncrypted\"\xae\x06\n" +
 	"\n" +
 	"ObjectInfo\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +

@@ -180,6 +180,7 @@ type Command struct {
 	//	*Command_PutStandbyKey
 	//	*Command_NoteKeyExport
 	//	*Command_SetRedundancy
+	//	*Command_RequireEncryption
 	//	*Command_AddStripes
 	//	*Command_PlacePieces
 	//	*Command_SealStripes
@@ -1062,6 +1063,15 @@ func (x *Command) GetSetRedundancy() *SetRedundancy {
 	return nil
 }
 
+func (x *Command) GetRequireEncryption() *RequireEncryption {
+	if x != nil {
+		if x, ok := x.Body.(*Command_RequireEncryption); ok {
+			return x.RequireEncryption
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAddStripes() *AddStripes {
 	if x != nil {
 		if x, ok := x.Body.(*Command_AddStripes); ok {
@@ -1493,6 +1503,10 @@ type Command_SetRedundancy struct {
 	SetRedundancy *SetRedundancy `protobuf:"bytes,110,opt,name=set_redundancy,json=setRedundancy,proto3,oneof"`
 }
 
+type Command_RequireEncryption struct {
+	RequireEncryption *RequireEncryption `protobuf:"bytes,320,opt,name=require_encryption,json=requireEncryption,proto3,oneof"` // from feature level 4 on
+}
+
 type Command_AddStripes struct {
 	AddStripes *AddStripes `protobuf:"bytes,300,opt,name=add_stripes,json=addStripes,proto3,oneof"`
 }
@@ -1690,6 +1704,8 @@ func (*Command_PutStandbyKey) isCommand_Body() {}
 func (*Command_NoteKeyExport) isCommand_Body() {}
 
 func (*Command_SetRedundancy) isCommand_Body() {}
+
+func (*Command_RequireEncryption) isCommand_Body() {}
 
 func (*Command_AddStripes) isCommand_Body() {}
 
@@ -2194,9 +2210,11 @@ type Cluster struct {
 	// The last version at which a piece of any stripe got a node.
 	PiecePlaced *pb.Version `protobuf:"bytes,101,opt,name=piece_placed,json=piecePlaced,proto3" json:"piece_placed,omitempty"`
 	// From feature level 4 on: the rows of StandbyKey.
-	StandbyKeys   uint32 `protobuf:"varint,200,opt,name=standby_keys,json=standbyKeys,proto3" json:"standby_keys,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	StandbyKeys uint32 `protobuf:"varint,200,opt,name=standby_keys,json=standbyKeys,proto3" json:"standby_keys,omitempty"`
+	// From feature level 4 on: no member has a plain folder, and none is admitted.
+	EncryptionRequired bool `protobuf:"varint,310,opt,name=encryption_required,json=encryptionRequired,proto3" json:"encryption_required,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -2649,6 +2667,13 @@ func (x *Cluster) GetStandbyKeys() uint32 {
 	return 0
 }
 
+func (x *Cluster) GetEncryptionRequired() bool {
+	if x != nil {
+		return x.EncryptionRequired
+	}
+	return false
+}
+
 var File_record_proto protoreflect.FileDescriptor
 
 const file_record_proto_rawDesc = "" +
@@ -2656,7 +2681,7 @@ const file_record_proto_rawDesc = "" +
 	"\frecord.proto\x12\x10ashlar.record.v1\x1a\x13record_backup.proto\x1a\x12record_block.proto\x1a\x13record_bucket.proto\x1a\x11record_cert.proto\x1a\x14record_cluster.proto\x1a\x11record_feed.proto\x1a\x10record_key.proto\x1a\x13record_layout.proto\x1a\x16record_lifecycle.proto\x1a\x11record_lock.proto\x1a\x11record_node.proto\x1a\x13record_object.proto\x1a\x13record_prefix.proto\x1a\x12record_quota.proto\x1a\x14record_session.proto\x1a\x15record_snapshot.proto\x1a\x13record_stripe.proto\x1a\x12record_trash.proto\x1a\x13record_upload.proto\x1a\x14record_webhook.proto\x1a\n" +
 	"wire.proto\x1a\x15wire_attributes.proto\x1a\x10wire_block.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_cert.proto\x1a\x12wire_cluster.proto\x1a\x0fwire_feed.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_object.proto\x1a\x11wire_prefix.proto\x1a\x13wire_snapshot.proto\x1a\x11wire_stripe.proto\x1a\x10wire_trash.proto\x1a\x11wire_upload.proto\x1a\x12wire_webhook.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\x863\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xdd3\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -2766,7 +2791,8 @@ const file_record_proto_rawDesc = "" +
 	"import_key\x18\x82\x01 \x01(\v2\x1b.ashlar.record.v1.ImportKeyH\x00R\timportKey\x12J\n" +
 	"\x0fput_standby_key\x18\x90\x03 \x01(\v2\x1f.ashlar.record.v1.PutStandbyKeyH\x00R\rputStandbyKey\x12J\n" +
 	"\x0fnote_key_export\x18\x91\x03 \x01(\v2\x1f.ashlar.record.v1.NoteKeyExportH\x00R\rnoteKeyExport\x12H\n" +
-	"\x0eset_redundancy\x18n \x01(\v2\x1f.ashlar.record.v1.SetRedundancyH\x00R\rsetRedundancy\x12@\n" +
+	"\x0eset_redundancy\x18n \x01(\v2\x1f.ashlar.record.v1.SetRedundancyH\x00R\rsetRedundancy\x12U\n" +
+	"\x12require_encryption\x18\xc0\x02 \x01(\v2#.ashlar.record.v1.RequireEncryptionH\x00R\x11requireEncryption\x12@\n" +
 	"\vadd_stripes\x18\xac\x02 \x01(\v2\x1c.ashlar.record.v1.AddStripesH\x00R\n" +
 	"addStripes\x12C\n" +
 	"\fplace_pieces\x18\xad\x02 \x01(\v2\x1d.ashlar.record.v1.PlacePiecesH\x00R\vplacePieces\x12B\n" +
@@ -2806,7 +2832,7 @@ const file_record_proto_rawDesc = "" +
 	"\x04body\"B\n" +
 	"\fEffectResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x18\n" +
-	"\aignored\x18\x02 \x01(\rR\aignored\"\xc6\x13\n" +
+	"\aignored\x18\x02 \x01(\rR\aignored\"\xf8\x13\n" +
 	"\aCluster\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1e\n" +
 	"\n" +
@@ -2878,7 +2904,8 @@ const file_record_proto_rawDesc = "" +
 	"\x05codes\x18d \x03(\v2\x12.ashlar.v1.CodeUseR\x05codes\x12)\n" +
 	"\x10block_sizes_used\x18\x8c\x01 \x01(\bR\x0eblockSizesUsed\x125\n" +
 	"\fpiece_placed\x18e \x01(\v2\x12.ashlar.v1.VersionR\vpiecePlaced\x12\"\n" +
-	"\fstandby_keys\x18\xc8\x01 \x01(\rR\vstandbyKeysB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\fstandby_keys\x18\xc8\x01 \x01(\rR\vstandbyKeys\x120\n" +
+	"\x13encryption_required\x18\xb6\x02 \x01(\bR\x12encryptionRequiredB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_proto_rawDescOnce sync.Once
@@ -2984,33 +3011,34 @@ var file_record_proto_goTypes = []any{
 	(*PutStandbyKey)(nil),               // 87: ashlar.record.v1.PutStandbyKey
 	(*NoteKeyExport)(nil),               // 88: ashlar.record.v1.NoteKeyExport
 	(*SetRedundancy)(nil),               // 89: ashlar.record.v1.SetRedundancy
-	(*AddStripes)(nil),                  // 90: ashlar.record.v1.AddStripes
-	(*PlacePieces)(nil),                 // 91: ashlar.record.v1.PlacePieces
-	(*StripeList)(nil),                  // 92: ashlar.record.v1.StripeList
-	(*LeaveOver)(nil),                   // 93: ashlar.record.v1.LeaveOver
-	(*ConvertStep)(nil),                 // 94: ashlar.record.v1.ConvertStep
-	(*AccessCheck)(nil),                 // 95: ashlar.record.v1.AccessCheck
-	(*pb.CommitAnswer)(nil),             // 96: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 97: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 98: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 99: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 100: ashlar.v1.ClaimsAnswer
-	(*UnreferenceResult)(nil),           // 101: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 102: ashlar.record.v1.DigestResult
-	(*pb.UndeleteAnswer)(nil),           // 103: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 104: ashlar.v1.BucketChangeAnswer
-	(*EmptyTrashResult)(nil),            // 105: ashlar.record.v1.EmptyTrashResult
-	(*pb.SnapshotAnswer)(nil),           // 106: ashlar.v1.SnapshotAnswer
-	(*ScheduleResult)(nil),              // 107: ashlar.record.v1.ScheduleResult
-	(*ExpireResult)(nil),                // 108: ashlar.record.v1.ExpireResult
-	(*PrefixStepResult)(nil),            // 109: ashlar.record.v1.PrefixStepResult
-	(*Settings)(nil),                    // 110: ashlar.record.v1.Settings
-	(*pb.Counters)(nil),                 // 111: ashlar.v1.Counters
-	(*Suspect)(nil),                     // 112: ashlar.record.v1.Suspect
-	(*Past)(nil),                        // 113: ashlar.record.v1.Past
-	(*BackupPin)(nil),                   // 114: ashlar.record.v1.BackupPin
-	(*Locks)(nil),                       // 115: ashlar.record.v1.Locks
-	(*pb.CodeUse)(nil),                  // 116: ashlar.v1.CodeUse
+	(*RequireEncryption)(nil),           // 90: ashlar.record.v1.RequireEncryption
+	(*AddStripes)(nil),                  // 91: ashlar.record.v1.AddStripes
+	(*PlacePieces)(nil),                 // 92: ashlar.record.v1.PlacePieces
+	(*StripeList)(nil),                  // 93: ashlar.record.v1.StripeList
+	(*LeaveOver)(nil),                   // 94: ashlar.record.v1.LeaveOver
+	(*ConvertStep)(nil),                 // 95: ashlar.record.v1.ConvertStep
+	(*AccessCheck)(nil),                 // 96: ashlar.record.v1.AccessCheck
+	(*pb.CommitAnswer)(nil),             // 97: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 98: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 99: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 100: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 101: ashlar.v1.ClaimsAnswer
+	(*UnreferenceResult)(nil),           // 102: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 103: ashlar.record.v1.DigestResult
+	(*pb.UndeleteAnswer)(nil),           // 104: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 105: ashlar.v1.BucketChangeAnswer
+	(*EmptyTrashResult)(nil),            // 106: ashlar.record.v1.EmptyTrashResult
+	(*pb.SnapshotAnswer)(nil),           // 107: ashlar.v1.SnapshotAnswer
+	(*ScheduleResult)(nil),              // 108: ashlar.record.v1.ScheduleResult
+	(*ExpireResult)(nil),                // 109: ashlar.record.v1.ExpireResult
+	(*PrefixStepResult)(nil),            // 110: ashlar.record.v1.PrefixStepResult
+	(*Settings)(nil),                    // 111: ashlar.record.v1.Settings
+	(*pb.Counters)(nil),                 // 112: ashlar.v1.Counters
+	(*Suspect)(nil),                     // 113: ashlar.record.v1.Suspect
+	(*Past)(nil),                        // 114: ashlar.record.v1.Past
+	(*BackupPin)(nil),                   // 115: ashlar.record.v1.BackupPin
+	(*Locks)(nil),                       // 116: ashlar.record.v1.Locks
+	(*pb.CodeUse)(nil),                  // 117: ashlar.v1.CodeUse
 }
 var file_record_proto_depIdxs = []int32{
 	1,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
@@ -3100,57 +3128,58 @@ var file_record_proto_depIdxs = []int32{
 	87,  // 84: ashlar.record.v1.Command.put_standby_key:type_name -> ashlar.record.v1.PutStandbyKey
 	88,  // 85: ashlar.record.v1.Command.note_key_export:type_name -> ashlar.record.v1.NoteKeyExport
 	89,  // 86: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
-	90,  // 87: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
-	91,  // 88: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
-	92,  // 89: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
-	92,  // 90: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
-	92,  // 91: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
-	93,  // 92: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
-	94,  // 93: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
-	95,  // 94: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	5,   // 95: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	96,  // 96: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	97,  // 97: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	98,  // 98: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	99,  // 99: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	100, // 100: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	101, // 101: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	102, // 102: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	3,   // 103: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	103, // 104: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	104, // 105: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	105, // 106: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	106, // 107: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	107, // 108: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	108, // 109: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	109, // 110: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	5,   // 111: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	5,   // 112: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	110, // 113: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	5,   // 114: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	111, // 115: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	5,   // 116: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	112, // 117: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	110, // 118: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	5,   // 119: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	5,   // 120: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	5,   // 121: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	5,   // 122: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	113, // 123: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	5,   // 124: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	114, // 125: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	5,   // 126: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	110, // 127: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	5,   // 128: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	5,   // 129: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	115, // 130: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	116, // 131: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	5,   // 132: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
-	133, // [133:133] is the sub-list for method output_type
-	133, // [133:133] is the sub-list for method input_type
-	133, // [133:133] is the sub-list for extension type_name
-	133, // [133:133] is the sub-list for extension extendee
-	0,   // [0:133] is the sub-list for field type_name
+	90,  // 87: ashlar.record.v1.Command.require_encryption:type_name -> ashlar.record.v1.RequireEncryption
+	91,  // 88: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
+	92,  // 89: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
+	93,  // 90: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
+	93,  // 91: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
+	93,  // 92: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
+	94,  // 93: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
+	95,  // 94: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
+	96,  // 95: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	5,   // 96: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	97,  // 97: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	98,  // 98: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	99,  // 99: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	100, // 100: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	101, // 101: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	102, // 102: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	103, // 103: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	3,   // 104: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	104, // 105: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	105, // 106: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	106, // 107: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	107, // 108: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	108, // 109: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	109, // 110: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	110, // 111: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	5,   // 112: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	5,   // 113: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	111, // 114: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	5,   // 115: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	112, // 116: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	5,   // 117: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	113, // 118: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	111, // 119: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	5,   // 120: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	5,   // 121: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	5,   // 122: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	5,   // 123: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	114, // 124: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	5,   // 125: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	115, // 126: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	5,   // 127: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	111, // 128: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	5,   // 129: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	5,   // 130: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	116, // 131: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	117, // 132: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	5,   // 133: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	134, // [134:134] is the sub-list for method output_type
+	134, // [134:134] is the sub-list for method input_type
+	134, // [134:134] is the sub-list for extension type_name
+	134, // [134:134] is the sub-list for extension extendee
+	0,   // [0:134] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -3264,6 +3293,7 @@ func file_record_proto_init() {
 		(*Command_PutStandbyKey)(nil),
 		(*Command_NoteKeyExport)(nil),
 		(*Command_SetRedundancy)(nil),
+		(*Command_RequireEncryption)(nil),
 		(*Command_AddStripes)(nil),
 		(*Command_PlacePieces)(nil),
 		(*Command_SealStripes)(nil),

@@ -457,10 +457,12 @@ type Secrets struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The files ashlar-authority.pem and ashlar-secrets.key in the folder of a metaserver. A
 	// cluster has one of them, or both.
-	Authority     []byte `protobuf:"bytes,1,opt,name=authority,proto3" json:"authority,omitempty"`
-	SecretsKey    []byte `protobuf:"bytes,2,opt,name=secrets_key,json=secretsKey,proto3" json:"secrets_key,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Authority  []byte `protobuf:"bytes,1,opt,name=authority,proto3" json:"authority,omitempty"`
+	SecretsKey []byte `protobuf:"bytes,2,opt,name=secrets_key,json=secretsKey,proto3" json:"secrets_key,omitempty"`
+	// As in Cluster, so that a restore knows it before it writes a secret.
+	EncryptionRequired bool `protobuf:"varint,310,opt,name=encryption_required,json=encryptionRequired,proto3" json:"encryption_required,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Secrets) Reset() {
@@ -507,6 +509,13 @@ func (x *Secrets) GetSecretsKey() []byte {
 	return nil
 }
 
+func (x *Secrets) GetEncryptionRequired() bool {
+	if x != nil {
+		return x.EncryptionRequired
+	}
+	return false
+}
+
 var File_record_backup_proto protoreflect.FileDescriptor
 
 const file_record_backup_proto_rawDesc = "" +
@@ -539,11 +548,12 @@ const file_record_backup_proto_rawDesc = "" +
 	"\vRecoveryKey\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x01 \x01(\fR\tpublicKey\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"H\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"z\n" +
 	"\aSecrets\x12\x1c\n" +
 	"\tauthority\x18\x01 \x01(\fR\tauthority\x12\x1f\n" +
 	"\vsecrets_key\x18\x02 \x01(\fR\n" +
-	"secretsKeyB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"secretsKey\x120\n" +
+	"\x13encryption_required\x18\xb6\x02 \x01(\bR\x12encryptionRequiredB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_backup_proto_rawDescOnce sync.Once

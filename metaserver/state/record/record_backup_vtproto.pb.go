@@ -510,6 +510,18 @@ func (m *Secrets) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.EncryptionRequired {
+		i--
+		if m.EncryptionRequired {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x13
+		i--
+		dAtA[i] = 0xb0
+	}
 	if len(m.SecretsKey) > 0 {
 		i -= len(m.SecretsKey)
 		copy(dAtA[i:], m.SecretsKey)
@@ -709,6 +721,9 @@ func (m *Secrets) SizeVT() (n int) {
 	l = len(m.SecretsKey)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.EncryptionRequired {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1685,6 +1700,26 @@ func (m *Secrets) UnmarshalVT(dAtA []byte) error {
 				m.SecretsKey = []byte{}
 			}
 			iNdEx = postIndex
+		case 310:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EncryptionRequired", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.EncryptionRequired = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

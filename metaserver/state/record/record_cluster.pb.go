@@ -324,6 +324,112 @@ func (x *SetRedundancy) GetAlwaysByZones() bool {
 	return false
 }
 
+// RequireEncryption sets Cluster.encryption_required.
+type RequireEncryption struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What nodes have told the leader. Those that registered below feature level 4 could not tell the log.
+	Observed      []*NodeEncryption `protobuf:"bytes,1,rep,name=observed,proto3" json:"observed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequireEncryption) Reset() {
+	*x = RequireEncryption{}
+	mi := &file_record_cluster_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequireEncryption) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequireEncryption) ProtoMessage() {}
+
+func (x *RequireEncryption) ProtoReflect() protoreflect.Message {
+	mi := &file_record_cluster_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequireEncryption.ProtoReflect.Descriptor instead.
+func (*RequireEncryption) Descriptor() ([]byte, []int) {
+	return file_record_cluster_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RequireEncryption) GetObserved() []*NodeEncryption {
+	if x != nil {
+		return x.Observed
+	}
+	return nil
+}
+
+type NodeEncryption struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	Incarnation   uint64                 `protobuf:"varint,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	State         pb.EncryptionState     `protobuf:"varint,3,opt,name=state,proto3,enum=ashlar.v1.EncryptionState" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeEncryption) Reset() {
+	*x = NodeEncryption{}
+	mi := &file_record_cluster_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeEncryption) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeEncryption) ProtoMessage() {}
+
+func (x *NodeEncryption) ProtoReflect() protoreflect.Message {
+	mi := &file_record_cluster_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeEncryption.ProtoReflect.Descriptor instead.
+func (*NodeEncryption) Descriptor() ([]byte, []int) {
+	return file_record_cluster_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *NodeEncryption) GetNode() uint32 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *NodeEncryption) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *NodeEncryption) GetState() pb.EncryptionState {
+	if x != nil {
+		return x.State
+	}
+	return pb.EncryptionState(0)
+}
+
 type PutSettings struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Settings *Settings              `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
@@ -335,7 +441,7 @@ type PutSettings struct {
 
 func (x *PutSettings) Reset() {
 	*x = PutSettings{}
-	mi := &file_record_cluster_proto_msgTypes[3]
+	mi := &file_record_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -347,7 +453,7 @@ func (x *PutSettings) String() string {
 func (*PutSettings) ProtoMessage() {}
 
 func (x *PutSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_record_cluster_proto_msgTypes[3]
+	mi := &file_record_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -360,7 +466,7 @@ func (x *PutSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSettings.ProtoReflect.Descriptor instead.
 func (*PutSettings) Descriptor() ([]byte, []int) {
-	return file_record_cluster_proto_rawDescGZIP(), []int{3}
+	return file_record_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PutSettings) GetSettings() *Settings {
@@ -386,7 +492,7 @@ type PutMetaMember struct {
 
 func (x *PutMetaMember) Reset() {
 	*x = PutMetaMember{}
-	mi := &file_record_cluster_proto_msgTypes[4]
+	mi := &file_record_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -398,7 +504,7 @@ func (x *PutMetaMember) String() string {
 func (*PutMetaMember) ProtoMessage() {}
 
 func (x *PutMetaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_record_cluster_proto_msgTypes[4]
+	mi := &file_record_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -411,7 +517,7 @@ func (x *PutMetaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutMetaMember.ProtoReflect.Descriptor instead.
 func (*PutMetaMember) Descriptor() ([]byte, []int) {
-	return file_record_cluster_proto_rawDescGZIP(), []int{4}
+	return file_record_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PutMetaMember) GetMember() *MetaMember {
@@ -430,7 +536,7 @@ type RemoveMetaMember struct {
 
 func (x *RemoveMetaMember) Reset() {
 	*x = RemoveMetaMember{}
-	mi := &file_record_cluster_proto_msgTypes[5]
+	mi := &file_record_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -442,7 +548,7 @@ func (x *RemoveMetaMember) String() string {
 func (*RemoveMetaMember) ProtoMessage() {}
 
 func (x *RemoveMetaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_record_cluster_proto_msgTypes[5]
+	mi := &file_record_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -455,7 +561,7 @@ func (x *RemoveMetaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMetaMember.ProtoReflect.Descriptor instead.
 func (*RemoveMetaMember) Descriptor() ([]byte, []int) {
-	return file_record_cluster_proto_rawDescGZIP(), []int{5}
+	return file_record_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RemoveMetaMember) GetId() string {
@@ -473,7 +579,7 @@ type MarkDigest struct {
 
 func (x *MarkDigest) Reset() {
 	*x = MarkDigest{}
-	mi := &file_record_cluster_proto_msgTypes[6]
+	mi := &file_record_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -485,7 +591,7 @@ func (x *MarkDigest) String() string {
 func (*MarkDigest) ProtoMessage() {}
 
 func (x *MarkDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_record_cluster_proto_msgTypes[6]
+	mi := &file_record_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -498,7 +604,7 @@ func (x *MarkDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDigest.ProtoReflect.Descriptor instead.
 func (*MarkDigest) Descriptor() ([]byte, []int) {
-	return file_record_cluster_proto_rawDescGZIP(), []int{6}
+	return file_record_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 // CompareDigest: every replica compares its own digest at the mark.
@@ -515,7 +621,7 @@ type CompareDigest struct {
 
 func (x *CompareDigest) Reset() {
 	*x = CompareDigest{}
-	mi := &file_record_cluster_proto_msgTypes[7]
+	mi := &file_record_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -527,7 +633,7 @@ func (x *CompareDigest) String() string {
 func (*CompareDigest) ProtoMessage() {}
 
 func (x *CompareDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_record_cluster_proto_msgTypes[7]
+	mi := &file_record_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -540,7 +646,7 @@ func (x *CompareDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareDigest.ProtoReflect.Descriptor instead.
 func (*CompareDigest) Descriptor() ([]byte, []int) {
-	return file_record_cluster_proto_rawDescGZIP(), []int{7}
+	return file_record_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CompareDigest) GetMark() *pb.Version {
@@ -573,7 +679,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_record_cluster_proto_msgTypes[8]
+	mi := &file_record_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -585,7 +691,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_record_cluster_proto_msgTypes[8]
+	mi := &file_record_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -598,7 +704,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_record_cluster_proto_rawDescGZIP(), []int{8}
+	return file_record_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 type DigestResult struct {
@@ -615,7 +721,7 @@ type DigestResult struct {
 
 func (x *DigestResult) Reset() {
 	*x = DigestResult{}
-	mi := &file_record_cluster_proto_msgTypes[9]
+	mi := &file_record_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -627,7 +733,7 @@ func (x *DigestResult) String() string {
 func (*DigestResult) ProtoMessage() {}
 
 func (x *DigestResult) ProtoReflect() protoreflect.Message {
-	mi := &file_record_cluster_proto_msgTypes[9]
+	mi := &file_record_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -640,7 +746,7 @@ func (x *DigestResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResult.ProtoReflect.Descriptor instead.
 func (*DigestResult) Descriptor() ([]byte, []int) {
-	return file_record_cluster_proto_rawDescGZIP(), []int{9}
+	return file_record_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DigestResult) GetMark() *pb.Version {
@@ -679,14 +785,16 @@ type MetaMember struct {
 	AdminAddress  string                 `protobuf:"bytes,4,opt,name=admin_address,json=adminAddress,proto3" json:"admin_address,omitempty"`
 	FeatureLevel  uint32                 `protobuf:"varint,5,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	// Level 3: the label of its machine, or empty.
-	Machine       string `protobuf:"bytes,6,opt,name=machine,proto3" json:"machine,omitempty"`
+	Machine string `protobuf:"bytes,6,opt,name=machine,proto3" json:"machine,omitempty"`
+	// From feature level 4 on; not set for a plain folder.
+	Encryption    *pb.FolderEncryption `protobuf:"bytes,310,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MetaMember) Reset() {
 	*x = MetaMember{}
-	mi := &file_record_cluster_proto_msgTypes[10]
+	mi := &file_record_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -698,7 +806,7 @@ func (x *MetaMember) String() string {
 func (*MetaMember) ProtoMessage() {}
 
 func (x *MetaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_record_cluster_proto_msgTypes[10]
+	mi := &file_record_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -711,7 +819,7 @@ func (x *MetaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetaMember.ProtoReflect.Descriptor instead.
 func (*MetaMember) Descriptor() ([]byte, []int) {
-	return file_record_cluster_proto_rawDescGZIP(), []int{10}
+	return file_record_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MetaMember) GetId() string {
@@ -756,12 +864,19 @@ func (x *MetaMember) GetMachine() string {
 	return ""
 }
 
+func (x *MetaMember) GetEncryption() *pb.FolderEncryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return nil
+}
+
 var File_record_cluster_proto protoreflect.FileDescriptor
 
 const file_record_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x14record_cluster.proto\x12\x10ashlar.record.v1\x1a\n" +
-	"wire.proto\x1a\x12wire_cluster.proto\"]\n" +
+	"wire.proto\x1a\x12wire_cluster.proto\x1a\x0fwire_node.proto\"]\n" +
 	"\tBootstrap\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x126\n" +
 	"\bsettings\x18\x02 \x01(\v2\x1a.ashlar.record.v1.SettingsR\bsettings\"\xf6\x04\n" +
@@ -791,7 +906,13 @@ const file_record_cluster_proto_rawDesc = "" +
 	"\n" +
 	"if_version\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x122\n" +
 	"\x05asked\x18\x02 \x01(\v2\x1c.ashlar.v1.ClusterSetRequestR\x05asked\x12&\n" +
-	"\x0falways_by_zones\x18\x03 \x01(\bR\ralwaysByZones\"x\n" +
+	"\x0falways_by_zones\x18\x03 \x01(\bR\ralwaysByZones\"Q\n" +
+	"\x11RequireEncryption\x12<\n" +
+	"\bobserved\x18\x01 \x03(\v2 .ashlar.record.v1.NodeEncryptionR\bobserved\"x\n" +
+	"\x0eNodeEncryption\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\rR\x04node\x12 \n" +
+	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x120\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x1a.ashlar.v1.EncryptionStateR\x05state\"x\n" +
 	"\vPutSettings\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.ashlar.record.v1.SettingsR\bsettings\x121\n" +
 	"\n" +
@@ -811,7 +932,7 @@ const file_record_cluster_proto_rawDesc = "" +
 	"\x04mark\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x04mark\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x1a\n" +
 	"\bmismatch\x18\x03 \x01(\bR\bmismatch\x12\x14\n" +
-	"\x05index\x18\x04 \x01(\x04R\x05index\"\xca\x01\n" +
+	"\x05index\x18\x04 \x01(\x04R\x05index\"\x88\x02\n" +
 	"\n" +
 	"MetaMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
@@ -819,7 +940,10 @@ const file_record_cluster_proto_rawDesc = "" +
 	"\fraft_address\x18\x03 \x01(\tR\vraftAddress\x12#\n" +
 	"\radmin_address\x18\x04 \x01(\tR\fadminAddress\x12#\n" +
 	"\rfeature_level\x18\x05 \x01(\rR\ffeatureLevel\x12\x18\n" +
-	"\amachine\x18\x06 \x01(\tR\amachineB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\amachine\x18\x06 \x01(\tR\amachine\x12<\n" +
+	"\n" +
+	"encryption\x18\xb6\x02 \x01(\v2\x1b.ashlar.v1.FolderEncryptionR\n" +
+	"encryptionB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_cluster_proto_rawDescOnce sync.Once
@@ -833,36 +957,43 @@ func file_record_cluster_proto_rawDescGZIP() []byte {
 	return file_record_cluster_proto_rawDescData
 }
 
-var file_record_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_record_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_record_cluster_proto_goTypes = []any{
 	(*Bootstrap)(nil),            // 0: ashlar.record.v1.Bootstrap
 	(*Settings)(nil),             // 1: ashlar.record.v1.Settings
 	(*SetRedundancy)(nil),        // 2: ashlar.record.v1.SetRedundancy
-	(*PutSettings)(nil),          // 3: ashlar.record.v1.PutSettings
-	(*PutMetaMember)(nil),        // 4: ashlar.record.v1.PutMetaMember
-	(*RemoveMetaMember)(nil),     // 5: ashlar.record.v1.RemoveMetaMember
-	(*MarkDigest)(nil),           // 6: ashlar.record.v1.MarkDigest
-	(*CompareDigest)(nil),        // 7: ashlar.record.v1.CompareDigest
-	(*Tick)(nil),                 // 8: ashlar.record.v1.Tick
-	(*DigestResult)(nil),         // 9: ashlar.record.v1.DigestResult
-	(*MetaMember)(nil),           // 10: ashlar.record.v1.MetaMember
-	(*pb.Version)(nil),           // 11: ashlar.v1.Version
-	(*pb.ClusterSetRequest)(nil), // 12: ashlar.v1.ClusterSetRequest
+	(*RequireEncryption)(nil),    // 3: ashlar.record.v1.RequireEncryption
+	(*NodeEncryption)(nil),       // 4: ashlar.record.v1.NodeEncryption
+	(*PutSettings)(nil),          // 5: ashlar.record.v1.PutSettings
+	(*PutMetaMember)(nil),        // 6: ashlar.record.v1.PutMetaMember
+	(*RemoveMetaMember)(nil),     // 7: ashlar.record.v1.RemoveMetaMember
+	(*MarkDigest)(nil),           // 8: ashlar.record.v1.MarkDigest
+	(*CompareDigest)(nil),        // 9: ashlar.record.v1.CompareDigest
+	(*Tick)(nil),                 // 10: ashlar.record.v1.Tick
+	(*DigestResult)(nil),         // 11: ashlar.record.v1.DigestResult
+	(*MetaMember)(nil),           // 12: ashlar.record.v1.MetaMember
+	(*pb.Version)(nil),           // 13: ashlar.v1.Version
+	(*pb.ClusterSetRequest)(nil), // 14: ashlar.v1.ClusterSetRequest
+	(pb.EncryptionState)(0),      // 15: ashlar.v1.EncryptionState
+	(*pb.FolderEncryption)(nil),  // 16: ashlar.v1.FolderEncryption
 }
 var file_record_cluster_proto_depIdxs = []int32{
 	1,  // 0: ashlar.record.v1.Bootstrap.settings:type_name -> ashlar.record.v1.Settings
-	11, // 1: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
-	12, // 2: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
-	1,  // 3: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
-	11, // 4: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
-	10, // 5: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
-	11, // 6: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
-	11, // 7: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	13, // 1: ashlar.record.v1.SetRedundancy.if_version:type_name -> ashlar.v1.Version
+	14, // 2: ashlar.record.v1.SetRedundancy.asked:type_name -> ashlar.v1.ClusterSetRequest
+	4,  // 3: ashlar.record.v1.RequireEncryption.observed:type_name -> ashlar.record.v1.NodeEncryption
+	15, // 4: ashlar.record.v1.NodeEncryption.state:type_name -> ashlar.v1.EncryptionState
+	1,  // 5: ashlar.record.v1.PutSettings.settings:type_name -> ashlar.record.v1.Settings
+	13, // 6: ashlar.record.v1.PutSettings.if_version:type_name -> ashlar.v1.Version
+	12, // 7: ashlar.record.v1.PutMetaMember.member:type_name -> ashlar.record.v1.MetaMember
+	13, // 8: ashlar.record.v1.CompareDigest.mark:type_name -> ashlar.v1.Version
+	13, // 9: ashlar.record.v1.DigestResult.mark:type_name -> ashlar.v1.Version
+	16, // 10: ashlar.record.v1.MetaMember.encryption:type_name -> ashlar.v1.FolderEncryption
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_record_cluster_proto_init() }
@@ -876,7 +1007,7 @@ func file_record_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_cluster_proto_rawDesc), len(file_record_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

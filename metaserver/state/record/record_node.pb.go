@@ -291,8 +291,10 @@ type Node struct {
 	// From feature level 3 on: [s] counts the sealed and ending stripes of strength s with a piece here.
 	// It does not end with a zero.
 	StripesByStrength []uint64 `protobuf:"varint,100,rep,packed,name=stripes_by_strength,json=stripesByStrength,proto3" json:"stripes_by_strength,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// From feature level 4 on: that of its present incarnation.
+	Encryption    pb.EncryptionState `protobuf:"varint,310,opt,name=encryption,proto3,enum=ashlar.v1.EncryptionState" json:"encryption,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Node) Reset() {
@@ -486,6 +488,13 @@ func (x *Node) GetStripesByStrength() []uint64 {
 	return nil
 }
 
+func (x *Node) GetEncryption() pb.EncryptionState {
+	if x != nil {
+		return x.Encryption
+	}
+	return pb.EncryptionState(0)
+}
+
 type Disk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Disk  []byte                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
@@ -579,7 +588,7 @@ const file_record_node_proto_rawDesc = "" +
 	"\x0eif_incarnation\x18\x04 \x01(\x04R\rifIncarnation\x12\x12\n" +
 	"\x04away\x18\x05 \x01(\bR\x04away\x12\x1f\n" +
 	"\vaccept_risk\x18\x06 \x01(\bR\n" +
-	"acceptRisk\"\xbe\x06\n" +
+	"acceptRisk\"\xfb\x06\n" +
 	"\x04Node\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\fR\bidentity\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -606,7 +615,10 @@ const file_record_node_proto_rawDesc = "" +
 	"\vformer_zone\x18\x85\x02 \x01(\tH\x00R\n" +
 	"formerZone\x88\x01\x01\x12 \n" +
 	"\vcertificate\x18F \x01(\fR\vcertificate\x12.\n" +
-	"\x13stripes_by_strength\x18d \x03(\x04R\x11stripesByStrengthB\x0e\n" +
+	"\x13stripes_by_strength\x18d \x03(\x04R\x11stripesByStrength\x12;\n" +
+	"\n" +
+	"encryption\x18\xb6\x02 \x01(\x0e2\x1a.ashlar.v1.EncryptionStateR\n" +
+	"encryptionB\x0e\n" +
 	"\f_former_zone\"t\n" +
 	"\x04Disk\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x12\n" +
@@ -629,13 +641,14 @@ func file_record_node_proto_rawDescGZIP() []byte {
 
 var file_record_node_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_record_node_proto_goTypes = []any{
-	(*RemoveNode)(nil),   // 0: ashlar.record.v1.RemoveNode
-	(*CleanNode)(nil),    // 1: ashlar.record.v1.CleanNode
-	(*SetNodeState)(nil), // 2: ashlar.record.v1.SetNodeState
-	(*Node)(nil),         // 3: ashlar.record.v1.Node
-	(*Disk)(nil),         // 4: ashlar.record.v1.Disk
-	(pb.NodeState)(0),    // 5: ashlar.v1.NodeState
-	(*pb.Version)(nil),   // 6: ashlar.v1.Version
+	(*RemoveNode)(nil),      // 0: ashlar.record.v1.RemoveNode
+	(*CleanNode)(nil),       // 1: ashlar.record.v1.CleanNode
+	(*SetNodeState)(nil),    // 2: ashlar.record.v1.SetNodeState
+	(*Node)(nil),            // 3: ashlar.record.v1.Node
+	(*Disk)(nil),            // 4: ashlar.record.v1.Disk
+	(pb.NodeState)(0),       // 5: ashlar.v1.NodeState
+	(*pb.Version)(nil),      // 6: ashlar.v1.Version
+	(pb.EncryptionState)(0), // 7: ashlar.v1.EncryptionState
 }
 var file_record_node_proto_depIdxs = []int32{
 	5, // 0: ashlar.record.v1.SetNodeState.state:type_name -> ashlar.v1.NodeState
@@ -643,11 +656,12 @@ var file_record_node_proto_depIdxs = []int32{
 	5, // 2: ashlar.record.v1.Node.state:type_name -> ashlar.v1.NodeState
 	4, // 3: ashlar.record.v1.Node.disks:type_name -> ashlar.record.v1.Disk
 	6, // 4: ashlar.record.v1.Node.inventory_due:type_name -> ashlar.v1.Version
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	7, // 5: ashlar.record.v1.Node.encryption:type_name -> ashlar.v1.EncryptionState
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_record_node_proto_init() }

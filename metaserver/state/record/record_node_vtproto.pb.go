@@ -236,6 +236,13 @@ func (m *Node) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Encryption != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Encryption))
+		i--
+		dAtA[i] = 0x13
+		i--
+		dAtA[i] = 0xb0
+	}
 	if m.FormerZone != nil {
 		i -= len(*m.FormerZone)
 		copy(dAtA[i:], *m.FormerZone)
@@ -674,6 +681,9 @@ func (m *Node) SizeVT() (n int) {
 	if m.FormerZone != nil {
 		l = len(*m.FormerZone)
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Encryption != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Encryption))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1813,6 +1823,25 @@ func (m *Node) UnmarshalVT(dAtA []byte) error {
 			s := string(dAtA[iNdEx:postIndex])
 			m.FormerZone = &s
 			iNdEx = postIndex
+		case 310:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Encryption", wireType)
+			}
+			m.Encryption = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Encryption |= pb.EncryptionState(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

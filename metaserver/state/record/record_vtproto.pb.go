@@ -2403,6 +2403,27 @@ func (m *Command_ConvertStep) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
+func (m *Command_RequireEncryption) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Command_RequireEncryption) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.RequireEncryption != nil {
+		size, err := m.RequireEncryption.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x14
+		i--
+		dAtA[i] = 0x82
+	}
+	return len(dAtA) - i, nil
+}
 func (m *Command_PutStandbyKey) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -2998,6 +3019,18 @@ func (m *Cluster) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.EncryptionRequired {
+		i--
+		if m.EncryptionRequired {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x13
+		i--
+		dAtA[i] = 0xb0
 	}
 	if m.ScheduledBuckets != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ScheduledBuckets))
@@ -5061,6 +5094,18 @@ func (m *Command_ConvertStep) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Command_RequireEncryption) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.RequireEncryption != nil {
+		l = m.RequireEncryption.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Command_PutStandbyKey) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -5673,6 +5718,9 @@ func (m *Cluster) SizeVT() (n int) {
 	}
 	if m.ScheduledBuckets != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.ScheduledBuckets))
+	}
+	if m.EncryptionRequired {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -10247,6 +10295,47 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 				m.Body = &Command_ConvertStep{ConvertStep: v}
 			}
 			iNdEx = postIndex
+		case 320:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RequireEncryption", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Command_RequireEncryption); ok {
+				if err := oneof.RequireEncryption.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &RequireEncryption{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_RequireEncryption{RequireEncryption: v}
+			}
+			iNdEx = postIndex
 		case 400:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field PutStandbyKey", wireType)
@@ -13151,6 +13240,26 @@ func (m *Cluster) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 310:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EncryptionRequired", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.EncryptionRequired = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -1,0 +1,19 @@
+package state
+
+// checkEncryption checks that no member has a plain folder while encryption is required.
+func checkEncryption(w *world) error {
+	if !w.cluster.GetEncryptionRequired() {
+		return nil
+	}
+	for _, n := range w.nodes {
+		if IsMember(n.row) && n.row.Encryption == plainFolder {
+			return brokenInvariant("encryption", "it is required, and node %x is plain", n.key)
+		}
+	}
+	for _, m := range w.members {
+		if m.row.Encryption.GetState() == plainFolder {
+			return brokenInvariant("encryption", "it is required, and metaserver %s is plain", m.row.Id)
+		}
+	}
+	return nil
+}
