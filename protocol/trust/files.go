@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -26,10 +27,12 @@ type Files struct {
 	Key string
 	// CA has the certificates of the CAs that are trusted, one or more.
 	CA string
+	// FolderKey opens the private key in a file of a server's encrypted folder; nil for other files.
+	FolderKey *atrest.Key
 }
 
 // IsSet reports whether any file is named.
-func (f Files) IsSet() bool { return f != Files{} }
+func (f Files) IsSet() bool { return f.Cert != "" || f.Key != "" || f.CA != "" }
 
 // check returns InvalidArgument if only some of the three files are named.
 func (f Files) check() error {
@@ -57,6 +60,11 @@ func (f Files) read() (c contents, err error) {
 			return c, protocol.Errorf(protocol.InvalidArgument, "TLS: %w", err)
 		}
 	}
+	key, err := f.FolderKey.OpenPEM(f.Key, []byte(c.key))
+	if err != nil {
+		return c, protocol.Errorf(protocol.InvalidArgument, "TLS: %w", err)
+	}
+	c.key = string(key)
 	return c, nil
 }
 

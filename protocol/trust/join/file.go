@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -39,12 +40,17 @@ func NewFile(certificate []byte, key *ecdsa.PrivateKey) *File {
 }
 
 // Names returns the names under which package trust reads the file.
-func Names(path string) trust.Files { return trust.Files{Cert: path, Key: path, CA: path} }
+func Names(path string) trust.Files { return SealedNames(path, nil) }
+
+// SealedNames is Names for a file that SaveSealed has written.
+func SealedNames(path string, folderKey *atrest.Key) trust.Files {
+	return trust.Files{Cert: path, Key: path, CA: path, FolderKey: folderKey}
+}
 
 // IsOneFile reports whether source reads all from one file, as Save writes it.
 func IsOneFile(source *trust.Source) bool {
 	files := source.Files()
-	return files == Names(files.Cert)
+	return files == SealedNames(files.Cert, files.FolderKey)
 }
 
 // InUse returns what the certificate that source uses says about its time.
@@ -54,7 +60,11 @@ func InUse(source *trust.Source) (s Saved) {
 }
 
 // Save replaces the file at path at once and durably. Only this user can read it.
-func (f *File) Save(path string) error {
+func (f *File) Save(path string) error { return f.SaveSealed(path, nil) }
+
+// SaveSealed is Save for a server's folder. It seals the private key, unless folderKey is nil. Load and SetServers
+// need no key.
+func (f *File) SaveSealed(path string, folderKey *atrest.Key) error {
 	key, err := x509.MarshalPKCS8PrivateKey(f.key)
 	if err != nil {
 		return protocol.Errorf(protocol.Internal, "save the key: %w", err)
@@ -66,7 +76,7 @@ func (f *File) Save(path string) error {
 	if text, err = withServers(text, f.Servers); err != nil {
 		return err
 	}
-	return WriteSecret(path, text)
+	return WriteSecret(path, folderKey.SealPEM(text))
 }
 
 // SetServers changes only the addresses in the saved file at path.
@@ -98,7 +108,11 @@ func Adopt(source *trust.Source, certificate string) error {
 		return err
 	}
 	text := append([]byte(certificate), kept...)
-	if _, err := tls.X509KeyPair(text, text); err != nil {
+	opened, err := files.FolderKey.OpenPEM(files.Cert, text)
+	if err != nil {
+		return protocol.Errorf(protocol.Disk, "%w", err)
+	}
+	if _, err := tls.X509KeyPair(opened, opened); err != nil {
 		return nil
 	}
 	if err = rewrite(files.Cert, old, text); errors.Is(err, errChanged) {

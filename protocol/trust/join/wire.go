@@ -36,6 +36,8 @@ type Answer struct {
 	// Authority has the CA's key too. Only metaservers get it.
 	Authority string  `json:"authority,omitempty"`
 	Servers   Servers `json:"servers"`
+	// EncryptionRequired tells a server with a plain folder that it would be refused, before it saves any secret there.
+	EncryptionRequired bool `json:"encryption_required,omitempty"`
 }
 
 // Servers has the addresses of the metaservers.
