@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -44,6 +45,8 @@ const (
 type Config struct {
 	// Dir is the replica's own folder, with the log, the state and the snapshots.
 	Dir string
+	// Key encrypts the entries of the log, the state and the snapshots; nil leaves them plain. It never changes for a folder.
+	Key *atrest.Key
 	// Listener accepts connections for the raft port. The replica closes it, even if Open
 	// fails.
 	Listener net.Listener

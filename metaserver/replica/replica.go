@@ -89,7 +89,7 @@ func (r *Replica) openDisk() (err error) {
 		return corruptFolder("there is a state, but no log: terms and votes are lost")
 	}
 	r.logs, err = logstore.Open(logstore.Config{
-		Path: path, Segments: filepath.Join(r.cfg.Dir, logFolder), UseSegments: r.cfg.LogInSegments,
+		Path: path, Segments: filepath.Join(r.cfg.Dir, logFolder), UseSegments: r.cfg.LogInSegments, Key: r.cfg.Key,
 		NoSync: r.cfg.noSync, Logger: r.cfg.Logger, OnFatal: r.fail, MakeRoom: ballastIn(r.cfg.Dir).remove,
 	})
 	if protocol.KindOf(err) == protocol.Corrupt {
@@ -99,7 +99,7 @@ func (r *Replica) openDisk() (err error) {
 		return err
 	}
 	r.snapshots, err = snapshots.Open(snapshots.Config{
-		Dir: filepath.Join(r.cfg.Dir, snapFolder), Cluster: r.Cluster, Covered: r.logs.SetSnapshot, Now: r.cfg.Now,
+		Dir: filepath.Join(r.cfg.Dir, snapFolder), Key: r.cfg.Key, Cluster: r.Cluster, Covered: r.logs.SetSnapshot, Now: r.cfg.Now,
 	})
 	if err != nil {
 		return err

@@ -138,7 +138,7 @@ func TestOpenOnAFullDisk(t *testing.T) {
 		fs, with := newFailingFS(mem, spoils)
 		full := error(syscall.ENOSPC)
 		with.Store(&full)
-		if p, err := table.OpenPebble(table.PebbleConfig{Dir: "db", FS: fs}); protocol.KindOf(err) != protocol.Full {
+		if p, err := table.OpenPebble(table.PebbleConfig{Key: folderKey, Dir: "db", FS: fs}); protocol.KindOf(err) != protocol.Full {
 			t.Errorf("%s: %v, %v", name, p, err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -39,6 +40,8 @@ type PebbleConfig struct {
 	MemTableBytes uint64
 	// FS is the file system; nil means the real one.
 	FS vfs.FS
+	// Key encrypts all files, also those of checkpoints; nil leaves them plain.
+	Key *atrest.Key
 	// Logger gets pebble's own messages; nil discards them.
 	Logger *slog.Logger
 	// OnFatal is called with the first failure after which the table no longer responds. It
@@ -80,7 +83,7 @@ func OpenPebble(cfg PebbleConfig) (*Pebble, error) {
 	// Pebble can watch the disk by itself, but it goes on doing so after a failed Open. So
 	// the disk monitor is started here, and releaseResources stops it.
 	cfg.FS, p.watch = vfs.WithDiskHealthChecks(cfg.FS, slowDisk, nil, p.health.logSlowDisk)
-	guard := newDisk(cfg.FS, cfg.Dir, p.health)
+	guard := newDisk(encryptFS(cfg.FS, cfg.Key), cfg.Dir, p.health)
 	guard.makeRoom = cfg.MakeRoom
 	cfg.FS = guard
 	var err error

@@ -20,10 +20,11 @@ import (
 	"github.com/ashlar/ashlar/metaserver/table/tabletest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(plainAndEncrypted{m}) }
 
 func openPebble(t testing.TB, cfg table.PebbleConfig) *table.Pebble {
 	t.Helper()
+	cfg.Key = folderKey
 	p, err := table.OpenPebble(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +47,7 @@ func TestPebbleConforms(t *testing.T) {
 
 func TestTwins(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		p, err := table.OpenPebble(table.PebbleConfig{Dir: "db", Create: true, FS: vfs.NewMem(), MemTableBytes: 64 << 10})
+		p, err := table.OpenPebble(table.PebbleConfig{Key: folderKey, Dir: "db", Create: true, FS: vfs.NewMem(), MemTableBytes: 64 << 10})
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -85,7 +86,7 @@ func TestWriterSeesItsRows(t *testing.T) {
 
 func TestOnlyCreateMakesADatabase(t *testing.T) {
 	dir := t.TempDir()
-	if _, err := table.OpenPebble(table.PebbleConfig{Dir: dir}); err == nil {
+	if _, err := table.OpenPebble(table.PebbleConfig{Key: folderKey, Dir: dir}); err == nil {
 		t.Fatal("an empty folder became a database")
 	}
 	p := openPebble(t, table.PebbleConfig{Dir: dir, Create: true})
@@ -93,7 +94,7 @@ func TestOnlyCreateMakesADatabase(t *testing.T) {
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := table.OpenPebble(table.PebbleConfig{Dir: dir, Create: true}); err == nil {
+	if _, err := table.OpenPebble(table.PebbleConfig{Key: folderKey, Dir: dir, Create: true}); err == nil {
 		t.Fatal("a database was made anew")
 	}
 	p = openPebble(t, table.PebbleConfig{Dir: dir})

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/ashlar/ashlar/internal/tablefile"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -122,9 +123,9 @@ type file struct {
 	size int64
 }
 
-// listFiles returns the files that a stream of dir will have, in the order of the stream.
-func listFiles(dir string) ([]file, error) {
-	entries, err := os.ReadDir(dir)
+// listFiles returns the files that the stream will have, in the order of the stream.
+func (d Folder) listFiles() ([]file, error) {
+	entries, err := os.ReadDir(d.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +141,7 @@ func listFiles(dir string) ([]file, error) {
 		if err := checkName(e.Name()); err != nil {
 			return nil, err
 		}
-		files = append(files, file{e.Name(), info.Size()})
+		files = append(files, file{e.Name(), tablefile.ContentSize(d.Key, info.Size())})
 	}
 	slices.SortFunc(files, func(a, b file) int {
 		if a.name < b.name {
@@ -151,9 +152,9 @@ func listFiles(dir string) ([]file, error) {
 	return files, nil
 }
 
-// Size returns the exact length of dir's stream in bytes (*known length*).
-func Size(dir string) (int64, error) {
-	files, err := listFiles(dir)
+// Size returns the exact length of the stream in bytes (*known length*).
+func (d Folder) Size() (int64, error) {
+	files, err := d.listFiles()
 	if err != nil {
 		return 0, err
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -15,11 +16,11 @@ import (
 // Check examines the header of a stream before any file is written.
 type Check func(Header) error
 
-// Read unpacks a stream into dir, which must be an empty folder, and makes the files
+// Unpack unpacks a stream into the folder, which must be empty, and makes the files
 // durable (*all or error*). The stream must end after the trailer. After an error, the
-// content of dir is useless.
-func Read(r io.Reader, dir string, check Check) (Header, error) {
-	in := &verified{r: bufio.NewReaderSize(r, bufferSize), all: protocol.NewHasher()}
+// content of the folder is useless.
+func (d Folder) Unpack(r io.Reader, check Check) (Header, error) {
+	in := &verified{r: bufio.NewReaderSize(r, bufferSize), all: protocol.NewHasher(), key: d.Key}
 	h, err := ReadHeader(in)
 	if err != nil {
 		return Header{}, err
@@ -27,7 +28,7 @@ func Read(r io.Reader, dir string, check Check) (Header, error) {
 	if err := check(h); err != nil {
 		return Header{}, err
 	}
-	root, err := os.OpenRoot(dir)
+	root, err := os.OpenRoot(d.Dir)
 	if err != nil {
 		return Header{}, err
 	}
@@ -44,7 +45,7 @@ func Read(r io.Reader, dir string, check Check) (Header, error) {
 	if _, err := in.r.ReadByte(); !errors.Is(err, io.EOF) {
 		return Header{}, corruptStream("goes on after its end")
 	}
-	return h, durablefile.SyncDir(dir)
+	return h, durablefile.SyncDir(d.Dir)
 }
 
 // Verify reads a stream without storing it. It returns the length of the stream, and a reader of what follows.
@@ -70,6 +71,8 @@ type verified struct {
 	one *protocol.Hasher
 	// size is how many bytes were read.
 	size int64
+	// key encrypts the files that are unpacked.
+	key *atrest.Key
 }
 
 func (v *verified) Read(p []byte) (int, error) {
@@ -135,7 +138,7 @@ func (v *verified) unpackFile(root *os.Root, name string, size int64) (err error
 		return err
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
-	n, err := io.CopyBuffer(struct{ io.Writer }{out}, io.LimitReader(v, size), make([]byte, bufferSize))
+	n, err := io.CopyBuffer(writeContent(out, v.key), io.LimitReader(v, size), make([]byte, bufferSize))
 	if err != nil {
 		return err
 	}

@@ -12,9 +12,9 @@ import (
 
 const bufferSize = 256 << 10
 
-// Write writes the files of dir to w as one stream. They must not change meanwhile.
-func Write(w io.Writer, dir string, h Header) error {
-	files, err := listFiles(dir)
+// Pack writes the files to w as one stream. They must not change meanwhile.
+func (d Folder) Pack(w io.Writer, h Header) error {
+	files, err := d.listFiles()
 	if err != nil {
 		return err
 	}
@@ -24,7 +24,7 @@ func Write(w io.Writer, dir string, h Header) error {
 		return err
 	}
 	for _, f := range files {
-		if err := out.writeFile(dir, f); err != nil {
+		if err := out.writeFile(d, f); err != nil {
 			return err
 		}
 	}
@@ -55,19 +55,23 @@ func (o *hashed) writeHashed(p []byte) error {
 	return err
 }
 
-func (o *hashed) writeFile(dir string, f file) error {
-	in, err := os.Open(filepath.Join(dir, f.name))
+func (o *hashed) writeFile(d Folder, f file) error {
+	in, err := os.Open(filepath.Join(d.Dir, f.name))
 	if err != nil {
 		return err
 	}
 	defer in.Close()
+	content, err := readContent(in, d.Key, f.size)
+	if err != nil {
+		return err
+	}
 	o.one = protocol.NewHasher()
 	fields := binary.BigEndian.AppendUint16(nil, uint16(len(f.name)))
 	fields = binary.BigEndian.AppendUint64(fields, uint64(f.size))
 	if err := o.writeHashed(append(fields, f.name...)); err != nil {
 		return err
 	}
-	n, err := io.CopyBuffer(o, io.LimitReader(in, f.size), make([]byte, bufferSize))
+	n, err := io.CopyBuffer(o, content, make([]byte, bufferSize))
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func cutShort(t *testing.T, s *Store, path string) {
 func TestAPageThatCannotBeRead(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.db")
 	told := make(chan error, 1)
-	s, err := Open(Config{Path: path, OnFatal: func(err error) { told <- err }})
+	s, err := Open(Config{Key: folderKey, Path: path, OnFatal: func(err error) { told <- err }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,13 +47,13 @@ func TestAPageThatCannotBeRead(t *testing.T) {
 // TestAFileThatLostItsEnd: a file that has lost its end cannot be opened.
 func TestAFileThatLostItsEnd(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.db")
-	s, err := Open(Config{Path: path})
+	s, err := Open(Config{Key: folderKey, Path: path})
 	if err != nil {
 		t.Fatal(err)
 	}
 	cutShort(t, s, path)
 	_ = s.Close()
-	if s, err := Open(Config{Path: path}); protocol.KindOf(err) != protocol.Corrupt {
+	if s, err := Open(Config{Key: folderKey, Path: path}); protocol.KindOf(err) != protocol.Corrupt {
 		t.Errorf("opened: %v", err)
 		_ = s.Close()
 	}
@@ -62,7 +62,7 @@ func TestAFileThatLostItsEnd(t *testing.T) {
 // TestAFailureBeforeAnswerHoldsNobody: before raft runs, a failed write returns at once, so
 // that the start can end.
 func TestAFailureBeforeAnswerHoldsNobody(t *testing.T) {
-	s, err := Open(Config{Path: filepath.Join(t.TempDir(), "raft.db"), NoSync: true})
+	s, err := Open(Config{Key: folderKey, Path: filepath.Join(t.TempDir(), "raft.db"), NoSync: true})
 	if err != nil {
 		t.Fatal(err)
 	}

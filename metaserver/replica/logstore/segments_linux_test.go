@@ -44,7 +44,7 @@ func TestSegmentsOnAFullDisk(t *testing.T) {
 			open := func() *Store {
 				t.Helper()
 				s, err := Open(Config{
-					Path: filepath.Join(disk, "raft.db"), Segments: filepath.Join(disk, "log"), UseSegments: true, NoSync: true,
+					Path: filepath.Join(disk, "raft.db"), Segments: filepath.Join(disk, "log"), UseSegments: true, Key: folderKey, NoSync: true,
 					MakeRoom: func() bool { return os.Remove(ballast) == nil },
 				})
 				if err != nil {

@@ -13,6 +13,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/metaserver/replica/logstore/segments"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -35,6 +36,8 @@ type Config struct {
 	Segments string
 	// UseSegments chooses segments for a new log. An existing one stays as it is.
 	UseSegments bool
+	// Key encrypts the entries; nil leaves them plain.
+	Key *atrest.Key
 	// NoSync turns off all syncs. It is for tests and measurements only.
 	NoSync bool
 	Logger *slog.Logger
@@ -142,7 +145,7 @@ func (cfg Config) openError(err error) error {
 }
 
 func newStore(cfg Config, d disk) (*Store, error) {
-	s := &Store{cfg: cfg, disk: d, born: time.Now(), released: make(chan struct{})}
+	s := &Store{cfg: cfg, disk: encrypt(d, cfg.Key), born: time.Now(), released: make(chan struct{})}
 	if d, ok := d.(segmented); ok {
 		s.segments = d.log
 	}

@@ -9,26 +9,33 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 
 // useSegments makes tests open logs in segments.
 var useSegments bool
 
-// bothLogs runs all tests twice, for each kind of log.
+// folderKey is the key of the logs that tests open.
+var folderKey *atrest.Key
+
+// bothLogs runs all tests for each kind of log, plain and encrypted.
 type bothLogs struct{ *testing.M }
 
-func (b bothLogs) Run() int {
-	status := b.M.Run()
-	useSegments = true
-	return max(status, b.M.Run())
+func (b bothLogs) Run() (status int) {
+	for _, folderKey = range []*atrest.Key{nil, atrest.NewKey()} {
+		for _, useSegments = range []bool{false, true} {
+			status = max(status, b.M.Run())
+		}
+	}
+	return status
 }
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(bothLogs{m}) }
 
 func openStore(t *testing.T, path string) *Store {
 	t.Helper()
-	s, err := Open(Config{Path: path, Segments: filepath.Join(filepath.Dir(path), "log"), UseSegments: useSegments, NoSync: true})
+	s, err := Open(Config{Path: path, Segments: filepath.Join(filepath.Dir(path), "log"), UseSegments: useSegments, Key: folderKey, NoSync: true})
 	if err != nil {
 		t.Fatal(err)
 	}

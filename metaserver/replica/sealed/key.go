@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -57,18 +58,14 @@ func (k Key) Text() string {
 // Public returns the public half.
 func (k Key) Public() []byte { return k.private.PublicKey().Bytes() }
 
+// Private returns the private half, which opens encrypted folders. It is a secret.
+func (k Key) Private() *ecdh.PrivateKey { return k.private }
+
 // Name returns the last group of the key, which is no secret.
 func (k Key) Name() string { return NameOf(k.Public()) }
 
 // NameOf returns the last group of the recovery key with this public half.
-func NameOf(public []byte) string {
-	sum := sha256.Sum256(append([]byte(keyPurpose), public...))
-	name := make([]byte, groupSize)
-	for i := range name {
-		name[i] = alphabet[int(sum[i])%len(alphabet)]
-	}
-	return string(name)
-}
+func NameOf(public []byte) string { return atrest.RecoveryKeyName(public) }
 
 // ParseKey reads a recovery key that somebody has typed. Its errors do not show the key.
 func ParseKey(typed string) (Key, error) {

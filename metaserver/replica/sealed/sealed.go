@@ -95,8 +95,8 @@ func (s *Secrets) KeyName() string { return NameOf(s.public) }
 
 // Open returns the secrets.
 func (s *Secrets) Open(k Key) (*record.Secrets, error) {
-	if !bytes.Equal(k.Public(), s.public) {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "this is another recovery key: it ends in %s, and this backup of cluster %s needs the one that ends in %s. A backup needs the key that was valid when it was made", k.Name(), s.cluster, s.KeyName())
+	if err := k.checkPublic(s.public, s.cluster); err != nil {
+		return nil, err
 	}
 	key, err := hpke.NewDHKEMPrivateKey(k.private)
 	if err != nil {

@@ -38,6 +38,10 @@ func (k *Sink) ID() string { return k.one.ID }
 
 func (k *Sink) checkpointDir() string { return filepath.Join(k.dir, "checkpoint") }
 
+func (k *Sink) files() bundle.Folder {
+	return bundle.Folder{Dir: k.checkpointDir(), Key: k.store.cfg.Key}
+}
+
 // AddCheckpoint moves a checkpoint into the snapshot. It must be on the same file system.
 func (k *Sink) AddCheckpoint(c Checkpoint) error {
 	if err := os.Rename(c.Dir, k.checkpointDir()); err != nil {
@@ -66,7 +70,7 @@ func (k *Sink) Write(p []byte) (int, error) {
 }
 
 func (k *Sink) unpack(r io.Reader) error {
-	h, err := bundle.Read(r, k.checkpointDir(), func(h bundle.Header) error {
+	h, err := k.files().Unpack(r, func(h bundle.Header) error {
 		if h.Cluster != k.one.Cluster {
 			return protocol.Errorf(protocol.WrongCluster, "snapshot of cluster %s", h.Cluster)
 		}
@@ -103,7 +107,7 @@ func (k *Sink) finish() (err error) {
 	} else if !k.adopted {
 		return protocol.Errorf(protocol.Corrupt, "snapshot without a state")
 	}
-	if k.one.Size, err = bundle.Size(k.checkpointDir()); err != nil {
+	if k.one.Size, err = k.files().Size(); err != nil {
 		return err
 	}
 	if k.one, err = k.store.add(k.dir, k.one); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/metaserver/replica/bundle"
 	"github.com/ashlar/ashlar/protocol"
@@ -28,6 +29,8 @@ const scratchPrefix = "tmp-"
 type Config struct {
 	// Dir is the snapshots' own folder; it is made if there is none.
 	Dir string
+	// Key is the key of the checkpoints; nil if they are plain. Streams are always plain.
+	Key *atrest.Key
 	// Cluster returns the cluster whose snapshots are made and received.
 	Cluster func() protocol.ID
 	// Covered is called after each durable snapshot of this member's own state. The log may
@@ -160,7 +163,7 @@ func (s *Store) stream(one Snapshot) io.ReadCloser {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		w.CloseWithError(bundle.Write(w, one.CheckpointDir(), one.header()))
+		w.CloseWithError(bundle.Folder{Dir: one.CheckpointDir(), Key: s.cfg.Key}.Pack(w, one.header()))
 	}()
 	return &streaming{PipeReader: r, done: done, end: func() { s.release(one.ID) }}
 }

@@ -1,0 +1,47 @@
+package bundle
+
+import (
+	"io"
+	"os"
+
+	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/tablefile"
+)
+
+// Folder is the folder of a checkpoint. Its stream is the same whether it is encrypted or not.
+type Folder struct {
+	Dir string
+	// Key encrypts the files; nil if they are plain.
+	Key *atrest.Key
+}
+
+// Size is [Folder.Size] for a plain folder.
+func Size(dir string) (int64, error) { return Folder{Dir: dir}.Size() }
+
+// Write is [Folder.Pack] for a plain folder.
+func Write(w io.Writer, dir string, h Header) error { return Folder{Dir: dir}.Pack(w, h) }
+
+// Read is [Folder.Unpack] for a plain folder.
+func Read(r io.Reader, dir string, check Check) (Header, error) {
+	return Folder{Dir: dir}.Unpack(r, check)
+}
+
+// readContent returns a reader of the first size bytes of a file's content.
+func readContent(f *os.File, key *atrest.Key, size int64) (io.Reader, error) {
+	if key == nil {
+		return io.LimitReader(f, size), nil
+	}
+	r, err := tablefile.NewReader(f, key)
+	if err != nil {
+		return nil, corruptStream("%s: %w", f.Name(), err)
+	}
+	return io.NewSectionReader(r, 0, size), nil
+}
+
+// writeContent returns a writer of a new file's content.
+func writeContent(f *os.File, key *atrest.Key) io.Writer {
+	if key == nil {
+		return struct{ io.Writer }{f} // hides ReadFrom, which would ignore the caller's buffer
+	}
+	return tablefile.NewWriter(f, key)
+}

@@ -1,0 +1,60 @@
+package logstore
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/ashlar/ashlar/internal/atrest"
+)
+
+const entryPurpose = "log entry"
+
+// encrypted is a disk that seals the data of each entry, in either kind of log. The index, the term and the type stay
+// readable, and are authenticated. The term, the vote and the identity have only numbers and ids, and stay plain.
+type encrypted struct {
+	disk
+	key *atrest.Key
+}
+
+// encrypt returns d itself if key is nil.
+func encrypt(d disk, key *atrest.Key) disk {
+	if key == nil {
+		return d
+	}
+	return encrypted{d, key}
+}
+
+// authenticated returns index uint64 │ term uint64 │ type uint8 │ extensions, big endian.
+func authenticated(l *raft.Log) []byte {
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, 17+len(l.Extensions)), l.Index)
+	return append(append(binary.BigEndian.AppendUint64(b, l.Term), byte(l.Type)), l.Extensions...)
+}
+
+func (e encrypted) GetLog(index uint64, out *raft.Log) error {
+	var l raft.Log
+	if err := e.disk.GetLog(index, &l); err != nil {
+		return err
+	}
+	l.Index = index // an entry under another one's key in the database does not open
+	data, err := e.key.Open(nil, entryPurpose, l.Data, authenticated(&l))
+	if err != nil {
+		return fmt.Errorf("entry %d: %w", index, err)
+	}
+	l.Data = data
+	*out = l
+	return nil
+}
+
+func (e encrypted) StoreLog(l *raft.Log) error { return e.StoreLogs([]*raft.Log{l}) }
+
+// StoreLogs seals copies, because raft sends and applies the entries at the same time.
+func (e encrypted) StoreLogs(logs []*raft.Log) error {
+	copies := make([]*raft.Log, len(logs))
+	for i, l := range logs {
+		copies[i] = new(*l)
+		copies[i].Data = e.key.Seal(nil, entryPurpose, l.Data, authenticated(l))
+	}
+	return e.disk.StoreLogs(copies)
+}
