@@ -62,9 +62,8 @@ func (s *Server) isAnnounced(ctx context.Context) bool {
 		return m.ID == me.ID && m.RaftAddress == me.RaftAddress && (m.Voter || me.Machine != "")
 	})
 	rows, err := s.memberRows(ctx)
-	return err == nil && inGroup && slices.ContainsFunc(rows, func(m *record.MetaMember) bool {
-		return proto.Equal(m, admin.PutMemberCommand(me).GetPutMetaMember().GetMember())
-	})
+	own := s.ownRow()
+	return err == nil && inGroup && slices.ContainsFunc(rows, func(m *record.MetaMember) bool { return proto.Equal(m, own) })
 }
 
 // announce makes sure, until ctx ends, that the log has this server's addresses. It closes
@@ -74,6 +73,10 @@ func (s *Server) isAnnounced(ctx context.Context) bool {
 func (s *Server) announce(ctx context.Context) {
 	said := time.Now()
 	for lonely, soon := 0, announceSoon; ; {
+		if err := s.cfg.refusePlainState(s.replica); err != nil {
+			s.fail(err)
+			return
+		}
 		pause, asked, err := soon, false, error(nil)
 		switch {
 		case !s.isAnnounced(ctx):
@@ -138,9 +141,9 @@ func (s *Server) recordOwnAddresses(ctx context.Context) error {
 	defer cancel()
 	if s.replica.Status().LeaderID != s.identity.Server.String() {
 		return s.askLeader(ctx, func(addr string) error {
-			err := s.admin.Announce(ctx, addr, s.self())
+			err := s.admin.Announce(ctx, addr, s.member())
 			if err == nil && s.cfg.Machine == "" && slices.Contains(s.replica.Status().Members, replica.Member{ID: s.ID(), RaftAddress: s.RaftAddr()}) {
-				return s.admin.Join(ctx, addr, s.self()) // a non-voter has lost its label
+				return s.admin.Join(ctx, addr, s.member()) // a non-voter has lost its label
 			}
 			return err
 		})
@@ -148,7 +151,7 @@ func (s *Server) recordOwnAddresses(ctx context.Context) error {
 	if err := s.replica.MoveMember(ctx, s.ID(), s.ports.raft.advertise); err != nil {
 		return err
 	}
-	return s.proposeCommand(ctx, admin.PutMemberCommand(s.self()))
+	return s.proposeCommand(ctx, admin.PutMemberCommand(s.member()))
 }
 
 // proposeCommand proposes a command for this server itself. If the result has an error

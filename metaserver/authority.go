@@ -3,12 +3,10 @@ package metaserver
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"time"
 
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
 	"github.com/ashlar/ashlar/protocol"
-	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
@@ -48,7 +46,7 @@ func (s *Server) findAuthority(ctx context.Context) (*credentials.Keeper, error)
 	if err != nil && !errors.Is(err, errNoIdentity) {
 		return nil, err // before a use of the token is lost
 	}
-	own := credentials.Config{Dir: cfg.Dir, Hosts: s.ports.hosts(), Insecure: cfg.Insecure, Lifetime: cfg.CertificateLifetime, Logger: cfg.Logger, Now: cfg.now}
+	own := credentials.Config{Folder: cfg.secretsFolder(), Hosts: s.ports.hosts(), Insecure: cfg.Insecure, Lifetime: cfg.CertificateLifetime, Logger: cfg.Logger, Now: cfg.now}
 	switch found, err := credentials.Load(own); {
 	case found != nil || err != nil:
 		return found, err
@@ -91,13 +89,15 @@ func (s *Server) enroll(ctx context.Context, own credentials.Config) (found *cre
 		return nil, cluster, err
 	}
 	err = retryUntilDone(ctx, func() (err error) {
-		found, cluster, err = credentials.Enroll(ctx, own, withoutOwnAddress(s.cfg.Join, s.ports.admin), token, key)
+		var answer join.Answer
+		found, answer, err = credentials.Enroll(ctx, own, withoutOwnAddress(s.cfg.Join, s.ports.admin), token, key)
+		if cluster = answer.Cluster; err == nil {
+			return s.cfg.refusePlain(answer.EncryptionRequired)
+		}
 		if protocol.KindOf(err) == protocol.Unauthorized {
 			return protocol.Errorf(protocol.InvalidArgument, "--token: %s", protocol.AsError(err).Detail)
 		}
-		if err != nil {
-			s.cfg.Logger.Info("waits for a metaserver that accepts the join token", "join", s.cfg.Join, "error", err)
-		}
+		s.cfg.Logger.Info("waits for a metaserver that accepts the join token", "join", s.cfg.Join, "error", err)
 		return err
 	})
 	return found, cluster, err
@@ -105,7 +105,7 @@ func (s *Server) enroll(ctx context.Context, own credentials.Config) (found *cre
 
 // openOwnTrust starts to use TLS with a certificate from the cluster's CA. The folder must have an identity.
 func (s *Server) openOwnTrust() error {
-	source, err := s.authority.Open()
+	source, err := s.authority.Open(s.cfg.folder.Key())
 	if err == nil {
 		s.cfg.TLS, s.cfg.trust, s.cfg.Replica.Trust = source.Files(), source, source
 	}
@@ -143,7 +143,7 @@ func (s *Server) makeAuthority(ctx context.Context) error {
 			return protocol.Errorf(protocol.PreconditionFailed, "the metaserver at %s has a CA already; make it the leader", m.GetAdminAddress())
 		}
 	}
-	return credentials.SaveNew(s.cfg.Dir)
+	return credentials.SaveNew(s.cfg.secretsFolder())
 }
 
 // takeAuthority accepts the key of the next CA from the leader.
@@ -153,11 +153,3 @@ func (s *Server) takeAuthority(ctx context.Context, text string) error {
 	}
 	return s.authority.Take(ctx, text)
 }
-
-// CertificateIn returns the files of the certificate that a metaserver keeps in its folder, if the cluster has
-// its own CA.
-func CertificateIn(dir string) trust.Files { return join.Names(filepath.Join(dir, join.FileName)) }
-
-// IssueAdmin returns a certificate of the role admin from the CA in the folder of a metaserver.
-// It is valid for an hour.
-func IssueAdmin(dir string) (*join.File, error) { return credentials.IssueAdmin(dir) }

@@ -8,11 +8,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
 
@@ -29,6 +31,11 @@ const (
 type Config struct {
 	// Dir is the data folder.
 	Dir string
+	// Keys open an encrypted folder. With a root key, a new folder is encrypted, and a new cluster requires encryption. That
+	// needs TLS, so such a cluster makes its own certificate authority unless TLS names files. A plain folder stays plain.
+	Keys atrest.Keys
+	// DisksAreEncrypted declares that the system encrypts the disk of a plain folder, as LUKS or ZFS do.
+	DisksAreEncrypted bool
 
 	// ClientListen, RaftListen and AdminListen are host:port; port 0 picks a free one.
 	ClientListen, RaftListen, AdminListen string
@@ -75,6 +82,7 @@ type Config struct {
 	// RecoveryKey, if it is set, returns the recovery key that opens the secrets in the backup. It is called only if
 	// the folder begins from the backup. With the key, the new group has the same CA as the old one, and
 	// the keys of clients have the same secrets. Without it, the group makes a new CA.
+	// An encrypted backup needs it. With RecoverFromSurvivor, it is called if Keys do not open the folder.
 	RecoveryKey func(ctx context.Context) (string, error)
 	// RecoverFromSurvivor is for a server whose group has lost its majority for ever. The
 	// server starts a new group with the metadata in its folder. Changes that only the
@@ -135,8 +143,12 @@ type Config struct {
 
 	// trust has the certificate that TLS names; nil means no TLS.
 	trust *trust.Source
+	// folder is nil while the folder is plain or not created. encryption is what it has or will have.
+	folder     *atrest.Folder
+	encryption pb.EncryptionState
 	// joined is the id of the cluster for which Token was accepted.
 	joined protocol.ID
+	backup *backupFile
 	// checkBackup reads RestoreFrom, once. restored are the secrets in it; nil if they stay closed.
 	checkBackup func() (replica.CheckedBackup, error)
 	restored    *record.Secrets
@@ -163,7 +175,8 @@ func (cfg Config) withDefaults() (Config, error) {
 	cfg.Grace = max(cmp.Or(cfg.Grace, DefaultGrace), 0)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.ShutdownTimeout = cmp.Or(cfg.ShutdownTimeout, DefaultShutdownTimeout)
-	cfg.checkBackup = sync.OnceValues(func() (replica.CheckedBackup, error) { return checkBackup(cfg.RestoreFrom) })
+	cfg.backup = &backupFile{path: cfg.RestoreFrom}
+	cfg.checkBackup = sync.OnceValues(cfg.backup.check)
 	var err error
 	cfg.trust, err = trust.OpenFiles(cfg.TLS, cfg.Logger)
 	if cfg.Insecure {

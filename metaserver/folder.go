@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/protocol"
@@ -46,13 +47,13 @@ func refuseBelowUnmounted(dir, table, now string) error {
 		"Mount the disk; if the cluster is new and belongs beside that disk, start once with --format", dir, place, table)
 }
 
-// createFolder writes the identity of a new folder. If the folder did not exist, it gets
+// createFolder writes the key and the identity of a new folder. If the folder did not exist, it gets
 // its name only with the identity in it. So no crash leaves an empty folder, which a later
 // start would refuse.
-func (id identity) createFolder(dir string) error {
+func (id *identity) createFolder(dir string, keys atrest.Keys) error {
 	dir = filepath.Clean(dir)
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return id.save(dir)
+		return id.begin(dir, keys)
 	}
 	parent := filepath.Dir(dir)
 	if err := durablefile.MakeDir(parent); err != nil {
@@ -62,7 +63,7 @@ func (id identity) createFolder(dir string) error {
 	if err != nil {
 		return protocol.Errorf(protocol.Disk, "data folder: %w", err)
 	}
-	if err := id.save(made); err != nil {
+	if err := id.begin(made, keys); err != nil {
 		return errors.Join(err, os.RemoveAll(made))
 	}
 	if err := os.Rename(made, dir); err != nil {
@@ -72,4 +73,14 @@ func (id identity) createFolder(dir string) error {
 		return protocol.Errorf(protocol.Disk, "data folder: %w", err)
 	}
 	return nil
+}
+
+// begin writes the key first, so that no identity names a key that a crash has lost.
+func (id *identity) begin(dir string, keys atrest.Keys) error {
+	folder, err := atrest.CreateFolder(atrest.Dir(dir), keys)
+	if err != nil {
+		return protocol.Errorf(protocol.Disk, "the key of the data folder: %w", err)
+	}
+	id.KeyID = folder.Key().ID()
+	return id.save(dir)
 }

@@ -78,7 +78,7 @@ func loadOrCreateIdentity(ctx context.Context, cfg Config, own ports) (identity,
 	default:
 		return identity{}, protocol.Errorf(protocol.InvalidArgument, "%s is empty: start the first metaserver of a cluster with --bootstrap, every other one with --join and the admin address of one that runs", cfg.Dir)
 	}
-	if err := id.createFolder(cfg.Dir); err != nil {
+	if err := id.createFolder(cfg.Dir, cfg.Keys); err != nil {
 		return identity{}, err
 	}
 	return id, forgetCaller(cfg.Dir)
@@ -113,6 +113,9 @@ func (s *Server) bootstrap(ctx context.Context) error {
 		Redundancy: s.cfg.Redundancy, Quorum: s.cfg.Quorum, FeatureLevel: s.identity.Format,
 		GraceMs: uint64(s.cfg.Grace.Milliseconds()), AutoLayout: s.cfg.AutoQuorum,
 	})
+	if err == nil {
+		err = s.requireEncryptionAtFounding(ctx)
+	}
 	if err != nil || !s.cfg.AutoQuorum {
 		return err
 	}
@@ -135,7 +138,7 @@ func (s *Server) makeAutomatic(ctx context.Context) error {
 
 // joinGroup asks the leader once to make this server a member.
 func (s *Server) joinGroup(ctx context.Context) error {
-	err := s.askLeader(ctx, func(addr string) error { return s.admin.Join(ctx, addr, s.self()) })
+	err := s.askLeader(ctx, func(addr string) error { return s.admin.Join(ctx, addr, s.member()) })
 	if err != nil {
 		s.cfg.Logger.Info("not a member yet; retrying", "error", err)
 	}

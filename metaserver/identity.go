@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -53,6 +54,8 @@ type identity struct {
 	// Formed: this server has started or joined its cluster. From then on, an empty log
 	// means that data was lost.
 	Formed bool `json:"formed"`
+	// KeyID names the key of an encrypted folder. Releases without encryption refuse the field.
+	KeyID string `json:"encrypted_with_key,omitempty"`
 }
 
 // errNoIdentity says that a folder has not been used yet.
@@ -121,6 +124,7 @@ func checkUnused(dir string) error {
 		case "lost+found", identityFile + durablefile.TempSuffix:
 		case credentials.AuthorityFile: // an operator has saved it from a lost metaserver
 		case credentials.SecretsFile:
+		case atrest.KeyFile, atrest.KeyFileCopy, atrest.KeyFile + durablefile.TempSuffix, atrest.KeyFileCopy + durablefile.TempSuffix:
 		case calledFile, calledFile + durablefile.TempSuffix:
 		default:
 			return protocol.Errorf(protocol.Corrupt, "%s holds %s but no %s: it is neither empty nor a metaserver's folder; use another one", dir, protocol.Quote(e.Name()), identityFile)

@@ -27,10 +27,15 @@ func (s *Server) BackupKey(ctx context.Context) (string, error) {
 
 // openSecrets opens the secrets in the backup that this folder begins from. It returns nil if the folder does not
 // begin from a backup, or the operator does not have the recovery key. Nothing was changed before.
-func (cfg Config) openSecrets(ctx context.Context) (*record.Secrets, error) {
+func (cfg *Config) openSecrets(ctx context.Context) (*record.Secrets, error) {
 	id, err := loadIdentity(cfg.Dir)
 	isEmpty := errors.Is(err, errNoIdentity)
 	begins := isEmpty || err == nil && id.Restored && !id.Formed && id.Generation == 0
+	if begins && cfg.RestoreFrom != "" {
+		if err := cfg.unlockBackup(ctx); err != nil {
+			return nil, err
+		}
+	}
 	switch {
 	case cfg.RecoveryKey == nil || !begins:
 		return nil, nil
@@ -46,6 +51,9 @@ func (cfg Config) openSecrets(ctx context.Context) (*record.Secrets, error) {
 	if err != nil {
 		return nil, err
 	}
+	if backup.Secrets == nil && cfg.backup.key != nil {
+		return nil, nil
+	}
 	if backup.Secrets == nil {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "this backup has no secrets, so no recovery key helps: the cluster had none when the backup was made. Start without the recovery key. Unless you have your own CA, the cluster then makes a new one, and all servers and clients join again")
 	}
@@ -53,5 +61,9 @@ func (cfg Config) openSecrets(ctx context.Context) (*record.Secrets, error) {
 	if err != nil {
 		return nil, err
 	}
-	return credentials.Unseal(cfg.Dir, backup.Secrets, text)
+	secrets, err := credentials.Unseal(cfg.secretsFolder(), backup.Secrets, text)
+	if err != nil {
+		return nil, err
+	}
+	return secrets, cfg.refusePlain(secrets.GetEncryptionRequired())
 }

@@ -19,16 +19,6 @@ import (
 // generation before it does anything else (reclamation.md, Generation). If the start is
 // interrupted, the next one begins again from the backup: nothing was acknowledged yet.
 
-// checkBackup reads a backup to its end, which verifies it.
-func checkBackup(path string) (b replica.CheckedBackup, err error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return b, protocol.Errorf(protocol.InvalidArgument, "backup: %w", err)
-	}
-	b, err = replica.CheckBackup(f)
-	return b, errors.Join(err, f.Close())
-}
-
 // checkRestoreGeneration checks that the operator has named the generation that the restore
 // starts. The server cannot choose it. If the same backup was restored before, the
 // generation after the backup's is already in use, and blockservers could not tell the two
@@ -71,11 +61,7 @@ func (s *Server) restore(rc replica.Config) error {
 	if err := os.RemoveAll(rc.Dir); err != nil {
 		return protocol.Errorf(protocol.Disk, "restore: %w", err)
 	}
-	f, err := os.Open(s.cfg.RestoreFrom)
-	if err != nil {
-		return protocol.Errorf(protocol.InvalidArgument, "backup: %w", err)
-	}
-	return errors.Join(replica.Restore(rc, io.LimitReader(f, backup.Size)), f.Close())
+	return s.cfg.backup.read(func(r io.Reader) error { return replica.Restore(rc, io.LimitReader(r, backup.Size)) })
 }
 
 // lostWithoutKey says what a restored cluster lacks if the secrets in its backup stay closed; "" if it lacks nothing.

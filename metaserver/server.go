@@ -29,8 +29,10 @@ type Server struct {
 	// authority is the cluster's own; nil if it has none. making is locked while one is made.
 	authority *credentials.Keeper
 	making    sync.Mutex
-	ports     ports
-	registry  *prometheus.Registry
+	// joins is locked for reading while a metaserver joins, and for writing while encryption is being required.
+	joins    sync.RWMutex
+	ports    ports
+	registry *prometheus.Registry
 	// refused counts the clients that each port has refused.
 	refused struct{ client, raft, admin trust.Refusals }
 
@@ -78,6 +80,9 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := cfg.unlock(ctx); err != nil {
+		return nil, err
+	}
 	if err := refuseSecondCluster(ctx, cfg); err != nil {
 		return nil, err
 	}
@@ -120,6 +125,9 @@ func (s *Server) identify(ctx context.Context) (err error) {
 	if s.cfg.RequireKeys && (s.cfg.trust == nil && s.authority == nil || s.cfg.Insecure) {
 		return protocol.Errorf(protocol.InvalidArgument, "--require-keys needs TLS, and no --insecure: a client without TLS cannot show a key")
 	}
+	if err := s.checkEncryptionHasTLS(); err != nil {
+		return err
+	}
 	// A server that recovers its cluster asks the others before it has its new identity.
 	_, unused := loadIdentity(s.cfg.Dir)
 	if s.authority != nil && unused == nil {
@@ -133,13 +141,16 @@ func (s *Server) identify(ctx context.Context) (err error) {
 	if s.identity, err = loadOrCreateIdentity(ctx, s.cfg, s.ports); err != nil {
 		return err
 	}
+	if err := s.openCreatedKey(); err != nil {
+		return err
+	}
 	if s.authority != nil && s.cfg.trust == nil {
 		if err := s.openOwnTrust(); err != nil {
 			return err
 		}
 	}
-	s.secrets = &credentials.Secrets{Dir: s.cfg.Dir, Server: s.ID(), TLS: s.cfg.trust != nil, Logger: s.cfg.Logger}
-	if err := credentials.SaveSecretsKey(s.cfg.Dir, s.cfg.restored, s.authority != nil); err != nil {
+	s.secrets = &credentials.Secrets{Folder: s.cfg.secretsFolder(), Server: s.ID(), TLS: s.cfg.trust != nil, Logger: s.cfg.Logger}
+	if err := credentials.SaveSecretsKey(s.cfg.secretsFolder(), s.cfg.restored, s.authority != nil); err != nil {
 		return err
 	}
 	return s.cfg.trust.CheckID(s.ID())
@@ -176,6 +187,12 @@ func (s *Server) openReplica() error {
 		return err
 	}
 	if err := s.refuseLostLog(r.Status()); err != nil {
+		return errors.Join(err, r.Close(context.Background()))
+	}
+	if err := s.cfg.refusePlainState(r); err != nil {
+		return errors.Join(err, r.Close(context.Background()), s.discardRestored())
+	}
+	if err := s.updateKeyFiles(); err != nil {
 		return errors.Join(err, r.Close(context.Background()))
 	}
 	s.replica = r
@@ -215,7 +232,7 @@ func (s *Server) startBackground() {
 		s.background.Go(func() { s.authority.Renew(ctx) })
 		s.background.Go(func() { s.authority.Follow(ctx) })
 	}
-	closed := s.isRestoring()
+	closed := s.isRestoring() || s.foundsEncrypted()
 	begins := !s.identity.Formed && (s.identity.Bootstrap || s.identity.Restored)
 	if !closed {
 		open()
@@ -235,6 +252,9 @@ func (s *Server) startBackground() {
 		}
 		s.announce(ctx)
 	})
+	if s.cfg.encrypts() {
+		s.background.Go(func() { s.keepRecoverySlot(ctx) })
+	}
 	if s.cfg.Beside != nil {
 		s.background.Go(func() { s.cfg.Beside(ctx, s) })
 	}

@@ -124,38 +124,3 @@ func adoptSuccessor(dir string) error {
 	}
 	return nil
 }
-
-// Group is the Raft group according to the log in one folder.
-type Group struct {
-	// Self is the id of the folder's server.
-	Self    string
-	Members []replica.Member
-}
-
-// ReadGroup reads the group from the folder of a server that does not run. It has no members if
-// the server has not joined yet.
-func ReadGroup(dir string) (Group, error) {
-	id, err := loadIdentity(dir)
-	switch {
-	case errors.Is(err, errNoIdentity):
-		return Group{}, nil
-	case err != nil:
-		return Group{}, err
-	case !id.Formed:
-		return Group{Self: id.Server.String()}, nil
-	}
-	s, err := replica.Describe(replica.Config{Dir: filepath.Join(dir, replicaFolder), Cluster: id.Cluster})
-	return Group{Self: id.Server.String(), Members: s.Members}, err
-}
-
-// Inspect calls look with the metadata in the folder of a server that does not run, as a recovery would find it.
-func Inspect(dir string, look func(state.Reader) error) error {
-	id, err := loadIdentity(dir)
-	if err != nil {
-		return err
-	}
-	if !id.Formed {
-		return protocol.Errorf(protocol.PreconditionFailed, "the metaserver in %s is still joining or recovering", dir)
-	}
-	return replica.Inspect(replica.Config{Dir: filepath.Join(dir, replicaFolder), Cluster: id.Cluster}, filepath.Join(dir, inspectedFolder), look)
-}

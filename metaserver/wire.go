@@ -46,7 +46,7 @@ func (s *Server) wire() {
 		Replica: s.replica, Group: s.group, Self: s.ID(), Address: s.ports.admin.advertise, Cluster: s.Cluster, Ready: s.whyNotReady,
 		Gatherer: s.registry, TLS: s.cfg.trust != nil, Refused: &s.refused.admin, Logger: s.cfg.Logger, Now: s.cfg.now,
 		MakeAuthority: s.makeAuthority, TakeAuthority: s.takeAuthority, HasAuthority: s.cfg.hasAuthority,
-		Backup: s.Backup, CheckRecoveryKey: s.secrets.CheckRecoveryKey, BeginJoin: s.authority.BeginJoin, Joined: s.wakeVoters,
+		Backup: s.Backup, CheckRecoveryKey: s.secrets.CheckRecoveryKey, BeginJoin: s.beginJoin, Joined: s.wakeVoters,
 		NoteJoin: func(kind, addr string, err error) { s.api.NoteJoin(kind, addr, err) },
 	}
 	var own api.Authority
@@ -58,8 +58,8 @@ func (s *Server) wire() {
 		ports.IssueLike, ports.Revive = s.authority.IssueLike, s.authority.Revive
 	}
 	s.api = api.New(api.Config{
-		Authority: own,
-		Log:       s.replica, Group: s.group, Self: s.ID(), Observed: s.dispatcher.Observed, Ended: s.dispatcher.WakeLoops, Work: s.dispatcher, Members: admin.NewMembership(ports),
+		Authority: own, Joins: &s.joins,
+		Log: s.replica, Group: s.group, Self: s.ID(), Observed: s.dispatcher.Observed, Ended: s.dispatcher.WakeLoops, Work: s.dispatcher, Members: admin.NewMembership(ports),
 		Sealer: s.secrets.Sealer, Open: s.cfg.trust == nil || s.cfg.Insecure, RequireKeys: s.cfg.RequireKeys, WhyBehind: s.whyBehind, Metrics: api.NewMetrics(s.registry), Logger: s.cfg.Logger, Now: s.cfg.now, Clock: s.askClock, BackupEvery: s.cfg.BackupEvery,
 		Device: device.Of(s.cfg.Dir), Users: s.dispatcher.Users(), Webhooks: s.dispatcher.Notifier(), BackupFailure: s.dispatcher.Backups().WhyGarbageWaits,
 	})
@@ -68,6 +68,11 @@ func (s *Server) wire() {
 		ID: s.ID(), Replica: s.replica, API: s.api, Client: s.client, Trust: s.cfg.trust, Logger: s.cfg.Logger,
 		Refused:  map[string]*trust.Refusals{"client": &s.refused.client, "raft": &s.refused.raft, "admin": &s.refused.admin},
 		IsLeader: s.IsLeader, SilentMembers: func() int { return len(s.contacts.silent()) },
+		DescribeNode: func(n *pb.BlockNode) bool {
+			seen := s.dispatcher.Observed(protocol.NodeID(n.GetNode()))
+			seen.Describe(n)
+			return seen.Known
+		},
 	})
 	ports.FindKey = s.api.FindKey
 	s.adminHTTP = &http.Server{

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -114,6 +115,8 @@ type Config struct {
 	Sealer func() (*keys.Sealer, error)
 	// Authority issues the certificates of the cluster; nil if it has none of its own.
 	Authority Authority
+	// Joins, if it is set, keeps metaservers from joining while it is locked.
+	Joins sync.Locker
 	// Open accepts clients without TLS, so they may claim what they want.
 	Open           bool
 	ProposeTimeout time.Duration

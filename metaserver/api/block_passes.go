@@ -75,8 +75,11 @@ func (a *API) nodeKeys(ctx context.Context, q *pb.NodeKeysRequest) (*pb.NodeKeys
 		return nil, err
 	}
 	ans, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, q.GetRevokedMark(), listRevoked)
-	if err != nil || k == nil {
-		return ans, err
+	if err != nil {
+		return nil, err
+	}
+	if ans.RecoveryPublicKey = a.recoveryPublicKey(ctx); k == nil {
+		return ans, nil
 	}
 	n, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, protocol.NodeID(q.GetNode()), state.FindNode)
 	switch {

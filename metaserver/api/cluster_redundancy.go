@@ -17,6 +17,11 @@ func (a *API) clusterSet(ctx context.Context, q *pb.ClusterSetRequest) (*pb.Clus
 	if err != nil {
 		return nil, err
 	}
+	if q.GetRequireEncryption() {
+		if err := a.requireEncryption(ctx); err != nil {
+			return nil, err
+		}
+	}
 	asked := &pb.ClusterSetRequest{Redundancy: q.GetRedundancy(), Quorum: q.GetQuorum(), AutoRedundancy: q.GetAutoRedundancy(), AutoQuorum: q.GetAutoQuorum()}
 	if proto.Size(asked) > 0 {
 		set := &record.SetRedundancy{IfVersion: cluster.GetSettingsVersion(), Asked: asked}
@@ -37,6 +42,7 @@ func describeRedundancyChange(r state.Reader, before *record.Settings) (*pb.Clus
 	ans := &pb.ClusterSetAnswer{
 		Before: state.RedundancySettings(before), After: state.RedundancySettings(cluster.GetSettings()), Version: state.VersionToPB(state.PresentVersion(cluster)),
 	}
+	ans.EncryptionRequired = cluster.GetEncryptionRequired()
 	number, sweep, err := state.RunningSweep(r)
 	if sweep != nil {
 		ans.Sweep = number

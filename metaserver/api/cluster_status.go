@@ -31,6 +31,7 @@ func (a *API) status(ctx context.Context, q *pb.ClusterStatusRequest) (*pb.Clust
 	ans.Reports = a.reports.count()
 	if !isOperator(ctx) {
 		hideReasons(ans)
+		ans.RecoveryPublicKey = nil
 	}
 	return ans, nil
 }

@@ -74,6 +74,10 @@ type Sighting struct {
 	// Scrub says how far the working disks are verified; nil if the node has not reported
 	// it.
 	Scrub *pb.Scrub
+	// Encryption and RecoveryKey describe the folders of this Incarnation, as pb.FolderEncryption does.
+	Encryption  pb.EncryptionState
+	RecoveryKey string
+	Incarnation uint64
 }
 
 // update takes over what the node reports about itself.
@@ -81,6 +85,7 @@ func (s *Sighting) update(st *pb.BlockserverStatus) {
 	s.Scrub, s.SealsClaims, s.Acks, s.Devices = nil, st.GetSealsClaims(), 0, nil
 	s.Known, s.Used, s.Free, s.Full, s.BadDisks, s.FullDisks, s.SharedDisks = true, 0, 0, len(st.GetDisks()) > 0, 0, 0, 0
 	s.LacksPieces = !st.GetMakesPieces()
+	s.updateEncryption(st)
 	for _, d := range st.GetDisks() {
 		if d.GetShared() {
 			s.SharedDisks++
@@ -113,6 +118,7 @@ func (s *Sighting) Describe(n *pb.BlockNode) {
 	n.WhySilent, n.SharedDisks = s.Why, uint32(s.SharedDisks)
 	if s.Known {
 		n.UsedBytes, n.Scrub, n.MakesPieces = s.Used, s.Scrub, !s.LacksPieces
+		s.describeEncryption(n)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // Paths of the admin port. PathHello, PathBackup, PathTokenList, PathHealth, PathReady, PathMetrics,
@@ -50,6 +51,12 @@ type Hello struct {
 	// Configuration is the index of the last entry in the member's log that changes the group. It is 0 in
 	// older builds.
 	Configuration uint64 `json:"configuration,omitempty"`
+	// FeatureLevel is that of the member's state. It is 0 in older builds.
+	FeatureLevel uint32 `json:"feature_level,omitempty"`
+	// Encrypted says that backup files have to be encrypted (state.IsEncrypted). RecoveryPublicKey is the public half of
+	// the recovery key, in hex; empty if the cluster has none.
+	Encrypted         bool   `json:"encrypted,omitempty"`
+	RecoveryPublicKey string `json:"recovery_public_key,omitempty"`
 }
 
 // Member is a metaserver and its addresses.
@@ -63,6 +70,9 @@ type Member struct {
 	FeatureLevel uint32 `json:"feature_level"`
 	// Machine is the label of its machine, or empty. It needs feature level 3.
 	Machine string `json:"machine,omitempty"`
+	// Encryption and RecoveryKey describe its folder, as pb.FolderEncryption does. They need feature level 4.
+	Encryption  pb.EncryptionState `json:"encryption,omitempty"`
+	RecoveryKey string             `json:"recovery_key,omitempty"`
 }
 
 // Meeting is the response to a member that has reported its addresses.

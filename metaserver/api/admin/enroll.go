@@ -163,7 +163,11 @@ func (s *server) answer(ctx context.Context, certificate []byte) (a join.Answer,
 	if err != nil {
 		return a, err
 	}
-	a = join.Answer{Cluster: s.cfg.Cluster(), Certificate: string(certificate)}
+	cluster, err := s.clusterRow(ctx)
+	if err != nil {
+		return a, err
+	}
+	a = join.Answer{Cluster: s.cfg.Cluster(), Certificate: string(certificate), EncryptionRequired: cluster.GetEncryptionRequired()}
 	for _, m := range members {
 		a.Servers.Client = append(a.Servers.Client, m.GetClientAddress())
 		a.Servers.Admin = append(a.Servers.Admin, m.GetAdminAddress())

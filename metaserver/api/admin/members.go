@@ -24,7 +24,10 @@ func (s *server) hello(ctx context.Context, _ struct{}) (Hello, error) {
 		h.LeaderAdmin = s.adminAddress(ctx, leader)
 	}
 	if row, err := s.clusterRow(ctx); err == nil {
-		h.Generation = row.GetGeneration()
+		h.Generation, h.FeatureLevel = row.GetGeneration(), row.GetSettings().GetFeatureLevel()
+		if err := s.addEncryption(ctx, &h); err != nil {
+			return Hello{}, err
+		}
 	}
 	h.Configuration = s.cfg.Replica.ConfigurationIndex()
 	return h, nil
@@ -51,6 +54,9 @@ func (s *server) join(ctx context.Context, m Member) (done Done, err error) {
 		return Done{}, err
 	}
 	defer end()
+	if err := s.refusePlain(ctx, m); err != nil {
+		return Done{}, err
+	}
 	if err := s.checkReachable(ctx, m); err != nil {
 		return Done{}, err
 	}
@@ -169,6 +175,7 @@ func (s *server) checkedPutCommand(ctx context.Context, m Member) (*record.Comma
 func PutMemberCommand(m Member) *record.Command {
 	return &record.Command{Body: &record.Command_PutMetaMember{PutMetaMember: &record.PutMetaMember{Member: &record.MetaMember{
 		Id: m.ID, ClientAddress: m.ClientAddress, RaftAddress: m.RaftAddress, AdminAddress: m.AdminAddress, FeatureLevel: m.FeatureLevel, Machine: m.Machine,
+		Encryption: m.folderEncryption(),
 	}}}}
 }
 

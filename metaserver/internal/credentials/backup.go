@@ -6,8 +6,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"os"
-	"path/filepath"
 
 	"github.com/ashlar/ashlar/metaserver/authority"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
@@ -15,7 +13,6 @@ import (
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
-	"github.com/ashlar/ashlar/protocol/trust/join"
 )
 
 // The secrets of a cluster are files in the folders of its metaservers: the CA, and what protects the keys of
@@ -52,7 +49,7 @@ func (s *Secrets) BackupKey(ctx context.Context, r Replica) (string, error) {
 // secretsToSeal returns the recovery key of the cluster, and what a backup seals for it; nil if there is no key. It reads
 // the secrets first: a recovery key that has ended must not open what came later.
 func (s *Secrets) secretsToSeal(ctx context.Context, r Replica) (*record.RecoveryKey, *record.Secrets, error) {
-	secrets, err := readSecrets(s.Dir)
+	secrets, err := s.readSecrets()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -61,17 +58,19 @@ func (s *Secrets) secretsToSeal(ctx context.Context, r Replica) (*record.Recover
 		return nil, nil, err
 	}
 	key, err := state.RecoveryKey(v)
-	if err = errors.Join(err, v.Close()); err != nil || len(key.GetPublicKey()) == 0 {
+	cluster, unread := state.ClusterRow(v)
+	if err = errors.Join(err, unread, v.Close()); err != nil || len(key.GetPublicKey()) == 0 {
 		return nil, nil, err
 	}
+	secrets.EncryptionRequired = secrets.SizeVT() > 0 && cluster.GetEncryptionRequired()
 	return key, secrets, nil
 }
 
 // readSecrets reads the secrets in the folder of a metaserver.
-func readSecrets(dir string) (*record.Secrets, error) {
+func (f Folder) readSecrets() (*record.Secrets, error) {
 	out := &record.Secrets{}
 	for name, into := range map[string]*[]byte{AuthorityFile: &out.Authority, SecretsFile: &out.SecretsKey} {
-		text, err := os.ReadFile(filepath.Join(dir, name))
+		text, err := f.read(name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, protocol.Errorf(protocol.Disk, "the secrets for the backup: %w", err)
 		}
@@ -91,9 +90,9 @@ func (s *Secrets) CheckRecoveryKey(public []byte) (name string, err error) {
 	return sealed.CheckPublic(public)
 }
 
-// Unseal opens the secrets of a backup that is to be restored into dir. It refuses a folder that has other ones,
+// Unseal opens the secrets of a backup that is to be restored into f. It refuses a folder that has other ones,
 // and changes nothing.
-func Unseal(dir string, box *sealed.Secrets, recoveryKey string) (*record.Secrets, error) {
+func Unseal(f Folder, box *sealed.Secrets, recoveryKey string) (*record.Secrets, error) {
 	key, err := sealed.ParseKey(recoveryKey)
 	if err != nil {
 		return nil, err
@@ -107,12 +106,12 @@ func Unseal(dir string, box *sealed.Secrets, recoveryKey string) (*record.Secret
 			return nil, err
 		}
 	}
-	present, err := readSecrets(dir)
+	present, err := f.readSecrets()
 	if err != nil {
 		return nil, err
 	}
 	if differ(present.GetAuthority(), secrets.GetAuthority()) || differ(present.GetSecretsKey(), secrets.GetSecretsKey()) {
-		return nil, protocol.Errorf(protocol.InvalidArgument, "%s has another %s or %s than the backup; remove it to use the one in the backup, or start without the recovery key", dir, AuthorityFile, SecretsFile)
+		return nil, protocol.Errorf(protocol.InvalidArgument, "%s has another %s or %s than the backup; remove it to use the one in the backup, or start without the recovery key", f.Dir, AuthorityFile, SecretsFile)
 	}
 	return secrets, nil
 }
@@ -123,7 +122,7 @@ func differ(present, restored []byte) bool { return present != nil && !bytes.Equ
 // SaveSecretsKey writes the file that protects the secrets of keys, if it was in the backup. The CA in the
 // backup protects them too. A cluster that has the certificates of somebody's own CA now needs the file for
 // that.
-func SaveSecretsKey(dir string, restored *record.Secrets, hasOwnAuthority bool) error {
+func SaveSecretsKey(f Folder, restored *record.Secrets, hasOwnAuthority bool) error {
 	text := restored.GetSecretsKey()
 	if old := restored.GetAuthority(); len(text) == 0 && len(old) > 0 && !hasOwnAuthority {
 		a, err := authority.Parse(old)
@@ -137,5 +136,5 @@ func SaveSecretsKey(dir string, restored *record.Secrets, hasOwnAuthority bool) 
 	if len(text) == 0 {
 		return nil
 	}
-	return join.WriteSecret(filepath.Join(dir, SecretsFile), text)
+	return f.write(SecretsFile, text)
 }

@@ -37,7 +37,7 @@ func (k *Keeper) follow(row *record.Authorities) error {
 		next = next.Alone()
 	}
 	if !isNamed(next, row) {
-		text, err := os.ReadFile(filepath.Join(k.cfg.Dir, SuccessorFile))
+		text, err := k.cfg.read(SuccessorFile)
 		if err != nil {
 			return errNoKey
 		}
@@ -60,7 +60,7 @@ func (k *Keeper) follow(row *record.Authorities) error {
 
 // use replaces the CA in the folder. Renew then gets a new certificate for this server.
 func (k *Keeper) use(next *authority.Authority) error {
-	if err := save(next, filepath.Join(k.cfg.Dir, AuthorityFile)); err != nil {
+	if err := k.cfg.save(next, AuthorityFile); err != nil {
 		return err
 	}
 	if err := os.Remove(filepath.Join(k.cfg.Dir, SuccessorFile)); err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/metaserver/authority"
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -27,8 +28,8 @@ const AuthorityFile = "ashlar-authority.pem"
 
 // Config has the settings of a Keeper.
 type Config struct {
-	// Dir is the folder of the server, and Hosts are those at which others reach it.
-	Dir   string
+	Folder
+	// Hosts are those at which others reach the server.
 	Hosts []string
 	// Insecure is set if the server accepts connections without TLS.
 	Insecure bool
@@ -93,7 +94,7 @@ func HasAuthority(dir string) bool {
 
 // Load returns the CA in the folder; nil if there is none.
 func Load(cfg Config) (*Keeper, error) {
-	text, err := os.ReadFile(filepath.Join(cfg.Dir, AuthorityFile))
+	text, err := cfg.read(AuthorityFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -116,15 +117,15 @@ func Restore(cfg Config, text []byte) (*Keeper, error) {
 	return newKeeper(cfg, a), nil
 }
 
-// Enroll asks the metaservers at these admin addresses once for their authority and the id of their cluster. Who
+// Enroll asks the metaservers at these admin addresses once for their authority, and returns it with their response. Who
 // asks again with the same key uses the token only once.
-func Enroll(ctx context.Context, cfg Config, addresses []string, token join.Token, key *ecdsa.PrivateKey) (*Keeper, protocol.ID, error) {
+func Enroll(ctx context.Context, cfg Config, addresses []string, token join.Token, key *ecdsa.PrivateKey) (*Keeper, join.Answer, error) {
 	f, err := join.Enroll(ctx, addresses, token, key, join.Request{Role: trust.Meta.String(), Hosts: cfg.Hosts})
 	if err != nil {
-		return nil, protocol.ID{}, err
+		return nil, join.Answer{}, err
 	}
 	k, err := Restore(cfg, []byte(f.Authority))
-	return k, f.Cluster, err
+	return k, f.Answer, err
 }
 
 // New makes the CA of a new cluster.
@@ -139,33 +140,35 @@ func New(cfg Config) (*Keeper, error) {
 }
 
 // SaveNew makes a CA in the folder of a running metaserver, for its next start.
-func SaveNew(dir string) error {
+func SaveNew(f Folder) error {
 	a, err := authority.New()
 	if err != nil {
 		return err
 	}
-	return save(a, filepath.Join(dir, AuthorityFile))
+	return f.save(a, AuthorityFile)
 }
 
-func save(a *authority.Authority, path string) error {
+func (f Folder) save(a *authority.Authority, name string) error {
 	text, err := a.PEM()
 	if err != nil {
 		return err
 	}
-	return join.WriteSecret(path, text)
+	return f.write(name, text)
 }
 
 // Open saves the CA, issues a certificate to this server, and returns the source of its connections.
-func (k *Keeper) Open() (*trust.Source, error) {
+// folderKey replaces Config.Key, because a new folder gets its key after its authority is found.
+func (k *Keeper) Open(folderKey *atrest.Key) (*trust.Source, error) {
+	k.cfg.Key = folderKey
 	if !k.isSaved {
-		if err := save(k.Authority(), filepath.Join(k.cfg.Dir, AuthorityFile)); err != nil {
+		if err := k.cfg.save(k.Authority(), AuthorityFile); err != nil {
 			return nil, err
 		}
 		k.isSaved = true
 	}
 	failed := k.issueOwn()
 	var err error
-	if k.source, err = trust.OpenFiles(join.Names(k.certificateFile()), k.cfg.Logger); err != nil {
+	if k.source, err = trust.OpenFiles(join.SealedNames(k.certificateFile(), folderKey), k.cfg.Logger); err != nil {
 		return nil, errors.Join(failed, err)
 	}
 	if failed != nil { // a server must start even if its disk is full
@@ -188,8 +191,8 @@ func (k *Keeper) Authority() *authority.Authority { return k.present.Load() }
 
 // IssueAdmin returns a certificate of the role admin from the CA in the folder of a metaserver.
 // It is valid for an hour.
-func IssueAdmin(dir string) (*join.File, error) {
-	text, err := os.ReadFile(filepath.Join(dir, AuthorityFile))
+func IssueAdmin(f Folder) (*join.File, error) {
+	text, err := f.read(AuthorityFile)
 	if err != nil {
 		return nil, protocol.Errorf(protocol.InvalidArgument, "%w; only a metaserver whose cluster makes its own certificates has this file", err)
 	}

@@ -20,7 +20,7 @@ func (k *Keeper) issueOwn() error {
 	if err != nil {
 		return err
 	}
-	return join.NewFile(cert, key).Save(k.certificateFile())
+	return join.NewFile(cert, key).SaveSealed(k.certificateFile(), k.cfg.Key)
 }
 
 const (

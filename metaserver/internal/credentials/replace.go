@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -47,7 +46,7 @@ func (k *Keeper) MakeSuccessor() (certificates [][]byte, issuer []byte, err erro
 		return nil, nil, err
 	}
 	certificates, issuer = namesOf(next)
-	return certificates, issuer, save(next, filepath.Join(k.cfg.Dir, SuccessorFile))
+	return certificates, issuer, k.cfg.save(next, SuccessorFile)
 }
 
 // namesOf returns what the log has of a CA.

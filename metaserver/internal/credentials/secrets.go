@@ -4,8 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"sync"
 
 	"github.com/ashlar/ashlar/metaserver/api/keys"
@@ -23,7 +21,7 @@ var secretFiles = []string{SecretsFile, AuthorityFile}
 
 // Secrets reads the secrets in the folder of a metaserver. It is safe for concurrent use.
 type Secrets struct {
-	Dir string
+	Folder
 	// Server is the id of the metaserver. TLS is set if it has a certificate; otherwise it has no secrets.
 	Server string
 	TLS    bool
@@ -44,8 +42,9 @@ func (s *Secrets) Sealer() (*keys.Sealer, error) {
 		s.sealer = keys.OpenSealer()
 		return s.sealer, nil
 	}
+	s.SealSupplied(s.Logger)
 	for _, name := range secretFiles {
-		text, err := os.ReadFile(filepath.Join(s.Dir, name))
+		text, err := s.read(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

@@ -23,7 +23,7 @@ func TestSealerOfAuthority(t *testing.T) {
 	}
 	id, sealed := access.MakeID([10]byte{1}), []byte(nil)
 	for range 2 {
-		s := &Secrets{Dir: t.TempDir(), TLS: true}
+		s := &Secrets{Folder: Folder{Dir: t.TempDir()}, TLS: true}
 		if _, err := s.Sealer(); protocol.KindOf(err) != protocol.PreconditionFailed {
 			t.Errorf("without a file: %v", err)
 		}

@@ -37,6 +37,8 @@ type Collector struct {
 	IsLeader func() bool
 	// SilentMembers counts the members that do not respond to this one.
 	SilentMembers func() int
+	// DescribeNode adds what this server has last seen of a blockserver, and reports whether it has seen it.
+	DescribeNode func(*pb.BlockNode) bool
 }
 
 // gauge is one metric and its current value.
@@ -94,6 +96,7 @@ func (c Collector) collectState(out chan<- prometheus.Metric) {
 	for _, g := range counterGauges(v) {
 		g.send(out)
 	}
+	c.collectEncryption(out, v)
 	collectBuckets(out, v)
 	collectReplicas(out, v)
 	collectFeeds(out, v)

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// requireEncryption proposes that the cluster requires encryption. Apply judges the members that the log knows. A metaserver
+// gets the metadata before it has a row, so none may be joining.
+func (a *API) requireEncryption(ctx context.Context) error {
+	if a.cfg.Joins != nil {
+		a.cfg.Joins.Lock()
+		defer a.cfg.Joins.Unlock()
+	}
+	status, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, readStatus)
+	if err != nil || status.GetEncryptionRequired() {
+		return err
+	}
+	for _, id := range a.cfg.Group().Members {
+		if !slices.ContainsFunc(status.GetMembers(), func(m *pb.MetaMember) bool { return m.GetId() == id }) {
+			return protocol.Errorf(protocol.PreconditionFailed, "metaserver %s has not said whether its folder is encrypted; wait until it has joined, or remove it", id)
+		}
+	}
+	q := &record.RequireEncryption{}
+	for _, n := range status.GetNodes() {
+		if seen := a.cfg.Observed(protocol.NodeID(n.GetNode())); n.GetEncryption() == nil && seen.Encryption != pb.EncryptionState_ENCRYPTION_STATE_PLAIN {
+			q.Observed = append(q.Observed, &record.NodeEncryption{Node: n.GetNode(), Incarnation: seen.Incarnation, State: seen.Encryption})
+		}
+	}
+	_, err = a.propose(ctx, &record.Command{Body: &record.Command_RequireEncryption{RequireEncryption: q}})
+	return err
+}
+
+// addEncryption tells a node that has just registered what its folders need.
+func (a *API) addEncryption(ctx context.Context, ans *pb.RegisterAnswer) error {
+	cluster, err := readAnyway(ctx, a, pb.Level_LEVEL_STALE, nil, struct{}{}, clusterRow)
+	if err != nil {
+		return err
+	}
+	ans.EncryptionRequired, ans.RecoveryPublicKey = cluster.GetEncryptionRequired(), a.recoveryPublicKey(ctx)
+	return nil
+}
+
+// recoveryPublicKey returns the public half of the recovery key. Only a leader that has caught up tells it: another
+// server may still have one that has ended, and a node would wrap its folder keys for that one again.
+func (a *API) recoveryPublicKey(ctx context.Context) []byte {
+	if a.cfg.Group().Leader != a.cfg.Self {
+		return nil
+	}
+	key, err := readAnyway(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, struct{}{}, func(r state.Reader, _ struct{}) (*record.RecoveryKey, error) { return state.RecoveryKey(r) })
+	if err != nil {
+		return nil // the node asks again
+	}
+	return key.GetPublicKey()
+}

@@ -1,0 +1,48 @@
+package dispatch
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	plainFolder     = pb.EncryptionState_ENCRYPTION_STATE_PLAIN
+	declaredFolder  = pb.EncryptionState_ENCRYPTION_STATE_DECLARED
+	encryptedFolder = pb.EncryptionState_ENCRYPTION_STATE_ENCRYPTED
+)
+
+// updateEncryption sums up the folders of a node, as pb.FolderEncryption says.
+func (s *Sighting) updateEncryption(st *pb.BlockserverStatus) {
+	has := func(state pb.EncryptionState) bool {
+		return slices.ContainsFunc(st.GetDisks(), func(d *pb.DiskStatus) bool { return d.GetEncryption().GetState() == state })
+	}
+	switch s.Incarnation = st.GetIncarnation(); {
+	case has(plainFolder) || len(st.GetDisks()) == 0:
+		s.Encryption = plainFolder
+	case has(declaredFolder):
+		s.Encryption = declaredFolder
+	default:
+		s.Encryption = encryptedFolder
+	}
+	var keys []string
+	for _, d := range st.GetDisks() {
+		if e := d.GetEncryption(); e.GetState() == encryptedFolder && d.GetFailure() == "" {
+			keys = append(keys, e.GetRecoveryKey())
+		}
+	}
+	if s.RecoveryKey = ""; len(slices.Compact(keys)) == 1 {
+		s.RecoveryKey = keys[0]
+	}
+}
+
+// describeEncryption adds what the log does not know: the recovery key, and the state of a node that has registered below
+// feature level 4.
+func (s *Sighting) describeEncryption(n *pb.BlockNode) {
+	if n.Encryption == nil && s.Encryption != plainFolder && s.Incarnation == n.GetIncarnation() {
+		n.Encryption = &pb.FolderEncryption{State: s.Encryption}
+	}
+	if n.Encryption != nil {
+		n.Encryption.RecoveryKey = s.RecoveryKey
+	}
+}

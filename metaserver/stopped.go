@@ -1,0 +1,101 @@
+package metaserver
+
+import (
+	"errors"
+	"path/filepath"
+
+	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/metaserver/internal/credentials"
+	"github.com/ashlar/ashlar/metaserver/replica"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/trust"
+	"github.com/ashlar/ashlar/protocol/trust/join"
+)
+
+// Folder is the folder of a metaserver, for programs that read it from outside.
+type Folder struct {
+	Dir string
+	// Keys open it, if it is encrypted.
+	Keys atrest.Keys
+}
+
+// replicaOf returns the settings of the replica in the folder of this identity.
+func (f Folder) replicaOf(id identity) (replica.Config, error) {
+	folder, err := atrest.OpenFolder(atrest.Dir(f.Dir), f.Keys)
+	if err == nil {
+		err = folder.CheckID(f.Dir, id.KeyID)
+	}
+	return replica.Config{Dir: filepath.Join(f.Dir, replicaFolder), Cluster: id.Cluster, Key: folder.Key()}, err
+}
+
+// Group is the Raft group according to the log in one folder.
+type Group struct {
+	// Self is the id of the folder's server.
+	Self    string
+	Members []replica.Member
+}
+
+// ReadGroup reads the group from the folder of a server that does not run. It has no members if
+// the server has not joined yet.
+func (f Folder) ReadGroup() (Group, error) {
+	id, err := loadIdentity(f.Dir)
+	switch {
+	case errors.Is(err, errNoIdentity):
+		return Group{}, nil
+	case err != nil:
+		return Group{}, err
+	case !id.Formed:
+		return Group{Self: id.Server.String()}, nil
+	}
+	cfg, err := f.replicaOf(id)
+	if err != nil {
+		return Group{}, err
+	}
+	s, err := replica.Describe(cfg)
+	return Group{Self: id.Server.String(), Members: s.Members}, err
+}
+
+// Inspect calls look with the metadata in the folder of a server that does not run, as a recovery would find it.
+func (f Folder) Inspect(look func(state.Reader) error) error {
+	id, err := loadIdentity(f.Dir)
+	if err != nil {
+		return err
+	}
+	if !id.Formed {
+		return protocol.Errorf(protocol.PreconditionFailed, "the metaserver in %s is still joining or recovering", f.Dir)
+	}
+	cfg, err := f.replicaOf(id)
+	if err != nil {
+		return err
+	}
+	return replica.Inspect(cfg, filepath.Join(f.Dir, inspectedFolder), look)
+}
+
+// Certificate returns the files of the certificate that the metaserver keeps in its folder, if the cluster has its own
+// authority.
+func (f Folder) Certificate() (trust.Files, error) {
+	folder, err := atrest.OpenFolder(atrest.Dir(f.Dir), f.Keys)
+	return join.SealedNames(filepath.Join(f.Dir, join.FileName), folder.Key()), err
+}
+
+// IssueAdmin returns a certificate of the role admin from the authority in the folder. It is valid for an hour.
+func (f Folder) IssueAdmin() (*join.File, error) {
+	folder, err := atrest.OpenFolder(atrest.Dir(f.Dir), f.Keys)
+	if err != nil {
+		return nil, err
+	}
+	return credentials.IssueAdmin(credentials.Folder{Dir: f.Dir, Key: folder.Key()})
+}
+
+// ReadGroup is [Folder.ReadGroup] for a plain folder.
+func ReadGroup(dir string) (Group, error) { return Folder{Dir: dir}.ReadGroup() }
+
+// Inspect is [Folder.Inspect] for a plain folder.
+func Inspect(dir string, look func(state.Reader) error) error { return Folder{Dir: dir}.Inspect(look) }
+
+// CertificateIn is [Folder.Certificate] for a plain folder.
+func CertificateIn(dir string) trust.Files { return join.Names(filepath.Join(dir, join.FileName)) }
+
+// IssueAdmin is [Folder.IssueAdmin] for a plain folder.
+func IssueAdmin(dir string) (*join.File, error) { return Folder{Dir: dir}.IssueAdmin() }
