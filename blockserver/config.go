@@ -10,6 +10,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/scrub"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/direct"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -72,6 +73,10 @@ type Config struct {
 	// RefuseEmpty refuses an existing empty folder unless Format is set, because it may be
 	// the mount point of a disk that is not mounted.
 	RefuseEmpty bool
+	// Keys open encrypted disks. With a root key, new disks are encrypted. Only the command sets them.
+	Keys atrest.Keys
+	// DisksAreEncrypted declares that the plain disks are encrypted below the file system, as with LUKS.
+	DisksAreEncrypted bool
 	// Marks bound how full the disks may become. A zero field means the value in
 	// store.DefaultMarks.
 	Marks store.Marks
@@ -136,6 +141,8 @@ func (c *Config) check() error {
 		return protocol.Errorf(protocol.InvalidArgument, "a blockserver has 1 to %d data folders, not %d", protocol.MaxDisks, len(c.Data))
 	case len(c.Zone) > protocol.MaxZoneLength:
 		return protocol.Errorf(protocol.InvalidArgument, "a zone's name has at most %d bytes; this one has %d", protocol.MaxZoneLength, len(c.Zone))
+	case c.Keys.Root != nil && c.Insecure:
+		return protocol.Errorf(protocol.InvalidArgument, "encryption at rest needs TLS, or anybody could read the blocks over the network; remove --insecure")
 	case c.MaxMemory < MinMaxMemory:
 		return protocol.Errorf(protocol.InvalidArgument, "the memory limit for blocks in flight must be at least %d bytes, not %d", MinMaxMemory, c.MaxMemory)
 	}

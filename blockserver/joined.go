@@ -68,7 +68,7 @@ func (s *Server) openExpired(ctx context.Context, failed error) error {
 	if path == "" || saved.IsValid(time.Now()) {
 		return failed
 	}
-	source, err := trust.OpenExpired(join.Names(path), s.cfg.Logger)
+	source, err := trust.OpenExpired(s.certificateNames(path), s.cfg.Logger)
 	if err == nil {
 		err = source.CheckServer(trust.Block, s.cfg.Advertise)
 	}
@@ -117,7 +117,7 @@ func (s *Server) openSaved(token join.Token) error {
 	if token != (join.Token{}) && token.Pin != saved.Authority {
 		return protocol.Errorf(protocol.InvalidArgument, "the certificate of this node is from another CA than the token; use a token of this node's cluster")
 	}
-	source, err := trust.OpenFiles(join.Names(path), s.cfg.Logger)
+	source, err := trust.OpenFiles(s.certificateNames(path), s.cfg.Logger)
 	if err == nil {
 		err = source.CheckServer(trust.Block, s.cfg.Advertise)
 	}
@@ -187,9 +187,12 @@ func (s *Server) enroll(ctx context.Context, token join.Token) error {
 
 // saveCertificate writes the certificate to all disks. It fails only if no disk takes it.
 func (s *Server) saveCertificate(f *join.File) (last error) {
+	if err := s.refusePlainDisks(); err != nil && f.EncryptionRequired {
+		return err
+	}
 	saved := false
 	for _, path := range s.certificateFiles() {
-		if err := f.Save(path); err != nil {
+		if err := f.SaveSealed(path, s.keyOfCertificate(path)); err != nil {
 			s.cfg.Logger.Warn("cannot save the certificate on a disk; check that disk with `ashlar disk list`", "file", path, "error", err)
 			last = err
 		} else {
@@ -219,7 +222,7 @@ func (s *Server) keepCertificate() {
 		}
 		// The disk with the file that was read before may have failed.
 		if path != "" {
-			s.cfg.trust.ReadFrom(join.Names(path))
+			s.cfg.trust.ReadFrom(s.certificateNames(path))
 		}
 		select {
 		case <-s.life.Done():
@@ -264,7 +267,7 @@ func (s *Server) replaceRefused() error {
 	switch {
 	case err == nil:
 		path, _ := s.findSaved()
-		s.cfg.trust.ReadFrom(join.Names(path))
+		s.cfg.trust.ReadFrom(s.certificateNames(path))
 		s.cfg.Logger.Warn("the metaservers have refused the certificate, and the node has got a new one with its join token", "refused", refused)
 	case s.life.Err() != nil:
 	case s.cfg.Token == "":

@@ -111,6 +111,7 @@ func (s *Server) learnKeys(ctx context.Context, client *rpc.Client, m *membershi
 	for i, err := range errs {
 		ans := &responses[i]
 		s.cfg.trust.RevokeList(ans.GetRevoked())
+		s.noteRecoveryKey(ans.GetRecoveryPublicKey())
 		if err == nil {
 			s.revokedMarks.Store(addresses[i], ans.GetRevokedMark())
 		}

@@ -28,6 +28,8 @@ type membership struct {
 	version protocol.Version
 	// hasCodes: the node may have pieces of stripes.
 	hasCodes bool
+	// recoveryKey is the public half of the cluster's recovery key, if it has one.
+	recoveryKey []byte
 }
 
 // metaservers returns the client addresses of the metaservers.
@@ -209,6 +211,9 @@ func (s *Server) register(ctx context.Context) error {
 			return protocol.Errorf(protocol.Canceled, "register: %w", ctx.Err())
 		}
 		s.doubtCertificate(err)
+		if plain := s.explainRefusal(err); plain != nil {
+			return plain
+		}
 		if isFinalRefusal(err) || !s.wasReady() && protocol.KindOf(err) == protocol.InvalidArgument {
 			return err // the first start ends with an error that no retry can help
 		}
@@ -264,6 +269,7 @@ func (s *Server) newRegisterRequest() *pb.RegisterRequest {
 	q := &pb.RegisterRequest{
 		Identity: identity[:], Address: s.cfg.Advertise, Zone: s.cfg.Zone,
 		HighestSeen: pbversion.To(s.store.HighestSeen()), Start: draw.IDBytes(), FirstLock: s.firstLock(),
+		Encryption: s.weakestEncryption(),
 	}
 	for _, d := range s.store.Disks() {
 		if d.Retired {
@@ -281,7 +287,7 @@ func (s *Server) registerAtAny(ctx context.Context, client *rpc.Client, q *pb.Re
 	return search[*membership]{
 		addrs: s.metaservers(), limit: registerTimeout,
 		ask:     func(ctx context.Context, addr string) (*membership, error) { return s.registerAt(ctx, client, addr, q) },
-		isFinal: func(err error) bool { return isFinalRefusal(err) || isStaleStart(err) },
+		isFinal: func(err error) bool { return isFinalRefusal(err) || isStaleStart(err) || s.explainRefusal(err) != nil },
 		prefer: func(earlier, later error) error {
 			switch protocol.InvalidArgument {
 			case protocol.KindOf(later):
@@ -375,7 +381,7 @@ func (s *Server) registerAt(ctx context.Context, client *rpc.Client, addr string
 	v := response.GetVersion()
 	return &membership{
 		node: protocol.NodeID(response.GetNode()), incarnation: protocol.Incarnation(response.GetIncarnation()),
-		cluster: cluster, disks: response.GetDiskNumbers(), hasCodes: response.GetHasCodes(),
+		cluster: cluster, disks: response.GetDiskNumbers(), hasCodes: response.GetHasCodes(), recoveryKey: response.GetRecoveryPublicKey(),
 		version: pbversion.From(v),
 	}, nil
 }
@@ -389,6 +395,7 @@ func (s *Server) acceptRegistration(m *membership) error {
 	if m.hasCodes {
 		s.noteStripes(s.life)
 	}
+	s.renewRecoverySlots(m.recoveryKey, false)
 	s.member.Store(m)
 	s.opened.Do(func() { close(s.ready) })
 	s.cfg.Logger.Info("registered", "cluster", m.cluster, "node", m.node, "incarnation", uint64(m.incarnation), "address", s.cfg.Advertise)

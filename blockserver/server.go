@@ -81,6 +81,8 @@ type Server struct {
 	moved chan struct{}
 	// conditional has a channel for each block that a request with a condition is storing.
 	conditional sync.Map
+	// recoveryKeys: see noteRecoveryKey.
+	recoveryKeys chan []byte
 
 	// life ends when Close stops waiting for running operations.
 	life context.Context
@@ -117,10 +119,10 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		cfg: cfg, ln: ln, memory: newMemory(cfg.MaxMemory),
 		touches: make(chan struct{}, maxTouches), slots: make(chan struct{}, touchSlots),
 		asking: make(chan struct{}, 1), superseded: make(chan struct{}, 1), doubted: make(chan struct{}, 1), moved: make(chan struct{}, 1),
-		ready: make(chan struct{}), failed: make(chan error, 2), closed: make(chan struct{}),
+		ready: make(chan struct{}), failed: make(chan error, 2), closed: make(chan struct{}), recoveryKeys: make(chan []byte, 1),
 	}
 	s.known.Store(&join.Servers{Client: cfg.Metaservers})
-	if s.store, err = store.Open(store.Config{Dirs: cfg.Data, Format: cfg.Format, RefuseEmpty: cfg.RefuseEmpty, Marks: cfg.Marks, Logger: cfg.Logger}); err != nil {
+	if s.store, err = store.Open(store.Config{Dirs: cfg.Data, Format: cfg.Format, RefuseEmpty: cfg.RefuseEmpty, Marks: cfg.Marks, Keys: cfg.Keys, Logger: cfg.Logger}); err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
 	if err = s.openJoined(ctx); err == nil {
@@ -160,6 +162,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	}
 	if cfg.trust != nil {
 		s.background.Go(s.keepKeys)
+		s.background.Go(s.keepRecoverySlots)
 	}
 	return s, nil
 }

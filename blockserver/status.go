@@ -40,7 +40,7 @@ func (s *Server) Status() *pb.BlockserverStatus {
 			Scrub:  scrubToWire(scrubbed[i]),
 			Number: d.Number, Disk: d.ID[:], Path: d.Path, CapacityBytes: d.Capacity, UsedBytes: d.Used,
 			FreeBytes: d.Free, Blocks: d.Blocks, Quarantined: d.Quarantined, Acks: d.Acks, Full: d.Full,
-			Inodes: d.Inodes, FreeInodes: d.FreeInodes, Shared: d.Shared, Device: s.devices[d.Path],
+			Inodes: d.Inodes, FreeInodes: d.FreeInodes, Shared: d.Shared, Device: s.devices[d.Path], Encryption: s.encryptionOf(d),
 		}
 		if d.Failure != nil {
 			status.Failure = d.Failure.Error()

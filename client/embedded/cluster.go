@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver"
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
@@ -50,6 +51,9 @@ type Config struct {
 	MetaTLS, BlockTLS trust.Files
 	// RequireKeys lets the metaservers refuse clients without a key.
 	RequireKeys bool
+	// Keys and DisksAreEncrypted go to all servers, for tests of encryption at rest. A root key needs TLS.
+	Keys              atrest.Keys
+	DisksAreEncrypted bool
 
 	// passNotice is blockserver.Config.PassNotice.
 	passNotice time.Duration
@@ -195,6 +199,7 @@ func (c *Cluster) startMeta(ctx context.Context, i int, ports [3]net.Listener) e
 		Bootstrap: i == 0 && (len(used) == 0 || used[0] == 0), Redundancy: redundancy, Quorum: redundancy/2 + 1,
 		Logger: c.cfg.Logger.With("member", fmt.Sprintf("meta-%d", i+1)), Replica: c.cfg.Replica,
 		Timing: c.cfg.Timing, Grace: c.cfg.Grace, TLS: c.cfg.MetaTLS, RequireKeys: c.cfg.RequireKeys,
+		Keys: c.cfg.Keys, DisksAreEncrypted: c.cfg.DisksAreEncrypted,
 	}
 	for _, other := range used {
 		if other != i && !cfg.Bootstrap {
@@ -216,6 +221,7 @@ func (c *Cluster) startBlock(ctx context.Context, i int, port net.Listener) erro
 		Listener: port, Metaservers: c.Endpoints(), Zone: fmt.Sprintf("zone-%d", i+1),
 		Data: []store.Dir{{Path: c.BlockDir(i)}},
 		TLS:  c.cfg.BlockTLS, PassNotice: c.cfg.passNotice,
+		Keys: c.cfg.Keys, DisksAreEncrypted: c.cfg.DisksAreEncrypted,
 		Logger: c.cfg.Logger.With("member", fmt.Sprintf("block-%d", i+1)),
 	})
 	if err != nil {

@@ -1,0 +1,104 @@
+package blockserver
+
+import (
+	"path/filepath"
+
+	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/trust"
+	"github.com/ashlar/ashlar/protocol/trust/join"
+)
+
+// The store encrypts the disks. The server tells the metaservers which are encrypted, seals the key of its
+// certificate, and keeps each disk's slot for the cluster's recovery key current.
+
+// encryptionOf returns what protects a disk.
+func (s *Server) encryptionOf(d store.DiskState) *pb.FolderEncryption {
+	switch {
+	case d.Key != nil:
+		return &pb.FolderEncryption{State: pb.EncryptionState_ENCRYPTION_STATE_ENCRYPTED, RecoveryKey: d.RecoveryKey}
+	case s.cfg.DisksAreEncrypted:
+		return &pb.FolderEncryption{State: pb.EncryptionState_ENCRYPTION_STATE_DECLARED}
+	}
+	return nil
+}
+
+// weakestEncryption returns the state of the disk with the least protection.
+func (s *Server) weakestEncryption() pb.EncryptionState {
+	for _, d := range s.store.Disks() {
+		if d.Key == nil {
+			return s.encryptionOf(d).GetState()
+		}
+	}
+	return pb.EncryptionState_ENCRYPTION_STATE_ENCRYPTED
+}
+
+// refusePlainDisks returns the error for a cluster that requires encryption, if a disk lacks it.
+func (s *Server) refusePlainDisks() error {
+	for _, d := range s.store.Disks() {
+		if s.encryptionOf(d) == nil {
+			return protocol.Errorf(protocol.PreconditionFailed, "the cluster requires encryption, and the data folder %s is not encrypted. A folder is encrypted only when it is created: "+
+				"start with --root-key-file and a new folder in its place. If the disk is encrypted below the file system, add --disks-are-encrypted", protocol.Quote(d.Path))
+		}
+	}
+	return nil
+}
+
+// explainRefusal names the folder if the metaservers refuse the node because it is plain. Otherwise it returns nil.
+func (s *Server) explainRefusal(err error) error {
+	if protocol.KindOf(err) != protocol.PreconditionFailed {
+		return nil
+	}
+	return s.refusePlainDisks()
+}
+
+// keyOfCertificate returns the folder key of the disk that has this certificate file; nil if it is plain.
+func (s *Server) keyOfCertificate(path string) *atrest.Key {
+	for _, d := range s.store.Disks() {
+		if filepath.Join(d.Path, join.FileName) == path {
+			return d.Key
+		}
+	}
+	return nil
+}
+
+// certificateNames returns how package trust reads one of certificateFiles.
+func (s *Server) certificateNames(path string) trust.Files {
+	return join.SealedNames(path, s.keyOfCertificate(path))
+}
+
+// noteRecoveryKey passes the public half of the recovery key on to keepRecoverySlots, so that a disk that hangs does
+// not delay the keys for passes. The leader repeats it every few seconds, so one may be dropped.
+func (s *Server) noteRecoveryKey(public []byte) {
+	if len(public) == 0 {
+		return
+	}
+	select {
+	case s.recoveryKeys <- public:
+	default:
+	}
+}
+
+// keepRecoverySlots follows the cluster's recovery key until the server stops.
+func (s *Server) keepRecoverySlots() {
+	for failing := false; ; {
+		select {
+		case <-s.life.Done():
+			return
+		case public := <-s.recoveryKeys:
+			failing = s.renewRecoverySlots(public, failing)
+		}
+	}
+}
+
+// renewRecoverySlots reports whether it has failed, and logs that unless it failed before. The node serves anyway,
+// and its status shows the disks that the recovery key does not open.
+func (s *Server) renewRecoverySlots(public []byte, failedBefore bool) (failed bool) {
+	err := s.store.SetRecoveryKey(s.life, public)
+	if err != nil && !failedBefore && s.life.Err() == nil {
+		s.cfg.Logger.Warn("the recovery key does not open every disk yet; the node tries again", "error", err)
+	}
+	return err != nil
+}
