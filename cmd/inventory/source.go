@@ -12,6 +12,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ashlar/ashlar/blockserver/store"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -46,7 +47,12 @@ type Source interface {
 
 // OpenFolders opens the data folders of blockservers that do not run. All folders of one
 // node become one Source. OpenFolders deletes nothing in them.
-func OpenFolders(folders []string, logger *slog.Logger) (_ []Source, err error) {
+func OpenFolders(folders []string, logger *slog.Logger) ([]Source, error) {
+	return OpenFoldersWithKeys(folders, atrest.Keys{}, logger)
+}
+
+// OpenFoldersWithKeys is OpenFolders for folders that may be encrypted.
+func OpenFoldersWithKeys(folders []string, keys atrest.Keys, logger *slog.Logger) (_ []Source, err error) {
 	nodes := map[protocol.ID][]store.Dir{}
 	var order []protocol.ID
 	for _, folder := range folders {
@@ -61,7 +67,7 @@ func OpenFolders(folders []string, logger *slog.Logger) (_ []Source, err error) 
 	}
 	var out []Source
 	for _, id := range order {
-		s, err := store.Open(store.Config{Dirs: nodes[id], RefuseEmpty: true, Logger: logger})
+		s, err := store.Open(store.Config{Dirs: nodes[id], RefuseEmpty: true, Logger: logger, Keys: keys})
 		if err != nil {
 			for _, open := range out {
 				err = errors.Join(err, open.Close())

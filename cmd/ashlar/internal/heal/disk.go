@@ -12,6 +12,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/blockserver/store/blockfile"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -23,6 +24,9 @@ const maxJournal = 8 * store.DefaultJournal
 type disk struct {
 	// data is the folder of the block files.
 	data string
+	// key and names are nil if the disk is plain.
+	key   *atrest.Key
+	names *atrest.Names
 	// elsewhere has the files in the journal and in quarantine. A file that could not be read once may be good.
 	elsewhere map[protocol.Hash][]section
 }
@@ -34,7 +38,7 @@ type section struct {
 }
 
 func wholeFile(path string) section {
-	return section{path, 0, blockfile.HeaderSize + protocol.MaxStoredSize}
+	return section{path, 0, blockfile.MaxFileSize}
 }
 
 func (h *healer) openDisk(path string) (*disk, error) {
@@ -43,15 +47,20 @@ func (h *healer) openDisk(path string) (*disk, error) {
 		return nil, err
 	}
 	d := &disk{data: filepath.Join(folder, "data"), elsewhere: map[protocol.Hash][]section{}}
+	if err := h.openKey(d); err != nil {
+		return nil, err
+	}
 	for _, name := range []string{"ashlar-journal-0", "ashlar-journal-1"} {
 		journal := section{filepath.Join(d.data, name), 0, maxJournal}
 		for _, f := range store.ListJournaled(h.readSection(journal)) {
-			d.elsewhere[f.Hash] = append(d.elsewhere[f.Hash], section{journal.path, f.Offset, f.Length})
+			hash := d.names.Decrypt(f.Hash)
+			d.elsewhere[hash] = append(d.elsewhere[hash], section{journal.path, f.Offset, f.Length})
 		}
 	}
 	for _, e := range h.readFolder(filepath.Join(folder, "quarantine")) {
 		name, _, _ := strings.Cut(e.Name(), "-")
 		if hash, err := protocol.ParseHash(name); err == nil {
+			hash = d.names.Decrypt(hash)
 			d.elsewhere[hash] = append(d.elsewhere[hash], wholeFile(filepath.Join(folder, "quarantine", e.Name())))
 		}
 	}
@@ -61,7 +70,7 @@ func (h *healer) openDisk(path string) (*disk, error) {
 // findBlockFolder accepts the folder of a blockserver, and that of `ashlar server`, which has one.
 func findBlockFolder(path string) (string, error) {
 	if _, err := os.ReadDir(path); err != nil {
-		return "", protocol.Errorf(protocol.InvalidArgument, "--from-disk: %w", err)
+		return "", protocol.Errorf(protocol.InvalidArgument, "the folder of the disk: %w", err)
 	}
 	for _, folder := range []string{path, filepath.Join(path, "blocks")} {
 		for _, sign := range []string{"ashlar-disk.json", "ashlar-acks", "00", "ff"} {
@@ -70,17 +79,16 @@ func findBlockFolder(path string) (string, error) {
 				return folder, nil
 			}
 			if errors.Is(err, fs.ErrPermission) {
-				return "", protocol.Errorf(protocol.InvalidArgument, "--from-disk: %w; run as the user who ran the server", err)
+				return "", protocol.Errorf(protocol.InvalidArgument, "the folder of the disk: %w; run as the user who ran the server", err)
 			}
 		}
 	}
-	return "", protocol.Errorf(protocol.InvalidArgument, "--from-disk: %s is not a folder of `ashlar server` or of a blockserver; mount the disk, and name the folder that the server was started with", protocol.Quote(path))
+	return "", protocol.Errorf(protocol.InvalidArgument, "%s is not a folder of `ashlar server` or of a blockserver; mount the disk, and name the folder that the server was started with", protocol.Quote(path))
 }
 
 // sectionsOf returns the places where the disk may have a block.
 func (d *disk) sectionsOf(hash protocol.Hash) []section {
-	name := hash.String()
-	return append([]section{wholeFile(filepath.Join(d.data, name[:2], name[2:4], name))}, d.elsewhere[hash]...)
+	return append([]section{wholeFile(d.pathOf(hash))}, d.elsewhere[hash]...)
 }
 
 // listDisk yields all block files of a disk.
@@ -89,7 +97,7 @@ func (h *healer) listDisk(d *disk) iter.Seq2[protocol.Hash, section] {
 		more := true
 		h.walk(d.data, func(path string, e fs.DirEntry) bool {
 			hash, err := protocol.ParseHash(e.Name())
-			more = err != nil || yield(hash, wholeFile(path))
+			more = err != nil || yield(d.names.Decrypt(hash), wholeFile(path))
 			return more
 		})
 		for hash, sections := range d.elsewhere {
@@ -103,9 +111,7 @@ func (h *healer) diskReaders(hash protocol.Hash) (readers []reader) {
 	for _, d := range h.disks {
 		for _, s := range d.sectionsOf(hash) {
 			readers = append(readers, func(context.Context) content {
-				// The header is not needed, so it may be damaged.
-				file := h.readSection(s)
-				return h.decode(hash, file[min(len(file), blockfile.HeaderSize):])
+				return h.decode(hash, h.readFrames(d, hash, s))
 			})
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -40,6 +41,8 @@ type Config struct {
 	Site *client.Client
 	// Disks are folders of `ashlar server` or of blockservers. Files are folders of original files.
 	Disks, Files []string
+	// Keys open the Disks that are encrypted.
+	Keys atrest.Keys
 	// DryRun finds and verifies the blocks, but stores none.
 	DryRun bool
 	// Quick reads only the blocks for which the metadata has neither a trusted copy nor enough trusted pieces.

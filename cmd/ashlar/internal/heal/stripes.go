@@ -1,6 +1,7 @@
 package heal
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"os"
@@ -147,7 +148,7 @@ func (r *round) findParity(ctx context.Context) (found bool, err error) {
 			if err := canceled(ctx); err != nil {
 				return false, err
 			}
-			described, position, err := parity.ParseHeader(readStart(stream, file))
+			described, position, err := parity.ParseHeader(r.readStart(stream, d, hash, file))
 			if err != nil {
 				continue
 			}
@@ -165,13 +166,17 @@ func (r *round) findParity(ctx context.Context) (found bool, err error) {
 }
 
 // readStart returns the first plain bytes of a block file, unverified.
-func readStart(stream *zstd.Decoder, s section) []byte {
+func (h *healer) readStart(stream *zstd.Decoder, d *disk, hash protocol.Hash, s section) []byte {
 	file, err := os.Open(s.path)
 	if err != nil {
 		return nil
 	}
 	defer file.Close()
-	if stream.Reset(io.NewSectionReader(file, s.offset+blockfile.HeaderSize, s.length-blockfile.HeaderSize)) != nil {
+	var frames io.Reader = io.NewSectionReader(file, s.offset+blockfile.HeaderSize, s.length-blockfile.HeaderSize)
+	if d.key != nil { // Only a whole file can be decrypted.
+		frames = bytes.NewReader(h.readFrames(d, hash, s))
+	}
+	if stream.Reset(frames) != nil {
 		return nil
 	}
 	start := make([]byte, parity.MaxHeaderSize)
