@@ -54,6 +54,9 @@ func (d *disk) createKey() (err error) {
 // updateKeyFiles repairs the key files, and rotates the root key. A full disk may start without a repair. It must
 // not start without a rotation, because the operator would destroy the old key then.
 func (d *disk) updateKeyFiles() error {
+	if d.keys.Recovery != nil {
+		return nil // A tool reads the disks of several machines, and must not take them from their root keys.
+	}
 	err := d.folder.Update()
 	if protocol.KindOf(err) == protocol.Full && d.keys.OldRoot == nil {
 		d.log.Warn("no space to repair the second copy of the key file", "path", d.path, "err", err)

@@ -175,7 +175,7 @@ func TestPlainAndEncryptedDisksInOneNode(t *testing.T) {
 }
 
 // TestPowerCutDuringRotation: whenever the power fails, one of the two root keys opens the disk, and the recovery
-// key always does.
+// key always does. A tool with the recovery key leaves the root slot as it is.
 func TestPowerCutDuringRotation(t *testing.T) {
 	old, next := newKeys(), newKeys()
 	recovery, err := ecdh.X25519().GenerateKey(rand.Reader)
@@ -205,7 +205,9 @@ func TestPowerCutDuringRotation(t *testing.T) {
 			}
 			both = next
 		}
-		expectAll(t, openWith(t, atrest.Keys{Recovery: recovery}, disk.SyncedCopy()), 3)
+		tool := openWith(t, atrest.Keys{Recovery: recovery, Root: atrest.NewRootKey()}, disk)
+		expectAll(t, tool, 3)
+		noError(t, tool.Close())
 		expectAll(t, openWith(t, both, disk), 3)
 	}
 }
