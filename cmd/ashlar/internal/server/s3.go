@@ -9,6 +9,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -41,6 +42,8 @@ type gatewayMachine struct {
 	host string
 	// certificateFile keeps the certificate of the cluster's CA for the next start, unless it is "".
 	certificateFile string
+	// folderKey seals the private key in that file on an encrypted disk.
+	folderKey *atrest.Key
 	// metrics count the requests, also without --metrics-listen.
 	metrics *gateway.Metrics
 }
@@ -119,7 +122,7 @@ func (g *Gateway) reachBeyondLoopback(place gatewayPlace, at *net.TCPAddr) error
 	if domain := g.cfg.S3.Domain; domain != "" {
 		hosts = append(hosts, domain, "*."+domain)
 	}
-	issued, err := gateway.NewIssuedCertificate(hosts, place.machine.certificateFile, logger)
+	issued, err := gateway.NewIssuedCertificate(hosts, place.machine.certificateFile, place.machine.folderKey, logger)
 	if err == nil {
 		g.cfg.Certificate = issued
 	}

@@ -104,7 +104,7 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	}
 	defer s.machine.Close()
 	address := cmp.Or(s.cfg.S3Listen, net.JoinHostPort(cmp.Or(s.cfg.Machine.Listen, "127.0.0.1"), strconv.Itoa(s.cfg.Machine.BasePort+machine.S3Port)))
-	place := gatewayPlace{address: address, flag: "s3-listen", machine: &gatewayMachine{host: s.machine.Host(), certificateFile: s.machine.HTTPSFile(), metrics: metrics}}
+	place := gatewayPlace{address: address, flag: "s3-listen", machine: &gatewayMachine{host: s.machine.Host(), certificateFile: s.machine.HTTPSFile(), folderKey: s.machine.HTTPSKey(), metrics: metrics}}
 	if s.gateway, err = openGatewayAt(place, s.cfg.Gateway); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -40,7 +42,9 @@ const (
 type IssuedCertificate struct {
 	hosts []string
 	file  string
-	log   *slog.Logger
+	// folderKey seals the private key in file, unless it is nil.
+	folderKey *atrest.Key
+	log       *slog.Logger
 	// every replaces checkIssuedEvery in tests.
 	every time.Duration
 	used  atomic.Pointer[tls.Certificate]
@@ -50,8 +54,8 @@ type IssuedCertificate struct {
 
 // NewIssuedCertificate returns a certificate for hosts and loopback. It ignores empty hosts and addresses such as
 // 0.0.0.0. Unless file is "", it keeps the certificate and its key there, and begins with the one of the last start.
-func NewIssuedCertificate(hosts []string, file string, log *slog.Logger) (*IssuedCertificate, error) {
-	c := &IssuedCertificate{file: file, log: log, every: checkIssuedEvery}
+func NewIssuedCertificate(hosts []string, file string, folderKey *atrest.Key, log *slog.Logger) (*IssuedCertificate, error) {
+	c := &IssuedCertificate{file: file, folderKey: folderKey, log: log, every: checkIssuedEvery}
 	for _, host := range slices.Concat(hosts, []string{"localhost", "127.0.0.1", "::1"}) {
 		host, _, _ = strings.Cut(strings.ToLower(host), "%")
 		if host == "" || net.ParseIP(host).IsUnspecified() || slices.Contains(c.hosts, host) {
@@ -63,7 +67,9 @@ func NewIssuedCertificate(hosts []string, file string, log *slog.Logger) (*Issue
 		c.hosts = append(c.hosts, host)
 	}
 	// A file that is missing or damaged is replaced.
-	if saved, err := tls.LoadX509KeyPair(file, file); err == nil {
+	stored, _ := os.ReadFile(file)
+	text, _ := folderKey.OpenPEM(file, stored)
+	if saved, err := tls.X509KeyPair(text, text); err == nil {
 		c.used.Store(&saved)
 	}
 	return c, nil
@@ -169,7 +175,7 @@ func (c *IssuedCertificate) renew(ctx context.Context, cluster *client.Client) e
 	c.used.Store(&next)
 	c.log.Info("has a new HTTPS certificate for S3 clients", "hosts", c.hosts, "valid_until", next.Leaf.NotAfter)
 	if c.file != "" {
-		if err := join.WriteSecret(c.file, text); err != nil {
+		if err := join.WriteSecret(c.file, c.folderKey.SealPEM(text)); err != nil {
 			c.log.Warn("could not save the HTTPS certificate; the next start gets a new one", "err", err)
 		}
 	}

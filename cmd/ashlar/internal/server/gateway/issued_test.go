@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -47,7 +48,7 @@ func TestIssuedCertificate(t *testing.T) {
 	cluster, file, bundle := logIn(trust.Admin), filepath.Join(files, "https.pem"), filepath.Join(files, "ca.pem")
 	hosts := []string{"Host1", "0.0.0.0", "192.0.2.1", "s3.example.com", "*.s3.example.com"}
 	open := func(hosts ...string) *IssuedCertificate {
-		c, err := NewIssuedCertificate(hosts, file, slog.New(slog.DiscardHandler))
+		c, err := NewIssuedCertificate(hosts, file, nil, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -103,6 +104,17 @@ func TestIssuedCertificate(t *testing.T) {
 	day := func(n time.Duration) time.Time { return time.Now().Add(n * 24 * time.Hour) }
 	if open(hosts...).isDue(old, day(9)) || !open(hosts...).isDue(old, day(11)) || !open("host2").isDue(old, day(0)) {
 		t.Error("after a restart, the saved certificate is not kept exactly while it is young and for these hosts")
+	}
+
+	folderKey, sealedFile := atrest.NewKey(), filepath.Join(files, "sealed.pem")
+	sealed, _ := NewIssuedCertificate(hosts, sealedFile, folderKey, issued.log)
+	if err := sealed.renew(t.Context(), cluster); err != nil {
+		t.Fatal(err)
+	}
+	withKey, _ := NewIssuedCertificate(hosts, sealedFile, folderKey, issued.log)
+	withoutKey, _ := NewIssuedCertificate(hosts, sealedFile, nil, issued.log)
+	if withKey.used.Load() == nil || withoutKey.used.Load() != nil {
+		t.Error("on an encrypted disk, the saved certificate does not open exactly with the folder key")
 	}
 
 	if err := admin.New(cluster).ReplaceAuthority(t.Context(), true, false); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/hostport"
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -44,6 +45,10 @@ type Config struct {
 	GatewayMetrics prometheus.Gatherer
 	// Disks has a folder on each disk.
 	Disks []store.Dir
+	// Keys and DisksAreEncrypted are as in metaserver.Config. With a root key, each new disk is encrypted. Keys has no
+	// recovery key: a disk whose root key is lost has to be unlocked first.
+	Keys              atrest.Keys
+	DisksAreEncrypted bool
 	// Listen is the host to listen on; "" means loopback. Advertise is the host that other
 	// machines dial, if that is another one.
 	Listen, Advertise string

@@ -9,7 +9,6 @@ import (
 
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/internal/damage"
-	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -96,7 +95,7 @@ func (m *Machine) findCost() (cost, error) {
 	if d == nil {
 		return c, fmt.Errorf("no disk here has metadata, and no leader responds (%w)", err)
 	}
-	err = metaserver.Inspect(d.file(metaFolder), func(r state.Reader) (err error) {
+	err = m.metaFolderOf(d).Inspect(func(r state.Reader) (err error) {
 		c, err = m.readCost(r)
 		return err
 	})

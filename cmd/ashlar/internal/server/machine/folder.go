@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/protocol"
@@ -50,6 +51,7 @@ func inspect(path string) folder {
 		return f
 	}
 	harmless := []string{"lost+found", lockFile, markerFile + durablefile.TempSuffix, calledFile, calledFile + durablefile.TempSuffix}
+	harmless = append(harmless, atrest.KeyFile, atrest.KeyFile+durablefile.TempSuffix, atrest.KeyFileCopy, atrest.KeyFileCopy+durablefile.TempSuffix)
 	for _, e := range names {
 		// The home folder of a service may be on its disk.
 		if !strings.HasPrefix(e.Name(), ".") && !slices.Contains(harmless, e.Name()) {
@@ -66,6 +68,9 @@ type disk struct {
 	capacity uint64
 	// fileSystem is the device number at the start; 0: not known.
 	fileSystem uint64
+	// folder has the key of an encrypted disk. It is nil if the disk is plain, or whyLocked is set.
+	folder    *atrest.Folder
+	whyLocked error
 
 	mu   sync.Mutex
 	lock io.Closer

@@ -16,7 +16,6 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/hostport"
-	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -64,7 +63,7 @@ func (m *Machine) setServers(servers join.Servers) {
 func (m *Machine) saveLogin(f *join.File) error {
 	m.saving.Lock()
 	defer m.saving.Unlock()
-	return m.onEachDisk(func(d *disk) error { return f.Save(d.file(loginFile)) })
+	return m.onEachDisk(func(d *disk) error { return f.SaveSealed(d.file(loginFile), d.key()) })
 }
 
 // spreadLogin copies the newest login, with the current addresses, to all disks and to Config.ShareLogin.
@@ -78,7 +77,7 @@ func (m *Machine) spreadLogin(servers join.Servers) error {
 	if !slices.Equal(saved.Servers.Client, servers.Client) || !slices.Equal(saved.Servers.Admin, servers.Admin) {
 		_ = join.SetServers(path, servers) // a disk that cannot be written must not keep the login from the others
 	}
-	text, err := os.ReadFile(path)
+	text, err := readLogin(path, m.keyFor(path))
 	if err != nil {
 		return protocol.Errorf(protocol.Disk, "%w", err)
 	}
@@ -87,10 +86,10 @@ func (m *Machine) spreadLogin(servers join.Servers) error {
 		m.cfg.ShareLogin(text)
 	}
 	return m.onEachDisk(func(d *disk) error {
-		if old, _ := os.ReadFile(d.file(loginFile)); bytes.Equal(old, text) {
+		if old, _ := readLogin(d.file(loginFile), d.key()); bytes.Equal(old, text) {
 			return nil
 		}
-		return join.WriteSecret(d.file(loginFile), text)
+		return join.WriteSecret(d.file(loginFile), d.key().SealPEM(text))
 	})
 }
 
@@ -129,6 +128,9 @@ func (m *Machine) joinCluster(ctx context.Context) error {
 		return refuse("--token: %s. For a machine, run `ashlar token create --machine` in the cluster", protocol.AsError(err).Detail)
 	}
 	if err == nil {
+		err = m.refusePlainDisks(f.Answer)
+	}
+	if err == nil {
 		err = m.saveLogin(f)
 	}
 	if err != nil {
@@ -154,7 +156,7 @@ func (m *Machine) joinCluster(ctx context.Context) error {
 // loadJoinKey returns the same key after a crash, because a token counts each key as one use.
 func (m *Machine) loadJoinKey() (*ecdsa.PrivateKey, error) {
 	path := m.disks[0].file(joinKeyFile)
-	if saved, err := os.ReadFile(path); err == nil {
+	if saved, err := m.disks[0].key().ReadFile(path); err == nil {
 		if key, err := x509.ParseECPrivateKey(saved); err == nil {
 			return key, nil
 		}
@@ -167,7 +169,7 @@ func (m *Machine) loadJoinKey() (*ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return key, join.WriteSecret(path, saved)
+	return key, join.WriteSecret(path, m.disks[0].key().SealFile(joinKeyFile, saved))
 }
 
 // chooseName returns a name that no other machine has. Two machines with one name would count as one.
@@ -241,7 +243,7 @@ func (m *Machine) openClientAs(ctx context.Context, cfg client.Config) (*client.
 	if !saved.IsValid(time.Now()) {
 		return nil, protocol.RefusedExpired.Errorf("this machine has no valid login")
 	}
-	cfg.Endpoints, cfg.Cluster, cfg.TLS, cfg.Zone = m.addresses().Client, m.snapshot().Cluster, join.Names(path), m.Name()
+	cfg.Endpoints, cfg.Cluster, cfg.TLS, cfg.Zone = m.addresses().Client, m.snapshot().Cluster, m.loginFiles(path), m.Name()
 	if len(cfg.Endpoints) == 0 {
 		return nil, refuse("this machine has no metaserver, and knows no other; name a machine of the cluster with --join")
 	}
@@ -284,7 +286,7 @@ func (m *Machine) needsLogin(ctx context.Context, err error) bool {
 // replaced. To a client, that looks like metaservers that are down.
 func (m *Machine) distrustsServers(ctx context.Context) bool {
 	path, _ := m.findLogin()
-	source, err := trust.OpenExpired(join.Names(path), nil)
+	source, err := trust.OpenExpired(m.loginFiles(path), nil)
 	if err != nil {
 		return false
 	}
@@ -327,7 +329,7 @@ func (m *Machine) renewLogin(ctx context.Context) error {
 	if path == "" {
 		return fs.ErrNotExist
 	}
-	source, err := trust.OpenExpired(join.Names(path), nil)
+	source, err := trust.OpenExpired(m.loginFiles(path), nil)
 	if err != nil {
 		return err
 	}
@@ -342,12 +344,12 @@ func (m *Machine) renewLogin(ctx context.Context) error {
 // logInWithCA makes a token with the CA in the folder of a metaserver. The login that it gets
 // for it is in the audit log like any other.
 func (m *Machine) logInWithCA(ctx context.Context, d *disk) error {
-	f, err := metaserver.IssueAdmin(d.file(metaFolder))
+	f, err := m.metaFolderOf(d).IssueAdmin()
 	if err != nil {
 		return protocol.Errorf(protocol.Unavailable, "%w", err)
 	}
 	path := d.file(loginFile + ".first")
-	if err := f.Save(path); err != nil {
+	if err := f.SaveSealed(path, d.key()); err != nil {
 		return err
 	}
 	defer os.Remove(path)
@@ -360,7 +362,7 @@ func (m *Machine) logInWithCA(ctx context.Context, d *disk) error {
 
 // askLeader calls ask with the admin address of the leader, and a client with the certificate in a file.
 func (m *Machine) askLeader(ctx context.Context, certificate string, ask func(c *admin.Client, address string) error) error {
-	source, err := trust.OpenFiles(join.Names(certificate), nil)
+	source, err := trust.OpenFiles(m.loginFiles(certificate), nil)
 	if err != nil {
 		return protocol.Errorf(protocol.Unavailable, "the login of this machine: %w", err)
 	}

@@ -116,7 +116,7 @@ func (m *Machine) findSurvivor() (survivor *disk, voters []string) {
 		if !hasMetaFolder(d) {
 			continue
 		}
-		group, err := metaserver.ReadGroup(d.file(metaFolder))
+		group, err := m.metaFolderOf(d).ReadGroup()
 		if err != nil {
 			continue // the start of the metaserver says why
 		}
@@ -268,8 +268,12 @@ func (m *Machine) removeAsLastResort(ctx context.Context, node uint32, refused e
 	if at < 0 {
 		return refused
 	}
+	certificate, err := m.metaFolderOf(m.disks[at]).Certificate()
+	if err != nil {
+		return errors.Join(refused, err)
+	}
 	cfg := m.cfg.Client
-	cfg.Endpoints, cfg.Cluster, cfg.TLS = m.addresses().Client, m.snapshot().Cluster, metaserver.CertificateIn(m.disks[at].file(metaFolder))
+	cfg.Endpoints, cfg.Cluster, cfg.TLS = m.addresses().Client, m.snapshot().Cluster, certificate
 	own, err := client.Open(ctx, cfg)
 	if err != nil {
 		return errors.Join(refused, err)

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/hostport"
@@ -64,12 +65,18 @@ func (m *Machine) open() error {
 	}
 	m.record, m.formerHost = *p.record, p.record.Host
 	for _, f := range p.known {
+		if err := locked[f.path].whyLocked; err != nil {
+			return err
+		}
 		m.disks = append(m.disks, locked[f.path])
 	}
 	for _, e := range p.missing() {
 		m.troubles[part{disk: e.ID}] = protocol.Errorf(protocol.Disk, "it is missing")
 	}
 	if err := m.checkStart(); err != nil {
+		return err
+	}
+	if err := m.updateKeyFiles(); err != nil {
 		return err
 	}
 	for _, f := range p.fresh {
@@ -116,6 +123,14 @@ func (m *Machine) inspectAndLock() (folders []folder, locked map[string]*disk, e
 			default:
 				folders[i] = inspect(f.path) // another process may have changed it until now
 			}
+			if marker := folders[i].marker; marker != nil {
+				// A wrong key stops the machine, unless the disk is given up. Damaged key files cost only their disk.
+				if err := d.unlock(marker, m.cfg.Keys); errors.Is(err, atrest.ErrLocked) {
+					d.whyLocked = err
+				} else if err != nil {
+					folders[i].marker, folders[i].err = nil, err
+				}
+			}
 		}
 		folders[i].capacity = m.cfg.Disks[i].Capacity
 	}
@@ -150,10 +165,14 @@ func (m *Machine) addDisk(f folder) error {
 	if slot < 0 {
 		return refuse("%s would be one disk more than the limit of %d, missing ones included; give those up first, with --lost", d.path, maxDisks)
 	}
+	var err error
+	if d.folder, err = atrest.CreateFolder(atrest.Dir(d.path), m.cfg.Keys); err != nil {
+		return err
+	}
 	m.record.Revision++
 	m.record.Disks = append(m.record.Disks, entry{ID: d.id, Path: d.path, Mount: f.mount, Slot: slot})
 	m.log.Info("a new disk is added", "disk", d.id, "folder", d.path)
-	return m.record.write(d.file(markerFile), d.id)
+	return d.writeMarker(m.record)
 }
 
 // findFileSystems notes the file system of each disk, and warns of those that are shared.
@@ -193,7 +212,7 @@ func (m *Machine) save(always bool, change func(*record)) error {
 		return nil
 	}
 	// A machine must start even if its disks are full.
-	if err := m.onEachDisk(func(d *disk) error { return r.write(d.file(markerFile), d.id) }); err != nil && changed {
+	if err := m.onEachDisk(func(d *disk) error { return d.writeMarker(r) }); err != nil && changed {
 		return err
 	}
 	m.mu.Lock()

@@ -26,8 +26,8 @@ const (
 )
 
 const (
-	// markerFormat is the format of a marker. A build refuses higher ones.
-	markerFormat = 1
+	// plainFormat and markerFormat are the formats of the markers of plain and of encrypted disks. A build refuses higher ones.
+	plainFormat, markerFormat = 1, 2
 	// maxMarker bounds a marker, in bytes, and maxLost the lost disks that it names.
 	maxMarker = 1 << 20
 	maxLost   = 2 * maxDisks
@@ -38,6 +38,8 @@ type marker struct {
 	Format int `json:"format"`
 	// Disk is the id of the disk that has this marker. It is empty in Config.Memory.
 	Disk string `json:"disk,omitempty"`
+	// KeyID names the key of an encrypted disk.
+	KeyID string `json:"encrypted_with_key,omitempty"`
 	record
 }
 
@@ -169,7 +171,18 @@ func parseMarker(text []byte) (*marker, error) {
 }
 
 func (r record) write(path, disk string) error {
-	text, err := json.MarshalIndent(marker{Format: markerFormat, Disk: disk, record: r}, "", "  ")
+	return marker{Format: plainFormat, Disk: disk, record: r}.save(path)
+}
+
+func (d *disk) writeMarker(r record) error {
+	if d.folder == nil {
+		return r.write(d.file(markerFile), d.id)
+	}
+	return marker{Format: markerFormat, Disk: d.id, KeyID: d.key().ID(), record: r}.save(d.file(markerFile))
+}
+
+func (m marker) save(path string) error {
+	text, err := json.MarshalIndent(m, "", "  ")
 	if err == nil {
 		err = durablefile.Replace(path, append(text, '\n'))
 	}

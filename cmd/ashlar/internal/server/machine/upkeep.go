@@ -81,7 +81,7 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 	m.tellBlockservers()
 	removal := m.removeLost(ctx, status)
 	started, err = m.addMetaserver(status.GetMembers())
-	return started && m.haveBlockserversStarted(status), errors.Join(removal, err, m.keepLogin(ctx), m.spreadLogin(m.addresses()))
+	return started && m.haveBlockserversStarted(status), errors.Join(removal, err, m.keepLogin(ctx), m.spreadLogin(m.addresses()), m.renewRecoverySlots(status))
 }
 
 // addMetaserver starts one more metaserver if the cluster wants it, and the others have started.

@@ -1,0 +1,100 @@
+package machine
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/metaserver"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/trust"
+	"github.com/ashlar/ashlar/protocol/trust/join"
+)
+
+// A disk is encrypted from its first start or never. It has a folder key of its own for the machine's secrets: the login,
+// the key that joins, and the key of the HTTPS certificate. Its blockserver and its metaserver have theirs. The roles on
+// a plain disk get no root key, so none of them calls itself encrypted while a login lies beside it in the clear.
+
+// unlock opens the key of a disk with this marker, and writes nothing.
+func (d *disk) unlock(m *marker, keys atrest.Keys) (err error) {
+	if d.folder, err = atrest.OpenFolder(atrest.Dir(d.path), keys); err != nil {
+		return err
+	}
+	return d.folder.CheckID(d.path, m.KeyID)
+}
+
+func (d *disk) key() *atrest.Key { return d.folder.Key() }
+
+// keysOf returns the keys for the roles on d.
+func (m *Machine) keysOf(d *disk) atrest.Keys {
+	if d.folder == nil {
+		return atrest.Keys{}
+	}
+	return m.cfg.Keys
+}
+
+func (m *Machine) metaFolderOf(d *disk) metaserver.Folder {
+	return metaserver.Folder{Dir: d.file(metaFolder), Keys: m.keysOf(d)}
+}
+
+// keyFor returns the key of the disk that has this file at its top.
+func (m *Machine) keyFor(path string) *atrest.Key {
+	if at := slices.IndexFunc(m.disks, func(d *disk) bool { return d.path == filepath.Dir(path) }); at >= 0 {
+		return m.disks[at].key()
+	}
+	return nil
+}
+
+// loginFiles returns the names under which package trust reads a login on one of the disks.
+func (m *Machine) loginFiles(path string) trust.Files { return join.SealedNames(path, m.keyFor(path)) }
+
+// readLogin returns the text of a login with its private key in the clear.
+func readLogin(path string, key *atrest.Key) ([]byte, error) {
+	stored, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return key.OpenPEM(path, stored)
+}
+
+// HTTPSKey returns the key that seals the private key in HTTPSFile; nil on a plain disk.
+func (m *Machine) HTTPSKey() *atrest.Key { return m.keyFor(m.HTTPSFile()) }
+
+// updateKeyFiles completes a rotation, and repairs damaged key files. A full disk must not stop the machine, unless the
+// operator would then believe that the old root key can go.
+func (m *Machine) updateKeyFiles() error {
+	for _, d := range m.disks {
+		switch err := d.folder.Update(); {
+		case err != nil && m.cfg.Keys.OldRoot != nil:
+			return protocol.Errorf(protocol.Disk, "%s still needs its old key, because its key files cannot be written: %w", d.path, err)
+		case err != nil:
+			m.log.Warn("a damaged key file was not repaired; the machine tries again", "disk", d.id, "error", err)
+		case d.folder == nil && m.cfg.Keys.Root != nil && !m.cfg.DisksAreEncrypted:
+			m.log.Warn("a disk was made without a root key and stays plain until it is replaced", "disk", d.id, "folder", d.path)
+		}
+	}
+	return nil
+}
+
+// renewRecoverySlots lets the cluster's present recovery key open each disk. status must come from the leader.
+func (m *Machine) renewRecoverySlots(status *pb.ClusterStatus) (err error) {
+	for _, d := range m.disks {
+		if d.folder != nil && d.check() == nil {
+			err = errors.Join(err, d.folder.SetRecovery(status.GetRecoveryPublicKey()))
+		}
+	}
+	return err
+}
+
+// refusePlainDisks keeps the login of a cluster that requires encryption off plain disks.
+func (m *Machine) refusePlainDisks(joined join.Answer) error {
+	at := slices.IndexFunc(m.disks, func(d *disk) bool { return d.folder == nil })
+	if !joined.EncryptionRequired || m.cfg.DisksAreEncrypted || at < 0 {
+		return nil
+	}
+	return refuse("this cluster requires encryption, and %s is plain: empty the folders, and start with --root-key-file or --root-key-command. "+
+		"If the system encrypts the disks, add --disks-are-encrypted instead", m.disks[at].path)
+}
