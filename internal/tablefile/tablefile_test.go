@@ -61,6 +61,14 @@ func TestHeader(t *testing.T) {
 	if _, err := tablefile.NewWriter(disk, key).Write([]byte("content")); err != nil {
 		t.Fatal(err)
 	}
+	stream, err := key.OpenStream("table file", disk.stored[:64])
+	if err != nil {
+		t.Fatalf("the format has changed: %v", err)
+	}
+	content := make([]byte, len(disk.stored)-64)
+	if stream.XOR(content, disk.stored[64:], 0); string(content) != "content" {
+		t.Errorf("the format has changed: %q", content)
+	}
 	lost := append(make([]byte, tablefile.HeaderSize), disk.stored[tablefile.HeaderSize:]...)
 	for _, crashed := range [][]byte{nil, disk.stored[:tablefile.HeaderSize-1], lost} {
 		if got, err := readAll(crashed, key); err != nil || len(got) > 0 {

@@ -37,7 +37,8 @@ func TestFilesShowEntriesOnlyIfPlain(t *testing.T) {
 
 func TestSealedEntryFitsOnlyItsPlace(t *testing.T) {
 	key := atrest.NewKey()
-	data := key.Seal(nil, entryPurpose, []byte("data"), authenticated(&raft.Log{Index: 1, Term: 2}))
+	// Disks have entries with this purpose and these authenticated bytes.
+	data := key.Seal(nil, "log entry", []byte("data"), []byte{7: 1, 15: 2, 16: 0})
 	for name, l := range map[string]raft.Log{
 		"":           {Index: 1, Term: 2, Data: data},
 		"index":      {Index: 2, Term: 2, Data: data},
