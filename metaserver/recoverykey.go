@@ -51,7 +51,8 @@ func (cfg *Config) openSecrets(ctx context.Context) (*record.Secrets, error) {
 	if err != nil {
 		return nil, err
 	}
-	if backup.Secrets == nil && cfg.backup.key != nil {
+	// The key was needed for the file. Its secrets may be missing, or sealed for an earlier key.
+	if key := cfg.backup.key; key != nil && (backup.Secrets == nil || backup.Secrets.KeyName() != key.Name()) {
 		return nil, nil
 	}
 	if backup.Secrets == nil {

@@ -47,7 +47,7 @@ func Find(ctx context.Context, sources []inventory.Source) ([]protocol.Manifest,
 	return found, nil
 }
 
-// Save writes the backup that m describes into a new file for `ashlar metaserver
+// Save writes the backup that m describes into a new plain file for `ashlar metaserver
 // --restore-from`, and verifies every byte. If no source has a block, the error is
 // NotFound and names the block. After an error there is no file.
 func Save(ctx context.Context, sources []inventory.Source, m protocol.Manifest, path string) (err error) {
@@ -60,6 +60,18 @@ func Save(ctx context.Context, sources []inventory.Source, m protocol.Manifest, 
 			err = errors.Join(err, os.Remove(path))
 		}
 	}()
+	if err := copyBackup(ctx, f, sources, m); err != nil {
+		return err
+	}
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return protocol.Errorf(protocol.Disk, "read the backup: %w", err)
+	}
+	_, err = checkAgainst(f, m)
+	return errors.Join(err, f.Sync())
+}
+
+// copyBackup writes the blocks of a backup to w.
+func copyBackup(ctx context.Context, w io.Writer, sources []inventory.Source, m protocol.Manifest) error {
 	from := &fetcher{sources: sources}
 	blocks, err := from.listBackupBlocks(ctx, m)
 	if err != nil {
@@ -70,18 +82,20 @@ func Save(ctx context.Context, sources []inventory.Source, m protocol.Manifest, 
 		if err != nil {
 			return err
 		}
-		if _, err := f.Write(plain); err != nil {
+		if _, err := w.Write(plain); err != nil {
 			return protocol.Errorf(protocol.Disk, "write the backup: %w", err)
 		}
 	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return protocol.Errorf(protocol.Disk, "read the backup: %w", err)
-	}
-	checked, err := replica.CheckBackup(f)
+	return nil
+}
+
+// checkAgainst verifies every byte of the backup that m describes.
+func checkAgainst(r io.Reader, m protocol.Manifest) (replica.CheckedBackup, error) {
+	checked, err := replica.CheckBackup(r)
 	if err == nil && checked.Cluster != m.Cluster {
 		err = protocol.Errorf(protocol.WrongCluster, "the backup belongs to cluster %s, but its manifest to %s; use another backup", checked.Cluster, m.Cluster)
 	}
-	return errors.Join(err, f.Sync())
+	return checked, err
 }
 
 // fetcher reads blocks without knowing a layout.

@@ -63,10 +63,14 @@ func FindLosses(ctx context.Context, file string, sources []inventory.Source, kn
 	if err != nil {
 		return loss, err
 	}
+	defer func() { err = errors.Join(err, done()) }()
+	return findLosses(ctx, db, secrets, sources, known, tell)
+}
+
+func findLosses(ctx context.Context, db *table.Pebble, secrets *sealed.Secrets, sources []inventory.Source, known []protocol.Manifest, tell Teller) (loss Loss, err error) {
 	if secrets != nil {
 		loss.RecoveryKey = secrets.KeyName()
 	}
-	defer func() { err = errors.Join(err, done()) }()
 	view := db.View()
 	defer func() { err = errors.Join(err, view.Close()) }()
 	row, err := state.ClusterRow(view)
@@ -164,16 +168,24 @@ func unpackBackup(file string) (db *table.Pebble, secrets *sealed.Secrets, done 
 		return nil, nil, nil, err
 	}
 	dir := file + ".unpacked"
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		return nil, nil, nil, protocol.Errorf(protocol.Disk, "unpack the backup: %w", err)
-	}
-	if _, err = bundle.Read(io.LimitReader(f, checked.Size), dir, func(bundle.Header) error { return nil }); err == nil {
-		db, err = table.OpenPebble(table.PebbleConfig{Dir: dir})
-	}
-	if err != nil {
-		return nil, nil, nil, errors.Join(err, os.RemoveAll(dir))
+	if db, err = unpackState(io.LimitReader(f, checked.Size), bundle.Folder{Dir: dir}); err != nil {
+		return nil, nil, nil, err
 	}
 	return db, checked.Secrets, func() error { return errors.Join(db.Close(), os.RemoveAll(dir)) }, nil
+}
+
+// unpackState unpacks a snapshot into a new folder, and opens it. After an error, the folder is gone.
+func unpackState(snapshot io.Reader, into bundle.Folder) (db *table.Pebble, err error) {
+	if err := os.Mkdir(into.Dir, 0o700); err != nil {
+		return nil, protocol.Errorf(protocol.Disk, "unpack the backup: %w", err)
+	}
+	if _, err = into.Unpack(snapshot, func(bundle.Header) error { return nil }); err == nil {
+		db, err = table.OpenPebble(table.PebbleConfig{Dir: into.Dir, Key: into.Key})
+	}
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(into.Dir))
+	}
+	return db, nil
 }
 
 // findUnreadable calls found for each object that needs a block of missing.

@@ -5,7 +5,7 @@
 // An operator has the recovery key, on paper or in a safe. Nobody else stores it. The metadata has its public
 // half, with which each metaserver can seal the secrets that are valid at the moment, for each backup anew.
 // Only the recovery key opens them. The backup file of an encrypted cluster is encrypted whole for the same key
-// ([Encrypt]).
+// ([WriteFile]).
 //
 // # The recovery key
 //

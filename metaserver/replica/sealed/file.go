@@ -30,18 +30,25 @@ const (
 
 func wrapPurpose(cluster protocol.ID) string { return "key of the backup of " + cluster.String() }
 
-// Encrypt writes the header of a backup file for the recovery key with this public half, and returns a writer for the
-// backup. Close writes the last chunk and leaves w open.
-func Encrypt(w io.Writer, public []byte, cluster protocol.ID) (io.WriteCloser, error) {
+// WriteFile writes a backup file to w, with the backup that fill writes. The file is encrypted for the recovery key with
+// this public half, or plain if that is nil. After an error, it lacks its last chunk.
+func WriteFile(w io.Writer, public []byte, cluster protocol.ID, fill func(io.Writer) error) error {
+	if public == nil {
+		return fill(w)
+	}
 	key := atrest.NewKey()
 	wrapped, err := key.Wrap(public, wrapPurpose(cluster))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if _, err := w.Write(slices.Concat(binary.BigEndian.AppendUint16([]byte(fileMagic), fileFormat), cluster[:], public, wrapped)); err != nil {
-		return nil, err
+		return err
 	}
-	return key.NewWriter(w, filePurpose), nil
+	chunks := key.NewWriter(w, filePurpose)
+	if err := fill(chunks); err != nil {
+		return err
+	}
+	return chunks.Close()
 }
 
 // File is the header of an encrypted backup file.

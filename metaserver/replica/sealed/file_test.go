@@ -32,16 +32,11 @@ func drawKey(t testing.TB) sealed.Key {
 func encryptFile(t testing.TB, k sealed.Key, plain []byte) []byte {
 	t.Helper()
 	var file bytes.Buffer
-	w, err := sealed.Encrypt(&file, k.Public(), protocol.ID{1})
+	err := sealed.WriteFile(&file, k.Public(), protocol.ID{1}, func(w io.Writer) error {
+		_, err := w.Write(plain)
+		return err
+	})
 	if err != nil {
-		t.Fatal(err)
-	}
-	for part := range slices.Chunk(plain, 50_000) {
-		if _, err := w.Write(part); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
 	return file.Bytes()

@@ -90,6 +90,9 @@ func Read(cluster protocol.ID, r io.Reader) (*Secrets, error) {
 	return &Secrets{cluster, public, text}, nil
 }
 
+// Public returns the public half of the recovery key that opens s.
+func (s *Secrets) Public() []byte { return s.public }
+
 // KeyName returns the last group of the recovery key that opens s.
 func (s *Secrets) KeyName() string { return NameOf(s.public) }
 

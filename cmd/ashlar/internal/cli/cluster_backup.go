@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -16,13 +17,15 @@ import (
 	"github.com/ashlar/ashlar/internal/pbversion"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/metaserver/replica"
+	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 func clusterBackupCommand(a *app.App) *cobra.Command {
 	var named string
-	var intoBlocks bool
+	var intoBlocks, plain bool
 	cmd := &cobra.Command{
 		Use:   "backup (FILE | --into-blocks)",
 		Short: "Back up the metadata to a file, or into the cluster's blocks",
@@ -32,6 +35,7 @@ func clusterBackupCommand(a *app.App) *cobra.Command {
 			"contain blocks.\n\n" +
 			"If the cluster has a recovery key, the file also contains its secrets, encrypted for this key: the CA\n" +
 			"of the certificates, and what protects the keys of clients.\n\n" +
+			"The file of an encrypted cluster is encrypted whole for the recovery key, unless you add --plain.\n\n" +
 			"`ashlar metaserver --restore-from FILE` starts a new group of metaservers from this file.\n\n" +
 			"With --into-blocks, the leader makes its automatic backup now, and the command waits for it. That is\n" +
 			"the backup that `ashlar rebuild` finds. Garbage that the previous one names can then be deleted.",
@@ -44,11 +48,13 @@ func clusterBackupCommand(a *app.App) *cobra.Command {
 			if intoBlocks {
 				return backUpIntoBlocks(cmd.Context(), a)
 			}
-			return writeBackup(cmd.Context(), a, named, args[0])
+			return writeBackup(cmd.Context(), a, named, args[0], plain)
 		},
 	}
 	cmd.Flags().StringVar(&named, "admin", "", "admin `address` of any metaserver (default: found through --endpoints)")
 	cmd.Flags().BoolVar(&intoBlocks, "into-blocks", false, "make the automatic backup now, into the cluster's own blocks")
+	addPlainFlag(cmd, &plain)
+	cmd.MarkFlagsMutuallyExclusive("into-blocks", "plain")
 	return cmd
 }
 
@@ -83,7 +89,7 @@ func backUpIntoBlocks(ctx context.Context, a *app.App) error {
 	}
 }
 
-func writeBackup(ctx context.Context, a *app.App, named, path string) error {
+func writeBackup(ctx context.Context, a *app.App, named, path string, plain bool) error {
 	if _, err := os.Lstat(path); err == nil {
 		return protocol.Errorf(protocol.InvalidArgument, "%s exists, and a backup overwrites nothing; choose another name", protocol.Quote(path))
 	}
@@ -92,11 +98,26 @@ func writeBackup(ctx context.Context, a *app.App, named, path string) error {
 		return err
 	}
 	defer c.Close()
+	leader, err := c.Hello(ctx, addr)
+	if err != nil {
+		return err
+	}
+	public, err := keyOfBackup(leader, plain)
+	if err != nil {
+		return err
+	}
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
 	if err != nil {
 		return protocol.Errorf(protocol.Disk, "backup: %w", err)
 	}
-	b, err := c.Backup(ctx, addr, f)
+	var b replica.CheckedBackup
+	err = sealed.WriteFile(f, public, leader.Cluster, func(w io.Writer) (err error) {
+		b, err = c.Backup(ctx, addr, w)
+		if err == nil && public != nil && b.Secrets != nil && !bytes.Equal(b.Secrets.Public(), public) {
+			err = protocol.Errorf(protocol.Changed, "the cluster got another recovery key during the backup; run the command again")
+		}
+		return err
+	})
 	size, seek := f.Seek(0, io.SeekCurrent)
 	if err = errors.Join(err, seek, f.Sync(), f.Close()); err == nil {
 		err = publishBackup(f.Name(), path)
@@ -109,15 +130,20 @@ func writeBackup(ctx context.Context, a *app.App, named, path string) error {
 		if b.Secrets != nil {
 			out["recovery_key_ends_in"] = b.Secrets.KeyName()
 		}
+		if public != nil {
+			out["encrypted"], out["recovery_key_ends_in"] = true, sealed.NameOf(public)
+		}
 		return a.Screen.PrintJSON(out)
 	}
 	a.Screen.Printf("%s: %s of metadata of cluster %s\n", path, text.Size(uint64(size)), b.Cluster)
+	if public != nil {
+		a.Screen.Notef("the file is encrypted; a restore needs the recovery key that ends in %s", sealed.NameOf(public))
+	}
 	if b.Secrets != nil {
 		a.Screen.Notef("the backup also has the secrets of the cluster, encrypted for the recovery key that ends in %s", b.Secrets.KeyName())
 		return nil
 	}
-	// The backup is complete, so an error here is not one of this command.
-	if h, err := c.Hello(ctx, addr); err == nil && h.Authority {
+	if leader.Authority {
 		a.Screen.Notef("the backup has no secrets, so after a restore, servers and clients have to join again; `ashlar cluster recovery-key` changes this for later backups")
 	}
 	return nil

@@ -23,6 +23,7 @@ func clusterLastResortCommand(a *app.App) *cobra.Command {
 	var (
 		dir      string
 		yes, end bool
+		keys     keyFlags
 	)
 	cmd := &cobra.Command{
 		Use:   "last-resort --dir DIR --yes",
@@ -37,7 +38,13 @@ func clusterLastResortCommand(a *app.App) *cobra.Command {
 				return protocol.Errorf(protocol.InvalidArgument, "nothing was changed; read what this command does, and confirm it with --yes.\n\n%s", lastResortMeaning)
 			}
 			if dir != "" {
-				a.TLS = metaserver.CertificateIn(dir)
+				loaded, err := keys.load(cmd.Context(), a)
+				if err != nil {
+					return err
+				}
+				if a.TLS, err = (metaserver.Folder{Dir: dir, Keys: loaded}).Certificate(); err != nil {
+					return err
+				}
 				if _, err := os.Stat(a.TLS.Cert); err != nil {
 					return protocol.Errorf(protocol.InvalidArgument, "--dir has no readable certificate; name the folder of a metaserver that uses the cluster's own CA, and run this as its user: %w", err)
 				}
@@ -59,5 +66,6 @@ func clusterLastResortCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&dir, "dir", "", "`folder` of a metaserver on this machine")
 	cmd.Flags().BoolVar(&yes, "yes", false, "turn on last-resort mode for one hour")
 	cmd.Flags().BoolVar(&end, "end", false, "turn it off now")
+	keys.add(cmd)
 	return cmd
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
@@ -19,6 +20,7 @@ import (
 
 func loginCommand(a *app.App) *cobra.Command {
 	var token, role, dir, save string
+	var keys keyFlags
 	cmd := &cobra.Command{
 		Use:   "login ADMIN-ADDRESS (--token TOKEN | --dir DIR)",
 		Short: "Log in to a cluster from another machine, with a join token",
@@ -38,7 +40,13 @@ func loginCommand(a *app.App) *cobra.Command {
 			case cmd.Flags().Changed("token"):
 				dir = "" // the environment may have it
 			}
-			f, err := getLogin(cmd.Context(), args[0], token, role, dir)
+			var f *join.File
+			var err error
+			if dir != "" {
+				f, err = loginWithFolder(cmd.Context(), a, args[0], role, dir, keys)
+			} else {
+				f, err = getLogin(cmd.Context(), args[0], token, role)
+			}
 			switch {
 			case err != nil:
 			case save != "":
@@ -60,14 +68,12 @@ func loginCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&role, "role", trust.Admin.String(), "`role` in the certificate: admin, client or metrics; a token has to be for the same one")
 	cmd.Flags().StringVar(&dir, "dir", "", "`folder` of a metaserver on this machine, instead of a token")
 	cmd.Flags().StringVar(&save, "save", "", "store the certificate in this `file` instead, for Prometheus or `ashlar replicate --from-login`")
+	keys.add(cmd)
 	cmd.MarkFlagsMutuallyExclusive("token", "dir")
 	return cmd
 }
 
-func getLogin(ctx context.Context, addr, token, role, dir string) (*join.File, error) {
-	if dir != "" {
-		return loginWithFolder(ctx, addr, role, dir)
-	}
+func getLogin(ctx context.Context, addr, token, role string) (*join.File, error) {
 	t, err := join.ParseToken(token)
 	if err != nil {
 		return nil, err
@@ -81,8 +87,12 @@ func getLogin(ctx context.Context, addr, token, role, dir string) (*join.File, e
 
 // loginWithFolder logs in with a token that it creates for itself. It may do that with a certificate
 // from the CA in the metaserver's folder.
-func loginWithFolder(ctx context.Context, addr, role, dir string) (*join.File, error) {
-	f, err := metaserver.IssueAdmin(dir)
+func loginWithFolder(ctx context.Context, a *app.App, addr, role, dir string, keys keyFlags) (*join.File, error) {
+	loaded, err := keys.load(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	f, err := metaserver.Folder{Dir: dir, Keys: loaded}.IssueAdmin()
 	if err != nil {
 		return nil, err
 	}
@@ -91,11 +101,11 @@ func loginWithFolder(ctx context.Context, addr, role, dir string) (*join.File, e
 		return nil, protocol.Errorf(protocol.Disk, "%w", err)
 	}
 	defer func() { _ = os.RemoveAll(tmp) }()
-	path := filepath.Join(tmp, join.FileName)
-	if err := f.Save(path); err != nil {
+	path, inMemory := filepath.Join(tmp, join.FileName), atrest.NewKey()
+	if err := f.SaveSealed(path, inMemory); err != nil {
 		return nil, err
 	}
-	source, err := trust.OpenFiles(join.Names(path), nil)
+	source, err := trust.OpenFiles(join.SealedNames(path, inMemory), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +119,7 @@ func loginWithFolder(ctx context.Context, addr, role, dir string) (*join.File, e
 	if err != nil {
 		return nil, err
 	}
-	return getLogin(ctx, addr, created.Token, role, "")
+	return getLogin(ctx, addr, created.Token, role)
 }
 
 func logoutCommand(a *app.App) *cobra.Command {

@@ -17,7 +17,7 @@ func TestLoginWithFolder(t *testing.T) {
 	s := servers.StartMeta(t, metaserver.Config{Dir: dir, Bootstrap: true})
 	defer servers.Close(t, s)
 	for _, role := range []trust.Roles{trust.Client, trust.Admin} {
-		f, err := getLogin(t.Context(), s.AdminAddr(), "", role.String(), dir)
+		f, err := loginWithFolder(t.Context(), nil, s.AdminAddr(), role.String(), dir, keyFlags{})
 		if err != nil {
 			t.Fatal(err)
 		}

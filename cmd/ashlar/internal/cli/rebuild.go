@@ -19,7 +19,9 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/backup"
 	"github.com/ashlar/ashlar/cmd/inventory"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/metaserver/replica/sealed"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 )
@@ -28,6 +30,8 @@ import (
 type rebuild struct {
 	folders, servers []string
 	basePort         int
+	keys             keyFlags
+	plain            bool
 }
 
 // rebuildCommand makes `ashlar rebuild`.
@@ -44,7 +48,10 @@ func rebuildCommand(a *app.App) *cobra.Command {
 			"small that they lived in the metadata.\n\n" +
 			"Name every machine that is left: blockservers respond without metaservers. A host without a port stands\n" +
 			"for all its disks. If the servers do not run, name their folders with --data. One folder of\n" +
-			"`ashlar server` stands for all disks of its machine.",
+			"`ashlar server` stands for all disks of its machine. Encrypted folders need the root key or the\n" +
+			"recovery key.\n\n" +
+			"The FILE of an encrypted cluster is encrypted for the recovery key, unless you add --plain. FILE.report\n" +
+			"is always plain.",
 		Example: "  ashlar rebuild found --blockservers host1,host2,host3\n" +
 			"  ashlar rebuild found --blockservers 10.0.0.11:7420,10.0.0.12:7420,10.0.0.13:7420\n" +
 			"  ashlar rebuild found --data /mnt/node1 --data /mnt/node2",
@@ -54,6 +61,8 @@ func rebuildCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringSliceVar(&r.servers, "blockservers", nil, "`addresses` of blockservers that run, or hosts of machines")
 	cmd.Flags().IntVar(&r.basePort, "base-port", machine.DefaultBasePort, "first `port` of the machines, as for ashlar server")
 	cmd.Flags().StringArrayVar(&r.folders, "data", nil, "`folder` of a server that does not run; may be repeated")
+	r.keys.add(cmd)
+	addPlainFlag(cmd, &r.plain)
 	return cmd
 }
 
@@ -61,7 +70,11 @@ func (r *rebuild) run(ctx context.Context, a *app.App, file string) (err error) 
 	if len(r.servers)+len(r.folders) == 0 {
 		return protocol.Errorf(protocol.InvalidArgument, "name the blockservers that are left: --blockservers ADDRESSES, or --data FOLDER for each folder of one that does not run")
 	}
-	sources, err := r.openSources(ctx, a)
+	keys, err := r.keys.load(ctx, a)
+	if err != nil {
+		return err
+	}
+	sources, err := r.openSources(ctx, a, keys)
 	if err != nil {
 		return err
 	}
@@ -74,12 +87,23 @@ func (r *rebuild) run(ctx context.Context, a *app.App, file string) (err error) 
 	if err != nil {
 		return err
 	}
-	taken, err := saveNewestBackup(ctx, a, sources, found, file)
+	fetched, taken, err := fetchNewestBackup(ctx, a, sources, found, file)
 	if err != nil {
 		return err
 	}
+	defer func() { err = errors.Join(err, fetched.Close()) }()
+	public, err := keyOfRebuilt(fetched, keys, r.plain)
+	if err != nil {
+		return err
+	}
+	if err := fetched.Save(file, public); err != nil {
+		return err
+	}
 	out := report.Rebuilt{File: file, Cluster: taken.Cluster.String(), Made: taken.Time, Generation: nextGeneration(taken, sources), Report: file + ".report"}
-	if out.Loss, err = writeLossReport(ctx, out.Report, file, sources, found); err != nil {
+	if public != nil {
+		out.EncryptedFor = sealed.NameOf(public)
+	}
+	if out.Loss, err = writeLossReport(ctx, out.Report, fetched, sources, found); err != nil {
 		return err
 	}
 	if a.Screen.JSON {
@@ -100,7 +124,7 @@ func countDistinctNodes(sources []inventory.Source) (count int) {
 	return count
 }
 
-func (r *rebuild) openSources(ctx context.Context, a *app.App) ([]inventory.Source, error) {
+func (r *rebuild) openSources(ctx context.Context, a *app.App, keys atrest.Keys) ([]inventory.Source, error) {
 	certificate, err := a.Trust()
 	if err != nil {
 		return nil, err
@@ -109,7 +133,7 @@ func (r *rebuild) openSources(ctx context.Context, a *app.App) ([]inventory.Sour
 	for _, disk := range absent {
 		a.Screen.Notef("%s is left out: it is not in that folder; if you have it, name it with --data", disk)
 	}
-	sources, err := inventory.OpenFolders(folders, nil)
+	sources, err := inventory.OpenFoldersWithKeys(folders, keys, nil)
 	for _, server := range r.servers {
 		if err == nil {
 			var found []inventory.Source
@@ -153,24 +177,24 @@ func (r *rebuild) openServers(ctx context.Context, a *app.App, server string, ce
 	return sources, nil
 }
 
-// saveNewestBackup writes the newest complete backup to file.
-func saveNewestBackup(ctx context.Context, a *app.App, sources []inventory.Source, found []protocol.Manifest, file string) (protocol.Manifest, error) {
+// fetchNewestBackup reads the newest complete backup, for a new file.
+func fetchNewestBackup(ctx context.Context, a *app.App, sources []inventory.Source, found []protocol.Manifest, file string) (*backup.Fetched, protocol.Manifest, error) {
 	if _, err := os.Lstat(file); !errors.Is(err, fs.ErrNotExist) {
-		return protocol.Manifest{}, protocol.Errorf(protocol.InvalidArgument, "%s exists, and rebuild overwrites nothing; choose another name", protocol.Quote(file))
+		return nil, protocol.Manifest{}, protocol.Errorf(protocol.InvalidArgument, "%s exists, and rebuild overwrites nothing; choose another name", protocol.Quote(file))
 	}
 	last := error(protocol.Errorf(protocol.NotFound, "these blockservers have no backup of the metadata: the cluster never made one, or others have it; name all that are left, or give a file from `ashlar cluster backup` to `ashlar metaserver --restore-from`"))
 	for _, m := range found {
-		err := backup.Save(ctx, sources, m, file)
+		fetched, err := backup.Fetch(ctx, sources, m, file)
 		if err == nil {
-			return m, nil
+			return fetched, m, nil
 		}
 		if ctx.Err() != nil {
-			return m, err
+			return nil, m, err
 		}
 		a.Screen.Notef("the backup of version %s cannot be used: %v", m.Version, err)
 		last = err
 	}
-	return protocol.Manifest{}, last
+	return nil, protocol.Manifest{}, last
 }
 
 // nextGeneration returns a generation above that of the backup and above all that the
@@ -185,14 +209,14 @@ func nextGeneration(taken protocol.Manifest, sources []inventory.Source) uint32 
 }
 
 // writeLossReport writes the report, with one line for each loss.
-func writeLossReport(ctx context.Context, path, file string, sources []inventory.Source, found []protocol.Manifest) (loss backup.Loss, err error) {
+func writeLossReport(ctx context.Context, path string, fetched *backup.Fetched, sources []inventory.Source, found []protocol.Manifest) (loss backup.Loss, err error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return loss, protocol.Errorf(protocol.InvalidArgument, "cannot create the loss report; choose a FILE in a folder that you may write: %w", err)
 	}
 	w := bufio.NewWriter(f)
 	line := func(format string, args ...any) { _, _ = fmt.Fprintf(w, format+"\n", args...) } // Flush returns the first error
-	loss, err = backup.FindLosses(ctx, file, sources, found, backup.Teller{
+	loss, err = fetched.FindLosses(ctx, sources, found, backup.Teller{
 		Missing: func(h protocol.Hash, size uint32) { line("missing block %s %d bytes", h, size) },
 		Newer: func(h protocol.Hash, size uint32, v protocol.Version, s inventory.Source) {
 			line("newer block %s %d bytes, version %s, on %s", h, size, v, s.Name())
@@ -228,7 +252,9 @@ func printRebuilt(a *app.App, r report.Rebuilt, asked int) error {
 		a.Screen.Printf("\nThe metadata knows %d blockservers, and %d were found: what the others hold counts as lost here.\n", l.Nodes, asked)
 	}
 	withKey := ""
-	if l.RecoveryKey != "" {
+	if r.EncryptedFor != "" {
+		withKey = " --recovery-key-file - --root-key-file ROOT-KEY"
+	} else if l.RecoveryKey != "" {
 		withKey = " --recovery-key-file -"
 	}
 	a.Screen.Printf("\nNothing was changed or deleted. To begin a new group, on one machine:\n\n"+
@@ -238,7 +264,10 @@ func printRebuilt(a *app.App, r report.Rebuilt, asked int) error {
 	if l.Salvageable > 0 {
 		a.Screen.Printf("Before that, run `ashlar salvage`: %d blocks are only in parity that this backup does not rely on.\n", l.Salvageable)
 	}
-	if l.RecoveryKey != "" {
+	if r.EncryptedFor != "" {
+		a.Screen.Printf("\nThe file is encrypted, and the command asks for the recovery key that ends in %s. The report is plain, and\n"+
+			"names what is lost; delete it when you are done.\n", r.EncryptedFor)
+	} else if l.RecoveryKey != "" {
 		a.Screen.Printf("\nThe command asks for the recovery key that ends in %s. If you do not have it, leave out\n"+
 			"--recovery-key-file; then all servers and clients have to join again, unless they have certificates\n"+
 			"of your own CA.\n", l.RecoveryKey)

@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"encoding/hex"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ashlar/ashlar/cmd/backup"
+	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/metaserver/api/admin"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// The backup file of an encrypted cluster is encrypted for the recovery key, unless --plain is given. The functions here
+// return the public half of that key, or nil for a plain file.
+
+func addPlainFlag(cmd *cobra.Command, plain *bool) {
+	cmd.Flags().BoolVar(plain, "plain", false, "do not encrypt the file, although the cluster is encrypted")
+}
+
+func keyOfBackup(leader admin.Hello, plain bool) ([]byte, error) {
+	switch {
+	case plain || !leader.Encrypted:
+		return nil, nil
+	case leader.RecoveryPublicKey == "":
+		return nil, protocol.Errorf(protocol.PreconditionFailed, "the cluster is encrypted, but has no recovery key to encrypt the file for; run `ashlar cluster recovery-key` first, or add --plain")
+	}
+	return hex.DecodeString(leader.RecoveryPublicKey)
+}
+
+// keyOfRebuilt prefers the recovery key that the operator has shown, because the one of the backup may be lost.
+func keyOfRebuilt(fetched *backup.Fetched, shown atrest.Keys, plain bool) ([]byte, error) {
+	isEncrypted, public, err := fetched.Encryption()
+	switch {
+	case err != nil || plain || !isEncrypted:
+		return nil, err
+	case shown.Recovery != nil:
+		return shown.Recovery.PublicKey().Bytes(), nil
+	case len(public) == 0:
+		return nil, protocol.Errorf(protocol.PreconditionFailed, "the cluster is encrypted, but had no recovery key when this backup was made; name a later one with --recovery-key-file to encrypt the file for it, or add --plain")
+	}
+	return public, nil
+}

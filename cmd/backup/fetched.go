@@ -1,0 +1,129 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/ashlar/ashlar/cmd/inventory"
+	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/durablefile"
+	"github.com/ashlar/ashlar/metaserver/replica"
+	"github.com/ashlar/ashlar/metaserver/replica/bundle"
+	"github.com/ashlar/ashlar/metaserver/replica/sealed"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/table"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// Fetched is a backup from the blocks, verified and unpacked. Only its metadata says whether the cluster is encrypted. So
+// its temporary files always are, under a key that exists only in memory.
+type Fetched struct {
+	dir     string
+	key     *atrest.Key
+	checked replica.CheckedBackup
+	db      *table.Pebble
+}
+
+const fetchedPurpose = "fetched backup"
+
+// Fetch reads the backup that m describes into a temporary folder beside path. If no source has a block, the error is
+// NotFound and names the block. The caller must call Close.
+func Fetch(ctx context.Context, sources []inventory.Source, m protocol.Manifest, path string) (*Fetched, error) {
+	dir, err := os.MkdirTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
+	if err != nil {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "the backup is written to a new file: %w", err)
+	}
+	f := &Fetched{dir: dir, key: atrest.NewKey()}
+	if err = f.download(ctx, sources, m); err == nil {
+		err = f.unpack(m)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+func (f *Fetched) streamFile() string { return filepath.Join(f.dir, "stream") }
+
+func (f *Fetched) download(ctx context.Context, sources []inventory.Source, m protocol.Manifest) error {
+	file, err := os.OpenFile(f.streamFile(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return protocol.Errorf(protocol.Disk, "write the backup: %w", err)
+	}
+	w := f.key.NewWriter(file, fetchedPurpose)
+	if err = copyBackup(ctx, w, sources, m); err == nil {
+		err = w.Close()
+	}
+	return errors.Join(err, file.Close())
+}
+
+func (f *Fetched) readStream(use func(io.Reader) error) error {
+	file, err := os.Open(f.streamFile())
+	if err != nil {
+		return protocol.Errorf(protocol.Disk, "read the backup: %w", err)
+	}
+	defer file.Close()
+	return use(f.key.NewReader(file, fetchedPurpose))
+}
+
+func (f *Fetched) unpack(m protocol.Manifest) error {
+	err := f.readStream(func(r io.Reader) (err error) {
+		f.checked, err = checkAgainst(r, m)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return f.readStream(func(r io.Reader) (err error) {
+		f.db, err = unpackState(io.LimitReader(r, f.checked.Size), bundle.Folder{Dir: filepath.Join(f.dir, "state"), Key: f.key})
+		return err
+	})
+}
+
+// Encryption reports whether the file of this backup has to be encrypted, and returns the public half of the recovery key
+// that was valid when it was made; nil if there was none.
+func (f *Fetched) Encryption() (isEncrypted bool, public []byte, err error) {
+	if isEncrypted, err = state.IsEncrypted(f.db); err != nil {
+		return false, nil, err
+	}
+	if f.checked.Secrets != nil {
+		return isEncrypted, f.checked.Secrets.Public(), nil
+	}
+	key, err := state.RecoveryKey(f.db)
+	return isEncrypted, key.GetPublicKey(), err
+}
+
+// Save writes the backup durably into a new file for `ashlar metaserver --restore-from`. The file is encrypted for the
+// recovery key with this public half, or plain if that is nil. After an error there is no file.
+func (f *Fetched) Save(path string, public []byte) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return protocol.Errorf(protocol.InvalidArgument, "the backup is written to a new file: %w", err)
+	}
+	err = sealed.WriteFile(file, public, f.checked.Cluster, func(w io.Writer) error {
+		return f.readStream(func(r io.Reader) error {
+			_, err := io.Copy(w, r)
+			return err
+		})
+	})
+	if err = errors.Join(err, file.Sync(), file.Close(), durablefile.SyncDir(filepath.Dir(path))); err != nil {
+		return errors.Join(protocol.Errorf(protocol.Disk, "write the backup: %w", err), os.Remove(path))
+	}
+	return nil
+}
+
+// FindLosses compares the backup with the blocks of the sources, as the function [FindLosses] does for a plain file.
+func (f *Fetched) FindLosses(ctx context.Context, sources []inventory.Source, known []protocol.Manifest, tell Teller) (Loss, error) {
+	return findLosses(ctx, f.db, f.checked.Secrets, sources, known, tell)
+}
+
+// Close deletes the temporary files.
+func (f *Fetched) Close() (err error) {
+	if f.db != nil {
+		err = f.db.Close()
+	}
+	return errors.Join(err, os.RemoveAll(f.dir))
+}
