@@ -54,6 +54,8 @@ type Bucket struct {
 	SnapshotSchedule SnapshotSchedule
 	// AdoptionCursor is for gateways, as in pb.BucketInfo.
 	AdoptionCursor string
+	// EncryptionRequired means that the cluster encrypts all buckets at rest, for good. Only Client.Bucket tells it.
+	EncryptionRequired bool
 }
 
 // BucketChange lists the settings that SetBucket changes; nil fields stay as they are.
@@ -167,7 +169,9 @@ func (c *Client) Bucket(ctx context.Context, bucket string, opts ...Option) (Buc
 	}
 	var ans pb.BucketGetAnswer
 	err = c.Ask(ctx, protocol.PathBucketGet, q, &ans)
-	return bucketFromWire(ans.GetBucket()), err
+	b := bucketFromWire(ans.GetBucket())
+	b.EncryptionRequired = ans.GetEncryptionRequired()
+	return b, err
 }
 
 // SetBucket changes settings of a bucket for objects that are put or deleted from now on,

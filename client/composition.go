@@ -77,7 +77,11 @@ func checkSources(sources []Source) error {
 }
 
 func (m *composition) run(ctx context.Context, sources []Source) (Object, error) {
-	if err := m.takeAll(ctx, sources); err != nil {
+	err := m.takeAll(ctx, sources)
+	if err == nil {
+		err = m.addLoose(ctx, m.options.trailer)
+	}
+	if err != nil {
 		m.upload.abortUpload(ctx)
 		return Object{}, err
 	}
@@ -186,8 +190,12 @@ func (m *composition) take(ctx context.Context, s Source, ans *pb.LookupAnswer, 
 		return protocol.Errorf(protocol.RangeInvalid, "%s in bucket %s has %d bytes, so no range ends at %d", protocol.Quote(s.Name), s.Bucket, size, end)
 	}
 	s.Length = end - s.Offset
+	whole := sole && s.Length == size && len(m.options.trailer) == 0
+	if keepsMark := m.inherits && whole; protocol.IsEncrypted(object.GetUserMetadata()) && !keepsMark && !m.options.ciphertext {
+		return protocol.RefuseEncrypted(s.Bucket, s.Name)
+	}
 	m.taken = append(m.taken, s)
-	m.inherit(s, object, sole && s.Length == size)
+	m.inherit(s, object, whole)
 	if inline := ans.GetInline(); len(inline) > 0 {
 		if int64(len(inline)) != size {
 			return protocol.Errorf(protocol.Internal, "a metaserver returned %d bytes of an object of %d", len(inline), size)
@@ -307,7 +315,7 @@ func (m *composition) inheritMetadata(object *pb.ObjectInfo, whole bool) {
 	for _, one := range object.GetUserMetadata() {
 		keep := m.options.metadata == nil
 		if protocol.IsContentKey(one.GetKey()) {
-			keep = whole && (keep || marked)
+			keep = whole && (keep || marked || protocol.IsEncrypted(object.GetUserMetadata()))
 		}
 		if keep {
 			kept[one.GetKey()] = one.GetValue()
@@ -342,7 +350,7 @@ func (m *composition) addBlock(ctx context.Context, s Source, run *pb.CopySource
 
 // readSource reads len(b) bytes at offset in the source's object.
 func (c *Client) readSource(ctx context.Context, s Source, b []byte, offset int64) (int, error) {
-	r, err := c.Get(ctx, s.Bucket, s.Name, WithRange(offset, int64(len(b))), IfVersion(s.Version), WithVersionID(s.VersionID), At(s.At))
+	r, err := c.Get(ctx, s.Bucket, s.Name, WithRange(offset, int64(len(b))), IfVersion(s.Version), WithVersionID(s.VersionID), At(s.At), Ciphertext())
 	if err != nil {
 		return 0, err
 	}
@@ -368,6 +376,9 @@ func (m sourceBytes) ReadAt(b []byte, offset int64) (n int, err error) {
 			offset += int64(len(part))
 		}
 		offset -= s.Length
+	}
+	if trailer := m.options.trailer; offset >= 0 && offset < int64(len(trailer)) {
+		n += copy(b[n:], trailer[offset:])
 	}
 	if n < len(b) {
 		return n, io.EOF

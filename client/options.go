@@ -118,6 +118,9 @@ type options struct {
 	due     *time.Time
 	// final returns more metadata when the whole content has been read.
 	final func() (map[string]string, error)
+	// ciphertext lets the call take the bytes of an encrypted object.
+	ciphertext bool
+	trailer    []byte
 }
 
 // applyOptions collects opts for a call of kind v.

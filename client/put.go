@@ -227,6 +227,8 @@ func (p *put) markExisting(err error) error {
 // checkFeatureLevel refuses a commit that needs a higher feature level than the cluster has.
 func (p *put) checkFeatureLevel(ctx context.Context) error {
 	switch {
+	case protocol.IsEncrypted(p.request.GetUserMetadata()): // Older metaservers would give the ciphertext to any reader.
+		return p.client.requireLevel(ctx, 4, "objects with a key of the client (SSE-C)")
 	case p.request.GetImport() != nil:
 		return p.client.requireLevel(ctx, 3, "imports")
 	case p.request.GetLock() != nil:

@@ -28,6 +28,9 @@ func (r *Reader) openAndHold() error {
 		if err == nil && r.options.accept != nil {
 			err = r.options.accept(r.object)
 		}
+		if err == nil && r.object.IsEncrypted() && !r.options.ciphertext {
+			err = protocol.RefuseEncrypted(r.bucket, r.name)
+		}
 		// A single block is fetched at once. But with a ReadMemory it may be fetched again, and on demand much later.
 		if err != nil || !r.more && (len(r.page) == 0 || len(r.page) == 1 && r.options.memory == nil && !r.options.onDemand) {
 			return err

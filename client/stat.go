@@ -18,7 +18,7 @@ func (c *Client) lookupObject(ctx context.Context, q *pb.LookupRequest) (*pb.Loo
 	if err := cmp.Or(c.checkVersionID(ctx, q.GetVersionId()), c.checkAt(ctx, q.GetAt())); err != nil {
 		return nil, err
 	}
-	q.Markers = true
+	q.Markers, q.KnowsEncrypted = true, true
 	var ans pb.LookupAnswer
 	if err := c.meta.Read(ctx, protocol.PathLookup, q, &ans); err != nil {
 		return nil, err

@@ -68,7 +68,7 @@ const (
 // object: the ETag, a checksum or the parts that the S3 gateway has noted.
 func IsContentKey(key string) bool {
 	switch key {
-	case GatewayMark, "s3:etag", "s3:parts", "s3:part-table", "s3:upload",
+	case GatewayMark, EncryptedKey, SealedChecksumsKey, "s3:etag", "s3:parts", "s3:part-table", "s3:upload",
 		"s3:crc32", "s3:crc32c", "s3:crc64nvme", "s3:md5", "s3:sha1", "s3:sha256", "s3:sha512", "s3:xxhash64", "s3:xxhash3", "s3:xxhash128":
 		return true
 	}

@@ -33,7 +33,8 @@ var otherActions = map[string]access.Action{
 	"PutBucketLifecycleConfiguration": access.PutLifecycleConfiguration, "DeleteBucketLifecycle": access.PutLifecycleConfiguration,
 	"GetBucketAccelerateConfiguration": access.GetAccelerateConfiguration, "GetBucketNotificationConfiguration": access.GetBucketNotification,
 	"PutBucketNotificationConfiguration": access.PutBucketNotification,
-	"GetBucketEncryption":                access.GetEncryptionConfiguration, "DeleteBucketEncryption": access.PutEncryptionConfiguration,
+	"GetBucketEncryption":                access.GetEncryptionConfiguration,
+	"PutBucketEncryption":                access.PutEncryptionConfiguration, "DeleteBucketEncryption": access.PutEncryptionConfiguration,
 	"GetBucketReplication": access.GetReplicationConfiguration, "DeleteBucketReplication": access.PutReplicationConfiguration,
 }
 
@@ -49,7 +50,7 @@ func (op operation) withAction() operation {
 	if op.action = otherActions[op.name]; op.action == 0 {
 		op.action = access.FindAction(op.name)
 	}
-	op.isDecidedLater = decidedLater[op.name]
+	op.isDecidedLater, op.headers = decidedLater[op.name], slices.Concat(op.headers, encryptionHeadersOf(op.name))
 	if err := op.describe().Check(); err != nil {
 		panic(err) // the table is a constant
 	}

@@ -52,6 +52,7 @@
 //	bucket     buckets and their settings
 //	object     put, get, copy, delete, form uploads, metadata and tags
 //	checksum   checksum algorithms
+//	encryption SSE-S3, SSE-C and the default encryption of buckets
 //	list       listings of objects
 //	multipart  multipart uploads and the part tables of finished objects
 //	version    versioning

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -183,7 +184,8 @@ type request struct {
 	// storedTags are those of the object that the request stores.
 	storedTags client.Tags
 	// sourceRow is the bucket of a copy's source, if that is another one (rowOf).
-	sourceRow *client.Bucket
+	sourceRow  *client.Bucket
+	encryption encryption
 }
 
 func (q *request) ctx() context.Context { return q.http.Context() }
@@ -297,7 +299,7 @@ func (q *request) run() error {
 	if err := q.authorize(q.http.Header); err != nil {
 		return err
 	}
-	if err = checkVersionID(q.row, q.versionID); err == nil {
+	if err = cmp.Or(checkVersionID(q.row, q.versionID), q.readEncryption()); err == nil {
 		err = q.operation.run(q)
 	}
 	return q.preferRefusal(err)

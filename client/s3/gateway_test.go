@@ -222,7 +222,7 @@ func testUnknown(t *testing.T, w *world) {
 		{"PUT", "/unknown/name", "X-Amz-Object-Lock-Something-New", "x"},
 		{"PUT", "/unknown/name?x-amz-storage-class=GLACIER"},
 		{"DELETE", "/unknown/name", "X-Amz-If-Match-Size", "1"},
-		{"GET", "/unknown/name", "X-Amz-Server-Side-Encryption-Customer-Key", "x"},
+		{"DELETE", "/unknown/name", "X-Amz-Server-Side-Encryption-Customer-Key", "x"},
 	} {
 		if got := w.do(c[0], c[1], "other", c[2:]...); got.status != 501 || got.code() != "NotImplemented" {
 			t.Errorf("%v: %d %s", c, got.status, got.body)

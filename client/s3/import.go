@@ -41,6 +41,8 @@ type Import struct {
 	Overwrite bool
 	// SkipFailed imports the newer versions of a name although an older one has failed. That one cannot be added later.
 	SkipFailed bool
+	// AllowUnencrypted imports what the source encrypts at rest, although this cluster does not require encryption.
+	AllowUnencrypted bool
 	// Quick compares only the listings. It misses tags and locks that have changed on versions which are here already.
 	Quick bool
 	// DryRun changes nothing, and counts what a run would do.
@@ -118,6 +120,10 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	if _, err := m.Client.Cursors(ctx, StateBucket); err != nil {
 		return err
 	}
+	status, err := m.Client.Status(ctx)
+	if err != nil {
+		return err
+	}
 	var registered pb.WebhookListAnswer
 	if err := m.Client.Ask(ctx, protocol.PathWebhookList, &pb.WebhookListRequest{}, &registered); err != nil {
 		return err
@@ -141,6 +147,7 @@ func (m Import) Run(ctx context.Context, places ...ImportPlace) error {
 	for _, place := range places {
 		place.Into = cmp.Or(place.Into, place.Bucket)
 		b := &bucketImport{Import: m, place: place, store: store, usage: usage, webhooks: webhooks, progress: ImportProgress{Bucket: place.Into}, warned: map[string]bool{}, failed: map[string]bool{}}
+		b.clusterEncrypts = status.GetEncryptionRequired()
 		err := b.run(ctx)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -165,6 +172,8 @@ type bucketImport struct {
 	names atomic.Int64
 	// webhooks has the names that are registered in this cluster.
 	webhooks map[string]bool
+	// clusterEncrypts means that this cluster requires encryption at rest.
+	clusterEncrypts bool
 	// These describe the source's bucket. They are set before the first object is copied.
 	versioning     client.Versioning
 	locks, hasACLs bool

@@ -21,8 +21,6 @@ const (
 	maxLeftOut = 200
 	// maxImportedChecksum is above the length of every checksum, in bytes.
 	maxImportedChecksum = 128
-
-	encryptionHeader = "X-Amz-Server-Side-Encryption"
 )
 
 // importedHeaders is what a gateway would have stored for an object with certain headers.
@@ -134,9 +132,6 @@ func (b *bucketImport) reportLeftOut(v remote.Version, leftOut string, has clien
 }
 
 func (b *bucketImport) warnOfHeaders(h http.Header) {
-	if h.Get(encryptionHeader) != "" {
-		b.leave("%s", encryptedWarning)
-	}
 	if class := h.Get(storageClassHeader); class != "" && class != standardClass && class != reducedClass {
 		b.leave("objects of other storage classes are %s here", standardClass)
 	}

@@ -57,11 +57,8 @@ var leftBehind = []struct {
 	{"replication", "Rule", "its replication rules are not imported; `ashlar replicate` keeps a second site", false},
 	{"website", "", "its website configuration is not imported", false},
 	{"logging", "LoggingEnabled", "its access logging is not imported", false},
-	{"encryption", "Rule", encryptedWarning, true},
 	{"uploads", "Upload", "it has unfinished multipart uploads, which are not imported", true},
 }
-
-const encryptedWarning = "the source encrypts objects at rest, and this cluster does not; encrypt its disks"
 
 // importedSetting is a setting as the source has it.
 type importedSetting struct {
@@ -97,6 +94,9 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 		}
 	}
 	b.locks = lock.ObjectLockEnabled == "Enabled"
+	if settings, err = b.readEncryption(ctx); err != nil {
+		return nil, err
+	}
 	b.hasACLs = !b.store.IsMinIO() // MinIO only pretends to have them.
 	for _, p := range carry.Import.Bucket.With(carry.Carried, carry.Conditional) {
 		s, told, err := b.readSetting(ctx, p, lock)
@@ -118,6 +118,8 @@ func (b *bucketImport) readSettings(ctx context.Context) (settings []importedSet
 func (b *bucketImport) readSetting(ctx context.Context, p *carry.BucketProperty, lock lockConfiguration) (s importedSetting, told bool, err error) {
 	switch s.BucketProperty = p; p {
 	case carry.Versioning, carry.ObjectLock: // prepare brings these.
+		return s, false, nil
+	case carry.Encryption: // readEncryption has it.
 		return s, false, nil
 	case carry.DefaultRetention:
 		if b.locks {

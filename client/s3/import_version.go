@@ -77,9 +77,14 @@ func (b *bucketImport) copyVersion(ctx context.Context, v remote.Version) (check
 func (b *bucketImport) putVersion(ctx context.Context, v remote.Version, told client.Object, parts *partTable, last []byte, opts []client.Option) (*contentProof, error) {
 	src, err := b.store.Open(ctx, v)
 	if err != nil {
-		return nil, err
+		return nil, explainCustomerKey(err)
 	}
 	defer src.Close()
+	if algorithm := src.Header.Get(encryptionHeader); algorithm != "" {
+		if err := b.admitEncrypted(algorithm); err != nil {
+			return nil, err
+		}
+	}
 	headers, err := readImportedHeaders(src.Header, v, told)
 	if err != nil {
 		return nil, err

@@ -227,7 +227,7 @@ func (q *request) describe(o client.Object, found *client.Object, name string, w
 	if found != nil && found.Version != o.Version {
 		o = *found
 	}
-	out := listedObject{Key: name, LastModified: formatTime(o.Modified), ETag: etagOf(o), Size: o.Size, StorageClass: storageClassOf(o)}
+	out := listedObject{Key: name, LastModified: formatTime(o.Modified), ETag: etagOf(o), Size: sizeOf(o), StorageClass: storageClassOf(o)}
 	if sum := storedChecksum(o); sum != nil {
 		out.ChecksumAlgorithm, out.ChecksumType = sum.algorithm.name, sum.kind()
 	}

@@ -110,7 +110,7 @@ func (q *request) factsOfRecord(upload client.Object) access.Facts {
 // factPrefix and the name of one of headersOfUpload are a key in the metadata of an upload.
 const factPrefix = own + "fact-"
 
-var headersOfUpload = []string{aclHeader, storageClassHeader}
+var headersOfUpload = []string{aclHeader, storageClassHeader, encryptionHeader, customerHeaders.algorithm}
 
 func (q *request) findUpload(ctx context.Context) (upload client.Object, id string, err error) {
 	id = q.query.Get("uploadId")
@@ -183,6 +183,7 @@ func (q *request) createUpload() error {
 		}
 	}
 	opts := q.storeOptions(at, metadata)
+	q.markUpload(metadata)
 	opts = append(opts, client.WithUserMetadata(metadata), client.WithContentType(q.http.Header.Get("Content-Type")))
 	if _, err := q.gateway.client.Put(q.ctx(), StateBucket, record, strings.NewReader(""), opts...); err != nil {
 		return err

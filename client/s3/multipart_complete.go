@@ -69,7 +69,10 @@ func (q *request) completeUpload() error {
 		if found != nil || id == "" || made.UserMetadata[keyUpload] != id {
 			return err
 		}
-		if err := q.checkSameParts(made, wanted); err != nil {
+		if err := q.unlockCompletion(made, wanted); err != nil {
+			return err
+		}
+		if err := q.checkSameParts(q.reveal(made), wanted); err != nil {
 			return err
 		}
 		o = made
@@ -77,7 +80,7 @@ func (q *request) completeUpload() error {
 	q.describeNewVersion(o)
 	q.showNewExpiration(o)
 	q.writeXML(http.StatusOK, completeResult{
-		Location: q.endpoint() + q.http.URL.EscapedPath(), Bucket: q.bucket, Key: q.name, ETag: etagOf(o), checksums: storedChecksum(o).forXML(),
+		Location: q.endpoint() + q.http.URL.EscapedPath(), Bucket: q.bucket, Key: q.name, ETag: etagOf(o), checksums: storedChecksum(q.reveal(o)).forXML(),
 	})
 	return nil
 }
@@ -108,6 +111,9 @@ func (q *request) checkSameParts(made client.Object, wanted []wantedPart) error 
 
 func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart) (o client.Object, err error) {
 	condition, err := q.readWriteCondition()
+	if err == nil {
+		err = q.unlockCompletion(upload, wanted)
+	}
 	if err != nil {
 		return o, err
 	}
@@ -124,6 +130,9 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 	})
 	if err := reads.Wait(); err != nil {
 		return o, err
+	}
+	for i, p := range stored {
+		stored[i] = q.reveal(p)
 	}
 	parts, err := selectParts(stored, wanted)
 	if err != nil {
@@ -143,7 +152,7 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 		etags[i], sources[i] = etagOf(p), copiedObject{Object: p}.source()
 	}
 	metadata[keyUpload], metadata[keyETag] = id, joinETags(etags)
-	table, err := q.tabulateParts(parts, algorithmOf(upload))
+	table, err := q.tabulateParts(parts, q.readableAlgorithm(upload))
 	if err != nil {
 		return o, err
 	}
@@ -162,7 +171,12 @@ func (q *request) joinParts(upload client.Object, id string, wanted []wantedPart
 	}
 	defer q.keepAlive(table.size())()
 	opts := append(q.storeOptions(at, metadata), condition.options...)
-	if err := q.savePartTable(table, metadata); err != nil {
+	if upload.IsEncrypted() {
+		opts, err = q.joinEncrypted(upload, parts, metadata, opts)
+	} else {
+		err = q.savePartTable(table, metadata)
+	}
+	if err != nil {
 		return o, err
 	}
 	opts = append(opts, withContentKeys(metadata), client.WithContentType(upload.ContentType), client.Deleting(StateBucket, upload.Name, upload.Version))

@@ -33,6 +33,9 @@ func (q *request) openPart() (name string, needed *algorithm, err error) {
 		return "", nil, err
 	}
 	upload, id, err := q.openUpload()
+	if err == nil {
+		err = q.unlockUpload(upload)
+	}
 	return partName(id, number), algorithmOf(upload), err
 }
 
@@ -72,20 +75,20 @@ func (q *request) putPart() error {
 	if err != nil {
 		return err
 	}
-	opts = append(opts, q.inBucket(), client.WithSlowSource(), client.WithFinalMetadata(func() (map[string]string, error) {
+	from, final := q.encrypt(from, func() (map[string]string, error) {
 		metadata, err := src.metadata()
 		if err == nil && added != nil {
 			metadata[needed.key] = base64.StdEncoding.EncodeToString(added.Sum(nil))
 		}
 		return metadata, err
-	}))
-	o, err := q.gateway.client.Put(q.ctx(), StateBucket, name, from, opts...)
+	})
+	o, err := q.gateway.client.Put(q.ctx(), StateBucket, name, from, append(opts, q.inBucket(), client.WithSlowSource(), final)...)
 	if err != nil {
 		return err
 	}
 	q.response.Header().Set("Etag", etagOf(o))
 	src.sum.write(q.response.Header())
-	partChecksum(o, needed).write(q.response.Header())
+	partChecksum(q.reveal(o), needed).write(q.response.Header())
 	q.response.WriteHeader(http.StatusOK)
 	return nil
 }
@@ -97,7 +100,7 @@ func (q *request) copyPart() error {
 	if err != nil {
 		return err
 	}
-	for range maxReopens + 1 {
+	for again := 0; again <= maxReopens && !q.encryption.hasKey(); again++ {
 		if err := q.copyPartOnce(name, needed); !errors.Is(err, client.ErrChanged) {
 			return err
 		}
@@ -135,31 +138,17 @@ func (q *request) copyPartBytes(part string, needed *algorithm) error {
 	if err != nil {
 		return err
 	}
-	r, err := q.gateway.client.Get(q.ctx(), bucket, name, q.inVersion(), client.WithRange(offset, length), client.IfAccepted(func(from client.Object) error {
-		return cmp.Or(q.checkCopySource(from), checkCopyRange(from, offset, length))
-	}))
+	source, err := q.openSource(bucket, name, offset, length)
 	if err != nil {
-		return nameMissing(q.explainMissing(err), name)
+		return err
 	}
-	defer r.Close()
-	etag := md5.New()
-	from := io.TeeReader(r, etag)
-	var sum hash.Hash
-	if needed != nil {
-		sum = needed.start()
-		from = io.TeeReader(from, sum)
-	}
-	stop := q.keepAlive(cmp.Or(length, r.Object().Size))
-	o, err := q.gateway.client.Put(q.ctx(), StateBucket, part, from, client.WithFinalMetadata(func() (map[string]string, error) {
-		metadata := map[string]string{keyETag: hex.EncodeToString(etag.Sum(nil)), protocol.GatewayMark: ""}
-		if needed != nil {
-			metadata[needed.key] = base64.StdEncoding.EncodeToString(sum.Sum(nil))
-		}
-		return metadata, nil
-	}))
+	defer source.close()
+	from, final := q.encrypt(digestContent(source, needed, map[string]string{}))
+	stop := q.keepAlive(cmp.Or(length, source.Object.Size))
+	o, err := q.gateway.client.Put(q.ctx(), StateBucket, part, from, final)
 	stop()
 	if err == nil {
-		q.writeCopy("CopyPartResult", o, partChecksum(o, needed))
+		q.writeCopy("CopyPartResult", o, partChecksum(q.reveal(o), needed))
 	}
 	return err
 }

@@ -59,6 +59,9 @@ func countParts(o client.Object) int {
 // loadParts returns the parts of an object, or nil if it came in one piece or their sizes are not known. Without
 // details, the table may lack their numbers and checksums.
 func (q *request) loadParts(o client.Object, details bool) (*partTable, error) {
+	if o.IsEncrypted() {
+		return q.loadEncryptedParts()
+	}
 	fits := func(t *partTable) bool {
 		return t != nil && len(t.parts) > 0 && len(t.parts) == countParts(o) && t.size() == o.Size
 	}

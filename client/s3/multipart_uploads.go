@@ -31,6 +31,11 @@ func (q *request) listOwnParts() error {
 	if err != nil {
 		return err
 	}
+	if q.encryption.key != nil { // It shows the checksums.
+		if err := q.unlockUpload(upload); err != nil {
+			return err
+		}
+	}
 	initiator := q.ownerOf(upload)
 	after := 0
 	if text := q.query.Get("part-number-marker"); text != "" {
@@ -63,6 +68,7 @@ func (q *request) listOwnParts() error {
 			return err
 		}
 		for _, p := range parts {
+			p = q.reveal(p)
 			sum := partChecksum(p, algorithmOf(upload)).forXML()
 			sum.ChecksumType = ""
 			out.Part = append(out.Part, listedPart{numberOf(p), formatTime(p.Modified), etagOf(p), p.Size, sum})

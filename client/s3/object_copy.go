@@ -95,6 +95,9 @@ func (q *request) checkCopySource(o client.Object) error {
 	if err := q.checkAllowed(o); err != nil {
 		return err
 	}
+	if _, err := q.encryption.sourceKey.open(o); err != nil {
+		return err
+	}
 	conditions := http.Header{}
 	for _, condition := range []string{"If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since"} {
 		conditions[condition] = q.http.Header.Values(copySource + "-" + condition)
@@ -130,8 +133,8 @@ func (q *request) timeOf(o client.Object) time.Time {
 
 // copyObject stores the content of another object.
 func (q *request) copyObject() error {
-	o, err := q.copyBlocks()
-	for again := 0; errors.Is(err, client.ErrChanged) && again < maxReopens; again++ {
+	o, err := client.Object{}, client.ErrChanged
+	for again := 0; errors.Is(err, client.ErrChanged) && again <= maxReopens && q.keepsBlocks(); again++ {
 		o, err = q.copyBlocks()
 	}
 	if errors.Is(err, client.ErrChanged) {
@@ -142,7 +145,7 @@ func (q *request) copyObject() error {
 	}
 	q.describeNewVersion(o)
 	q.showNewExpiration(o)
-	q.writeCopy("CopyObjectResult", o, storedChecksum(o))
+	q.writeCopy("CopyObjectResult", o, storedChecksum(q.reveal(o)))
 	return nil
 }
 
@@ -178,19 +181,19 @@ func (q *request) storeCopy(from copiedObject, plan copyPlan) (client.Object, er
 	return c.Compose(q.ctx(), q.bucket, q.name, []client.Source{from.source()}, append(plan.options, withContentKeys(plan.metadata))...)
 }
 
-// copyBytes copies a source that is replaced faster than copyBlocks works. It reads the version that it finds,
-// and stores it again.
+// copyBytes copies a source that gets another key, or is replaced faster than copyBlocks works. It reads the version that
+// it finds, and stores it again.
 func (q *request) copyBytes() (o client.Object, err error) {
 	bucket, name, err := q.allowCopySource()
 	if err != nil {
 		return o, err
 	}
-	r, err := q.gateway.client.Get(q.ctx(), bucket, name, q.inVersion(), client.IfAccepted(q.checkCopySource))
+	r, err := q.openSource(bucket, name, 0, 0)
 	if err != nil {
-		return o, nameMissing(q.explainMissing(err), name)
+		return o, err
 	}
-	defer r.Close()
-	from := r.Object()
+	defer r.close()
+	from := r.Object
 	plan, err := q.planCopy(from)
 	if err != nil {
 		return o, err
@@ -202,7 +205,9 @@ func (q *request) copyBytes() (o client.Object, err error) {
 	}
 	defer q.keepAlive(from.Size)()
 	content, final := io.Reader(r), withContentKeys(plan.metadata)
-	if a := plan.newChecksum; a != nil {
+	if q.encryption.hasKey() {
+		content, final = q.recode(r, plan)
+	} else if a := plan.newChecksum; a != nil {
 		sum := a.start()
 		content, final = io.TeeReader(r, sum), client.WithFinalMetadata(func() (map[string]string, error) {
 			replaceChecksum(plan.metadata, a, sum.Sum(nil))
@@ -260,8 +265,9 @@ func (q *request) copyMetadata(from client.Object) (metadata map[string]string, 
 	h := q.http.Header
 	switch directive := cmp.Or(h.Get(metadataDirective), "COPY"); directive {
 	case "COPY":
-		if from.Bucket == q.bucket && from.Name == q.name && q.wantedID() == "" && h.Get(storageClassHeader)+h.Get(checksumAlgorithm) == "" {
-			return nil, "", refuse("InvalidRequest", "to copy an object to its own name, replace its metadata or name a storage class or a checksum")
+		if from.Bucket == q.bucket && from.Name == q.name && q.wantedID() == "" && h.Get(storageClassHeader)+h.Get(checksumAlgorithm)+h.Get(encryptionHeader) == "" &&
+			!q.encryption.hasKey() {
+			return nil, "", refuse("InvalidRequest", "to copy an object to its own name, replace its metadata or name a storage class, a checksum or an encryption")
 		}
 		metadata = map[string]string{}
 		maps.Copy(metadata, from.UserMetadata)

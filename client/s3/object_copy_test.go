@@ -49,7 +49,7 @@ func testCopies(t *testing.T, w *world) {
 		{"PreconditionFailed", []string{"X-Amz-Copy-Source", itself, "X-Amz-Copy-Source-If-Match", "x"}},
 		{"PreconditionFailed", []string{"X-Amz-Copy-Source", itself, "X-Amz-Copy-Source-If-None-Match", etag}},
 		{"PreconditionFailed", []string{"X-Amz-Copy-Source", "copies-2/c", "If-None-Match", "*"}},
-		{"NotImplemented", []string{"X-Amz-Copy-Source", "copies-2/c", "X-Amz-Copy-Source-Server-Side-Encryption-Customer-Algorithm", "AES256"}},
+		{"InvalidRequest", []string{"X-Amz-Copy-Source", "copies-2/c", "X-Amz-Copy-Source-Server-Side-Encryption-Customer-Algorithm", "AES256"}},
 		{"NotImplemented", []string{"X-Amz-Copy-Source", "copies-2/c", "X-Amz-Copy-Source-Range", "bytes=0-1"}},
 		{"NotImplemented", []string{"X-Amz-Copy-Source", "copies-2/c", "X-Amz-Object-Annotation-Directive", "REPLACE"}},
 		{"InvalidRequest", []string{"X-Amz-Copy-Source", "copies-2/c", "X-Amz-Checksum-Algorithm", "SHA3"}},

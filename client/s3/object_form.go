@@ -72,6 +72,9 @@ func (q *request) postForm() error {
 		return err
 	}
 	q.http.Header = h
+	if err := q.readEncryption(); err != nil {
+		return err
+	}
 	if q.signature, err = sigv4.Unsigned(q.http); err != nil {
 		return err
 	}

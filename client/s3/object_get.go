@@ -142,6 +142,9 @@ func (q *request) getObject() error {
 // sendObject responds with the current version of the object. If that is replaced before its first block has
 // arrived, it returns ErrChanged and has sent nothing.
 func (q *request) sendObject(ranged *byteRange) error {
+	if q.encryption.key != nil {
+		return q.sendDecrypted(ranged)
+	}
 	var status int
 	var length int64
 	// A request whose condition fails must not fetch any blocks.
@@ -162,6 +165,11 @@ func (q *request) sendObject(ranged *byteRange) error {
 		return nil
 	}
 	_, err = r.WriteTo(q.response)
+	return q.explainStall(err)
+}
+
+// explainStall returns the reason why the sending of content has ended with err.
+func (q *request) explainStall(err error) error {
 	if err != nil && q.ctx().Err() != nil {
 		return refuse("RequestTimeout", "the client has closed the connection, or has read nothing for "+q.gateway.cfg.StallTimeout.String())
 	}
@@ -225,6 +233,10 @@ func (q *request) describeRead(o client.Object, ranged *byteRange) (status int, 
 	q.describeVersion(o)
 	describeLock(h, o.Lock)
 	q.showExpiration(o)
+	q.showEncryption()
+	if o, err = q.unlock(o); err != nil {
+		return 0, 0, err
+	}
 	if err := q.overrideHeaders(); err != nil {
 		return 0, 0, err
 	}

@@ -42,6 +42,9 @@ func (q *request) getAttributes() error {
 		return err
 	}
 	o, err := q.statTarget()
+	if err == nil {
+		o, err = q.unlock(o)
+	}
 	if err != nil {
 		return err
 	}

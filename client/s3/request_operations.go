@@ -117,6 +117,9 @@ var operations = []operation{
 	{name: "DeleteBucketLifecycle", at: route{http.MethodDelete, bucket, "lifecycle"}, effects: changesSettings, verb: Write, run: bucketLifecycle.delete},
 	{name: "GetBucketNotificationConfiguration", at: route{http.MethodGet, bucket, "notification"}, effects: readsSettings, verb: List, run: (*request).getNotifications},
 	{name: "PutBucketNotificationConfiguration", at: route{http.MethodPut, bucket, "notification"}, effects: changesSettings, verb: Delete, run: (*request).putNotifications},
+	{name: "GetBucketEncryption", at: route{http.MethodGet, bucket, "encryption"}, effects: readsSettings, verb: List, run: (*request).getBucketEncryption},
+	{name: "PutBucketEncryption", at: route{http.MethodPut, bucket, "encryption"}, effects: changesSettings, verb: Write, run: bucketEncryption.put},
+	{name: "DeleteBucketEncryption", at: route{http.MethodDelete, bucket, "encryption"}, effects: changesSettings, verb: Write, run: (*request).deleteBucketEncryption},
 	{name: "GetPublicAccessBlock", at: route{http.MethodGet, bucket, "publicAccessBlock"}, effects: readsSettings, verb: List, run: bucketBlock.get},
 	{name: "PutPublicAccessBlock", at: route{http.MethodPut, bucket, "publicAccessBlock"}, effects: changesSettings, verb: Write, run: bucketBlock.put},
 	{name: "DeletePublicAccessBlock", at: route{http.MethodDelete, bucket, "publicAccessBlock"}, effects: changesSettings, verb: Write, run: bucketBlock.delete},
@@ -136,13 +139,8 @@ var featuresOff = []operation{
 	{name: "GetBucketAccelerateConfiguration", at: route{http.MethodGet, bucket, "accelerate"}, effects: readsSettings, verb: List, run: unset("AccelerateConfiguration")},
 	{name: "GetBucketLogging", at: route{http.MethodGet, bucket, "logging"}, effects: readsSettings, verb: List, run: unset("BucketLoggingStatus")},
 	{name: "GetBucketWebsite", at: route{http.MethodGet, bucket, "website"}, effects: readsSettings, verb: List, run: missing("NoSuchWebsiteConfiguration")},
-	{
-		name: "GetBucketEncryption", at: route{http.MethodGet, bucket, "encryption"}, effects: readsSettings, verb: List,
-		run: missing("ServerSideEncryptionConfigurationNotFoundError"),
-	},
 	{name: "GetBucketReplication", at: route{http.MethodGet, bucket, "replication"}, effects: readsSettings, verb: List, run: missing("ReplicationConfigurationNotFoundError")},
 	{name: "DeleteBucketWebsite", at: route{http.MethodDelete, bucket, "website"}, effects: readsSettings, verb: Write, run: (*request).deleteNothing},
-	{name: "DeleteBucketEncryption", at: route{http.MethodDelete, bucket, "encryption"}, effects: readsSettings, verb: Write, run: (*request).deleteNothing},
 	{name: "DeleteBucketReplication", at: route{http.MethodDelete, bucket, "replication"}, effects: readsSettings, verb: Write, run: (*request).deleteNothing},
 }
 

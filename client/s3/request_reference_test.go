@@ -23,7 +23,7 @@ This table lists every operation of Amazon S3, and what Ashlar's S3-compatible g
 
 | support | meaning |
 | --- | --- |
-| yes | The operation works. Headers that ask for a missing feature, such as encryption, get ` + "`NotImplemented`" + `. |
+| yes | The operation works. Headers that ask for a missing feature, such as SSE-KMS, get ` + "`NotImplemented`" + `. |
 | always off | The feature is missing. The response is that of S3 for a bucket in which it was never switched on. |
 | no | The response is 501 ` + "`NotImplemented`" + `. |
 

@@ -24,6 +24,10 @@ var (
 		x-amz-checksum-md5 x-amz-checksum-sha1 x-amz-checksum-sha256 x-amz-checksum-sha512
 		x-amz-checksum-xxhash3 x-amz-checksum-xxhash64 x-amz-checksum-xxhash128
 		x-amz-bucket-object-lock-enabled x-amz-object-lock-mode x-amz-object-lock-retain-until-date x-amz-object-lock-legal-hold
+		x-amz-server-side-encryption x-amz-server-side-encryption-aws-kms-key-id x-amz-server-side-encryption-context
+		x-amz-server-side-encryption-customer-algorithm x-amz-server-side-encryption-customer-key x-amz-server-side-encryption-customer-key-md5
+		x-amz-copy-source-server-side-encryption-customer-algorithm x-amz-copy-source-server-side-encryption-customer-key
+		x-amz-copy-source-server-side-encryption-customer-key-md5
 		x-amz-bypass-governance-retention x-amz-transition-default-minimum-object-size
 		?versionId ?partNumber ?response-cache-control ?response-content-disposition ?response-content-encoding ?response-content-language
 		?response-content-type ?response-expires ?prefix ?delimiter ?encoding-type ?marker ?max-keys ?continuation-token ?fetch-owner ?start-after
@@ -150,7 +154,7 @@ func TestIgnored(t *testing.T) {
 		t.Errorf("through a CDN: %d %v %s", got.status, got.header, got.body)
 	}
 
-	if got := w.must(501, "PUT", "/ignored/name", "", "X-Amz-Server-Side-Encryption-Customer-Key", "hush"); strings.Contains(got.body, "hush") {
+	if got := w.must(501, "DELETE", "/ignored/name", "", "X-Amz-Server-Side-Encryption-Customer-Key", "hush"); strings.Contains(got.body, "hush") {
 		t.Errorf("the refusal repeats an encryption key: %s", got.body)
 	}
 }

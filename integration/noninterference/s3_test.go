@@ -29,6 +29,7 @@ var bodies = map[string]string{
 	"ownershipControls": `<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>`,
 	"publicAccessBlock": `<PublicAccessBlockConfiguration><BlockPublicAcls>false</BlockPublicAcls><IgnorePublicAcls>false</IgnorePublicAcls></PublicAccessBlockConfiguration>`,
 	"versioning":        `<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>`,
+	"encryption":        `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`,
 	"notification":      `<NotificationConfiguration/>`,
 	"object-lock":       `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>`,
 	"retention":         `<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>2099-01-01T00:00:00Z</RetainUntilDate></Retention>`,
@@ -98,7 +99,7 @@ func s3Probes(at *target, own string) (all []s3Probe) {
 		{"accelerate", "GetBucketAccelerateConfiguration", "", ""},
 		{"logging", "GetBucketLogging", "", ""},
 		{"website", "GetBucketWebsite", "", "DeleteBucketWebsite"},
-		{"encryption", "GetBucketEncryption", "", "DeleteBucketEncryption"},
+		{"encryption", "GetBucketEncryption", "PutBucketEncryption", "DeleteBucketEncryption"},
 		{"replication", "GetBucketReplication", "", "DeleteBucketReplication"},
 		{"publicAccessBlock", "GetPublicAccessBlock", "PutPublicAccessBlock", "DeletePublicAccessBlock"},
 		{"ownershipControls", "GetBucketOwnershipControls", "PutBucketOwnershipControls", "DeleteBucketOwnershipControls"},
@@ -199,7 +200,7 @@ func (v *visit) probeS3(at *target, p s3Probe) {
 	}
 	request := fmt.Sprintf("%s %s?%s", p.operation, p.request.Path, p.request.Query.Encode())
 	v.judge(request, fmt.Append(body, response.Header))
-	if code := (&s3test.Answer{Body: body}).Code(); code == "MalformedXML" || code == "SignatureDoesNotMatch" || code == "NotImplemented" && p.operation != "PutObjectAnnotation" {
+	if code := (&s3test.Answer{Body: body}).Code(); code == "MalformedXML" || code == "SignatureDoesNotMatch" || code == "NotImplemented" && p.operation != "PutObjectAnnotation" && p.operation != "PutBucketEncryption" {
 		v.w.t.Errorf("the probe %s is not understood: %s", request, body)
 	}
 }

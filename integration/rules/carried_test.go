@@ -50,6 +50,7 @@ var notProperties = map[string]string{
 	"its parts are listed themselves": "record.Bucket.setting_kinds record.Setting.value pb.BucketChange.settings client.Bucket.Settings client.BucketChange.Settings " +
 		"record.Object.attributes record.Object.lock record.Object.imported record.Trashed.object client.Object.Lock",
 	"it says where something is":   "client.Bucket.Name client.Object.Bucket client.Object.Name",
+	"it describes the cluster":     "client.Bucket.EncryptionRequired",
 	"it is an option of a request": "client.BucketChange.AcceptZoneLoss",
 	"it says when something happened to a bucket in this cluster": "record.Bucket.version record.Bucket.adopted record.Bucket.created record.Bucket.created_unix_ms " +
 		"record.Bucket.lifecycle record.Bucket.access_changed record.Bucket.scheduled_since_ms record.Setting.version " +

@@ -21,7 +21,7 @@ type (
 // BucketProperties describes a bucket. Settings that limit access come before those that give it.
 var BucketProperties = []*BucketProperty{
 	BucketOwner, Versioning, ObjectLock, DefaultRetention, PublicAccessBlock, Ownership, Policy, BucketACL, CORS, BucketTags,
-	Lifecycle, Notifications, Quota, Trash, SnapshotSchedule, Feed, BucketRedundancy, BlockSize, Published,
+	Lifecycle, Notifications, Encryption, Quota, Trash, SnapshotSchedule, Feed, BucketRedundancy, BlockSize, Published,
 }
 
 // The properties of a bucket.
@@ -62,6 +62,7 @@ var (
 	BucketTags        = setting("tags", pb.SettingKind_SETTING_KIND_TAGS)
 	Lifecycle         = setting("lifecycle rules", pb.SettingKind_SETTING_KIND_LIFECYCLE)
 	Notifications     = setting("notification rules", pb.SettingKind_SETTING_KIND_NOTIFICATIONS)
+	Encryption        = setting("default encryption", pb.SettingKind_SETTING_KIND_ENCRYPTION)
 )
 
 func ownerOfBucket(b client.Bucket) string {

@@ -23,6 +23,7 @@ var Import = &Path{
 		Lifecycle:         carried,
 		Notifications:     carriedOnly("if their webhook is registered here", "run `ashlar webhook set` before the last import"),
 		Quota:             carriedOnly("from MinIO", "set it with `ashlar bucket set`"),
+		Encryption:        carriedOnly("if this cluster requires encryption, with SSE-S3 in place of SSE-KMS", "the import needs `--allow-unencrypted`"),
 		Trash:             notInS3,
 		SnapshotSchedule:  notInS3,
 		Feed:              notInS3,

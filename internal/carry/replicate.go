@@ -20,6 +20,7 @@ var Replicate = &Path{
 		BucketTags:        atPromotion,
 		Lifecycle:         atPromotion,
 		Notifications:     carriedOnly("at the promotion, if the webhooks exist", "add them, and run `ashlar replicate promote`"),
+		Encryption:        atPromotion,
 		Quota:             atPromotion,
 		Trash:             carriedOnly("at the promotion, if it is longer than `--trash`", atPromotion.Advice),
 		SnapshotSchedule:  atPromotion,

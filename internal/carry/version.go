@@ -25,8 +25,9 @@ var VersionProperties = []*VersionProperty{
 // The properties of an object version.
 var (
 	// Content goes by the size and the digest. An object that was made of parts has no digest, but checksums.
+	// That of SSE-C is ciphertext, and is lost without its mark.
 	Content = &VersionProperty{
-		Name: "content", value: func(o client.Object) string { return fmt.Sprint(o.Size) },
+		Name: "content", value: func(o client.Object) string { return fmt.Sprint(o.Size, " ", o.UserMetadata[protocol.EncryptedKey]) },
 		agree: func(x, y client.Object) bool { return x.Digest == y.Digest || x.Digest.IsZero() || y.Digest.IsZero() },
 	}
 	ContentType = versionField("content type", func(o client.Object) string { return o.ContentType })

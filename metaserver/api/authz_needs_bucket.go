@@ -22,6 +22,7 @@ var settingActions = map[pb.SettingKind]struct{ get, put, remove access.Action }
 	pb.SettingKind_SETTING_KIND_OWNERSHIP:           {access.GetBucketOwnershipControls, access.PutBucketOwnershipControls, access.PutBucketOwnershipControls},
 	pb.SettingKind_SETTING_KIND_POLICY:              {access.GetBucketPolicy, access.PutBucketPolicy, access.DeleteBucketPolicy},
 	pb.SettingKind_SETTING_KIND_NOTIFICATIONS:       {access.GetBucketNotification, access.PutBucketNotification, access.PutBucketNotification},
+	pb.SettingKind_SETTING_KIND_ENCRYPTION:          {access.GetEncryptionConfiguration, access.PutEncryptionConfiguration, access.PutEncryptionConfiguration},
 	pb.SettingKind_SETTING_KIND_STANDBY:             {access.GetBucketPolicy, access.Operate, access.Operate},
 	pb.SettingKind_SETTING_KIND_LIFECYCLE:           {access.GetLifecycleConfiguration, access.PutLifecycleConfiguration, access.PutLifecycleConfiguration},
 }

@@ -54,6 +54,9 @@ func (a *API) lookup(ctx context.Context, q *pb.LookupRequest) (*pb.LookupAnswer
 	if err != nil {
 		return nil, err
 	}
+	if !q.GetKnowsEncrypted() && protocol.IsEncrypted(ans.GetObject().GetUserMetadata()) {
+		return nil, protocol.RefuseEncrypted(q.GetBucket(), q.GetName())
+	}
 	if q.GetVersionId() != "" {
 		q.VersionId = ans.GetObject().GetVersionId() // as findOwnID does
 	}

@@ -42,7 +42,7 @@ func BucketSettings(r Reader, q *pb.BucketGetRequest) (*pb.BucketGetAnswer, erro
 		}
 		info.Settings = append(info.Settings, &pb.BucketSetting{Kind: kind, Value: s.GetValue(), Version: s.GetVersion()})
 	}
-	return &pb.BucketGetAnswer{Bucket: info, Version: VersionToPB(PresentVersion(cluster)), CreatesRows: cluster.CreatesRows}, nil
+	return &pb.BucketGetAnswer{Bucket: info, Version: VersionToPB(PresentVersion(cluster)), CreatesRows: cluster.CreatesRows, EncryptionRequired: cluster.EncryptionRequired}, nil
 }
 
 // ListBuckets returns one page of the buckets that exist, in any state. The limit is that of ListObjects.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -125,7 +126,7 @@ func (a *applier) runCommand(c *record.Command) *record.Result {
 	if err := a.guardKeyRights(c); err != nil {
 		return a.refuseWith(err)
 	}
-	if err := a.guardSecondSite(c); err != nil {
+	if err := cmp.Or(a.guardSecondSite(c), a.guardEncryptionSetting(c)); err != nil {
 		return a.refuseWith(err)
 	}
 	if err := a.guardLeadership(c); err != nil {

@@ -12,6 +12,7 @@ func sampleLevel4() []*record.Command {
 	var all []*record.Command
 	all = append(all, sampleEvents()...)
 	all = append(all, sampleStandby()...)
+	all = append(all, createEncryptionCommand("AES256"))
 	all = append(all, sampleDeletedBuckets()...)
 	all = append(all, sampleZoneLoss())
 	all = append(all, sampleEncryption()...)

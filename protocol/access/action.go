@@ -196,7 +196,7 @@ var actions = [actionEnd]struct {
 	GetBucketWebsite:            {name: "GetBucketWebsite", on: onBucket, verbs: List | Configure},
 	DeleteBucketWebsite:         {name: "DeleteBucketWebsite", on: onBucket, verbs: Write | Configure},
 	GetEncryptionConfiguration:  {name: "GetEncryptionConfiguration", on: onBucket, verbs: List | Configure},
-	PutEncryptionConfiguration:  {name: "PutEncryptionConfiguration", on: onBucket, verbs: Write | Configure},
+	PutEncryptionConfiguration:  {name: "PutEncryptionConfiguration", on: onBucket, verbs: Write | Configure, with: All},
 	GetReplicationConfiguration: {name: "GetReplicationConfiguration", on: onBucket, verbs: List | Configure},
 	PutReplicationConfiguration: {name: "PutReplicationConfiguration", on: onBucket, verbs: Write | Configure},
 }

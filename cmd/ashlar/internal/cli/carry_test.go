@@ -79,6 +79,7 @@ func (s carrySite) makeFullBucket(name string) {
 			setting(carry.KindOf(carry.BucketTags), client.Tags{"team": "a"}.ToWire()),
 			setting(carry.KindOf(carry.BucketACL), client.ACL{{Grantee: "bob", Permission: protocol.PermissionRead}}.ToWire()),
 			setting(carry.KindOf(carry.PublicAccessBlock), &pb.PublicAccessBlock{IgnorePublicAcls: true}),
+			setting(carry.KindOf(carry.Encryption), &pb.BucketEncryption{Algorithm: "AES256"}),
 			{Kind: carry.KindOf(carry.Ownership), Value: []byte(protocol.ObjectWriter)},
 			{Kind: carry.KindOf(carry.CORS), Value: []byte(`{"CORSRule":[{"AllowedMethod":["GET"],"AllowedOrigin":["*"]}]}`)},
 		},
@@ -255,8 +256,8 @@ func TestVerdictsBetweenClusters(t *testing.T) {
 			arrived, err := to.c.Bucket(t.Context(), "full", carry.AllSettings())
 			to.must(nil, err)
 			var unmet []*carry.BucketProperty
-			if path == carry.Import { // The source is not MinIO.
-				unmet = append(unmet, carry.Quota)
+			if path == carry.Import { // The source is not MinIO, and neither cluster encrypts.
+				unmet = append(unmet, carry.Quota, carry.Encryption)
 			}
 			checkVerdicts(t, path.Name, path.Bucket, bucket, arrived, unmet...)
 			to.checkVersion(path.Name, path, version, to.read("full", "a"))

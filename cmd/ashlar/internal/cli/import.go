@@ -83,6 +83,7 @@ func importCommand(a *app.App) *cobra.Command {
 	flags.BoolVar(&m.Delete, "delete", false, "delete imported versions that are gone at the source, and lift legal holds that are lifted there")
 	flags.BoolVar(&m.Overwrite, "overwrite", false, "also replace objects and settings that were written in this cluster")
 	flags.BoolVar(&m.SkipFailed, "ignore-failed", false, "copy newer versions although an older one has failed; it cannot be added later")
+	flags.BoolVar(&m.AllowUnencrypted, "allow-unencrypted", false, "import what the source encrypts at rest, although this cluster does not require encryption")
 	flags.BoolVar(&f.forget, "forget", false, "only remove what the named buckets remember of their sources")
 	return cmd
 }

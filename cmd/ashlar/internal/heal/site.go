@@ -88,7 +88,7 @@ func (s *siteSearch) readByName(ctx context.Context, b *block) error {
 // rangeReader works however the other site has cut the object.
 func (s *siteSearch) rangeReader(source client.Source, at span) reader {
 	return func(ctx context.Context) content {
-		r, err := s.Site.Get(ctx, source.Bucket, source.Name, client.WithRange(at.offset, int64(at.size)), client.WithVersionID(source.VersionID), client.At(source.At))
+		r, err := s.Site.Get(ctx, source.Bucket, source.Name, client.WithRange(at.offset, int64(at.size)), client.WithVersionID(source.VersionID), client.At(source.At), client.Ciphertext())
 		if !s.succeeded(err) {
 			return content{}
 		}
@@ -118,7 +118,7 @@ func (s *siteSearch) hashReader(hash protocol.Hash) reader {
 // searchObject takes the missing blocks that an object has. If it has the size of a damaged object but is cut in another
 // way, it is also read at the offsets of that one.
 func (s *siteSearch) searchObject(ctx context.Context, source client.Source, spans map[int64]map[span][]*block) error {
-	q := &pb.LookupRequest{Bucket: source.Bucket, Name: source.Name, VersionId: source.VersionID}
+	q := &pb.LookupRequest{Bucket: source.Bucket, Name: source.Name, VersionId: source.VersionID, KnowsEncrypted: true}
 	if !source.At.IsZero() {
 		q.At = pbversion.To(source.At)
 	}

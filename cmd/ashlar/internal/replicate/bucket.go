@@ -127,6 +127,9 @@ func (b *bucket) takeTurn(ctx context.Context) (done bool, err error) {
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}
+	if err := b.checkEncryption(ctx); err != nil {
+		return false, err
+	}
 	if b.mustMend() { // It has its own limits, and may wait for copies.
 		return false, b.mend(ctx)
 	}

@@ -46,6 +46,8 @@ type Config struct {
 	Keys bool
 	// VisibleOnly accepts that the source has buckets which its key does not see.
 	VisibleOnly bool
+	// AllowUnencrypted accepts that the source requires encryption at rest, and the target does not.
+	AllowUnencrypted bool
 	// Purge follows deletes by version id, also those that earlier runs have not followed.
 	Purge bool
 	// Overwrite resolves conflicts for the source, also those of earlier runs.
@@ -118,6 +120,8 @@ type replicator struct {
 	turns    chan struct{}
 	throttle throttle
 	surveyed atomic.Pointer[Survey]
+	// These are set once a cluster is known to require encryption at rest.
+	sourceEncrypts, targetEncrypts atomic.Bool
 }
 
 func newReplicator(cfg Config) *replicator {

@@ -96,8 +96,11 @@ func isShared(standby *pb.Standby, p *carry.BucketProperty, b client.Bucket) boo
 // before its steps. So the target has the settings that they need, and that belong to the position.
 func (b *bucket) refreshSettings(ctx context.Context) error {
 	source, err := b.Source.Bucket(ctx, b.name)
-	if err != nil || source.Version == b.settingsVersion {
+	if err != nil {
 		return atSource(err)
+	}
+	if err := b.noteEncryption(ctx, source.EncryptionRequired); err != nil || source.Version == b.settingsVersion {
+		return err
 	}
 	return b.followSettings(ctx)
 }

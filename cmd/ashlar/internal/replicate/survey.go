@@ -28,6 +28,9 @@ type Survey struct {
 // survey returns the chosen buckets, and copies the keys. It includes buckets that the source should have and has not,
 // so that they are reported.
 func (r *replicator) survey(ctx context.Context) (names []string, err error) {
+	if err := r.surveyEncryption(ctx); err != nil {
+		return nil, err
+	}
 	names = r.Filter.namedBuckets()
 	var published []string
 	for b, err := range r.Source.ListBuckets(ctx) {

@@ -87,7 +87,7 @@ func showObject(r *web.Request) error {
 
 // lookUp finds a page of blocks, beginning with the one that has the byte at offset, and returns their hashes.
 func (v *objectView) lookUp(ctx context.Context, c *client.Client, offset uint64) (hashes []protocol.Hash, err error) {
-	q := &pb.LookupRequest{Bucket: v.Bucket, Name: v.Name, VersionId: v.VersionID, Offset: offset}
+	q := &pb.LookupRequest{Bucket: v.Bucket, Name: v.Name, VersionId: v.VersionID, Offset: offset, KnowsEncrypted: true}
 	if v.At != "" {
 		at, err := protocol.ParseVersion(v.At)
 		if err != nil {

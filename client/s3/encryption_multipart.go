@@ -1,0 +1,80 @@
+package s3
+
+import (
+	"encoding/hex"
+	"slices"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/internal/ssec"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// keySigner has the ssec.Signer of an encrypted upload. Only its record has it, which goes with the completion.
+const keySigner = own + "signer"
+
+// markUpload makes the record of an upload encrypted, if the request has a key. Released gateways cannot look such a
+// record up, so they neither add a plain part nor complete it.
+func (q *request) markUpload(metadata map[string]string) {
+	if q.encryption.key != nil {
+		keys := ssec.NewKeys(q.encryption.key.secret)
+		signer := keys.Signer()
+		metadata[protocol.EncryptedKey], metadata[keySigner] = keys.MarkUpload().String(), hex.EncodeToString(signer[:])
+	}
+}
+
+// unlockUpload fails unless the request has the key that its upload began with, or both have none.
+func (q *request) unlockUpload(upload client.Object) error {
+	d, err := q.encryption.key.open(upload)
+	q.encryption.upload = d.keys
+	return err
+}
+
+// unlockCompletion is unlockUpload for a completion. As in S3, that needs the key only to check checksums.
+func (q *request) unlockCompletion(upload client.Object, wanted []wantedPart) error {
+	if q.encryption.key != nil || !upload.IsEncrypted() {
+		return q.unlockUpload(upload)
+	}
+	if slices.ContainsFunc(wanted, func(w wantedPart) bool { return w.given != 0 }) || checksumIn(q.http.Header) != nil {
+		return refuse("InvalidRequest", "the checksums of an upload with SSE-C are encrypted; send its key with this request too")
+	}
+	h := q.response.Header()
+	h[customerHeaders.algorithm] = onlyAES256
+	delete(h, encryptionHeader)
+	return nil
+}
+
+// readableAlgorithm returns the checksum that an upload asks for, if the request can see those of its parts.
+func (q *request) readableAlgorithm(upload client.Object) *algorithm {
+	if upload.IsEncrypted() && q.encryption.upload == nil {
+		return nil
+	}
+	return algorithmOf(upload)
+}
+
+// joinEncrypted marks the metadata of the finished object, and adds to opts what stores the index of its parts.
+func (q *request) joinEncrypted(upload client.Object, parts []client.Object, metadata map[string]string, opts []client.Option) ([]client.Option, error) {
+	signer, err := hex.DecodeString(upload.UserMetadata[keySigner])
+	if err != nil || len(signer) != len(ssec.Signer{}) {
+		return nil, ssec.ErrDamaged
+	}
+	begun, err := markOf(upload)
+	if err != nil {
+		return nil, err
+	}
+	marks := make([]ssec.Mark, len(parts))
+	for i, p := range parts {
+		if marks[i], err = markOf(p); err != nil {
+			return nil, err
+		}
+		if int(marks[i].Part.Number) != numberOf(p) {
+			return nil, ssec.ErrDamaged
+		}
+	}
+	mark, index, err := ssec.Signer(signer).Join(begun, marks)
+	if err != nil {
+		return nil, err
+	}
+	delete(metadata, keySigner)
+	markEncrypted(metadata, mark, q.encryption.upload)
+	return append(opts, client.Ciphertext(), client.WithTrailer(index)), nil
+}

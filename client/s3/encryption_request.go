@@ -1,0 +1,173 @@
+package s3
+
+import (
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/internal/ssec"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// S3 has three kinds of encryption at rest. SSE-S3 is that of the cluster's disks, so the gateway only reports it, and only
+// while the cluster requires it. SSE-C is done here, with a key that each request brings (internal/ssec). SSE-KMS is refused.
+
+const (
+	encryptionHeader = "X-Amz-Server-Side-Encryption"
+	kmsKeyHeader     = encryptionHeader + "-Aws-Kms-Key-Id"
+	kmsContextHeader = encryptionHeader + "-Context"
+	aes256           = "AES256"
+)
+
+// keyHeaders are the headers that bring a key of SSE-C.
+type keyHeaders struct{ algorithm, key, md5 string }
+
+func keyHeadersAfter(prefix string) keyHeaders {
+	prefix += "-Server-Side-Encryption-Customer-"
+	return keyHeaders{prefix + "Algorithm", prefix + "Key", prefix + "Key-Md5"}
+}
+
+func (k keyHeaders) names() []string { return []string{k.algorithm, k.key, k.md5} }
+
+func (k keyHeaders) areIn(h http.Header) bool {
+	return first(h, k.algorithm) != "" || first(h, k.key) != "" || first(h, k.md5) != ""
+}
+
+var (
+	customerHeaders = keyHeadersAfter("X-Amz")
+	sourceHeaders   = keyHeadersAfter(copySource)
+)
+
+// encryptionHeadersOf returns the headers about encryption that an operation serves.
+func encryptionHeadersOf(operation string) []string {
+	headers := append(customerHeaders.names(), encryptionHeader, kmsKeyHeader, kmsContextHeader)
+	switch operation {
+	case "CopyObject", "UploadPartCopy":
+		return append(headers, sourceHeaders.names()...)
+	case "PutObject", "PostObject", "CreateMultipartUpload", "UploadPart", "CompleteMultipartUpload", "GetObject", "HeadObject", "GetObjectAttributes", "ListParts":
+		return headers
+	}
+	return nil
+}
+
+// customerKey is a key of SSE-C. It lives as long as its request, and is nil if that has none.
+type customerKey struct {
+	secret  *[ssec.KeySize]byte
+	md5     string
+	headers keyHeaders
+}
+
+// encryption is the state of a request that has to do with SSE-C.
+type encryption struct {
+	// key is for the request's own object, and sourceKey for the source of its copy.
+	key, sourceKey *customerKey
+	// upload is set when the request stores a part of an encrypted upload.
+	upload *ssec.Keys
+	// opened is the object that the request reads.
+	opened *decryptedObject
+}
+
+// readEncryption checks what the request says about encryption, and describes that in the response.
+func (q *request) readEncryption() error {
+	if !slices.Contains(q.operation.headers, encryptionHeader) {
+		return nil
+	}
+	err := q.parseEncryption(q.http.Header)
+	if err == nil {
+		q.showEncryption()
+	} else if !q.operation.isDecidedLater {
+		if refusal := q.decide(); errors.Is(refusal, client.ErrUnauthorized) { // A policy may deny these very headers.
+			return refusal
+		}
+	}
+	return err
+}
+
+func (q *request) parseEncryption(h http.Header) (err error) {
+	if q.encryption.key, err = q.readKey(h, customerHeaders); err != nil {
+		return err
+	}
+	if slices.Contains(q.operation.headers, copySource) {
+		if q.encryption.sourceKey, err = q.readKey(h, sourceHeaders); err != nil {
+			return err
+		}
+	}
+	kind, namesKMSKey := listIn(h, encryptionHeader), first(h, kmsKeyHeader) != "" || first(h, kmsContextHeader) != ""
+	switch {
+	case kind == "" && !namesKMSKey:
+		return nil
+	case q.operation.effects.IsRead():
+		return refuse("InvalidArgument", "only a request that stores an object takes x-amz-server-side-encryption; remove the header")
+	case q.encryption.key != nil:
+		return refuse("InvalidArgument", "a request has a key for SSE-C or x-amz-server-side-encryption, not both")
+	}
+	if err := checkAlgorithm(kind, namesKMSKey); err != nil {
+		return err
+	}
+	return q.requireEncryptedCluster()
+}
+
+// checkAlgorithm accepts only SSE-S3.
+func checkAlgorithm(algorithm string, namesKMSKey bool) error {
+	switch {
+	case isKMS(algorithm):
+		return notImplemented("SSE-KMS; use SSE-S3, whose algorithm is AES256")
+	case namesKMSKey:
+		return refuse("InvalidArgument", "a KMS key or context needs SSE-KMS, which this gateway does not support; remove it, and use SSE-S3 (AES256)")
+	case algorithm != aes256:
+		return refuse("InvalidArgument", "the algorithm of server-side encryption is AES256, not "+protocol.Quote(algorithm))
+	}
+	return nil
+}
+
+func isKMS(algorithm string) bool { return algorithm == "aws:kms" || algorithm == "aws:kms:dsse" }
+
+// requireEncryptedCluster trusts a recalled row only if it says yes, because the setting never ends.
+func (q *request) requireEncryptedCluster() error {
+	if !q.row.EncryptionRequired {
+		if err := q.freshRow(); err != nil {
+			return err
+		}
+	}
+	if !q.row.EncryptionRequired {
+		return refuse("NotImplemented", "SSE-S3 needs a cluster that encrypts all its disks; encrypt them, then run `ashlar cluster set --encryption required`")
+	}
+	return nil
+}
+
+// readKey repeats no value in its errors, because a client may have put the key into the wrong header.
+func (q *request) readKey(h http.Header, names keyHeaders) (*customerKey, error) {
+	if !names.areIn(h) {
+		return nil, nil
+	}
+	if !q.isTLSProven {
+		return nil, refuse("InvalidRequest", "SSE-C needs HTTPS, because each request has the key; behind a proxy that ends TLS, start the gateway with --trusted-proxies")
+	}
+	secret, err := base64.StdEncoding.DecodeString(listIn(h, names.key))
+	sum := md5.Sum(secret)
+	switch {
+	case listIn(h, names.algorithm) != aes256:
+		return nil, refuse("InvalidArgument", strings.ToLower(names.algorithm)+" must be AES256")
+	case err != nil || len(secret) != ssec.KeySize:
+		return nil, refuse("InvalidArgument", strings.ToLower(names.key)+" must be 32 bytes in Base64")
+	case listIn(h, names.md5) != base64.StdEncoding.EncodeToString(sum[:]):
+		return nil, refuse("InvalidArgument", strings.ToLower(names.md5)+" must be the MD5 of the key, in Base64")
+	}
+	return &customerKey{(*[ssec.KeySize]byte)(secret), first(h, names.md5), names}, nil
+}
+
+var onlyAES256 = []string{aes256}
+
+// showEncryption says in the response how the request's object is encrypted.
+func (q *request) showEncryption() {
+	switch h := q.response.Header(); {
+	case q.encryption.key != nil:
+		h[customerHeaders.algorithm], h[customerHeaders.md5] = onlyAES256, []string{q.encryption.key.md5}
+	case q.row.EncryptionRequired:
+		h[encryptionHeader] = onlyAES256
+	}
+}

@@ -1,0 +1,104 @@
+package s3
+
+import (
+	"crypto/md5"
+	"crypto/subtle"
+	"encoding/hex"
+	"io"
+	"maps"
+	"strings"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3/internal/ssec"
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// finalMetadata returns the metadata that is known after the last byte of the content.
+type finalMetadata = func() (map[string]string, error)
+
+// encrypt returns what a put stores of content and its metadata. With a key, nothing in that depends on the content unless
+// it is encrypted: the ETag is random, and the checksums are sealed.
+func (q *request) encrypt(content io.Reader, final finalMetadata) (io.Reader, client.Option) {
+	if q.encryption.key == nil {
+		return content, client.WithFinalMetadata(final)
+	}
+	keys, number := q.encryption.upload, 0
+	if keys == nil {
+		keys = ssec.NewKeys(q.encryption.key.secret)
+	} else {
+		number, _ = q.partNumber() // openPart has checked it.
+	}
+	encrypter := keys.Encrypt(content, uint16(number))
+	return encrypter, client.WithFinalMetadata(func() (map[string]string, error) {
+		metadata, err := final()
+		if err != nil {
+			return nil, err
+		}
+		mark := encrypter.Mark()
+		metadata[keyETag] = hex.EncodeToString(mark.Part.Salt[:])
+		markEncrypted(metadata, mark, keys)
+		return metadata, nil
+	})
+}
+
+// markEncrypted adds the mark to metadata, and seals its checksums. keys may be nil if there are none.
+func markEncrypted(metadata map[string]string, mark ssec.Mark, keys *ssec.Keys) {
+	metadata[protocol.EncryptedKey] = mark.String()
+	var sums []string
+	for _, a := range algorithms {
+		if value := metadata[a.key]; value != "" {
+			sums = append(sums, a.key+" "+value)
+		}
+		delete(metadata, a.key)
+	}
+	if len(sums) > 0 {
+		metadata[protocol.SealedChecksumsKey] = keys.SealNote(mark, strings.Join(sums, "\n"))
+	}
+}
+
+// openChecksums puts back what markEncrypted has sealed.
+func (d decryptedObject) openChecksums(sealed string) error {
+	sums, err := d.keys.OpenNote(d.mark, sealed)
+	for line := range strings.Lines(sums) {
+		key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
+		d.UserMetadata[key] = value
+	}
+	return err
+}
+
+// hasKey reports whether the source or the target of a copy has a key.
+func (e encryption) hasKey() bool { return e.key != nil || e.sourceKey != nil }
+
+// keepsBlocks reports whether a copy can have the blocks of its source. A new checksum must be sealed with a new mark.
+func (q *request) keepsBlocks() bool {
+	to, from := q.encryption.key, q.encryption.sourceKey
+	if to == nil || from == nil {
+		return to == from
+	}
+	return subtle.ConstantTimeCompare(to.secret[:], from.secret[:]) == 1 && q.http.Header.Get(checksumAlgorithm) == ""
+}
+
+// recode returns what a put stores for a copy that gets another key, or none. The ETag and the checksum are computed anew.
+func (q *request) recode(source sourceContent, plan copyPlan) (io.Reader, client.Option) {
+	maps.DeleteFunc(plan.metadata, func(key, _ string) bool { return protocol.IsContentKey(key) })
+	a := plan.newChecksum
+	if old := storedChecksum(source.Object); a == nil && old != nil {
+		a = old.algorithm
+	}
+	return q.encrypt(digestContent(source, a, plan.metadata))
+}
+
+// digestContent returns content, and what adds its ETag and its checksum to metadata. a may be nil.
+func digestContent(content io.Reader, a *algorithm, metadata map[string]string) (io.Reader, finalMetadata) {
+	etag := md5.New()
+	content, addChecksum := io.TeeReader(content, etag), func() {}
+	if a != nil {
+		sum := a.start()
+		content, addChecksum = io.TeeReader(content, sum), func() { replaceChecksum(metadata, a, sum.Sum(nil)) }
+	}
+	return content, func() (map[string]string, error) {
+		addChecksum()
+		metadata[keyETag], metadata[protocol.GatewayMark] = hex.EncodeToString(etag.Sum(nil)), ""
+		return metadata, nil
+	}
+}

@@ -1,0 +1,39 @@
+package replicate
+
+import "context"
+
+// The source may begin to require encryption while a service runs, and never ends that. Each survey and each page of a feed
+// looks for it, and each batch goes by what they have found.
+
+// surveyEncryption comes before anything is copied, also the keys of clients.
+func (r *replicator) surveyEncryption(ctx context.Context) error {
+	source, err := r.Source.Status(ctx)
+	if err != nil {
+		return atSource(err)
+	}
+	return r.noteEncryption(ctx, source.GetEncryptionRequired())
+}
+
+func (r *replicator) noteEncryption(ctx context.Context, sourceRequires bool) error {
+	if sourceRequires {
+		r.sourceEncrypts.Store(true)
+	}
+	return r.checkEncryption(ctx)
+}
+
+// checkEncryption refuses to put what the source keeps encrypted onto plain disks.
+func (r *replicator) checkEncryption(ctx context.Context) error {
+	if !r.sourceEncrypts.Load() || r.AllowUnencrypted || r.targetEncrypts.Load() {
+		return nil
+	}
+	target, err := r.Target.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if !target.GetEncryptionRequired() {
+		return refuse("the source requires encryption at rest, and this cluster does not; " +
+			"encrypt this cluster (`ashlar cluster set --encryption required`), or replicate with --allow-unencrypted")
+	}
+	r.targetEncrypts.Store(true)
+	return nil
+}
