@@ -39,6 +39,7 @@ func blockCommand(a *app.App) *cobra.Command {
 			Use: "stat HASH", Example: "  ashlar block stat 7dbfe26f845c", Short: "Show the state, references and copies of one block", Args: cobra.ExactArgs(1),
 			RunE: func(cmd *cobra.Command, args []string) error { return statBlock(cmd.Context(), a, args[0]) },
 		},
+		blockCatCommand(a),
 	)
 	return cmd
 }

@@ -22,7 +22,8 @@ const healerMemory = 512 << 20
 
 type healFlags struct {
 	heal.Config
-	from app.Remote
+	from    app.Remote
+	keyFrom keyFlags
 }
 
 func healCommand(a *app.App) *cobra.Command {
@@ -43,6 +44,7 @@ func healCommand(a *app.App) *cobra.Command {
 	}
 	flags := cmd.Flags()
 	f.from.BindFlags(flags)
+	f.keyFrom.add(cmd)
 	flags.StringArrayVar(&f.Disks, "from-disk", nil, "`folder` of a server or blockserver that was given up; repeat it for each disk")
 	flags.StringArrayVar(&f.Files, "from-files", nil, "`folder` with the original files, under any names; can be repeated")
 	flags.BoolVar(&f.DryRun, "dry-run", false, "find and verify the blocks, but store nothing")
@@ -61,6 +63,9 @@ func (f *healFlags) run(ctx context.Context, a *app.App, args []string) (err err
 			return err
 		}
 		f.Buckets = append(f.Buckets, bucket)
+	}
+	if f.Keys, err = f.keyFrom.load(ctx, a); err != nil {
+		return err
 	}
 	if f.from.IsSet() {
 		from, err := a.RemoteConfig(f.from)
