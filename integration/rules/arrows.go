@@ -30,6 +30,7 @@ var rooms = []room{
 	{program + "manual", withSDK(program+"app", program+"cli")},
 	{program + "app", withSDK(program+"config", program+"keyfile", program+"terminal")},
 	{program + "bench", withSDK("metaserver/authority", program+"bench/...", program+"keyfile")},
+	{program + "convert", withSDK("metaserver/state")},
 	{program + "heal", withSDK("blockserver/store/...")},
 	{program + "replicate", withSDK(program+"heal", program+"transfer")},
 	{program + "transfer/localfs", withSDK(program+"app", program+"transfer/filter")},

@@ -153,6 +153,7 @@ func List(f Facts) []*pb.Finding {
 	j.judgeKeys()
 	j.judgeLastResort()
 	j.judgeSchedules()
+	j.judgeEncryption()
 	j.noteRecoveryKey()
 	j.noteAuthority()
 	j.notePasses()
@@ -303,6 +304,7 @@ func (j *judge) noteRecoveryKey() {
 		next = fmt.Sprintf("the next backup has them, at the latest in %s; ", text.Age(j.BackupEvery)) + next
 	}
 	switch {
+	case j.has("root-key-only"):
 	case j.RecoveryKey == "" && j.MakesCertificates:
 		j.add(note, "no-recovery-key", "`ashlar cluster recovery-key` makes one",
 			"the cluster has no recovery key: if all metaservers are lost, a backup does not bring back its certificates and keys")

@@ -13,6 +13,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -27,6 +28,7 @@ func blockserverCommand(a *app.App) *cobra.Command {
 		cfg       blockserver.Config
 		data      []string
 		maxMemory string
+		rootKey   atrest.Settings
 	)
 	cmd := &cobra.Command{
 		Use:   "blockserver --data DIR --metaservers ADDRESSES",
@@ -70,7 +72,12 @@ func blockserverCommand(a *app.App) *cobra.Command {
 			}
 			defer service.Close()
 			cfg.Logger, cfg.OnReady = logger, service.Ready
-			err = server.RunUntilStopped(cmd.Context(), cfg.Logger, server.StopTimeout, func(ctx context.Context) error { return blockserver.Run(ctx, cfg) })
+			err = server.RunUntilStopped(cmd.Context(), cfg.Logger, server.StopTimeout, func(ctx context.Context) (err error) {
+				if cfg.Keys, err = rootKey.Load(ctx, pathsOf(cfg.Data), logger); err != nil {
+					return err
+				}
+				return blockserver.Run(ctx, cfg)
+			})
 			return server.ExplainPort(err, server.ListenFlag{Name: "listen", Address: cfg.Listen})
 		},
 	}
@@ -88,6 +95,7 @@ func blockserverCommand(a *app.App) *cobra.Command {
 	f.Uint32Var(&cfg.Marks.Reserve, "repair-reserve", store.DefaultMarks.Reserve, "`percent` below the high watermark that is kept free for repairs")
 	f.DurationVar(&cfg.ScrubWithin, "scrub-within", scrub.DefaultWithin, "`time` within which every block file is verified, see ashlar scrub")
 	f.StringVar(&maxMemory, "max-memory", "", "`size` of the memory for blocks in flight (default 256MiB)")
+	bindEncryption(f, &rootKey, &cfg.DisksAreEncrypted)
 	bindServerTLS(f, &cfg.TLS, trust.Block)
 	f.BoolVar(&cfg.Insecure, "insecure", false, "listen beyond loopback without TLS; with TLS, accept others without it too")
 	return cmd

@@ -16,9 +16,9 @@ import (
 
 // clusterSetCommand makes `ashlar cluster set`.
 func clusterSetCommand(a *app.App) *cobra.Command {
-	var copies, quorum string
+	var copies, quorum, encryption string
 	cmd := &cobra.Command{
-		Use: "set", Short: "Show or change the replication factor and the write quorum", Args: cobra.NoArgs,
+		Use: "set", Short: "Show or change the replication factor and the write quorum, or require encryption", Args: cobra.NoArgs,
 		Long: "The replication factor is the number of copies of each block. The write quorum is how many of them\n" +
 			"a write waits for. set changes both while the cluster runs, and existing blocks then gain or lose\n" +
 			"copies in the background. Buckets with their own --copies keep them. Without flags, set shows the\n" +
@@ -26,7 +26,9 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 			"An automatic replication factor is the number of nodes, up to 3. It follows nodes that join, and\n" +
 			"nodes that you drain or remove. A node that does not respond never lowers it.\n\n" +
 			"An automatic quorum is 2. With fewer than three zones (machines), it is 1 if the first zone has\n" +
-			"only one node. From three zones on, the copies of a quorum are in two different zones.",
+			"only one node. From three zones on, the copies of a quorum are in two different zones.\n\n" +
+			"--encryption required makes the cluster refuse servers with plain folders, and offer SSE-S3. It is\n" +
+			"refused while a member has a plain folder, and cannot be undone. See `ashlar cluster encrypt`.",
 		Example: "  ashlar cluster set --copies 2\n  ashlar cluster set --copies auto --quorum auto",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			q := &pb.ClusterSetRequest{}
@@ -36,6 +38,9 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 			if q.Quorum, q.AutoQuorum, err = parseNumberOrAuto(cmd, "quorum", quorum); err != nil {
 				return err
 			}
+			if q.RequireEncryption = config.IsGiven(cmd, "encryption"); q.RequireEncryption && encryption != "required" {
+				return protocol.Errorf(protocol.InvalidArgument, "--encryption must be required, not %s; the requirement cannot be undone", protocol.Quote(encryption))
+			}
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				resp, err := c.SetRedundancy(ctx, q)
 				if protocol.KindOf(err) == protocol.NotFound {
@@ -43,12 +48,16 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 				} else if err != nil {
 					return err
 				}
+				if q.RequireEncryption && !ans.GetEncryptionRequired() { // an older leader ignores the field
+					return protocol.Errorf(protocol.Unsupported, "the leading metaserver is too old to require encryption; upgrade all metaservers")
+				}
 				return printRedundancy(a, resp)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&copies, "copies", "", fmt.Sprintf("the replication factor: a `number` from 1 to %d, or auto", protocol.MaxRedundancy))
 	cmd.Flags().StringVar(&quorum, "quorum", "", "the write quorum: a `number` up to the replication factor, or auto")
+	cmd.Flags().StringVar(&encryption, "encryption", "", "`required`: admit no server with a plain folder, for ever")
 	return cmd
 }
 
@@ -69,13 +78,18 @@ func printRedundancy(a *app.App, resp *pb.ClusterSetAnswer) error {
 		return a.Screen.PrintJSON(map[string]any{
 			"redundancy": after.GetRedundancy(), "auto_redundancy": after.GetAutoRedundancy(),
 			"quorum": after.GetQuorum(), "auto_quorum": after.GetAutoQuorum(), "quorum_zones": after.GetQuorumZones(), "sweep": resp.GetSweep(),
+			"encryption_required": ans.GetEncryptionRequired(),
 		})
 	}
 	quorum := numberOrAutoText(after.GetQuorum(), after.GetAutoQuorum())
 	if zones := after.GetQuorumZones(); zones > 1 {
 		quorum += fmt.Sprintf(", in at least %d zones", zones)
 	}
-	err := a.Screen.PrintTable([][]string{{"replication factor", numberOrAutoText(after.GetRedundancy(), after.GetAutoRedundancy())}, {"write quorum", quorum}})
+	rows := [][]string{{"replication factor", numberOrAutoText(after.GetRedundancy(), after.GetAutoRedundancy())}, {"write quorum", quorum}}
+	if ans.GetEncryptionRequired() {
+		rows = append(rows, []string{"encryption", "required"})
+	}
+	err := a.Screen.PrintTable(rows)
 	noteLowerRedundancy(a, before, after)
 	if resp.GetSweep() > 0 && before.GetRedundancy() != after.GetRedundancy() {
 		a.Screen.Notef("existing blocks gain or lose copies in the background; `ashlar job show sweep-%d` shows the progress", resp.GetSweep())

@@ -48,7 +48,7 @@ func commandGroups(a *app.App) []commandGroup {
 		{
 			title: "Access",
 			daily: list{keyCommand(a), loginCommand(a)},
-			rare:  list{logoutCommand(a), tokenCommand(a), certificateCommand(a), auditCommand(a)},
+			rare:  list{logoutCommand(a), tokenCommand(a), certificateCommand(a), rootKeyCommand(a), auditCommand(a)},
 		},
 		{
 			title: "Cluster",

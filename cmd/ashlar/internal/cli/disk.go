@@ -27,12 +27,12 @@ const diskTimeout = 10 * time.Second
 func diskCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "disk",
-		Short: "Show the disks of blockservers, and forget one that will not return",
+		Short: "List the disks of blockservers, forget a lost one, or unlock an encrypted one",
 		Long: "A blockserver runs with the disks that work. Blocks of a missing or failed disk are copied again\n" +
 			"to its other disks, or to other nodes. Pending deletes on that disk wait until it is back or\n" +
 			"forgotten.",
 	}
-	cmd.AddCommand(diskListCommand(a), diskForgetCommand(a))
+	cmd.AddCommand(diskListCommand(a), diskForgetCommand(a), diskUnlockCommand(a))
 	return cmd
 }
 

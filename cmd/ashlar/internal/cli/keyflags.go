@@ -14,6 +14,8 @@ import (
 type keyFlags struct {
 	root         atrest.Settings
 	recoveryFile string
+	// apartFrom has the folders whose disks must not hold the root key.
+	apartFrom []string
 }
 
 func (k *keyFlags) add(cmd *cobra.Command) {
@@ -26,7 +28,7 @@ func (k *keyFlags) add(cmd *cobra.Command) {
 func (k *keyFlags) load(ctx context.Context, a *app.App) (atrest.Keys, error) {
 	root := k.root
 	root.Tries = 1
-	keys, err := root.Load(ctx, nil, nil)
+	keys, err := root.Load(ctx, k.apartFrom, nil)
 	if err != nil || k.recoveryFile == "" {
 		return keys, err
 	}

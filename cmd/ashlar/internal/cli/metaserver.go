@@ -10,6 +10,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/metaserver"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
@@ -55,6 +56,7 @@ type metaserverFlags struct {
 	format  bool
 	raftLog string
 	cache   string
+	rootKey atrest.Settings
 	// recoveryKey is the file of the recovery key.
 	recoveryKey string
 }
@@ -82,6 +84,7 @@ func (m *metaserverFlags) bind(f *pflag.FlagSet) {
 	f.StringVar(&m.raftLog, "raft-log", "database", "`kind` of the Raft log of a new metaserver: database, or segments, which is faster")
 	f.DurationVar(&m.cfg.BackupEvery, "backup-every", backup.DefaultEvery, "back up the metadata into the cluster's own blocks this often, while this server leads; 0: never")
 	bindMetadataCache(f, &m.cache)
+	bindEncryption(f, &m.rootKey, &m.cfg.DisksAreEncrypted)
 	bindServerTLS(f, &m.cfg.TLS, trust.Meta)
 	f.BoolVar(&m.cfg.Insecure, "insecure", false, "listen beyond loopback without TLS; with TLS, accept others without it too")
 	f.BoolVar(&m.cfg.RequireKeys, "require-keys", false, "refuse clients that show no key, if they have a certificate of the role client; set this on each metaserver")
@@ -126,7 +129,12 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	if m.cfg.BackupEvery > 0 {
 		m.cfg.Beside = func(ctx context.Context, s *metaserver.Server) { backup.Run(ctx, s, m.cfg.BackupEvery, logger) }
 	}
-	err = server.RunUntilStopped(cmd.Context(), logger, server.StopTimeout, func(ctx context.Context) error { return metaserver.Run(ctx, m.cfg) })
+	err = server.RunUntilStopped(cmd.Context(), logger, server.StopTimeout, func(ctx context.Context) (err error) {
+		if m.cfg.Keys, err = m.rootKey.Load(ctx, []string{m.cfg.Dir}, logger); err != nil {
+			return err
+		}
+		return metaserver.Run(ctx, m.cfg)
+	})
 	return server.ExplainPort(err, server.ListenFlag{Name: "client-listen", Address: m.cfg.ClientListen}, server.ListenFlag{Name: "raft-listen", Address: m.cfg.RaftListen}, server.ListenFlag{Name: "admin-listen", Address: m.cfg.AdminListen})
 }
 

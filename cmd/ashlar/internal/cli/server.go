@@ -18,6 +18,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/terminal"
 	"github.com/ashlar/ashlar/cmd/backup"
+	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -41,6 +42,7 @@ func serverCommand(a *app.App) *cobra.Command {
 			"the objects that would be damaged, by bucket, and changes nothing.",
 		Example: "  ashlar server /srv/disk1 /srv/disk2\n" +
 			"  ashlar server /srv/disk1 /srv/disk2 --listen host1\n" +
+			"  ashlar server /srv/disk1 /srv/disk2 --root-key-file /etc/ashlar/root.key\n" +
 			"  ashlar server /srv/disk1 --listen host2 --join host1 --token ashlar-join.…\n" +
 			"  ashlar server /srv/disk1 --listen host2 --peers host1,host2,host3 --cluster-secret-file secret",
 		Args: cobra.MinimumNArgs(1),
@@ -56,6 +58,7 @@ type serverFlags struct {
 	gateway       gatewayFlags
 	console       server.ConsoleConfig
 	setup         apply.Sources
+	rootKey       atrest.Settings
 	s3Listen      string
 	metadataCache string
 
@@ -85,6 +88,7 @@ func (f *serverFlags) bind(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.cfg.CertificateLifetime, "certificate-lifetime", 0, "`time` for which certificates are valid; for tests")
 	_ = flags.MarkHidden("certificate-lifetime")
 	bindMetadataCache(flags, &f.metadataCache)
+	bindEncryption(flags, &f.rootKey, &f.cfg.DisksAreEncrypted)
 	f.gateway.bind(flags)
 	flags.StringVar(&f.console.Listen, "console-listen", "", "`address` of the console for browsers (default: port 7490 at the host of --listen)")
 	flags.StringVar(&f.console.URL, "console-url", "", consoleURLUsage)
@@ -134,7 +138,7 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 	limits.Cache += f.cfg.MetadataCache * int64(len(f.cfg.Disks)) // each disk may have a metaserver
 	app.LimitMemory(gateway.FindResources().HeapTarget(limits))
 	return server.Run(cmd.Context(), server.Config{
-		Machine: f.cfg, Gateway: f.gateway.config(logger), S3Listen: f.s3Listen, Console: f.console, Setup: setup, Logins: a,
+		Machine: f.cfg, RootKey: f.rootKey, Gateway: f.gateway.config(logger), S3Listen: f.s3Listen, Console: f.console, Setup: setup, Logins: a,
 		Interactive: terminal.IsTerminal(out), Ready: service.Ready,
 		Announce: func(s server.Started) error { return printWelcome(a, out, s, f.gateway.region) },
 	})
@@ -145,10 +149,14 @@ func (f *serverFlags) run(cmd *cobra.Command, a *app.App, args []string) (err er
 func repeatCommand(cmd *cobra.Command, args []string) string {
 	words := slices.Concat([]string{"ashlar", cmd.Name()}, args)
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if !config.IsGiven(cmd, f.Name) || config.IsConfirmation(f) || slices.Contains([]string{"token", "lost", "restore-from", "restore-generation", "recovery-key-file"}, f.Name) {
+		if !config.IsGiven(cmd, f.Name) || config.IsConfirmation(f) || slices.Contains([]string{"token", "lost", "restore-from", "restore-generation", "recovery-key-file", "old-root-key-file"}, f.Name) {
 			return
 		}
 		switch list, isList := f.Value.(pflag.SliceValue); {
+		case f.Name == "root-key-command": // its arguments may be secret
+			if f.Changed {
+				words = append(words, "--"+f.Name, "COMMAND")
+			}
 		case isList:
 			words = append(words, "--"+f.Name, strings.Join(list.GetSlice(), ","))
 		case f.NoOptDefVal == f.Value.String():

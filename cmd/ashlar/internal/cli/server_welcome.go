@@ -26,6 +26,7 @@ type serverStarted struct {
 	SecretKey   string         `json:"secret_key,omitempty"`
 	RecoveryKey string         `json:"recovery_key,omitempty"`
 	Keys        []apply.Secret `json:"keys,omitempty"`
+	RootKey     string         `json:"root_key_name,omitempty"`
 	Join        string         `json:"join,omitempty"`
 	Token       string         `json:"token,omitempty"`
 }
@@ -34,11 +35,14 @@ func printWelcome(a *app.App, out io.Writer, w server.Started, region string) er
 	if a.Screen.JSON {
 		return json.NewEncoder(out).Encode(serverStarted{
 			Endpoint: w.Endpoint, Console: w.Console, Cluster: w.Cluster.String(), Machine: w.Machine, Disks: w.Disks, Endpoints: w.Endpoints,
-			AccessKey: w.AccessKey, SecretKey: w.SecretKey, RecoveryKey: w.RecoveryKey, Join: w.Join, Token: w.Token, Keys: w.CreatedKeys,
+			AccessKey: w.AccessKey, SecretKey: w.SecretKey, RecoveryKey: w.RecoveryKey, RootKey: w.RootKey, Join: w.Join, Token: w.Token, Keys: w.CreatedKeys,
 		})
 	}
 	b := &strings.Builder{}
 	fmt.Fprintf(b, "\nAshlar serves S3 at %s\n\n  machine  %s\n  disks    %s\n  cluster  %s\n", w.Endpoint, w.Machine, strings.Join(w.Disks, " "), w.Cluster)
+	if w.RootKey != "" {
+		fmt.Fprintf(b, "  root key %s\n", w.RootKey)
+	}
 	if w.Console != "" {
 		fmt.Fprintf(b, "  console  %s\n", w.Console)
 	}
@@ -59,15 +63,23 @@ func printWelcome(a *app.App, out io.Writer, w server.Started, region string) er
 	if w.UsesClusterCA {
 		b.WriteString("S3 clients need the certificate of the cluster's CA:\n\n  ashlar certificate ca > ashlar-ca.pem\n  export AWS_CA_BUNDLE=$PWD/ashlar-ca.pem\n\n")
 	}
+	if w.HasNewEncryptedDisk {
+		fmt.Fprintf(b, "The new disks are encrypted, and every start needs their root key.\n%s\n\n", rootKeyHelp)
+	}
 	switch {
 	case w.RecoveryKey != "":
 		fmt.Fprintf(b, "The recovery key of this cluster, which is shown only now:\n\n  %s\n\n%s\n\n", w.RecoveryKey, recoveryKeyHelp)
+	case w.First && w.RootKey != "":
+		b.WriteString("Only the root key opens the disks so far. No recovery key was made, because it would stay in this log: run `ashlar cluster recovery-key` now.\n\n")
 	case w.First:
 		b.WriteString("Backups need a recovery key. None was made, because it would stay in this log: run `ashlar cluster recovery-key`.\n\n")
 	}
 	if w.Token != "" {
 		fmt.Fprintf(b, "This adds a machine. The token is for %d machines and %.0f hours; `ashlar token create --machine` makes another.\n\n  %s\n\n",
 			machine.InvitedMachines, metaserver.InvitationTime.Hours(), server.JoinLine(w.Join, w.Token))
+		if w.RootKey != "" {
+			b.WriteString("Add --root-key-file to that line. Each machine can have its own root key.\n\n")
+		}
 	}
 	if a.HasOtherLogin(w.Endpoints) {
 		fmt.Fprintf(b, "`ashlar` commands use your login to another cluster. For this one, add --endpoints %s\n\n", w.Endpoints[0])

@@ -173,6 +173,9 @@ func printStatus(a *app.App, s report.Status) error {
 		{"backup", backupText(s)},
 	}...)
 	rows = append(rows, codingRows(s)...)
+	if s.Encryption != nil {
+		rows = append(rows, []string{"encryption", s.Encryption.Text()})
+	}
 	if s.Scrub != nil {
 		rows = append(rows, []string{"scrub", s.Scrub.Summary(time.Now())})
 	}

@@ -29,6 +29,8 @@ type Disk struct {
 	FreeInodes  uint64 `json:"free_inodes"`
 	Blocks      uint64 `json:"blocks"`
 	Quarantined uint64 `json:"quarantined"`
+	// Encryption is as in Metaserver.
+	Encryption string `json:"encryption,omitempty"`
 }
 
 // ReadDisks asks a node for its disks.
@@ -68,6 +70,7 @@ func DisksOf(node uint32, s *pb.BlockserverStatus) []Disk {
 			Node: node, Disk: hex.EncodeToString(d.GetDisk()), Path: d.GetPath(), State: state, Why: d.GetFailure(),
 			CapacityBytes: d.GetCapacityBytes(), UsedBytes: d.GetUsedBytes(), FreeBytes: d.GetFreeBytes(),
 			Inodes: d.GetInodes(), FreeInodes: d.GetFreeInodes(), Blocks: d.GetBlocks(), Quarantined: d.GetQuarantined(),
+			Encryption: encryptionText(d.GetEncryption()),
 		})
 	}
 	return out

@@ -23,6 +23,8 @@ type Node struct {
 	Away             bool   `json:"away"`
 	Suspect          bool   `json:"suspect"`
 	Incarnation      uint64 `json:"incarnation"`
+	// Encryption is as in Blockserver.
+	Encryption string `json:"encryption,omitempty"`
 	// Weight is the weight that the operator has set for placement; 0 means that the node's
 	// capacity is used instead. Places is how often the layout names this node.
 	Weight        uint64 `json:"weight"`
@@ -98,7 +100,7 @@ func NodesOf(list []*pb.NodeInfo) []Node {
 			Away: i.GetAway(), Suspect: n.GetSuspect(), Incarnation: n.GetIncarnation(), Weight: i.GetWeight(), Places: i.GetPlaces(),
 			CapacityBytes: n.GetCapacityBytes(), Copies: i.GetCopies(), CommittedBytes: i.GetCopiesStoredBytes(), OwedDeletes: i.GetOwedDeletes(),
 			CriticalBlocks: i.GetCriticalBlocks(), Answers: n.GetReachable(), UsedBytes: i.GetObservedUsedBytes(), FreeBytes: i.GetObservedFreeBytes(),
-			SilentSinceUnixMs: n.GetSilentSinceUnixMs(), BadDisks: n.GetBadDisks(),
+			SilentSinceUnixMs: n.GetSilentSinceUnixMs(), BadDisks: n.GetBadDisks(), Encryption: encryptionText(n.GetEncryption()),
 			Full: i.GetFull() || n.GetFull(), LeftBlocks: i.GetLeftBlocks(), LeftBytes: i.GetLeftBytes(), WaitsFor: i.GetWaitsFor(),
 		})
 	}

@@ -55,6 +55,8 @@ type Status struct {
 	Scrub *Scrub `json:"scrub,omitempty"`
 	// Coding is absent if no bucket has ever had an erasure code.
 	Coding *Coding `json:"coding,omitempty"`
+	// Encryption is absent if all servers are plain.
+	Encryption *Encryption `json:"encryption,omitempty"`
 	Survivals
 	// Found lists problems and notes for the operator, the worst first.
 	Found        []Finding     `json:"findings"`
@@ -128,6 +130,8 @@ type Metaserver struct {
 	// Role is "leader", "voter", "non-voter" or "joining".
 	Role    string `json:"role"`
 	Answers bool   `json:"answers"`
+	// Encryption is "encrypted" or "declared", and absent for a plain folder.
+	Encryption string `json:"encryption,omitempty"`
 	// SilentSinceUnixMs is when the server stopped responding. It is 0 if the server
 	// responds or the time is not known.
 	SilentSinceUnixMs int64 `json:"silent_since_unix_ms"`
@@ -165,6 +169,8 @@ type Blockserver struct {
 	SilentSinceUnixMs int64 `json:"silent_since_unix_ms"`
 	// BadDisks counts the node's disks that have failed or are missing.
 	BadDisks uint32 `json:"bad_disks"`
+	// Encryption is as in Metaserver. It is absent if any folder is plain.
+	Encryption string `json:"encryption,omitempty"`
 	// WaitsFor says what a node that is joining or leaving the cluster waits for.
 	WaitsFor string `json:"waits_for,omitempty"`
 }
@@ -228,11 +234,11 @@ func StatusOf(s *pb.ClusterStatus) Status {
 	if v := s.GetLastBackupVersion(); v != nil {
 		out.LastBackupVersion, out.LastBackupUnixMs = versionText(v), s.GetLastBackupUnixMs()
 	}
-	out.Scrub, out.Coding = SumScrubs(s.GetNodes()), codingOf(s)
+	out.Scrub, out.Coding, out.Encryption = SumScrubs(s.GetNodes()), codingOf(s), encryptionOf(s)
 	for _, m := range s.GetMembers() {
 		out.Metaservers = append(out.Metaservers, Metaserver{
 			ID: m.GetId(), ClientAddress: m.GetClientAddress(), RaftAddress: m.GetRaftAddress(),
-			AdminAddress: m.GetAdminAddress(), Machine: m.GetMachine(), Role: roleText(m),
+			AdminAddress: m.GetAdminAddress(), Machine: m.GetMachine(), Role: roleText(m), Encryption: encryptionText(m.GetEncryption()),
 			Answers: !m.GetSilent(), SilentSinceUnixMs: m.GetSilentSinceUnixMs(),
 		})
 	}
@@ -241,7 +247,7 @@ func StatusOf(s *pb.ClusterStatus) Status {
 			Node: n.GetNode(), Address: n.GetAddress(), Zone: n.GetZone(), State: stateText(n.GetState()),
 			Reachable: n.GetReachable(), Suspect: n.GetSuspect(), CapacityBytes: n.GetCapacityBytes(),
 			UsedBytes: n.GetUsedBytes(), Incarnation: n.GetIncarnation(), Full: n.GetFull(),
-			SilentSinceUnixMs: n.GetSilentSinceUnixMs(), BadDisks: n.GetBadDisks(),
+			SilentSinceUnixMs: n.GetSilentSinceUnixMs(), BadDisks: n.GetBadDisks(), Encryption: encryptionText(n.GetEncryption()),
 		})
 	}
 	return out

@@ -31,12 +31,15 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/overview"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/gateway"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/internal/atrest"
 )
 
 // Config describes one run of `ashlar server`.
 type Config struct {
 	// Machine has the logger of the whole server.
 	Machine machine.Config
+	// RootKey says where Machine.Keys come from.
+	RootKey atrest.Settings
 	Gateway GatewayConfig
 	// S3Listen is the gateway's address, or "" for the default.
 	S3Listen string
@@ -97,13 +100,16 @@ func (s *runningServer) serve(ctx context.Context) (err error) {
 	if err := s.checkListen(ctx); err != nil {
 		return err
 	}
+	address := cmp.Or(s.cfg.S3Listen, net.JoinHostPort(cmp.Or(s.cfg.Machine.Listen, "127.0.0.1"), strconv.Itoa(s.cfg.Machine.BasePort+machine.S3Port)))
+	if err := s.loadRootKey(ctx, address); err != nil {
+		return err
+	}
 	metrics := gateway.NewMetrics()
 	s.cfg.Machine.GatewayMetrics = metrics.Gatherer()
 	if s.machine, err = machine.Open(s.cfg.Machine); err != nil {
 		return err
 	}
 	defer s.machine.Close()
-	address := cmp.Or(s.cfg.S3Listen, net.JoinHostPort(cmp.Or(s.cfg.Machine.Listen, "127.0.0.1"), strconv.Itoa(s.cfg.Machine.BasePort+machine.S3Port)))
 	place := gatewayPlace{address: address, flag: "s3-listen", machine: &gatewayMachine{host: s.machine.Host(), certificateFile: s.machine.HTTPSFile(), folderKey: s.machine.HTTPSKey(), metrics: metrics}}
 	if s.gateway, err = openGatewayAt(place, s.cfg.Gateway); err != nil {
 		return err
@@ -195,6 +201,10 @@ func (s *runningServer) announce(ctx context.Context) error {
 // shareLogin lets the commands of this user work without a login.
 func (s *runningServer) shareLogin(text []byte) {
 	if err := s.cfg.Logins.SaveServerLogin(s.cfg.Machine.BasePort, text); err != nil {
+		if s.cfg.Machine.Keys.Root != nil { // commands cannot read the login on an encrypted disk
+			s.logger.Warn("`ashlar` commands on this machine need a login; make the home folder of this user writable, or use `ashlar login --dir`", "error", err)
+			return
+		}
 		login := filepath.Join(s.cfg.Machine.Disks[0].Path, "login.pem")
 		s.logger.Warn("`ashlar` commands on this machine need --endpoints, and this file in --tls-cert, --tls-key and --tls-ca", "file", login, "error", err)
 	}

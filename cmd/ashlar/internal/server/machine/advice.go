@@ -38,7 +38,7 @@ func (m *Machine) noteTrouble(p part, err error) {
 	}
 	works := func(d *disk) bool {
 		_, hasMeta := m.metas[d]
-		return m.troubles[part{d.id, roleBlock}] == nil || hasMeta && m.troubles[part{d.id, roleMeta}] == nil
+		return m.troubles[part{d.id, roleBlock}] == nil && !d.isReplaced.Load() || hasMeta && m.troubles[part{d.id, roleMeta}] == nil
 	}
 	if !slices.ContainsFunc(m.disks, works) {
 		m.fail(protocol.Errorf(protocol.Disk, "no disk of this machine works: %s", protocol.AsError(err).Detail))

@@ -10,7 +10,8 @@
 // [Machine.Run] founds a cluster or joins one, and starts the roles. The machine's login has the
 // role admin; with it, the machine makes the join tokens that its roles need. A role whose disk
 // fails is stopped, and started again later. The others continue. A disk or another machine is
-// given up only if the operator names it in Config.Lost (lost.go).
+// given up only if the operator names it in Config.Lost (lost.go), or has drained a plain disk beside an
+// encrypted one (convert.go).
 //
 // Invariants, by name:
 //   - No second cluster: none is founded beside a disk with a marker, in a folder where a disk

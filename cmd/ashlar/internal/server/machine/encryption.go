@@ -73,7 +73,7 @@ func (m *Machine) updateKeyFiles() error {
 		case err != nil:
 			m.log.Warn("a damaged key file was not repaired; the machine tries again", "disk", d.id, "error", err)
 		case d.folder == nil && m.cfg.Keys.Root != nil && !m.cfg.DisksAreEncrypted:
-			m.log.Warn("a disk was made without a root key and stays plain until it is replaced", "disk", d.id, "folder", d.path)
+			m.log.Warn("a disk was made without a root key and stays plain; `ashlar cluster encrypt` replaces it by a new disk", "disk", d.id, "folder", d.path)
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/ashlar/ashlar/blockserver/durable"
@@ -71,6 +72,9 @@ type disk struct {
 	// folder has the key of an encrypted disk. It is nil if the disk is plain, or whyLocked is set.
 	folder    *atrest.Folder
 	whyLocked error
+	// isNew says that this start has added the disk, and isReplaced that it is not used any more (convert.go).
+	isNew      bool
+	isReplaced atomic.Bool
 
 	mu   sync.Mutex
 	lock io.Closer
@@ -126,6 +130,8 @@ func (d *disk) releaseLocked() {
 func (d *disk) check() error {
 	m, err := readMarker(d.file(markerFile))
 	switch {
+	case d.isReplaced.Load():
+		err = errReplaced
 	case errors.Is(err, fs.ErrNotExist):
 		err = protocol.Errorf(protocol.Disk, "%s has no %s any more: the disk was unmounted or emptied", d.path, markerFile)
 	case err == nil && m.Disk != d.id:

@@ -213,13 +213,14 @@ func (m *Machine) removeLost(ctx context.Context, status *pb.ClusterStatus) erro
 // nodesOf returns the node of a disk, if it is a member. After a restore from a backup, its number may be that of
 // another machine's node.
 func (m *Machine) nodesOf(status *pb.ClusterStatus, e entry) []uint32 {
-	name := m.Name()
-	if slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool {
-		return n.GetNode() == e.Node && (n.GetZone() == name || n.GetAddress() == m.cfg.address(blockPort(e.Slot)))
-	}) {
+	if slices.ContainsFunc(status.GetNodes(), func(n *pb.BlockNode) bool { return m.isNodeOf(e, n) }) {
 		return []uint32{e.Node}
 	}
 	return nil
+}
+
+func (m *Machine) isNodeOf(e entry, n *pb.BlockNode) bool {
+	return n.GetNode() == e.Node && (n.GetZone() == m.Name() || n.GetAddress() == m.cfg.address(blockPort(e.Slot)))
 }
 
 func (m *Machine) removeMachine(ctx context.Context, status *pb.ClusterStatus, name string) error {

@@ -85,6 +85,8 @@ func (m *Machine) open() error {
 		}
 	}
 	slices.SortFunc(m.disks, func(a, b *disk) int { return m.entry(a).Slot - m.entry(b).Slot })
+	// The first disk gets the key for HTTPS, and its login is the one in use. So it must not be one that will be erased.
+	m.disks = slices.Concat(slices.DeleteFunc(slices.Clone(m.disks), m.isOutdated), slices.DeleteFunc(slices.Clone(m.disks), func(d *disk) bool { return !m.isOutdated(d) }))
 	m.findFileSystems()
 	return m.save(true, func(r *record) {
 		r.Name = cmp.Or(m.cfg.Zone, r.Name)
@@ -150,7 +152,7 @@ func (m *Machine) checkStart() error {
 
 // addDisk turns an empty folder into a disk.
 func (m *Machine) addDisk(f folder) error {
-	d := &disk{id: hex.EncodeToString(draw.Bytes(diskIDSize)), path: f.path, capacity: f.capacity}
+	d := &disk{id: hex.EncodeToString(draw.Bytes(diskIDSize)), path: f.path, capacity: f.capacity, isNew: true}
 	if err := durablefile.MakeDir(d.path); err != nil {
 		return protocol.Errorf(protocol.Disk, "%w", err)
 	}

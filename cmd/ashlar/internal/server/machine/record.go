@@ -83,6 +83,8 @@ type entry struct {
 	Node uint32 `json:"node,omitempty"`
 	// Meta is zero unless the disk has a metaserver.
 	Meta metaEntry `json:"metaserver,omitzero"`
+	// Replaced says that the disk is plain, and has left the cluster for encrypted ones (convert.go).
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 type metaEntry struct {

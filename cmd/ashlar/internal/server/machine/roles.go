@@ -45,7 +45,8 @@ func (m *Machine) keepRunning(ctx context.Context, d *disk, role string, run fun
 		if err == nil {
 			err = run(ctx, d)
 		}
-		if ctx.Err() != nil {
+		// releasePlainDisks says what has become of a plain disk.
+		if ctx.Err() != nil || d.isReplaced.Load() || m.isOutdated(d) && role == roleBlock && protocol.KindOf(err) == protocol.Removed {
 			return
 		}
 		if !isClosed(m.ready) && isConfigurationError(err) {

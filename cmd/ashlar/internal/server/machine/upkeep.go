@@ -81,6 +81,9 @@ func (m *Machine) adapt(ctx context.Context, status *pb.ClusterStatus) (started 
 	m.tellBlockservers()
 	removal := m.removeLost(ctx, status)
 	started, err = m.addMetaserver(status.GetMembers())
+	if started && err == nil {
+		removal = errors.Join(removal, m.releasePlainDisks(ctx, status))
+	}
 	return started && m.haveBlockserversStarted(status), errors.Join(removal, err, m.keepLogin(ctx), m.spreadLogin(m.addresses()), m.renewRecoverySlots(status))
 }
 
@@ -100,6 +103,7 @@ func (m *Machine) addMetaserver(members []*pb.MetaMember) (done bool, err error)
 			at := slices.IndexFunc(members, func(member *pb.MetaMember) bool { return s != nil && member.GetId() == s.ID() })
 			// A machine that is to run several is the only one that votes.
 			starting = starting || at < 0 || !isClosed(s.Ready()) || wanted > 1 && !members[at].GetVoter()
+		case m.isOutdated(d):
 		case find(r.Disks, d.id).Meta.Number != 0, spare == nil && r.freeMetaNumber() != 0:
 			spare = d
 		}
@@ -122,7 +126,7 @@ func (m *Machine) haveBlockserversStarted(status *pb.ClusterStatus) bool {
 	for _, d := range m.disks {
 		s := m.blocks[d]
 		isKnown := func(n *pb.BlockNode) bool { return n.GetNode() == uint32(s.Node()) }
-		if m.troubleOf(d.id) == nil && (s == nil || !slices.ContainsFunc(status.GetNodes(), isKnown)) {
+		if m.troubleOf(d.id) == nil && !d.isReplaced.Load() && (s == nil || !slices.ContainsFunc(status.GetNodes(), isKnown)) {
 			return false
 		}
 	}

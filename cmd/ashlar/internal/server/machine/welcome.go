@@ -31,6 +31,9 @@ type Welcome struct {
 	// First is set at the first start of a cluster.
 	First                             bool
 	AccessKey, SecretKey, RecoveryKey string
+	// RootKey is the name of the root key, if a disk is encrypted. HasNewEncryptedDisk says that the operator has to learn how to keep it.
+	RootKey             string
+	HasNewEncryptedDisk bool
 	// Join and Token add a machine. They are set when this one has first become reachable.
 	Join, Token string
 }
@@ -42,7 +45,12 @@ func (m *Machine) Welcome(ctx context.Context, wishes Wishes, show func(Welcome)
 	r := m.snapshot()
 	w := Welcome{Cluster: r.Cluster, Endpoints: m.addresses().Client, First: r.OwesKey}
 	for _, d := range m.disks {
-		w.Disks = append(w.Disks, d.path)
+		if !d.isReplaced.Load() {
+			w.Disks = append(w.Disks, d.path)
+		}
+		if d.folder != nil {
+			w.RootKey, w.HasNewEncryptedDisk = m.cfg.Keys.Root.Name(), w.HasNewEncryptedDisk || d.isNew || w.First
+		}
 	}
 	err := m.retry(ctx, "the first keys", func(ctx context.Context) (err error) {
 		if w.First && wishes.Key && w.AccessKey == "" {

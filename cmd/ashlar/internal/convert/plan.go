@@ -1,0 +1,214 @@
+// Package convert turns a running cluster into an encrypted one, for `ashlar cluster encrypt`.
+//
+// No folder is encrypted in place, because plain text would stay in its free space. The operator adds encrypted
+// folders. [Run] drains one plain node for each of them, removes it, removes the plain metaservers, and then requires
+// encryption. `ashlar server` moves its metaservers itself, when their disks are drained (package machine).
+//
+// Invariants, by name:
+//   - No memory: each step follows from the state of the cluster, so a run can be killed and repeated.
+//   - One for one: a plain node is drained only for an encrypted node of its zone that has replaced no other.
+//   - One zone at a time: so at most one machine moves a metaserver.
+//   - Apply decides: a run succeeds only when the cluster requires encryption, which it refuses beside a plain member.
+package convert
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/internal/hostport"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// layoutReason marks the layouts of a conversion. They tell which plain nodes have had their replacement.
+const layoutReason = "conversion to encryption"
+
+// safeVoters is the least number of voters that survives the loss of one.
+const safeVoters = 3
+
+// view is the cluster as its leader sees it.
+type view struct {
+	members []*pb.MetaMember
+	// nodes has the removed ones too, and layouts begins with the newest.
+	nodes   []*pb.NodeInfo
+	layouts []*pb.LayoutEvent
+}
+
+// step has one thing to do. The zero step means that no member is plain.
+type step struct {
+	changes      []*pb.NodeChange
+	removeNode   uint32
+	removeMember string
+	// waits says what the cluster is doing, and needs what the operator has to do.
+	waits, needs string
+}
+
+func isPlain(n *pb.NodeInfo) bool { return n.GetNode().GetEncryption() == nil }
+
+func isIn(n *pb.NodeInfo, states ...pb.NodeState) bool {
+	return slices.Contains(states, n.GetNode().GetState())
+}
+
+const (
+	joining, up       = pb.NodeState_NODE_STATE_JOINING, pb.NodeState_NODE_STATE_UP
+	draining, drained = pb.NodeState_NODE_STATE_DRAINING, pb.NodeState_NODE_STATE_DRAINED
+	removed           = pb.NodeState_NODE_STATE_REMOVED
+)
+
+func (v view) find(is func(*pb.NodeInfo) bool) (found []*pb.NodeInfo) {
+	return slices.DeleteFunc(slices.Clone(v.nodes), func(n *pb.NodeInfo) bool { return !is(n) })
+}
+
+// findTakers returns the encrypted nodes of a zone that can take copies.
+func (v view) findTakers(zone string) []*pb.NodeInfo {
+	return v.find(func(n *pb.NodeInfo) bool {
+		return !isPlain(n) && isIn(n, joining, up) && n.GetNode().GetZone() == zone && n.GetNode().GetReachable()
+	})
+}
+
+// findReplaced returns the plain nodes that a conversion has drained.
+func (v view) findReplaced() []*pb.NodeInfo {
+	return v.find(func(n *pb.NodeInfo) bool {
+		return isPlain(n) && isIn(n, draining, drained, removed) && slices.ContainsFunc(v.layouts, func(l *pb.LayoutEvent) bool {
+			return l.GetReason() == layoutReason && slices.ContainsFunc(l.GetChanges(), func(c *pb.NodeChange) bool { return c.GetNode() == n.GetNode().GetNode() })
+		})
+	})
+}
+
+// countSpares returns how many plain nodes of a zone can be drained now.
+func (v view) countSpares(zone string) int {
+	replaced := v.findReplaced()
+	if n := len(v.layouts); n > 0 && v.layouts[n-1].GetLayoutVersion() > 1 {
+		// The cluster has forgotten its oldest layouts, so any plain node that has left may have been replaced.
+		replaced = v.find(func(n *pb.NodeInfo) bool { return isPlain(n) && isIn(n, draining, drained, removed) })
+	}
+	replaced = slices.DeleteFunc(replaced, func(n *pb.NodeInfo) bool { return n.GetNode().GetZone() != zone })
+	return max(len(v.findTakers(zone))-len(replaced), 0)
+}
+
+// findMovingMember returns a plain metaserver that `ashlar server` may still move off the disk of n; nil if there is none.
+func (v view) findMovingMember(n *pb.BlockNode) *pb.MetaMember {
+	for _, m := range v.members {
+		isBeside := m.GetMachine() == n.GetZone() || hostport.Host(m.GetClientAddress()) == hostport.Host(n.GetAddress()) && !hostport.IsLoopback(n.GetAddress())
+		if m.GetEncryption() == nil && m.GetMachine() != "" && isBeside {
+			return m
+		}
+	}
+	return nil
+}
+
+func (v view) next() step {
+	plain := v.find(func(n *pb.NodeInfo) bool { return isPlain(n) && !isIn(n, removed) })
+	if s, found := v.finishDrains(plain); found {
+		return s
+	}
+	for _, n := range plain {
+		if changes := v.planZone(n.GetNode().GetZone(), plain); len(changes) > 0 {
+			return step{changes: changes}
+		}
+	}
+	s := v.replaceMember()
+	if len(plain) > 0 && s.removeMember == "" {
+		return step{needs: describeMissingDisks(plain)}
+	}
+	return s
+}
+
+// finishDrains returns the step for the plain nodes that are on their way out, if there are any.
+func (v view) finishDrains(plain []*pb.NodeInfo) (s step, found bool) {
+	var waits []string
+	for _, info := range plain {
+		switch n := info.GetNode(); {
+		case isIn(info, draining):
+			line := fmt.Sprintf("node %d has %s left (%s)", n.GetNode(), text.Count(info.GetCopies(), "copy"), text.Size(info.GetCopiesStoredBytes()))
+			if info.GetWaitsFor() != "" {
+				line += ", and waits for: " + info.GetWaitsFor()
+			}
+			waits = append(waits, line)
+		case !isIn(info, drained):
+		case v.findMovingMember(n) == nil:
+			return step{removeNode: n.GetNode()}, true
+		case len(v.findTakers(n.GetZone())) == 0:
+			return step{needs: describeMissingSuccessor(v.findMovingMember(n))}, true
+		default:
+			waits = append(waits, fmt.Sprintf("node %d is drained; its machine releases it when all metaservers respond, and none is left on that disk", n.GetNode()))
+		}
+	}
+	return step{waits: strings.Join(waits, "; ")}, len(waits) > 0
+}
+
+// planZone puts the encrypted nodes of a zone in the place of plain ones, in one layout, so that blocks move only once.
+func (v view) planZone(zone string, plain []*pb.NodeInfo) (changes []*pb.NodeChange) {
+	for spares := min(v.countSpares(zone), state.MaxLayoutChanges/2); len(plain) > 0 && len(changes) < spares; plain = plain[1:] {
+		if n := plain[0].GetNode(); n.GetZone() == zone && !isIn(plain[0], joining) {
+			changes = append(changes, &pb.NodeChange{Node: n.GetNode(), Kind: pb.NodeChange_DRAIN})
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	for _, n := range v.findTakers(zone) {
+		if isIn(n, joining) {
+			changes = append(changes, &pb.NodeChange{Node: n.GetNode().GetNode(), Kind: pb.NodeChange_ADD})
+		}
+	}
+	return changes[:min(len(changes), state.MaxLayoutChanges)]
+}
+
+// replaceMember returns the step for the plain metaservers. One that runs by itself is removed if the group has a voter
+// to spare: an even number of voters survives no more than one less.
+func (v view) replaceMember() step {
+	voters, encrypted := 0, 0
+	for _, m := range v.members {
+		if m.GetVoter() {
+			voters++
+		}
+		if m.GetVoter() && m.GetEncryption() != nil && !m.GetSilent() {
+			encrypted++
+		}
+	}
+	hasSpare := encrypted > 0 && voters%2 == 0 || encrypted >= safeVoters
+	var s step
+	for _, m := range v.members {
+		switch {
+		case m.GetEncryption() != nil:
+		case m.GetMachine() == "" && hasSpare:
+			return step{removeMember: m.GetId()}
+		case m.GetMachine() != "" && len(v.findTakers(m.GetMachine())) > 0:
+			s = step{waits: fmt.Sprintf("the machine %s moves its metaserver at %s to an encrypted disk", protocol.Quote(m.GetMachine()), m.GetClientAddress())}
+		case s.waits == "" && s.needs == "":
+			s.needs = describeMissingSuccessor(m)
+		}
+	}
+	return s
+}
+
+func describeMissingSuccessor(m *pb.MetaMember) string {
+	if m.GetMachine() != "" {
+		return fmt.Sprintf("the metaserver at %s is plain. Restart `ashlar server` on %s with a root key and an empty folder; or stop it, and run `ashlar member remove %[1]s`",
+			m.GetClientAddress(), protocol.Quote(m.GetMachine()))
+	}
+	return fmt.Sprintf("the metaserver at %s is plain. Let another one join, with a root key and an empty folder", m.GetClientAddress())
+}
+
+// maxNamed bounds the nodes that a message names.
+const maxNamed = 8
+
+func describeMissingDisks(plain []*pb.NodeInfo) string {
+	var names []string
+	for _, info := range plain[:min(len(plain), maxNamed)] {
+		name := fmt.Sprintf("node %d", info.GetNode().GetNode())
+		if zone := info.GetNode().GetZone(); zone != "" {
+			name += " in " + protocol.Quote(zone)
+		}
+		names = append(names, name)
+	}
+	if more := len(plain) - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("%d more", more))
+	}
+	return fmt.Sprintf("no encrypted disk is ready to replace %s. For each, restart `ashlar server` with a root key and one more empty folder, or start a new blockserver "+
+		"with a root key in that zone. To give one up without a replacement, run `ashlar node drain N`", strings.Join(names, ", "))
+}

@@ -1,0 +1,193 @@
+package convert
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// lookEvery is the pause between two looks at the cluster.
+	lookEvery = time.Second
+	// maxFailures bounds the steps that may fail in a row. Most refusals pass: the leader changes, or a count is not ready.
+	maxFailures = 120
+)
+
+// Config describes a run.
+type Config struct {
+	// Client has the rights of an operator.
+	Client *client.Client
+	// ListFolders asks a node for its data folders.
+	ListFolders func(context.Context, *pb.BlockNode) ([]string, error)
+	// Progress gets each new line about the work.
+	Progress func(line string)
+}
+
+// Leftover is a plain server that has left the cluster. Its disks have to be erased.
+type Leftover struct {
+	// Node is 0 for a metaserver.
+	Node    uint32 `json:"node,omitempty"`
+	Address string `json:"address"`
+	Zone    string `json:"zone,omitempty"`
+	// Folders is empty if this run could not ask the server.
+	Folders []string `json:"folders,omitempty"`
+}
+
+// Run converts the cluster as far as it has encrypted folders, and returns what is to be erased, also with an error. The
+// error is nil only if the cluster requires encryption. It is PreconditionFailed if the operator has to do something.
+func Run(ctx context.Context, cfg Config) ([]Leftover, error) {
+	r := &run{Config: cfg, admin: admin.New(cfg.Client), folders: map[uint32][]string{}}
+	for failures := 0; ; {
+		done, err := r.takeStep(ctx)
+		if failures++; err == nil {
+			failures = 0
+		}
+		if done || failures > maxFailures || err != nil && !mayPass(err) {
+			return r.listLeftovers(), err
+		}
+		if err != nil && ctx.Err() == nil {
+			r.say("retrying: " + protocol.AsError(err).Detail)
+		}
+		if !sleep.For(ctx, lookEvery) {
+			return r.listLeftovers(), ctx.Err()
+		}
+	}
+}
+
+func mayPass(err error) bool {
+	return slices.Contains([]protocol.Kind{
+		protocol.Unavailable, protocol.NotLeader, protocol.Busy, protocol.UnknownOutcome, protocol.Changed, protocol.PreconditionFailed,
+	}, protocol.KindOf(err))
+}
+
+type run struct {
+	Config
+	admin *admin.Client
+	view  view
+	// folders has those of the plain nodes that have responded. members has the metaservers that this run has removed.
+	folders map[uint32][]string
+	members []Leftover
+	said    string
+}
+
+func (r *run) say(line string) {
+	if line != r.said {
+		r.said = line
+		r.Progress(line)
+	}
+}
+
+// takeStep looks at the cluster and acts once. With done, the error is final.
+func (r *run) takeStep(ctx context.Context) (done bool, err error) {
+	status, err := r.look(ctx)
+	if err != nil {
+		return false, err
+	}
+	if status.GetEncryptionRequired() {
+		return true, nil
+	}
+	if err := checkCluster(status); err != nil {
+		return true, err
+	}
+	switch s := r.view.next(); {
+	case s.needs != "":
+		return true, protocol.Errorf(protocol.PreconditionFailed, "the cluster is not encrypted yet: %s. Then run this command again", s.needs)
+	case s.waits != "":
+		r.say(s.waits)
+		return false, nil
+	case len(s.changes) > 0:
+		return r.changeLayout(ctx, s.changes)
+	case s.removeNode != 0:
+		r.say(fmt.Sprintf("removing node %d", s.removeNode))
+		return false, r.admin.Remove(ctx, s.removeNode, false)
+	case s.removeMember != "":
+		return false, r.removeMember(ctx, s.removeMember)
+	}
+	r.say("no member has a plain folder; requiring encryption")
+	_, err = r.admin.SetRedundancy(ctx, &pb.ClusterSetRequest{RequireEncryption: true})
+	return false, err
+}
+
+func checkCluster(status *pb.ClusterStatus) error {
+	isEncrypted := func(n *pb.BlockNode) bool {
+		return n.GetEncryption().GetState() == pb.EncryptionState_ENCRYPTION_STATE_ENCRYPTED
+	}
+	switch {
+	case status.GetFeatureLevel() < state.EncryptionLevel:
+		return protocol.Errorf(protocol.Unsupported, "encryption needs feature level %d, and the cluster has %d; upgrade all metaservers first", state.EncryptionLevel, status.GetFeatureLevel())
+	case status.GetRecoveryKey() == "" && slices.ContainsFunc(status.GetNodes(), isEncrypted):
+		return protocol.Errorf(protocol.PreconditionFailed, "the cluster has no recovery key, so a lost root key would lose its disks; run `ashlar cluster recovery-key` first")
+	}
+	return nil
+}
+
+func (r *run) look(ctx context.Context) (*pb.ClusterStatus, error) {
+	status, err := r.Client.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	v := view{members: status.GetMembers()}
+	if v.nodes, err = r.admin.Nodes(ctx, false, true); err != nil {
+		return nil, err
+	}
+	if v.layouts, err = r.admin.Layouts(ctx); err != nil {
+		return nil, err
+	}
+	r.view = v
+	// A node can be asked only until it is removed.
+	for _, info := range v.nodes {
+		if n := info.GetNode(); isPlain(info) && !isIn(info, removed) && n.GetReachable() && r.folders[n.GetNode()] == nil {
+			r.folders[n.GetNode()], _ = r.ListFolders(ctx, n) // the next look tries again
+		}
+	}
+	return status, nil
+}
+
+func (r *run) changeLayout(ctx context.Context, changes []*pb.NodeChange) (done bool, err error) {
+	plan, err := r.admin.Plan(ctx, changes)
+	if err == nil {
+		_, err = r.admin.Apply(ctx, plan, layoutReason)
+	}
+	if err != nil {
+		// The leader may have added a joining node meanwhile. Any other refusal of a plan is final.
+		isAdded := func(c *pb.NodeChange) bool { return c.GetKind() == pb.NodeChange_ADD }
+		return protocol.KindOf(err) == protocol.PreconditionFailed && !slices.ContainsFunc(changes, isAdded), err
+	}
+	for _, c := range changes {
+		if c.GetKind() == pb.NodeChange_DRAIN {
+			r.say(fmt.Sprintf("draining node %d", c.GetNode()))
+		}
+	}
+	r.say(fmt.Sprintf("about %s move, %s", text.Count(plan.GetMovedBlocks(), "block"), text.Size(plan.GetMovedBytes())))
+	return false, nil
+}
+
+func (r *run) removeMember(ctx context.Context, id string) error {
+	address := r.view.members[slices.IndexFunc(r.view.members, func(m *pb.MetaMember) bool { return m.GetId() == id })].GetClientAddress()
+	r.say("removing the metaserver at " + address)
+	_, err := r.admin.RemoveMember(ctx, id, false)
+	if err == nil {
+		r.members = append(r.members, Leftover{Address: address})
+	}
+	return err
+}
+
+func (r *run) listLeftovers() (all []Leftover) {
+	replaced := r.view.findReplaced()
+	for _, info := range r.view.nodes {
+		n := info.GetNode()
+		if folders, wasSeen := r.folders[n.GetNode()]; isIn(info, removed) && isPlain(info) && (wasSeen || slices.Contains(replaced, info)) {
+			all = append(all, Leftover{Node: n.GetNode(), Address: n.GetAddress(), Zone: n.GetZone(), Folders: folders})
+		}
+	}
+	return append(all, r.members...)
+}

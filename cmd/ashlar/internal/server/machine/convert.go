@@ -1,0 +1,125 @@
+package machine
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ashlar/ashlar/client/admin"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// A machine that has encrypted disks releases each plain disk whose node is drained (`ashlar cluster encrypt`). Only the
+// machine knows which metaserver is on which disk. Each step can be repeated after a crash.
+//
+//  1. The disk's metaserver is removed, and addMetaserver starts one on an encrypted disk.
+//  2. Its node is removed. So the disk of a removed node can be erased.
+//  3. The record says that the disk is replaced. Nothing is written to it any more, and no start misses it.
+
+var errReplaced = errors.New("the disk was replaced by an encrypted one")
+
+// isOutdated reports whether d is a plain disk beside an encrypted one.
+func (m *Machine) isOutdated(d *disk) bool {
+	return d.folder == nil && !m.cfg.DisksAreEncrypted && slices.ContainsFunc(m.disks, func(d *disk) bool { return d.folder != nil })
+}
+
+// releasePlainDisks takes the next steps. The machine's metaservers must have started.
+func (m *Machine) releasePlainDisks(ctx context.Context, status *pb.ClusterStatus) error {
+	plain := slices.DeleteFunc(slices.Clone(m.disks), func(d *disk) bool { return !m.isOutdated(d) || d.isReplaced.Load() })
+	if len(plain) == 0 || !m.hasWorkingEncryptedDisk() {
+		return nil
+	}
+	c := admin.New(m.client)
+	nodes, err := c.Nodes(ctx, false, true)
+	if err != nil {
+		return err
+	}
+	for _, d := range plain {
+		e := m.entry(d)
+		if !slices.ContainsFunc(nodes, func(n *pb.NodeInfo) bool { return m.isNodeOf(e, n.GetNode()) && isEmptied(n.GetNode()) }) {
+			continue
+		}
+		switch members := status.GetMembers(); {
+		case slices.ContainsFunc(members, func(member *pb.MetaMember) bool { return member.GetId() == e.Meta.ID }):
+			if !mayMoveMetaserver(status, m.Name()) {
+				continue
+			}
+			m.log.Info("a metaserver moves from a plain disk to an encrypted one", "disk", d.id)
+			// A machine has ports for three, so the old one must go first. Two voters lose no change.
+			_, err := c.RemoveMember(ctx, e.Meta.ID, true)
+			return err
+		case m.hasMetaserver(d):
+			return nil // it has not noticed its removal yet
+		}
+		if err := c.Remove(ctx, e.Node, false); err != nil {
+			return err
+		}
+		if err := m.recordReplaced(d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isEmptied(n *pb.BlockNode) bool {
+	return n.GetState() == pb.NodeState_NODE_STATE_DRAINED || n.GetState() == pb.NodeState_NODE_STATE_REMOVED
+}
+
+func (m *Machine) hasWorkingEncryptedDisk() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(m.disks, func(d *disk) bool { return d.folder != nil && m.blocks[d] != nil && m.troubleOf(d.id) == nil })
+}
+
+// mayMoveMetaserver reports whether it is the turn of this machine to take a member out of the group. The group must be
+// whole. Machines that are ready together take turns by their names.
+func mayMoveMetaserver(status *pb.ClusterStatus, machine string) bool {
+	voters, zones := 0, map[string]bool{}
+	for _, member := range status.GetMembers() {
+		other := member.GetMachine()
+		isDue := member.GetEncryption() == nil && other != "" && slices.ContainsFunc(nodesIn(status, other), isEmptied)
+		if member.GetSilent() || isDue && other < machine {
+			return false
+		}
+		if member.GetVoter() {
+			voters++
+		}
+	}
+	for _, n := range status.GetNodes() {
+		if n.GetReachable() && n.GetState() != pb.NodeState_NODE_STATE_REMOVED {
+			zones[n.GetZone()] = true
+		}
+	}
+	return voters >= maxMetaservers || len(zones) < maxMetaservers
+}
+
+func (m *Machine) recordReplaced(d *disk) error {
+	// The login gets a new key, which the disk never sees.
+	if err := m.update(func(r *record) { find(r.Disks, d.id).Replaced, r.LoginDisk = true, "" }); err != nil {
+		return err
+	}
+	d.isReplaced.Store(true)
+	d.release()
+	m.mu.Lock()
+	delete(m.troubles, part{d.id, roleBlock})
+	delete(m.troubles, part{d.id, roleMeta})
+	m.mu.Unlock()
+	m.log.Warn(describeReplaced(d.path), "disk", d.id)
+	return nil
+}
+
+func describeReplaced(path string) string {
+	return path + " is plain, and has left the cluster: erase its disk. Then leave it out, or name it again as a new disk. " + healAdvice(path)
+}
+
+// forgetReplaced moves the replaced disks to those that were given up.
+func (r *record) forgetReplaced() {
+	for _, e := range r.Disks {
+		if e.Replaced {
+			e.Node, e.Meta = 0, metaEntry{}
+			r.Lost = append(r.Lost, e)
+		}
+	}
+	r.Disks = slices.DeleteFunc(r.Disks, func(e entry) bool { return e.Replaced })
+	r.Lost = r.Lost[max(0, len(r.Lost)-maxLost):]
+}

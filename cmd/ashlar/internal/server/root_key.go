@@ -1,0 +1,45 @@
+package server
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ashlar/ashlar/client"
+	"github.com/ashlar/ashlar/client/s3"
+)
+
+// errHasRootKey ends the gateway that stands in while the root key is missing.
+var errHasRootKey = errors.New("the root key has arrived")
+
+// loadRootKey sets the keys of the machine. A key service may be down for long, and no disk opens without it. So a
+// gateway without a cluster says meanwhile that the server is alive but not ready, and nobody restarts it.
+func (s *runningServer) loadRootKey(ctx context.Context, address string) error {
+	load := func(ctx context.Context) (err error) {
+		var dirs []string
+		for _, d := range s.cfg.Machine.Disks {
+			dirs = append(dirs, d.Path)
+		}
+		s.cfg.Machine.Keys, err = s.cfg.RootKey.Load(ctx, dirs, s.logger)
+		return err
+	}
+	if s.cfg.RootKey.Command == "" {
+		return load(ctx)
+	}
+	cfg := s.cfg.Gateway
+	cfg.AccessLog, cfg.MetricsListen = "", ""
+	standIn, err := openGatewayAt(gatewayPlace{address: address, flag: "s3-listen", machine: &gatewayMachine{}}, cfg)
+	if err != nil {
+		return err
+	}
+	defer standIn.Close()
+	err = standIn.Serve(ctx, func(ctx context.Context) (*client.Client, s3.Keys, error) {
+		if err := load(ctx); err != nil {
+			return nil, nil, err
+		}
+		return nil, nil, errHasRootKey
+	}, nil)
+	if errors.Is(err, errHasRootKey) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,76 @@
+package findings
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// maxNamedServers bounds the servers that a finding about encryption names.
+const maxNamedServers = 8
+
+// keepKeys says how not to lose an encrypted cluster.
+const keepKeys = "keep the recovery key and a copy of each root key away from the machines, and never on a data disk or in this cluster"
+
+// judgeEncryption finds what would make the encryption useless, and what would make a lost root key a loss of data.
+func (j *judge) judgeEncryption() {
+	var plain, withoutSlot []string
+	encrypted, declared := 0, 0
+	look := func(name string, e *pb.FolderEncryption, responds bool) {
+		switch e.GetState() {
+		case pb.EncryptionState_ENCRYPTION_STATE_PLAIN:
+			plain = append(plain, name)
+		case pb.EncryptionState_ENCRYPTION_STATE_DECLARED:
+			declared++
+		case pb.EncryptionState_ENCRYPTION_STATE_ENCRYPTED:
+			if encrypted++; responds && j.leads && e.GetRecoveryKey() != j.RecoveryKey {
+				withoutSlot = append(withoutSlot, name)
+			}
+		}
+	}
+	for _, m := range j.Status.GetMembers() {
+		look(fmt.Sprintf("metaserver %s (%s)", shortID(m.GetId()), m.GetClientAddress()), m.GetEncryption(), true)
+	}
+	for _, n := range j.Status.GetNodes() {
+		if n.GetState() != pb.NodeState_NODE_STATE_REMOVED {
+			look(fmt.Sprintf("blockserver %d (%s)", n.GetNode(), n.GetAddress()), n.GetEncryption(), n.GetAnswered() && n.GetReachable())
+		}
+	}
+	switch {
+	case encrypted+declared == 0:
+		return
+	case len(plain) > 0:
+		j.add(warning, "plain-folders", "`ashlar cluster encrypt` replaces them by encrypted ones", "only a part of the cluster is encrypted; these have plain folders: %s", listServers(plain))
+	case !j.Status.GetEncryptionRequired():
+		j.add(note, "encryption-not-required", "`ashlar cluster set --encryption required`", "no folder is plain, but a plain server could still join, and S3 clients are refused SSE-S3")
+	}
+	switch {
+	case encrypted == 0:
+	case j.RecoveryKey == "":
+		j.add(warning, "root-key-only", "`ashlar cluster recovery-key` makes one; "+keepKeys, "the cluster has no recovery key: if a root key is lost, nothing opens the disks of its machine")
+	case len(withoutSlot) > 0:
+		j.add(warning, "no-recovery-slot", "a server that runs renews that within a minute, or its log says why not; until then, keep the previous recovery key too",
+			"the recovery key that ends in %s does not open the folders of: %s", j.RecoveryKey, listServers(withoutSlot))
+	default:
+		j.add(note, "encryption-keys", keepKeys, "the disks open only with their root key, or with the recovery key that ends in %s", j.RecoveryKey)
+	}
+}
+
+func listServers(names []string) string {
+	list := strings.Join(names[:min(len(names), maxNamedServers)], ", ")
+	if more := len(names) - maxNamedServers; more > 0 {
+		list += fmt.Sprintf(", and %d more", more)
+	}
+	return list
+}
+
+// has reports whether a finding with this code was added.
+func (j *judge) has(code string) bool {
+	for _, f := range j.out {
+		if f.GetCode() == code {
+			return true
+		}
+	}
+	return false
+}
