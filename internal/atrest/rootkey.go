@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 
 	"github.com/ashlar/ashlar/internal/durablefile"
-	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -78,7 +77,7 @@ func ReadRootKey(path string) (*RootKey, error) {
 // checkApart refuses a key file on the file system of a data folder: whoever gets that disk would get both.
 func checkApart(keyFile string, dataDirs []string) error {
 	for _, dir := range dataDirs {
-		ofKey, err := mount.Device(keyFile)
+		ofKey, err := deviceOf(keyFile)
 		if err != nil {
 			return protocol.Errorf(protocol.InvalidArgument, "cannot read the root key: %w", err)
 		}
@@ -94,7 +93,7 @@ func checkApart(keyFile string, dataDirs []string) error {
 // fileSystemOf returns the file system that has dir, or would have it if it were made.
 func fileSystemOf(dir string) (uint64, error) {
 	for {
-		device, err := mount.Device(dir)
+		device, err := deviceOf(dir)
 		if parent := filepath.Dir(dir); errors.Is(err, fs.ErrNotExist) && parent != dir {
 			dir = parent
 			continue
