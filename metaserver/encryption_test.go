@@ -317,6 +317,18 @@ func TestMetaserversConvert(t *testing.T) {
 		return g.callLeader(protocol.PathClusterSet, require, &ans) == nil && ans.GetEncryptionRequired()
 	})
 
+	g.awaitApplied()
+	want := map[string]float64{
+		"ashlar_meta_encryption_required": 1, "ashlar_meta_members_by_encryption metaserver plain": 0,
+		"ashlar_meta_members_by_encryption metaserver encrypted": 1, "ashlar_meta_members_by_encryption metaserver declared": 1,
+	}
+	got := s.Gauges(t)
+	for series, value := range want {
+		if n, has := got[series]; !has || n != value {
+			t.Errorf("%s is %v, want %v", series, n, value)
+		}
+	}
+
 	refuseStart(t, g.newcomer("with a token", atrest.Keys{}), "requires encryption")
 	cfg := g.newcomer("with the CA", atrest.Keys{})
 	write(t, filepath.Join(cfg.Dir, authorityFile), []byte(authority))
@@ -376,7 +388,28 @@ func TestRestoreOfAnEncryptedCluster(t *testing.T) {
 		t.Errorf("a plain backup into a plain folder leaves %v: %v", findPlanted(t, bare.Dir), err)
 	}
 
-	g.configs[0] = restore(whole, key.Text(), root)
+	// rebuild encrypts for the key that it is given, which may be newer than the backup.
+	var later bytes.Buffer
+	if err := sealed.WriteFile(&later, another.Public(), checked.Cluster, func(w io.Writer) error {
+		_, err := io.WriteString(w, readFiles(t, plain)[plain])
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	rebuilt := filepath.Join(g.dir, "rebuilt")
+	write(t, rebuilt, later.Bytes())
+	withLaterKey := restore(rebuilt, another.Text(), root)
+	withLaterKey.Dir += "-later"
+	wholeConfig := restore(whole, key.Text(), root)
+	g.configs[0] = withLaterKey
+	g.start(0)
+	g.waitReady()
+	if name, err := g.servers[0].BackupKey(t.Context()); err != nil || name != another.Name() {
+		t.Errorf("the restored cluster has the recovery key %q, which may be lost: %v", name, err)
+	}
+	g.stop(0)
+
+	g.configs[0] = wholeConfig
 	g.start(0)
 	g.waitReady()
 	g.expectPlanted(g.servers[0]) // with the certificate of the lost server

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"testing"
 
 	"github.com/ashlar/ashlar/metaserver/internal/credentials"
 	"github.com/ashlar/ashlar/metaserver/state"
@@ -107,4 +108,23 @@ func (s *Server) Refuses(id protocol.ID) bool { return s.cfg.trust.HasRevoked(id
 func (s *Server) IssueLike(ctx context.Context, old *x509.Certificate) error {
 	_, err := s.authority.IssueLike(ctx, old)
 	return err
+}
+
+// Gauges returns the server's gauges, by their names and the values of their labels.
+func (s *Server) Gauges(t testing.TB) map[string]float64 {
+	families, err := s.registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	gauges := map[string]float64{}
+	for _, family := range families {
+		for _, m := range family.GetMetric() {
+			series := family.GetName()
+			for _, label := range m.GetLabel() {
+				series += " " + label.GetValue()
+			}
+			gauges[series] = m.GetGauge().GetValue()
+		}
+	}
+	return gauges
 }

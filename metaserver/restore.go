@@ -83,6 +83,9 @@ func (s *Server) startRestoredGroup(ctx context.Context) error {
 	if err := s.startGeneration(ctx); err != nil {
 		return err
 	}
+	if err := s.keepShownRecoveryKey(ctx); err != nil {
+		return err
+	}
 	rows, err := s.memberRows(ctx)
 	if err != nil {
 		return err

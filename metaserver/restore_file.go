@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/metaserver/replica"
 	"github.com/ashlar/ashlar/metaserver/replica/sealed"
+	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -80,6 +81,16 @@ func (cfg *Config) unlockBackup(ctx context.Context) error {
 		cfg.backup.key = &key
 		return err
 	})
+}
+
+// keepShownRecoveryKey makes the key that has opened the file that of the restored cluster. The metadata may name an
+// earlier one that is lost, and all servers would wrap their folder keys for that one.
+func (s *Server) keepShownRecoveryKey(ctx context.Context) error {
+	key := s.cfg.backup.key
+	if key == nil {
+		return nil
+	}
+	return s.proposeCommand(ctx, &record.Command{Body: &record.Command_PutRecoveryKey{PutRecoveryKey: &record.RecoveryKey{PublicKey: key.Public(), Name: key.Name()}}})
 }
 
 // askRecoveryKey calls RecoveryKey at most once, because a person may have to type it.
