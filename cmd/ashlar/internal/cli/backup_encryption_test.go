@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/blockserver/store"
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/server/machine"
+	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/servers"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/atrest"
@@ -112,7 +113,7 @@ func TestEncryptedMachineComesBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := machine.Config{Disks: []store.Dir{{Path: first}, {Path: second}}, Keys: atrest.Keys{Root: root}}
+	cfg := machine.Config{Disks: []store.Dir{{Path: first}, {Path: second}}, Keys: atrest.Keys{Root: root}, BasePort: cluster.ReserveBasePort(t)}
 	m := runMachine(t, cfg)
 	var endpoint, adminAddress string
 	expect := func(succeeds bool, part string, args ...string) {
