@@ -6,6 +6,9 @@
 #   docker compose -f deploy/compose/one-machine.yaml exec ashlar ashlar status
 #
 # Keep the two variables, for example in a file .env beside this one.
+#
+# For encryption at rest, enable the lines with root.key before the first start. Make that file with
+# `ashlar root-key new`, on another disk than the volumes, and let the user 65532 read it.
 name: ashlar
 
 services:
@@ -20,6 +23,8 @@ services:
       ASHLAR_SERVER_SECRET_KEY: ${ASHLAR_SERVER_SECRET_KEY:?give the first S3 key a secret}
       ASHLAR_SERVER_BUCKETS: ${ASHLAR_SERVER_BUCKETS:-}
       ASHLAR_SERVER_ALLOW_HTTP: "true"
+      #ASHLAR_SERVER_ROOT_KEY_FILE: /run/secrets/root.key
+    #secrets: [root.key]
     ports: ["127.0.0.1:7480:7480", "127.0.0.1:7490:7490"]
     volumes: ["data:/data"]
     restart: unless-stopped
@@ -27,6 +32,9 @@ services:
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
+
+#secrets:
+#  root.key: {file: /etc/ashlar/root.key}
 
 volumes:
   data:

@@ -9,6 +9,9 @@
 #   docker compose -f deploy/compose/three-machines.yaml exec ashlar1 ashlar status
 #
 # Keep the three variables, for example in a file .env beside this one.
+#
+# For encryption at rest, enable the lines with root.key before the first start. Make that file with
+# `ashlar root-key new`, on another disk than the volumes, and let the user 65532 read it.
 name: ashlar-cluster
 
 x-server: &server
@@ -22,6 +25,8 @@ x-server: &server
     ASHLAR_SERVER_SECRET_KEY: ${ASHLAR_SERVER_SECRET_KEY:?give the first S3 key a secret}
     ASHLAR_SERVER_BUCKETS: ${ASHLAR_SERVER_BUCKETS:-}
     ASHLAR_SERVER_ALLOW_HTTP: "true"
+    #ASHLAR_SERVER_ROOT_KEY_FILE: /run/secrets/root.key
+  #secrets: [root.key]
   restart: unless-stopped
   stop_grace_period: 30s
   read_only: true
@@ -47,6 +52,9 @@ services:
     command: [server, /data, --listen, ashlar3]
     ports: ["127.0.0.1:7482:7480", "127.0.0.1:7492:7490"]
     volumes: ["data3:/data"]
+
+#secrets:
+#  root.key: {file: /etc/ashlar/root.key}
 
 volumes:
   data1:

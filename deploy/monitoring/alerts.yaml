@@ -145,7 +145,7 @@ groups:
           summary: The metadata is not backed up in time.
           runbook_url: https://github.com/ashlar/ashlar/blob/main/docs/recover/restore.md#back-up-the-metadata
       - alert: AshlarNoRecoveryKey
-        expr: max by (job) (ashlar_meta_findings{code=~"no-recovery-key|backup-without-secrets"}) > 0
+        expr: max by (job) (ashlar_meta_findings{code=~"no-recovery-key|root-key-only|backup-without-secrets"}) > 0
         for: 1d
         labels: {severity: warning}
         annotations:

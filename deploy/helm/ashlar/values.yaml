@@ -26,6 +26,15 @@ secrets:
   accessKey: ""
   secretKey: ""
 
+encryption:
+  # A Secret whose key root-key is from `ashlar root-key new`. Set it at the installation: only new volumes are encrypted.
+  # The chart never generates this Secret. Keep a copy outside of Kubernetes, and run `ashlar cluster recovery-key`.
+  rootKeySecret: ""
+  # For a rotation: that Secret also has the previous key, as old-root-key.
+  rotate: false
+  # Declares that the storage class encrypts the volumes.
+  disksAreEncrypted: false
+
 # Buckets to create.
 buckets: []
 

@@ -15,7 +15,7 @@ import (
 
 // rootKeyHelp says how not to lose an encrypted store.
 const rootKeyHelp = "Keep a copy of the root key away from this machine, and never on a data disk or in Ashlar itself.\n" +
-	"Without the root key and the cluster's recovery key, nobody can read the disks."
+	"If both the root key and the cluster's recovery key are lost, nobody can read the disks."
 
 func rootKeyCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{

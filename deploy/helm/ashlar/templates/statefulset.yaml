@@ -76,6 +76,15 @@ spec:
             {{- if .Values.setup }}
             - --setup=/etc/ashlar/setup/setup.yaml
             {{- end }}
+            {{- if .Values.encryption.rootKeySecret }}
+            - --root-key-file=/etc/ashlar/encryption/root-key
+            {{- end }}
+            {{- if .Values.encryption.rotate }}
+            - --old-root-key-file=/etc/ashlar/encryption/old-root-key
+            {{- end }}
+            {{- if .Values.encryption.disksAreEncrypted }}
+            - --disks-are-encrypted
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
@@ -123,8 +132,14 @@ spec:
             {{- if .Values.setup }}
             - {name: setup, mountPath: /etc/ashlar/setup, readOnly: true}
             {{- end }}
-      {{- if or .Values.s3.tlsSecret .Values.setup }}
+            {{- if .Values.encryption.rootKeySecret }}
+            - {name: encryption, mountPath: /etc/ashlar/encryption, readOnly: true}
+            {{- end }}
+      {{- if or .Values.s3.tlsSecret .Values.setup .Values.encryption.rootKeySecret }}
       volumes:
+        {{- with .Values.encryption.rootKeySecret }}
+        - {name: encryption, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+        {{- end }}
         {{- with .Values.s3.tlsSecret }}
         - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}
