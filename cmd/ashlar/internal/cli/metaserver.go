@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -76,7 +77,7 @@ func (m *metaserverFlags) bind(f *pflag.FlagSet) {
 	f.StringVar(&m.cfg.Token, "token", "", "join `token` with the role meta, for a cluster that makes its own certificates")
 	f.StringVar(&m.cfg.RestoreFrom, "restore-from", "", "`file` that cluster backup wrote, to begin from if the folder is empty")
 	f.Uint32Var(&m.cfg.RestoreGeneration, "restore-generation", 0, "`number` of the generation that a restored group starts, above every one that the cluster has been in; --restore-from needs it")
-	f.StringVar(&m.recoveryKey, "recovery-key-file", "", "`file` with the recovery key, which opens the secrets in the backup of --restore-from; - asks for the key, or reads it from standard input")
+	f.StringVar(&m.recoveryKey, "recovery-key-file", "", "`file` with the recovery key, which opens the backup of --restore-from, or the encrypted folder of --recover-from-survivor; - asks for the key, or reads it from standard input")
 	f.BoolVar(&m.cfg.RecoverFromSurvivor, "recover-from-survivor", false, "start a new group from this folder, after a quorum of metaservers is permanently lost; says first what may be lost")
 	f.BoolVar(&m.cfg.AcceptLoss, "accept-loss", false, "recover even if that loses changes which only the lost metaservers had")
 	f.Uint32Var(&m.cfg.Redundancy, "redundancy", protocol.DefaultRedundancy, "replication factor of a new cluster: copies of each block")
@@ -116,7 +117,12 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 	}
 	// Everything but a terminal may be a log, which others can read for years.
 	m.cfg.NoRecoveryKey = !terminal.IsTerminal(a.Out)
-	m.cfg.Invite = func(i metaserver.Invitation) { printInvitation(a.Out, i) }
+	m.cfg.Invite = func(i metaserver.Invitation) {
+		printInvitation(a.Out, i)
+		if m.cfg.Keys.Root != nil {
+			_, _ = fmt.Fprintf(a.Out, "The cluster requires encryption: give each server a root key, with --root-key-file.\n%s\n\n", rootKeyHelp)
+		}
+	}
 	if m.recoveryKey != "" {
 		m.cfg.RecoveryKey = func(ctx context.Context) (string, error) { return readRecoveryKey(ctx, a, m.recoveryKey) }
 	}

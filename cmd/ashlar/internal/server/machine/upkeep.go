@@ -103,8 +103,7 @@ func (m *Machine) addMetaserver(members []*pb.MetaMember) (done bool, err error)
 			at := slices.IndexFunc(members, func(member *pb.MetaMember) bool { return s != nil && member.GetId() == s.ID() })
 			// A machine that is to run several is the only one that votes.
 			starting = starting || at < 0 || !isClosed(s.Ready()) || wanted > 1 && !members[at].GetVoter()
-		case m.isOutdated(d):
-		case find(r.Disks, d.id).Meta.Number != 0, spare == nil && r.freeMetaNumber() != 0:
+		case find(r.Disks, d.id).Meta.Number != 0, spare == nil && r.freeMetaNumber() != 0 && !m.isOutdated(d):
 			spare = d
 		}
 	}
