@@ -23,7 +23,10 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-var powerCuts = flag.Int("powercut.cuts", 2, "how often TestPowerCut cuts the power")
+var (
+	powerCuts      = flag.Int("powercut.cuts", 2, "how often TestPowerCut cuts the power")
+	cutIsEncrypted = flag.Bool("powercut.encrypted", false, "TestPowerCut uses encrypted folders")
+)
 
 // absent is the digest of an object that is not there.
 var absent [sha256.Size]byte
@@ -40,7 +43,11 @@ type step struct {
 // What was acknowledged before the cut is there, and what was deleted is not.
 func TestPowerCut(t *testing.T) {
 	tier.Need(t, tier.Full)
-	cutPower(t, powerCut{least: smallestPut, steps: 500})
+	test := powerCut{least: smallestPut, steps: 500}
+	if *cutIsEncrypted {
+		test.cfg.Secrets = t.TempDir()
+	}
+	cutPower(t, test)
 }
 
 // TestPowerCutWhileCoding does the same while blocks are coded with 6+3, and stripes are replaced. After each cut, the

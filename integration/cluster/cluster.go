@@ -43,6 +43,9 @@ type Config struct {
 	// Disks gives servers, by names such as "block-1", a file system of their own of this
 	// many bytes. The system must support it, as for Machines.
 	Disks map[string]int64
+	// Secrets is a folder for a root key and an operator's login. With it, the servers that Start starts encrypt their
+	// folders, and use TLS.
+	Secrets string
 	// MetaFlags and BlockFlags are further flags for the servers of each role.
 	MetaFlags, BlockFlags []string
 }
@@ -88,8 +91,14 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	if cfg.Secrets != "" {
+		if err := c.foundEncrypted(ctx); err != nil {
+			c.Stop()
+			return nil, err
+		}
+	}
 	for _, m := range c.Members() {
-		if err := m.Start(); err != nil {
+		if err := m.StartIfStopped(); err != nil {
 			c.Stop()
 			return nil, err
 		}
@@ -120,13 +129,16 @@ func (c *Cluster) Endpoints() []string {
 
 // Client opens an SDK client for all metaservers.
 func (c *Cluster) Client(ctx context.Context) (*client.Client, error) {
-	return client.Open(ctx, client.Config{Endpoints: c.Endpoints()})
+	return client.Open(ctx, client.Config{Endpoints: c.Endpoints(), TLS: c.login()})
 }
 
 // Command prepares an ashlar command for this cluster.
 func (c *Cluster) Command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, c.binary, args...)
 	cmd.Env = append(os.Environ(), "ASHLAR_ENDPOINTS="+strings.Join(c.Endpoints(), ","))
+	if c.cfg.Secrets != "" {
+		cmd.Env = append(cmd.Env, "ASHLAR_TLS_CERT="+c.loginFile(), "ASHLAR_TLS_KEY="+c.loginFile(), "ASHLAR_TLS_CA="+c.loginFile())
+	}
 	return cmd
 }
 

@@ -22,6 +22,7 @@ var (
 	seedCount = flag.Uint64("product.seeds", 6, "the number of seeds")
 	atOnce    = flag.Int("product.at-once", 3, "the number of seeds that run at the same time")
 	stepCount = flag.Int("product.steps", 60, "the number of steps of a seed")
+	encrypted = flag.Uint64("product.encrypted", 3, "every so many seeds use encrypted folders; 1: all, 0: none")
 	without   = flag.String("product.without", "", "names of steps to leave out, with commas between them")
 )
 

@@ -20,6 +20,7 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/server"
 	"github.com/ashlar/ashlar/integration/wait"
+	"github.com/ashlar/ashlar/internal/atrest"
 )
 
 // Exit codes, as in docs/reference/exit-codes.md.
@@ -46,6 +47,8 @@ func secretOf(key string) string { return "the-secret-of-the-key-" + key }
 
 // site is one server, and the model of what it has.
 type site struct {
+	// rootKey is nil if the disks are plain.
+	rootKey *atrest.RootKey
 	w       *world
 	name    string
 	machine *server.Machine
@@ -64,6 +67,15 @@ func (w *world) newSite(name string, disks int, hasTenants bool) *site {
 	}
 	s.writeSetup(hasTenants)
 	return s
+}
+
+// giveRootKey makes the server encrypt its disks. The key comes from a command, because its file is beside the disks.
+func (s *site) giveRootKey() {
+	s.rootKey = atrest.NewRootKey()
+	s.write("root.key", s.rootKey.Text())
+	for _, command := range []string{"SERVER", "HEAL", "CLUSTER_LAST_RESORT"} {
+		s.machine.Env = append(s.machine.Env, "ASHLAR_"+command+"_ROOT_KEY_COMMAND=cat root.key")
+	}
 }
 
 func (s *site) writeSetup(hasTenants bool) string {

@@ -12,6 +12,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/protocol"
 )
 
 var faultSteps = []step{
@@ -260,17 +263,31 @@ func (s *site) loseContents(contents [][]byte) {
 func (s *site) deleteFiles(contents [][]byte) {
 	s.w.note("%s: the files of %d contents are lost on all disks", s.name, len(contents))
 	for _, disk := range s.disks {
+		names := s.encryptNames(disk, contents)
 		s.w.must(filepath.WalkDir(s.path(disk, "blocks"), func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() || strings.HasPrefix(entry.Name(), "ashlar-") {
 				return err
 			}
 			file, err := os.ReadFile(path)
-			if err == nil && slices.ContainsFunc(contents, func(content []byte) bool { return bytes.Contains(file, content) }) {
+			if err == nil && (names[entry.Name()] || slices.ContainsFunc(contents, func(content []byte) bool { return bytes.Contains(file, content) })) {
 				return os.Remove(path)
 			}
 			return err
 		}))
 	}
+}
+
+// encryptNames returns the names of the contents' files on a disk that shows no content; none if the disk is plain.
+func (s *site) encryptNames(disk string, contents [][]byte) map[string]bool {
+	folder, err := atrest.OpenFolder(atrest.Dir(s.path(disk, "blocks", "data")), atrest.Keys{Root: s.rootKey})
+	if s.w.must(err); folder == nil {
+		return nil
+	}
+	hidden, names := folder.Key().Names(), map[string]bool{}
+	for _, content := range contents {
+		names[hidden.Encrypt(protocol.HashOf(content)).String()] = true
+	}
+	return names
 }
 
 // findUnreadable returns the versions whose GET fails, as BUCKET/NAME ID. A GET never returns other bytes.

@@ -45,26 +45,36 @@ type world struct {
 	// originals has the contents of which faults may destroy blocks, by their description.
 	originals map[string][]byte
 	// written has every version that clients have seen at an active site.
-	written    map[identity]bool
-	serial     int
-	journal    []string
-	difference string
+	written map[identity]bool
+	// isEncrypted says that both sites have a root key.
+	isEncrypted bool
+	serial      int
+	journal     []string
+	difference  string
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, Rand: rand.New(rand.NewPCG(seed, 0)), originals: map[string][]byte{}, written: map[identity]bool{}}
 	t.Cleanup(func() { // this runs last, so it prints below the logs of the servers
 		if t.Failed() {
-			t.Logf("the steps so far:\n%s\n\nDIFFERENCE with -product.seed %d -product.seeds 1: %s", strings.Join(w.journal, "\n"), seed, cmp.Or(w.difference, "see above"))
+			t.Logf("the steps so far:\n%s\n\nDIFFERENCE with -product.seed %d -product.seeds 1 -product.encrypted %d: %s", strings.Join(w.journal, "\n"), seed, *encrypted, cmp.Or(w.difference, "see above"))
 		}
 	})
 	w.replication = newReplication()
 	// One disk costs a third of the CPU of three.
 	w.active, w.standby = w.newSite("A", 3, true), w.newSite("B", pick(w, 1, 1, 3), false)
+	if w.isEncrypted = *encrypted > 0 && seed%*encrypted == 0; w.isEncrypted {
+		w.active.giveRootKey()
+		w.standby.giveRootKey()
+	}
 	w.active.launch()
 	w.standby.launch()
 	w.active.await()
 	w.standby.await()
+	if w.isEncrypted { // or doctor would always find something
+		w.active.run("cluster", "recovery-key")
+		w.standby.run("cluster", "recovery-key")
+	}
 	return w
 }
 

@@ -1,0 +1,89 @@
+package convert
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// viewOf reads words such as "a:up" for a node and "a:voter" for a metaserver of the machine a. A "+" at the end marks an
+// encrypted one, and a "!" a node that a conversion has drained.
+func viewOf(words string) (v view) {
+	converted := &pb.LayoutEvent{LayoutVersion: 1, Reason: layoutReason}
+	for word := range strings.FieldsSeq(words) {
+		zone, state, _ := strings.Cut(strings.TrimRight(word, "+!"), ":")
+		var encryption *pb.FolderEncryption
+		if strings.HasSuffix(word, "+") {
+			encryption = &pb.FolderEncryption{State: pb.EncryptionState_ENCRYPTION_STATE_ENCRYPTED}
+		}
+		if state == "voter" {
+			id := fmt.Sprint("m", len(v.members)+1)
+			v.members = append(v.members, &pb.MetaMember{Id: id, ClientAddress: id + ":1", Machine: zone, Voter: true, Encryption: encryption})
+			continue
+		}
+		n := &pb.BlockNode{
+			Node: uint32(len(v.nodes) + 1), Address: "host:1", Zone: zone, Reachable: true, Encryption: encryption,
+			State: pb.NodeState(pb.NodeState_value["NODE_STATE_"+strings.ToUpper(state)]),
+		}
+		if v.nodes = append(v.nodes, &pb.NodeInfo{Node: n}); strings.HasSuffix(word, "!") {
+			converted.Changes = append(converted.Changes, &pb.NodeChange{Node: n.Node, Kind: pb.NodeChange_DRAIN})
+		}
+	}
+	v.layouts = []*pb.LayoutEvent{converted}
+	return v
+}
+
+func (s step) String() string {
+	var words []string
+	for _, c := range s.changes {
+		words = append(words, fmt.Sprint(c.Kind, c.Node))
+	}
+	switch {
+	case s.removeNode != 0:
+		return fmt.Sprint("remove ", s.removeNode)
+	case s.removeMember != "":
+		return "remove " + s.removeMember
+	case s.waits != "":
+		return "wait"
+	case s.needs != "":
+		return "operator"
+	}
+	return strings.Join(words, ", ")
+}
+
+func TestNext(t *testing.T) {
+	for _, c := range []struct{ why, cluster, want string }{
+		{"nothing is plain", "a:removed! a:up+ a:voter+", ""},
+		{"no new disk", "a:up a:voter", "operator"},
+		{"one for one", "a:up a:up a:up a:up+", "DRAIN 1"},
+		{"blocks move once", "a:up a:up a:joining+ a:up+", "DRAIN 1, DRAIN 2, ADD 3"},
+		{"a disk replaces only one", "a:removed! a:up a:up+", "operator"},
+		{"an earlier loss has had no replacement", "a:removed a:up a:up+", "DRAIN 2"},
+		{"another zone is no replacement", "a:up b:up+", "operator"},
+		{"one zone at a time", "a:up b:up a:up+ b:up+", "DRAIN 1"},
+		{"the next zone waits", "a:draining! b:up a:up+ b:up+", "wait"},
+		{"the disk may have a metaserver", "a:drained! a:up+ a:voter", "wait"},
+		{"that metaserver has no place", "a:drained b:up+ a:voter", "operator"},
+		{"the disk has no metaserver", "a:drained! a:up+ a:voter+ b:voter", "remove 1"},
+		{"a machine moves its metaserver", "a:removed a:up+ a:voter", "wait"},
+		{"three voters stay", ":up+ :voter :voter+ :voter+", "operator"},
+		{"five voters stay", ":up+ :voter :voter :voter :voter :voter+", "operator"},
+		{"a fourth voter replaces one", ":up+ :voter :voter :voter :voter+", "remove m1"},
+		{"a second voter replaces the only one", ":up+ :voter+ :voter", "remove m2"},
+		{"three new voters replace all", ":up+ :voter+ :voter+ :voter+ :voter :voter", "remove m4"},
+	} {
+		if got := viewOf(c.cluster).next().String(); got != c.want {
+			t.Errorf("%s: %q leads to %q, not %q", c.why, c.cluster, got, c.want)
+		}
+	}
+}
+
+func TestForgottenLayoutsFreeNoDisk(t *testing.T) {
+	v := viewOf("a:removed a:up a:up+")
+	v.layouts[0].LayoutVersion = 20
+	if got := v.next(); got.needs == "" {
+		t.Errorf("the step is %q", got)
+	}
+}
