@@ -138,7 +138,7 @@ func TestRootKeys(t *testing.T) {
 	m.Await()
 	awaitStatus(m, "all roles are unlocked", func(s status) bool { return s.voters() == 2 && s.hasCopies(2) })
 	load.Verify(s3)
-	printed := m.Log() + m.Output() + m.Run("config", "view")
+	printed := m.Log() + m.Output() + m.Run("config", "view", "--resolved")
 	if strings.Contains(printed, strings.TrimSpace(readFile(t, third))) || strings.Contains(printed, "cat vault") {
 		t.Fatal("the root key, or the arguments of its command, were printed")
 	}
