@@ -28,8 +28,13 @@ func (a *API) requireEncryption(ctx context.Context) error {
 	}
 	q := &record.RequireEncryption{}
 	for _, n := range status.GetNodes() {
-		if seen := a.cfg.Observed(protocol.NodeID(n.GetNode())); n.GetEncryption() == nil && seen.Encryption != pb.EncryptionState_ENCRYPTION_STATE_PLAIN {
+		seen := a.cfg.Observed(protocol.NodeID(n.GetNode()))
+		switch looksPlain := seen.Encryption == pb.EncryptionState_ENCRYPTION_STATE_PLAIN; {
+		case n.GetEncryption() == nil && !looksPlain:
 			q.Observed = append(q.Observed, &record.NodeEncryption{Node: n.GetNode(), Incarnation: seen.Incarnation, State: seen.Encryption})
+		case n.GetEncryption() != nil && looksPlain && seen.Known && seen.Incarnation == n.GetIncarnation():
+			// A node registers with the disks that it has found. Only its status lists the others.
+			return protocol.Errorf(protocol.PreconditionFailed, "node %d runs without one of its disks, which may be plain; bring that disk back, or erase it and run `ashlar disk forget`", n.GetNode())
 		}
 	}
 	_, err = a.propose(ctx, &record.Command{Body: &record.Command_RequireEncryption{RequireEncryption: q}})
