@@ -20,13 +20,17 @@ const maxMarker = 64 << 10
 // openKey opens the key of an encrypted disk. The marker may be damaged. If it is not, it keeps an encrypted disk
 // without its key files from passing for an empty one.
 func (h *healer) openKey(d *disk) error {
+	var marker struct{ Key string }
+	namesKey := json.Unmarshal(h.readSection(section{filepath.Join(d.data, "ashlar-disk.json"), 0, maxMarker}), &marker) == nil && marker.Key != ""
 	folder, err := atrest.OpenFolder(atrest.Dir(d.data), h.Keys)
-	if err != nil {
+	if protocol.KindOf(err) == protocol.Disk && !namesKey { // A failing disk may not even tell that it has no key file.
+		h.notef("%v; the disk is read as a plain one", err)
+		return nil
+	} else if err != nil {
 		return err
 	}
 	d.key, d.names = folder.Key(), folder.Key().Names()
-	var marker struct{ Key string }
-	if json.Unmarshal(h.readSection(section{filepath.Join(d.data, "ashlar-disk.json"), 0, maxMarker}), &marker) != nil || marker.Key == "" {
+	if !namesKey {
 		return nil
 	}
 	return folder.CheckID(d.data, marker.Key)

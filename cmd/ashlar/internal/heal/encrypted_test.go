@@ -90,6 +90,18 @@ func TestAnEncryptedDiskMendsObjects(t *testing.T) {
 	}
 }
 
+func TestUnreadableKeyFileStopsOnlyAnEncryptedDisk(t *testing.T) {
+	t.Parallel()
+	for marker, want := range map[string]protocol.Kind{"": 0, `{"format": 2}`: 0, `{"format": 3, "key": "01"}`: protocol.Disk} {
+		folder := t.TempDir()
+		writeFile(t, filepath.Join(folder, "data", "ashlar-disk.json"), []byte(marker))
+		must(t, os.Mkdir(filepath.Join(folder, "data", atrest.KeyFile), 0o700)) // Every read of it fails.
+		if _, err := (&healer{}).openDisk(folder); protocol.KindOf(err) != want {
+			t.Errorf("with the marker %q: %v", marker, err)
+		}
+	}
+}
+
 func TestParityOnAnEncryptedDisk(t *testing.T) {
 	tier.Need(t, tier.Full)
 	coded, b := newBed(t, 5), newBed(t, 1)
