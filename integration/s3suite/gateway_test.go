@@ -1,7 +1,10 @@
 package s3suite
 
 import (
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -78,7 +81,8 @@ func (o operator) serve(line, ready string) (stop func()) {
 }
 
 // startGateway starts a cluster with TLS, and a gateway that uses its keys. It returns the address of the gateway.
-func (o operator) startGateway() string {
+// With encrypted, the cluster requires encryption, and the gateway speaks HTTPS.
+func (o operator) startGateway(encrypted bool) string {
 	o.t.Helper()
 	free, err := cluster.FreeAddresses(5)
 	if err != nil {
@@ -86,22 +90,47 @@ func (o operator) startGateway() string {
 	}
 	client, raft, admin, block, gateway := free[0], free[1], free[2], free[3], free[4]
 	metaserver := fmt.Sprintf("metaserver --dir meta --client-listen %s --raft-listen %s --admin-listen %s", client, raft, admin)
+	disks, https := "", ""
+	if encrypted {
+		disks, https = " --disks-are-encrypted", " --https-cert "+o.writeCertificate()
+	}
 	// On loopback, a cluster begins without TLS.
 	stop := o.serve(metaserver+" --bootstrap --listen-first 0s --redundancy 1 --quorum 1 --insecure", "leads")
 	o.run("cluster make-authority --endpoints " + client)
 	stop()
-	o.serve(metaserver, "leads")
+	o.serve(metaserver+disks, "leads")
 	o.run("login " + admin + " --dir meta")
-	o.serve(fmt.Sprintf("blockserver --data block --listen %s --join %s --token %s", block, admin, o.run("token create --role block")), "")
+	o.serve(fmt.Sprintf("blockserver --data block --listen %s --join %s --token %s", block, admin, o.run("token create --role block"))+disks, "")
 	up := regexp.MustCompile(regexp.QuoteMeta(block) + ` .* up +yes `)
 	wait.Until(o.t, "a blockserver that answers", func() bool {
 		out, _ := o.command(o.binary, "status").Output()
 		return up.Match(out)
 	})
+	if encrypted {
+		o.run("cluster set --encryption required")
+	}
 	// A key takes the place of the login's role, so the gateway has no rights of an operator.
 	o.run("key create --allow gateway --save gateway.key")
-	o.serve("s3 --endpoints "+client+" --use-key gateway.key --allow-public --region "+region+" --listen "+gateway, "S3 clients can use")
+	o.serve("s3 --endpoints "+client+" --use-key gateway.key --allow-public --region "+region+" --listen "+gateway+https, "S3 clients can use")
 	return gateway
+}
+
+const certificateFile = "https.pem"
+
+// writeCertificate returns a file with the certificate for loopback that package httptest has, and its key.
+func (o operator) writeCertificate() string {
+	o.t.Helper()
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(server.TLS.Certificates[0].PrivateKey)
+	if err == nil {
+		text := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+		err = os.WriteFile(filepath.Join(o.dir, certificateFile), text, 0o600)
+	}
+	if err != nil {
+		o.t.Fatal(err)
+	}
+	return certificateFile
 }
 
 // createKey makes a key of the owner name, which may do everything in that owner's buckets.

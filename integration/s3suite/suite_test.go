@@ -2,7 +2,6 @@ package s3suite
 
 import (
 	"encoding/xml"
-	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -33,7 +32,10 @@ const (
 var leftOut = strings.Fields(`auth_aws2 fails_on_aws fails_on_rgw fails_on_s3 appendobject bucket_logging bucket_logging_cleanup
 	cloud_transition cloud_restore target_by_bucket lifecycle_expiration lifecycle_transition s3website s3website_routing_rules
 	s3website_redirect_location sns s3select test_of_sts webidentity_test iam_account iam_cross_account iam_role iam_tenant iam_user
-	encryption bucket_encryption sse_s3 storage_class`)
+	storage_class`)
+
+// ofEncryption selects the tests that need HTTPS, or a cluster that requires encryption.
+const ofEncryption = "(encryption or bucket_encryption or sse_s3)"
 
 func TestSuite(t *testing.T) {
 	if *suite == "" {
@@ -44,9 +46,18 @@ func TestSuite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := operator{t, binary, t.TempDir()}
 	if *python == "" {
 		*python = t.TempDir()
+	}
+	t.Run("plain", func(t *testing.T) { runSuite(operator{t, binary, t.TempDir()}, false) })
+	t.Run("encryption", func(t *testing.T) { runSuite(operator{t, binary, t.TempDir()}, true) })
+}
+
+// runSuite runs either the tests about encryption or all others, on a cluster of their own.
+func runSuite(o operator, encrypted bool) {
+	t, marks := o.t, ofEncryption
+	if !encrypted {
+		marks = "not " + marks
 	}
 	prepare := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", `git -C "$1" archive HEAD | tar x
 		[ -e "$2/ready" ] || { python3 -m venv "$2"; "$2/bin/pip" install -q -r requirements.txt pytest-timeout; touch "$2/ready"; }`, "bash", *suite, *python)
@@ -54,23 +65,25 @@ func TestSuite(t *testing.T) {
 	if out, err := prepare.CombinedOutput(); err != nil {
 		t.Fatalf("could not prepare the suite: %v: %s", err, out)
 	}
-	writeConfig(o, o.startGateway())
+	writeConfig(o, o.startGateway(encrypted), encrypted)
 	pytest := o.command(filepath.Join(*python, "bin", "pytest"), "-q", "--tb=line", "--show-capture=no", "--timeout=60", "--junitxml=results.xml",
-		"-m", "not "+strings.Join(leftOut, " and not "), "-k", *only, "s3tests/functional/test_s3.py", "s3tests/functional/test_headers.py")
-	pytest.Env, pytest.Stdout, pytest.Stderr = append(pytest.Env, "S3TEST_CONF=config"), os.Stderr, os.Stderr
-	err = pytest.Run()
-	// Status 1 says that some tests have failed.
-	if exit := (*exec.ExitError)(nil); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != 1) {
+		"-m", marks+" and not "+strings.Join(leftOut, " and not "), "-k", *only, "s3tests/functional/test_s3.py", "s3tests/functional/test_headers.py")
+	pytest.Env, pytest.Stdout, pytest.Stderr = append(pytest.Env, "S3TEST_CONF=config", "REQUESTS_CA_BUNDLE="+certificateFile), os.Stderr, os.Stderr
+	// Status 1 says that some tests have failed, and 5 that none was chosen.
+	switch err := pytest.Run(); {
+	case pytest.ProcessState.ExitCode() == 5 && *only != "":
+		t.Skip("-only chooses none of these tests")
+	case err != nil && pytest.ProcessState.ExitCode() != 1:
 		t.Fatal("the suite did not run: ", err)
 	}
 	compare(t, readResults(t, filepath.Join(o.dir, "results.xml")))
 }
 
 // writeConfig gives each user of the suite a key with an owner of its own.
-func writeConfig(o operator, gateway string) {
+func writeConfig(o operator, gateway string, secure bool) {
 	o.t.Helper()
 	host, port, _ := net.SplitHostPort(gateway)
-	config := fmt.Sprintf("[DEFAULT]\nhost=%s\nport=%s\nis_secure=False\n[fixtures]\nbucket prefix=suite-{random}-\n", host, port)
+	config := fmt.Sprintf("[DEFAULT]\nhost=%s\nport=%s\nis_secure=%t\n[fixtures]\nbucket prefix=suite-{random}-\n", host, port, secure)
 	for _, section := range []string{"s3 main", "s3 alt", "s3 tenant", "iam", "iam root", "iam alt root"} {
 		user := strings.ReplaceAll(section, " ", "-")
 		id, secret := o.createKey(user)
@@ -194,7 +207,7 @@ func TestList(t *testing.T) {
 			passed++
 		}
 	}
-	if passed < 454 {
+	if passed < 513 {
 		t.Errorf("the list has only %d tests that pass", passed)
 	}
 }
