@@ -34,7 +34,7 @@ func keyHeadersAfter(prefix string) keyHeaders {
 func (k keyHeaders) names() []string { return []string{k.algorithm, k.key, k.md5} }
 
 func (k keyHeaders) areIn(h http.Header) bool {
-	return first(h, k.algorithm) != "" || first(h, k.key) != "" || first(h, k.md5) != ""
+	return listIn(h, k.algorithm) != "" || listIn(h, k.key) != "" || listIn(h, k.md5) != ""
 }
 
 var (

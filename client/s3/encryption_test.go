@@ -196,6 +196,19 @@ func testKeyRefusals(t *testing.T, w *world) {
 		w.refusesWith("InvalidArgument", "PUT", "/refused/plain", "other", header...)
 	}
 	w.has(w.refusesWith("NotImplemented", "PUT", "/refused/plain", "other", sseHeader, "aws:kms"), "SSE-S3")
+
+	// An empty header before the real one must not make the put a plain one.
+	r := w.request("PUT", "/refused/plain", "other", customerHeader+"Key", ","+base64Of([]byte(redKey)))
+	sign(r, w.key, time.Now(), "")
+	r.Header[customerHeader+"Key"] = []string{"", base64Of([]byte(redKey))}
+	response, err := w.server.Client().Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != 400 {
+		t.Errorf("a key behind an empty header gets the status %d", response.StatusCode)
+	}
 	w.mustRead("", "/refused/plain", "content")
 }
 
