@@ -159,6 +159,8 @@ func testKeySecrets(t *testing.T, w *world) {
 	look("secrets")
 	seen += w.must(400, "GET", "/secrets/a", "", blueKey.and()...).body
 	seen += w.must(400, "PUT", "/secrets/a", "", redKey.and(customerHeader+"Algorithm", base64Of([]byte(redKey)))...).body
+	w.refusesWith("BadDigest", "PUT", "/secrets/a", content, redKey.and("X-Amz-Checksum-Sha256", base64Of(make([]byte, sha256.Size)))...)
+	w.responses(w.postForm("secrets", fmt.Sprintf(`, ["eq", %q, %q]`, customerHeader+"Key", base64Of([]byte(redKey))), redKey.and()...), 400, "InvalidPolicyDocument")
 	w.server.Close()
 	for _, secret := range []string{
 		"planted", string(redKey), base64Of([]byte(redKey)), base64Of([]byte(blueKey)), redKey.md5(), hex.EncodeToString(etag[:]), base64Of(sum[:]), protocol.HashOf([]byte(content)).String(),

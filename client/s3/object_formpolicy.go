@@ -63,13 +63,13 @@ func checkFormPolicy(text string, fields map[string]string, now time.Time) (*for
 			name, isText := list[1].(string)
 			value, areTexts := list[2].(string)
 			if !isText || !areTexts || kind != "eq" && kind != "starts-with" || !strings.HasPrefix(name, "$") {
-				return nil, invalid("there is no condition " + string(condition))
+				return nil, invalid(describeUnknown(condition))
 			}
 			if err := p.check(kind, name[1:], value, fields); err != nil {
 				return nil, err
 			}
 		default:
-			return nil, invalid("there is no condition " + string(condition))
+			return nil, invalid(describeUnknown(condition))
 		}
 	}
 	for name := range fields {
@@ -78,6 +78,14 @@ func checkFormPolicy(text string, fields map[string]string, now time.Time) (*for
 		}
 	}
 	return p, nil
+}
+
+// describeUnknown does not repeat a condition that may have a key of SSE-C, because refusals are logged.
+func describeUnknown(condition json.RawMessage) string {
+	if name := strings.ToLower(customerHeaders.key); strings.Contains(strings.ToLower(string(condition)), name) {
+		return "its condition for " + name + " is invalid"
+	}
+	return "there is no condition " + string(condition)
 }
 
 func (p *formPolicy) check(kind, name, want string, fields map[string]string) error {
