@@ -41,6 +41,7 @@ func TestBlockCat(t *testing.T) {
 		{[]string{"--dir", at("plain")}, ""},
 		{[]string{"--dir", at("encrypted"), "--root-key-file", at("root")}, ""},
 		{[]string{"--dir", at("encrypted"), "--recovery-key-file", at("recovery")}, ""},
+		{[]string{"--dir", at("encrypted"), "--recovery-key-file", recovery.Text()}, "in place of its file"},
 		{[]string{"--dir", at("encrypted")}, "no root key was given"},
 		{[]string{"--dir", at("encrypted"), "--root-key-file", at("other")}, "the given root key is"},
 		{[]string{"--dir", dir}, "is no folder of"},

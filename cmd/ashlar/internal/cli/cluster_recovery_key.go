@@ -65,6 +65,9 @@ func readRecoveryKey(ctx context.Context, a *app.App, file string) (string, erro
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
+			if _, notKey := sealed.ParseKey(file); notKey == nil {
+				return "", protocol.Errorf(protocol.InvalidArgument, "--recovery-key-file got a recovery key in place of its file; name a file, or - to type the key")
+			}
 			return "", protocol.Errorf(protocol.InvalidArgument, "--recovery-key-file: %w", err)
 		}
 		defer f.Close()
