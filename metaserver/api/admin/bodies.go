@@ -54,7 +54,7 @@ type Hello struct {
 	// FeatureLevel is that of the member's state. It is 0 in older builds.
 	FeatureLevel uint32 `json:"feature_level,omitempty"`
 	// Encrypted says that backup files have to be encrypted (state.IsEncrypted). RecoveryPublicKey is the public half of
-	// the recovery key, in hex; empty if the cluster has none.
+	// the recovery key, in hex; empty if the cluster has none. With FeatureLevel 0, Encrypted means that the member cannot tell.
 	Encrypted         bool   `json:"encrypted,omitempty"`
 	RecoveryPublicKey string `json:"recovery_public_key,omitempty"`
 }

@@ -23,6 +23,7 @@ func (s *server) hello(ctx context.Context, _ struct{}) (Hello, error) {
 	if h.LeaderAdmin = s.cfg.Address; leader != s.cfg.Self {
 		h.LeaderAdmin = s.adminAddress(ctx, leader)
 	}
+	h.Encrypted = true // A state that cannot be read must not lead to a plain backup file.
 	if row, err := s.clusterRow(ctx); err == nil {
 		h.Generation, h.FeatureLevel = row.GetGeneration(), row.GetSettings().GetFeatureLevel()
 		if err := s.addEncryption(ctx, &h); err != nil {

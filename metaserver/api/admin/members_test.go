@@ -67,3 +67,23 @@ func TestAnnounceGoesByWhatIsCommitted(t *testing.T) {
 		}
 	}
 }
+
+// unreadable is a replica whose state cannot be read.
+type unreadable struct{ Replica }
+
+func (unreadable) View(context.Context, pb.Level, protocol.Version) (state.View, error) {
+	return nil, protocol.Errorf(protocol.Unavailable, "the state is being replaced")
+}
+
+func (unreadable) ConfigurationIndex() uint64 { return 1 }
+
+func TestHelloWithoutStateAllowsNoPlainBackup(t *testing.T) {
+	s := &server{cfg: Config{
+		Replica: unreadable{}, Self: "a", HasAuthority: func() bool { return true },
+		Group:   func() api.Group { return api.Group{Leader: "a"} },
+		Cluster: func() protocol.ID { return protocol.ID{1} },
+	}}
+	if h, err := s.hello(t.Context(), struct{}{}); err != nil || !h.Encrypted || h.FeatureLevel != 0 {
+		t.Errorf("%+v, %v", h, err)
+	}
+}

@@ -22,6 +22,8 @@ func keyOfBackup(leader admin.Hello, plain bool) ([]byte, error) {
 	switch {
 	case plain || !leader.Encrypted:
 		return nil, nil
+	case leader.FeatureLevel == 0:
+		return nil, protocol.Errorf(protocol.Unavailable, "the leader cannot tell at present whether the cluster is encrypted; run the command again")
 	case leader.RecoveryPublicKey == "":
 		return nil, protocol.Errorf(protocol.PreconditionFailed, "the cluster is encrypted, but has no recovery key to encrypt the file for; run `ashlar cluster recovery-key` first, or add --plain")
 	}
