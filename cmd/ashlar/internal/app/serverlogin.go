@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/mount"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -57,29 +58,51 @@ func (a *App) isOwnFolder(dir string) bool {
 
 func serverLoginName(port int) string { return fmt.Sprintf("%s%d.pem", serverLoginPrefix, port) }
 
-// SaveServerLogin stores the login of the server with this base port.
-func (a *App) SaveServerLogin(port int, text []byte) error {
+// SaveServerLogin stores the login of the server with this base port, and returns its file. The login is plain, and may do
+// everything. So it avoids the file systems of the encrypted folders, and isExposed says that it could not.
+func (a *App) SaveServerLogin(port int, text []byte, encrypted []string) (path string, isExposed bool, err error) {
+	folders := a.serverLoginFolders()
+	if last := folders[len(folders)-1]; sharesFileSystem(folders[0], encrypted) && !sharesFileSystem(last, encrypted) {
+		folders = slices.Insert(folders[:len(folders)-1], 0, last) // not /tmp, which a service may not share with commands
+	}
 	var failed []error
-	for _, dir := range a.serverLoginFolders() {
+	for _, dir := range folders {
 		err := os.MkdirAll(dir, 0o700)
 		if err == nil && !a.isOwnFolder(dir) {
 			err = fmt.Errorf("%s is not a folder that only this user can access; remove it, or make it yours with mode 700", dir)
 		}
-		if err == nil {
-			err = join.WriteSecret(filepath.Join(dir, serverLoginName(port)), text)
+		if path = filepath.Join(dir, serverLoginName(port)); err == nil {
+			err = join.WriteSecret(path, text)
 		}
 		if err == nil {
-			return nil
+			if len(encrypted) > 0 {
+				a.removeServerLogins(port, path) // commands would prefer an earlier one
+			}
+			return path, sharesFileSystem(dir, encrypted), nil
 		}
 		failed = append(failed, err)
 	}
-	return protocol.Errorf(protocol.Disk, "%w", errors.Join(failed...))
+	return "", false, protocol.Errorf(protocol.Disk, "%w", errors.Join(failed...))
+}
+
+// sharesFileSystem reports whether dir is on the file system of one of the others, or would be if it were made.
+func sharesFileSystem(dir string, others []string) bool {
+	own, err := mount.Device(dir)
+	if parent := filepath.Dir(dir); err != nil {
+		return parent != dir && sharesFileSystem(parent, others)
+	}
+	return slices.ContainsFunc(others, func(other string) bool {
+		device, err := mount.Device(other)
+		return err == nil && device == own
+	})
 }
 
 // RemoveServerLogin deletes the login of the server with this base port.
-func (a *App) RemoveServerLogin(port int) {
+func (a *App) RemoveServerLogin(port int) { a.removeServerLogins(port, "") }
+
+func (a *App) removeServerLogins(port int, except string) {
 	for _, path := range a.serverLogins() {
-		if filepath.Base(path) == serverLoginName(port) {
+		if filepath.Base(path) == serverLoginName(port) && path != except {
 			_ = os.Remove(path) // what is left is replaced at the next start
 		}
 	}

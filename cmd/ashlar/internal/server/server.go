@@ -58,7 +58,7 @@ type Config struct {
 
 // Logins stores the login with which the commands of this user reach the server.
 type Logins interface {
-	SaveServerLogin(basePort int, login []byte) error
+	SaveServerLogin(basePort int, login []byte, encrypted []string) (path string, isExposed bool, err error)
 	RemoveServerLogin(basePort int)
 }
 
@@ -200,14 +200,26 @@ func (s *runningServer) announce(ctx context.Context) error {
 
 // shareLogin lets the commands of this user work without a login.
 func (s *runningServer) shareLogin(text []byte) {
-	if err := s.cfg.Logins.SaveServerLogin(s.cfg.Machine.BasePort, text); err != nil {
-		if s.cfg.Machine.Keys.Root != nil { // commands cannot read the login on an encrypted disk
-			s.logger.Warn("`ashlar` commands on this machine need a login; make the home folder of this user writable, or use `ashlar login --dir`", "error", err)
-			return
-		}
+	var encrypted []string
+	if s.cfg.Machine.Keys.Root != nil {
+		encrypted = s.diskPaths()
+	}
+	switch path, isExposed, err := s.cfg.Logins.SaveServerLogin(s.cfg.Machine.BasePort, text, encrypted); {
+	case isExposed:
+		s.logger.Warn("the login for commands is not encrypted, and is on a data disk: whoever gets that disk can use the cluster; move the home folder of this user to another disk", "file", path)
+	case err != nil && encrypted != nil: // commands cannot read the login on an encrypted disk
+		s.logger.Warn("`ashlar` commands on this machine need a login; make the home folder of this user writable, or use `ashlar login --dir`", "error", err)
+	case err != nil:
 		login := filepath.Join(s.cfg.Machine.Disks[0].Path, "login.pem")
 		s.logger.Warn("`ashlar` commands on this machine need --endpoints, and this file in --tls-cert, --tls-key and --tls-ca", "file", login, "error", err)
 	}
+}
+
+func (s *runningServer) diskPaths() (paths []string) {
+	for _, d := range s.cfg.Machine.Disks {
+		paths = append(paths, d.Path)
+	}
+	return paths
 }
 
 // withdrawLogin deletes the login of a store that cannot run without this process. Otherwise
