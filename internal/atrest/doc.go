@@ -15,7 +15,7 @@
 //   - One key, one message: each record, file and stream has a fresh random salt, and so a key of its own. No nonce
 //     is stored or counted across restarts.
 //   - Purposes do not mix: the construction and the caller's purpose are part of each derived key.
-//   - No downgrade: a Key never accepts plain bytes, and a nil Key never passes a sealed file off as content.
+//   - No downgrade: only [Key.OpenPEM] accepts plain bytes, and a nil Key never passes a sealed file off as content.
 //   - Opening writes nothing: so a wrong key changes no file.
 //   - A folder key is never replaced: nothing here writes a new one over a key file.
 //   - Keys do not print: no error, log line or format verb shows one. Only [RootKey.Text] does.

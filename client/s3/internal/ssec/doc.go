@@ -17,6 +17,6 @@
 //     chunk's place, and whether it is the last. The mark fixes the size and the index, and the index the parts and their order.
 //
 // S3 clients complete an upload without their key. So the upload keeps the [Signer], which decrypts nothing. Whoever can
-// read it before the completion can choose among the parts that were sent, as whoever may complete the upload can.
+// read it, also later in a log or a backup, can make an object of any of the parts that were sent, or of none.
 // The name of an object is not authenticated, because a move needs no key.
 package ssec
