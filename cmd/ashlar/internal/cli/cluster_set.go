@@ -48,7 +48,7 @@ func clusterSetCommand(a *app.App) *cobra.Command {
 				} else if err != nil {
 					return err
 				}
-				if q.RequireEncryption && !ans.GetEncryptionRequired() { // an older leader ignores the field
+				if q.RequireEncryption && !resp.GetEncryptionRequired() { // an older leader ignores the field
 					return protocol.Errorf(protocol.Unsupported, "the leading metaserver is too old to require encryption; upgrade all metaservers")
 				}
 				return printRedundancy(a, resp)
@@ -78,7 +78,7 @@ func printRedundancy(a *app.App, resp *pb.ClusterSetAnswer) error {
 		return a.Screen.PrintJSON(map[string]any{
 			"redundancy": after.GetRedundancy(), "auto_redundancy": after.GetAutoRedundancy(),
 			"quorum": after.GetQuorum(), "auto_quorum": after.GetAutoQuorum(), "quorum_zones": after.GetQuorumZones(), "sweep": resp.GetSweep(),
-			"encryption_required": ans.GetEncryptionRequired(),
+			"encryption_required": resp.GetEncryptionRequired(),
 		})
 	}
 	quorum := numberOrAutoText(after.GetQuorum(), after.GetAutoQuorum())
@@ -86,7 +86,7 @@ func printRedundancy(a *app.App, resp *pb.ClusterSetAnswer) error {
 		quorum += fmt.Sprintf(", in at least %d zones", zones)
 	}
 	rows := [][]string{{"replication factor", numberOrAutoText(after.GetRedundancy(), after.GetAutoRedundancy())}, {"write quorum", quorum}}
-	if ans.GetEncryptionRequired() {
+	if resp.GetEncryptionRequired() {
 		rows = append(rows, []string{"encryption", "required"})
 	}
 	err := a.Screen.PrintTable(rows)
