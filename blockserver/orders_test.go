@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 
@@ -269,10 +270,9 @@ func TestOrdersBehindADeleteThatHangs(t *testing.T) {
 	begun, released := make(chan struct{}), make(chan struct{})
 	goOn := sync.OnceFunc(func() { close(released) })
 	t.Cleanup(goOn)
-	first := true
 	disk.SetHook(func(op crashfs.Op) *crashfs.Fault {
-		if first && op.Verb.Changes() {
-			first = false
+		// The node also writes in the background, so only this operation shows that the delete has begun.
+		if op.Verb == crashfs.VerbRemove && strings.HasSuffix(op.Name, h.String()) {
 			close(begun)
 			<-released
 		}
