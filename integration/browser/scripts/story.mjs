@@ -199,7 +199,7 @@ async function seeKilledNode({ tab }) {
   if (isFull) assert.ok(took <= noticeLimit, `the limit is ${noticeLimit} ms`);
   await inspect(tab);
   await tab.follow(tab.page.locator(`#node-${node}`));
-  await tab.see(`Node ${node} fell silent`);
+  await tab.see(`Node ${node} stopped responding`);
   await inspectPage(tab);
   await tab.follow(tab.link("Overview"));
   await tab.page.locator("#health").getByText(`blockserver ${node}`).first().waitFor();
