@@ -42,7 +42,15 @@ func BucketSettings(r Reader, q *pb.BucketGetRequest) (*pb.BucketGetAnswer, erro
 		}
 		info.Settings = append(info.Settings, &pb.BucketSetting{Kind: kind, Value: s.GetValue(), Version: s.GetVersion()})
 	}
-	return &pb.BucketGetAnswer{Bucket: info, Version: VersionToPB(PresentVersion(cluster)), CreatesRows: cluster.CreatesRows, EncryptionRequired: cluster.EncryptionRequired}, nil
+	resp := &pb.BucketGetAnswer{Bucket: info, Version: VersionToPB(PresentVersion(cluster)), CreatesRows: cluster.CreatesRows, EncryptionRequired: cluster.EncryptionRequired}
+	if slices.Contains(q.Settings, pb.SettingKind_SETTING_KIND_STANDBY) {
+		isCopy, err := load(r, keyCursor(q.Bucket, protocol.ReplicaCursor), &pb.ImportCursor{})
+		if err != nil {
+			return nil, err
+		}
+		resp.IsOriginal = !isCopy
+	}
+	return resp, nil
 }
 
 // ListBuckets returns one page of the buckets that exist, in any state. The limit is that of ListObjects.

@@ -1637,8 +1637,10 @@ type BucketGetAnswer struct {
 	CreatesRows bool `protobuf:"varint,3,opt,name=creates_rows,json=createsRows,proto3" json:"creates_rows,omitempty"`
 	// As in ClusterStatus.
 	EncryptionRequired bool `protobuf:"varint,330,opt,name=encryption_required,json=encryptionRequired,proto3" json:"encryption_required,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The bucket has never been a copy of another site's. It is set only if the request names SETTING_KIND_STANDBY.
+	IsOriginal    bool `protobuf:"varint,331,opt,name=is_original,json=isOriginal,proto3" json:"is_original,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BucketGetAnswer) Reset() {
@@ -1695,6 +1697,13 @@ func (x *BucketGetAnswer) GetCreatesRows() bool {
 func (x *BucketGetAnswer) GetEncryptionRequired() bool {
 	if x != nil {
 		return x.EncryptionRequired
+	}
+	return false
+}
+
+func (x *BucketGetAnswer) GetIsOriginal() bool {
+	if x != nil {
+		return x.IsOriginal
 	}
 	return false
 }
@@ -1850,12 +1859,14 @@ const file_wire_bucket_proto_rawDesc = "" +
 	"\x05level\x18\x02 \x01(\x0e2\x10.ashlar.v1.LevelR\x05level\x123\n" +
 	"\vmin_version\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\n" +
 	"minVersion\x122\n" +
-	"\bsettings\x18\x04 \x03(\x0e2\x16.ashlar.v1.SettingKindR\bsettings\"\xc3\x01\n" +
+	"\bsettings\x18\x04 \x03(\x0e2\x16.ashlar.v1.SettingKindR\bsettings\"\xe5\x01\n" +
 	"\x0fBucketGetAnswer\x12-\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x15.ashlar.v1.BucketInfoR\x06bucket\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12!\n" +
 	"\fcreates_rows\x18\x03 \x01(\bR\vcreatesRows\x120\n" +
-	"\x13encryption_required\x18\xca\x02 \x01(\bR\x12encryptionRequired*R\n" +
+	"\x13encryption_required\x18\xca\x02 \x01(\bR\x12encryptionRequired\x12 \n" +
+	"\vis_original\x18\xcb\x02 \x01(\bR\n" +
+	"isOriginal*R\n" +
 	"\n" +
 	"Versioning\x12\x12\n" +
 	"\x0eVERSIONING_OFF\x10\x00\x12\x16\n" +

@@ -1367,6 +1367,18 @@ func (m *BucketGetAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.IsOriginal {
+		i--
+		if m.IsOriginal {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x14
+		i--
+		dAtA[i] = 0xd8
+	}
 	if m.EncryptionRequired {
 		i--
 		if m.EncryptionRequired {
@@ -1919,6 +1931,9 @@ func (m *BucketGetAnswer) SizeVT() (n int) {
 		n += 2
 	}
 	if m.EncryptionRequired {
+		n += 3
+	}
+	if m.IsOriginal {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -5453,6 +5468,26 @@ func (m *BucketGetAnswer) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.EncryptionRequired = bool(v != 0)
+		case 331:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field IsOriginal", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.IsOriginal = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

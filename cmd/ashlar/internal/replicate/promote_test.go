@@ -41,6 +41,7 @@ func TestNothingIsLeftOutInSilence(t *testing.T) {
 	s.with("deleted after failover", plain, testRejoinNamesDeletedBucket)
 	s.with("name reused", client.BucketChange{Owner: new("finance")}, testNameReusedAfterFailover)
 	s.with("name in the trash", plain, testNameHeldByTrash)
+	s.with("name reused with a key", plain, testNameReusedWithKey)
 	s.with("dormant name reused", client.BucketChange{Owner: new("finance")}, testNameReusedAtSource)
 	s.with("never carried", plain, testFailBackFromEarlierRelease)
 	s.with("tenants", client.BucketChange{Owner: new("finance")}, testOtherOwners)
@@ -355,6 +356,22 @@ func testNameHeldByTrash(s *sites) {
 	if r := s.try(Config{}); !strings.Contains(r.Error, "exclude it, or run `ashlar trash empty") {
 		s.Errorf("%+v", r)
 	}
+}
+
+// testNameReusedWithKey fails back with the key of the manual, which may not list cursors.
+func testNameReusedWithKey(s *sites) {
+	first, second := s.target, s.source
+	s.check(first.CreateBucket(s.Context(), s.bucket, client.BucketChange{Owner: new("web"), FeedKeep: new(time.Hour)}))
+	s.put(first, "a", "former")
+	s.set(first, s.openPrefix(""))
+	s.replicate(Config{Source: first, Target: second})
+	_, promoted := s.promote(second)
+	s.reuseName(second)
+	s.try(Config{Source: s.withKey(&pb.KeyCreateRequest{Grants: grants(access.Replicate)}), Rejoin: promoted.Complete})
+	if done, _ := s.promote(first); len(done.Kept) > 0 || carry.Policy.Has(s.settings(first)) {
+		s.Errorf("the former bucket's policy holds for the new one: %+v", done)
+	}
+	s.expect(first, "b", "of web")
 }
 
 func testNameReusedAtSource(s *sites) {

@@ -7,6 +7,7 @@ import (
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/carry"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // checkSuccessor comes before a bucket begins to follow another one than before. It refuses that of another owner: each
@@ -22,11 +23,11 @@ func (b *bucket) checkSuccessor(ctx context.Context) error {
 	}
 	isNew := false
 	if source.standby == nil {
-		c, err := readCursors(ctx, b.Source, b.name)
-		if err != nil && protocol.KindOf(err) != protocol.Unauthorized {
+		isKnown := false
+		if isNew, isKnown, err = isOriginal(ctx, b.Source, b.name); err != nil {
 			return atSource(err)
 		}
-		if isNew = err == nil && c.head == nil; err == nil && !isNew && !carry.BucketOwner.Has(source.Bucket) {
+		if isKnown && !isNew && !carry.BucketOwner.Has(source.Bucket) {
 			return nil // The source is a copy from before level 4, which never got the owner.
 		}
 	}
@@ -42,4 +43,24 @@ func (b *bucket) checkSuccessor(ctx context.Context) error {
 	}
 	b.succeeds = isNew && b.rejoins() && !isDormant
 	return nil
+}
+
+// isOriginal reports whether a bucket has never been a copy. Metaservers before feature level 4 tell that only operators,
+// by its cursors.
+func isOriginal(ctx context.Context, c *client.Client, bucket string) (original, known bool, err error) {
+	var resp pb.BucketGetAnswer
+	err = c.Ask(ctx, protocol.PathBucketGet, &pb.BucketGetRequest{Bucket: bucket, Settings: []pb.SettingKind{kindStandby}}, &resp)
+	if err == nil {
+		if resp.GetIsOriginal() {
+			return true, true, nil
+		}
+		var found *cursors
+		if found, err = readCursors(ctx, c, bucket); err == nil {
+			return found.head == nil, true, nil
+		}
+	}
+	if protocol.KindOf(err) == protocol.Unauthorized {
+		err = nil
+	}
+	return false, false, err
 }
