@@ -33,7 +33,7 @@ func checkAdmissionEnds(t *testing.T, ctx context.Context, higher *pb.OrdersRequ
 	b := newBed(t)
 	lower := b.putAndOrderDeletes(2)
 	first, second := &pb.OrdersRequest{Generation: 1, Term: 5, Orders: lower.Orders[:1]}, &pb.OrdersRequest{Generation: 1, Term: 5, Orders: lower.Orders[1:]}
-	begun, goOn := b.pauseNextChange()
+	begun, goOn := b.pauseNextDelete()
 	responded := make(chan error, 1)
 	go func() {
 		_, err := b.w.CarryOut(context.Background(), first)
@@ -70,7 +70,7 @@ func checkAdmissionEnds(t *testing.T, ctx context.Context, higher *pb.OrdersRequ
 func TestAdmissionHoldsASlot(t *testing.T) {
 	b := newBed(t)
 	q := b.putAndOrderDeletes(4)
-	begun, goOn := b.pauseNextChange()
+	begun, goOn := b.pauseNextDelete()
 	responded := make(chan error, 4)
 	for _, o := range q.Orders {
 		go func() {

@@ -3,7 +3,9 @@ package orders_test
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -70,16 +72,15 @@ func (b *bed) putAndOrderDeletes(n int) *pb.OrdersRequest {
 	return q
 }
 
-// pauseNextChange makes the next operation that changes the disk wait until goOn is called.
+// pauseNextDelete makes the next removal of a block file wait until goOn is called.
 // begun is closed when it has started to wait.
-func (b *bed) pauseNextChange() (begun <-chan struct{}, goOn func()) {
+func (b *bed) pauseNextDelete() (begun <-chan struct{}, goOn func()) {
 	standing, released := make(chan struct{}), make(chan struct{})
 	goOn = sync.OnceFunc(func() { close(released) })
 	b.t.Cleanup(goOn)
-	first := true
+	var paused atomic.Bool
 	b.disk.SetHook(func(op crashfs.Op) *crashfs.Fault {
-		if first && op.Verb.Changes() {
-			first = false
+		if op.Verb == crashfs.VerbRemove && strings.HasPrefix(op.Name, "data/") && !paused.Swap(true) {
 			close(standing)
 			<-released
 		}

@@ -27,7 +27,7 @@ func checkBatchEnds(t *testing.T, generation uint32, term uint64) {
 	b := newBed(t)
 	w, s := b.w, b.store
 	q := b.putAndOrderDeletes(orders.MaxBatch)
-	begun, goOn := b.pauseNextChange()
+	begun, goOn := b.pauseNextDelete()
 	responded := make(chan *pb.OrdersAnswer, 1)
 	go func() {
 		a, err := w.CarryOut(ctx, q)

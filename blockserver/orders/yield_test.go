@@ -40,7 +40,7 @@ func TestCopiesYieldAndDeletesDoNot(t *testing.T) {
 func TestSlowDeletesStarveNoCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, w, q := newYieldingBed(t, true, 1)
-		_, goOn := b.pauseNextChange()
+		_, goOn := b.pauseNextDelete()
 		time.AfterFunc(time.Minute, goOn)
 		if copies, deletes := countDone(t, w, q); copies == 0 || deletes != 1 {
 			t.Errorf("%d copies and %d deletes", copies, deletes)

@@ -45,7 +45,9 @@ func locate(parts []Part, offset int64) (at place) {
 	return at
 }
 
-func (p Part) storedSizeOf(chunk int64) int64 { return min(chunkSize, p.Size-chunk*chunkSize) + tagSize }
+func (p Part) storedSizeOf(chunk int64) int64 {
+	return min(chunkSize, p.Size-chunk*chunkSize) + tagSize
+}
 
 func (d *Decrypter) nextLength() int { return int(d.parts[0].storedSizeOf(d.chunk)) }
 
@@ -106,7 +108,9 @@ func (w plainWriter) Write(p []byte) (n int, err error) {
 }
 
 // Reader returns the range.
-func (d *Decrypter) Reader(stored io.Reader) io.Reader { return &plainReader{Decrypter: d, from: stored} }
+func (d *Decrypter) Reader(stored io.Reader) io.Reader {
+	return &plainReader{Decrypter: d, from: stored}
+}
 
 type plainReader struct {
 	*Decrypter
