@@ -12,7 +12,10 @@ import (
 
 // confirming are flags that accept a loss, switch off a protection or cannot be undone. So do all flags that
 // begin with accept-, force-, ignore- or bypass-.
-var confirming = []string{"yes", "force", "format", "replace", "version-id", "all-versions", "all", "lock", "delete", "overwrite", "forget", "start-over", "rejoin", "at", "snapshots", "encryption"}
+var confirming = []string{
+	"yes", "force", "format", "replace", "version-id", "all-versions", "all", "lock", "delete", "overwrite", "forget", "start-over", "rejoin", "at", "snapshots",
+	"encryption", "plain", "allow-unencrypted",
+}
 
 // IsConfirmation reports whether f accepts a loss or switches off a protection. Such a
 // flag works only on the command line, because a variable is set once and would then

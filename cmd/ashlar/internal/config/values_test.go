@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 type values struct {
@@ -81,6 +82,14 @@ func TestConfirmingFlagsAreIgnoredElsewhere(t *testing.T) {
 	}
 	if err := v.sub.ParseFlags([]string{"--accept-loss"}); err != nil || !v.loss {
 		t.Errorf("on the command line: %v, accepted %v", err, v.loss)
+	}
+}
+
+func TestPlainCopiesNeedTheCommandLine(t *testing.T) {
+	for name, want := range map[string]bool{"plain": true, "allow-unencrypted": true, "disks-are-encrypted": false} {
+		if IsConfirmation(&pflag.Flag{Name: name}) != want {
+			t.Errorf("--%s is a confirmation: %t", name, !want)
+		}
 	}
 }
 
