@@ -16,11 +16,14 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -101,7 +104,7 @@ func TestCustomerKeys(t *testing.T) {
 	newWorld(t).overTLS().run(map[string]func(*testing.T, *world){
 		"RoundTrip": testKeyRoundTrip, "Secrets": testKeySecrets, "Refusals": testKeyRefusals, "Proxy": testKeyBehindProxy, "Multipart": testKeyMultipart,
 		"Checksums": testKeyPartChecksums, "Copies": testKeyCopies, "PartCopies": testKeyPartCopies, "Paths": testKeyPaths, "OtherReaders": testKeyOtherReaders,
-		"Damage": testKeyDamage, "FormsAndURLs": testKeyFormsAndURLs,
+		"Rotation": testKeyRotationMeetsACopy, "Damage": testKeyDamage, "FormsAndURLs": testKeyFormsAndURLs,
 	})
 }
 
@@ -165,8 +168,8 @@ func testKeySecrets(t *testing.T, w *world) {
 	for _, secret := range []string{
 		"planted", string(redKey), base64Of([]byte(redKey)), base64Of([]byte(blueKey)), redKey.md5(), hex.EncodeToString(etag[:]), base64Of(sum[:]), protocol.HashOf([]byte(content)).String(),
 	} {
-		if strings.Contains(seen+log.String(), secret) {
-			t.Errorf("%q is kept", secret)
+		if before, _, found := strings.Cut(seen+log.String(), secret); found {
+			t.Errorf("%q is kept, after %q", secret, before[max(0, len(before)-300):])
 		}
 	}
 	a, storedA := w.storedAs("secrets", "a")
@@ -326,6 +329,34 @@ func testKeyCopies(t *testing.T, w *world) {
 	w.must(200, "PUT", "/rekeyed/long", "", blueKey.and(redKey.from("rekeyed/long")...)...)
 	w.mustRead(blueKey, "/rekeyed/long", long)
 	w.must(400, "GET", "/rekeyed/long", "", redKey.and()...)
+}
+
+// testKeyRotationMeetsACopy: `bucket renew` copies an object to its own name too. A client that is told of success may
+// destroy its old key.
+func testKeyRotationMeetsACopy(t *testing.T, w *world) {
+	const path = "/raced/a"
+	content := text(1 << 20)
+	w.must(200, "PUT", "/raced", "")
+	wait.Until(t, "a rotation loses the race", func() bool {
+		w.must(200, "PUT", path, content, redKey.and()...)
+		var renewing sync.WaitGroup
+		var rotated atomic.Bool
+		renewing.Go(func() {
+			for !rotated.Load() {
+				_, _ = w.c.Copy(t.Context(), client.Source{Bucket: "raced", Name: "a"}, "raced", "a") // It may lose too.
+			}
+		})
+		got := w.do("PUT", path, "", blueKey.and(redKey.from(path)...)...)
+		rotated.Store(true)
+		renewing.Wait()
+		if got.status == 200 {
+			w.mustRead(blueKey, path, content)
+			return false
+		}
+		w.responses(got, 409, "ConditionalRequestConflict")
+		w.mustRead(redKey, path, content)
+		return strings.Contains(got.body, "old key")
+	})
 }
 
 func testKeyPartCopies(_ *testing.T, w *world) {

@@ -102,3 +102,11 @@ func digestContent(content io.Reader, a *algorithm, metadata map[string]string) 
 		return metadata, nil
 	}
 }
+
+// hideChecksum keeps the checksum of encrypted content out of an error, because errors reach several logs.
+func (q *request) hideChecksum(err error) error {
+	if err != nil && q.encryption.key != nil && asS3(err).Code == "BadDigest" {
+		return refuse("BadDigest", "the content does not have the checksum that the client has sent")
+	}
+	return err
+}

@@ -221,7 +221,7 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, refusal error) {
 	ids := []string{q.id}
 	w.Header()[requestIDHeader], w.Header()[hostIDHeader] = ids, ids
 	begin := g.cfg.Now()
-	err := q.admitAndRun(refusal)
+	err := q.hideChecksum(q.admitAndRun(refusal))
 	abort := (errors.Is(err, errPanic) || q.streams && err != nil) && response.written
 	q.limitUnreadBody(r)
 	if err != nil {

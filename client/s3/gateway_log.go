@@ -31,9 +31,6 @@ func (q *request) logFailure(e *sigv4.Error, err error) {
 	case status == http.StatusNotModified, status == http.StatusNotFound && q.http.Method == http.MethodHead:
 		return // these are the responses that the client has asked for
 	}
-	if e.Code == "BadDigest" && q.encryption.key != nil {
-		err = refuse(e.Code, "the content does not have the client's checksum") // e has the checksum of the plain content.
-	}
 	g := q.gateway
 	if g.repeats.Log(g.cfg.Logger, incident{q.operation.name, e.Code}, level, message,
 		"request", q.id, "operation", q.operation.name, "path", clip(q.http.URL.Path), "code", e.Code, "servers", strings.Join(q.trace.Servers(), ","), "err", err) {

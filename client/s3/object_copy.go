@@ -219,6 +219,9 @@ func (q *request) copyBytes() (o client.Object, err error) {
 		q.copyPartTable(from, o)
 	}
 	if onItself && statebucket.IsGone(err) {
+		if q.encryption.hasKey() { // The other change may be a copy too, which has kept the old key.
+			return o, refuse("ConditionalRequestConflict", "the object was written at the same time, and may still have its old key; try again")
+		}
 		// The last writer wins: the copy counts as made just before the change that has replaced it.
 		return from, nil
 	}
