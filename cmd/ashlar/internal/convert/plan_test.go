@@ -87,3 +87,11 @@ func TestForgottenLayoutsFreeNoDisk(t *testing.T) {
 		t.Errorf("the step is %q", got)
 	}
 }
+
+// TestOnlyMetaserversThatHaveLeftAreErased: the run has asked to remove two, and has got no response.
+func TestOnlyMetaserversThatHaveLeftAreErased(t *testing.T) {
+	r := run{view: viewOf(":voter :voter+"), members: map[string]string{"m1": "refused:1", "m3": "gone:1"}}
+	if got := r.listLeftovers(); len(got) != 1 || got[0].Address != "gone:1" {
+		t.Errorf("to erase: %+v", got)
+	}
+}

@@ -3,6 +3,7 @@ package convert
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -45,7 +46,7 @@ type Leftover struct {
 // Run converts the cluster as far as it has encrypted folders, and returns what is to be erased, also with an error. The
 // error is nil only if the cluster requires encryption. It is PreconditionFailed if the operator has to do something.
 func Run(ctx context.Context, cfg Config) ([]Leftover, error) {
-	r := &run{Config: cfg, admin: admin.New(cfg.Client), folders: map[uint32][]string{}}
+	r := &run{Config: cfg, admin: admin.New(cfg.Client), folders: map[uint32][]string{}, members: map[string]string{}}
 	for failures := 0; ; {
 		done, err := r.takeStep(ctx)
 		if failures++; err == nil {
@@ -73,9 +74,10 @@ type run struct {
 	Config
 	admin *admin.Client
 	view  view
-	// folders has those of the plain nodes that have responded. members has the metaservers that this run has removed.
+	// folders has those of the plain nodes that have responded. members has the addresses of the metaservers that this
+	// run has tried to remove, by id.
 	folders map[uint32][]string
-	members []Leftover
+	members map[string]string
 	said    string
 }
 
@@ -173,10 +175,12 @@ func (r *run) changeLayout(ctx context.Context, changes []*pb.NodeChange) (done 
 
 func (r *run) removeMember(ctx context.Context, id string) error {
 	address := r.view.members[slices.IndexFunc(r.view.members, func(m *pb.MetaMember) bool { return m.GetId() == id })].GetClientAddress()
-	r.say("removing the metaserver at " + address)
+	// The cluster forgets a removed metaserver, so a later run cannot name it.
+	r.say("removing the metaserver at " + address + "; erase its disk when it has left")
+	r.members[id] = address
 	_, err := r.admin.RemoveMember(ctx, id, false)
 	if err == nil {
-		r.members = append(r.members, Leftover{Address: address})
+		r.view.members = slices.DeleteFunc(r.view.members, func(m *pb.MetaMember) bool { return m.GetId() == id })
 	}
 	return err
 }
@@ -189,5 +193,11 @@ func (r *run) listLeftovers() (all []Leftover) {
 			all = append(all, Leftover{Node: n.GetNode(), Address: n.GetAddress(), Zone: n.GetZone(), Folders: folders})
 		}
 	}
-	return append(all, r.members...)
+	// A removal may have succeeded although its response was lost.
+	for _, id := range slices.Sorted(maps.Keys(r.members)) {
+		if !slices.ContainsFunc(r.view.members, func(m *pb.MetaMember) bool { return m.GetId() == id }) {
+			all = append(all, Leftover{Address: r.members[id]})
+		}
+	}
+	return all
 }

@@ -77,7 +77,9 @@ func mayMoveMetaserver(status *pb.ClusterStatus, machine string) bool {
 	voters, zones := 0, map[string]bool{}
 	for _, member := range status.GetMembers() {
 		other := member.GetMachine()
-		isDue := member.GetEncryption() == nil && other != "" && slices.ContainsFunc(nodesIn(status, other), isEmptied)
+		isDue := member.GetEncryption() == nil && other != "" && slices.ContainsFunc(nodesIn(status, other), func(n *pb.BlockNode) bool {
+			return n.GetEncryption() == nil && isEmptied(n)
+		})
 		if member.GetSilent() || isDue && other < machine {
 			return false
 		}

@@ -25,6 +25,7 @@ func TestOneMetaserverMovesAtATime(t *testing.T) {
 	}{
 		{"it is first", "b", func(*pb.ClusterStatus) {}, true},
 		{"another is first", "c", func(*pb.ClusterStatus) {}, false},
+		{"the other has drained an encrypted disk", "c", func(s *pb.ClusterStatus) { s.Nodes[1].Encryption = moved }, true},
 		{"a member is silent", "b", func(s *pb.ClusterStatus) { s.Members[0].Silent = true }, false},
 		{"the other has no vote yet", "c", func(s *pb.ClusterStatus) { s.Members[1].Encryption, s.Members[1].Voter = moved, false }, false},
 		{"the other has moved", "c", func(s *pb.ClusterStatus) { s.Members[1].Encryption = moved }, true},
