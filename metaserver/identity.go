@@ -99,7 +99,8 @@ func IsFormed(dir string) bool {
 func parseIdentity(body []byte) (id identity, err error) {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
-	if err := d.Decode(&id); err != nil || d.More() {
+	// The fields of a later format are no damage, and nobody must be told to empty that folder.
+	if err := d.Decode(&id); (err != nil || d.More()) && id.Format <= identityFormat {
 		return identity{}, protocol.Errorf(protocol.Corrupt, "%s cannot be read (%v); restore it, or start on an empty folder as a new server", identityFile, err)
 	}
 	if id.Format < 1 || id.Format > identityFormat {

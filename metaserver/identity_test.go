@@ -2,6 +2,7 @@ package metaserver
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -151,5 +152,13 @@ func TestSecretsBeforeTheStart(t *testing.T) {
 	}
 	if _, err := loadIdentity(dir); !errors.Is(err, errNoIdentity) {
 		t.Error(err)
+	}
+}
+
+func TestFieldOfALaterFormatIsNoDamage(t *testing.T) {
+	for format, want := range map[uint32]protocol.Kind{identityFormat: protocol.Corrupt, identityFormat + 1: protocol.Unsupported} {
+		if _, err := parseIdentity(fmt.Appendf(nil, `{"later": true, "format": %d}`, format)); protocol.KindOf(err) != want {
+			t.Errorf("format %d: %v", format, err)
+		}
 	}
 }
