@@ -75,6 +75,9 @@ type Config struct {
 	RefuseEmpty bool
 	// Keys open encrypted disks. With a root key, new disks are encrypted. Only the command sets them.
 	Keys atrest.Keys
+	// OuterFolder is the encrypted folder that has Data, if there is one. The node reports a recovery key only if that
+	// opens both.
+	OuterFolder *atrest.Folder
 	// DisksAreEncrypted declares that the plain disks are encrypted below the file system, as with LUKS.
 	DisksAreEncrypted bool
 	// Marks bound how full the disks may become. A zero field means the value in

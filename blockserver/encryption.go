@@ -18,11 +18,23 @@ import (
 func (s *Server) encryptionOf(d store.DiskState) *pb.FolderEncryption {
 	switch {
 	case d.Key != nil:
+		if outer := s.cfg.OuterFolder; outer != nil && atrest.RecoveryKeyName(outer.Recovery()) != d.RecoveryKey {
+			d.RecoveryKey = "" // `ashlar disk unlock` needs both folders
+		}
 		return &pb.FolderEncryption{State: pb.EncryptionState_ENCRYPTION_STATE_ENCRYPTED, RecoveryKey: d.RecoveryKey}
 	case s.cfg.DisksAreEncrypted:
 		return &pb.FolderEncryption{State: pb.EncryptionState_ENCRYPTION_STATE_DECLARED}
 	}
 	return nil
+}
+
+// logRotation relies on the store: a disk that has not taken the new root key stops it, or counts as missing.
+func (s *Server) logRotation() {
+	var left []string
+	for _, d := range s.store.MissingDisks() {
+		left = append(left, "the missing disk "+d.ID.String())
+	}
+	s.cfg.Keys.LogRotation(s.cfg.Logger, left)
 }
 
 // weakestEncryption returns the state of the disk with the least protection.

@@ -6,9 +6,11 @@ import (
 	"crypto/ecdsa"
 	"crypto/rand"
 	"encoding/pem"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -158,4 +160,28 @@ func TestEachDiskSealsTheCertificateKey(t *testing.T) {
 	}
 	cfg.Data = cfg.Data[1:]
 	startNode(t, cfg).waitReady()
+}
+
+func TestMissingDiskKeepsTheOldRootKey(t *testing.T) {
+	t.Parallel()
+	cfg := configFor(t, newRegistrar(t).addr)
+	withRootKey(&cfg)
+	both := append(cfg.Data, store.Dir{Path: t.TempDir()})
+	start := func(data []store.Dir, want string) {
+		t.Helper()
+		var log bytes.Buffer // The handler has a lock.
+		cfg.Data, cfg.Logger = data, slog.New(slog.NewTextHandler(&log, nil))
+		startNode(t, cfg).stop()
+		if got := regexp.MustCompile("keep the old root key|rotation is complete").FindAllString(log.String(), -1); strings.Join(got, ", ") != want {
+			t.Errorf("with %d disks, the log has %q, not %q", len(data), got, want)
+		}
+	}
+	start(both, "")
+	cfg.Keys.OldRoot = cfg.Keys.Root
+	start(both, "keep the old root key")
+	withRootKey(&cfg)
+	start(both[:1], "keep the old root key")
+	start(both, "rotation is complete")
+	cfg.Keys.OldRoot = nil
+	start(both, "")
 }

@@ -125,6 +125,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	if s.store, err = store.Open(store.Config{Dirs: cfg.Data, Format: cfg.Format, RefuseEmpty: cfg.RefuseEmpty, Marks: cfg.Marks, Keys: cfg.Keys, Logger: cfg.Logger}); err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
+	s.logRotation()
 	if err = s.openJoined(ctx); err == nil {
 		err = s.cfg.trust.CheckID(s.store.Identity().String())
 	}

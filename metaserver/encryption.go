@@ -96,6 +96,7 @@ func (s *Server) updateKeyFiles() error {
 	if err != nil {
 		s.cfg.Logger.Warn("a damaged key file was not repaired; the server tries again", "error", err)
 	}
+	s.cfg.Keys.LogRotation(s.cfg.Logger, nil)
 	s.cfg.secretsFolder().SealSupplied(s.cfg.Logger)
 	return nil
 }

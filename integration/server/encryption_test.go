@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/integration/cluster"
 	"github.com/ashlar/ashlar/integration/wait"
 	"github.com/ashlar/ashlar/internal/atrest"
+	"github.com/ashlar/ashlar/internal/durablefile"
 	"github.com/ashlar/ashlar/internal/tier"
 )
 
@@ -32,18 +33,18 @@ func newRootKey(m *Machine) string {
 	return path
 }
 
-// makeRecoveryKey writes a new recovery key to the file "recovery", and waits until it opens these disks.
-func makeRecoveryKey(m *Machine, disks ...string) {
+// makeRecoveryKey writes a new recovery key to the file "recovery".
+func makeRecoveryKey(m *Machine) {
 	m.t.Helper()
 	must(m.t, os.WriteFile(filepath.Join(m.Dir, "recovery"), []byte(m.Run("cluster", "recovery-key")), 0o600))
-	for _, disk := range disks {
-		wait.Until(m.t, "the recovery key opens "+disk, func() bool {
-			return strings.Contains(readFile(m.t, filepath.Join(m.Dir, disk, atrest.KeyFileCopy)), `"recovery"`)
-		})
-	}
-	if len(disks) > 0 {
-		awaitFinding(m, "encryption-keys")
-	}
+}
+
+// blockKeyFile makes each write of the second key file in a folder fail, until the result is called.
+func blockKeyFile(m *Machine, folder string) (mend func()) {
+	m.t.Helper()
+	temporary := filepath.Join(m.Dir, folder, atrest.KeyFileCopy+durablefile.TempSuffix)
+	must(m.t, os.MkdirAll(filepath.Join(temporary, "obstacle"), 0o700))
+	return func() { must(m.t, os.RemoveAll(temporary)) }
 }
 
 func awaitFinding(m *Machine, code string) {
@@ -96,8 +97,21 @@ func TestRootKeys(t *testing.T) {
 	s3 := m.S3(started, started.Key())
 	load := NewLoad(t, s3)
 	load.Write(s3, 8)
-	expect(t, m.Run("status"), "required, 4 of 4 servers", "WRONG   the cluster has no recovery key", "never on a data disk")
-	makeRecoveryKey(m, "one", "two")
+	const nextStep = "`ashlar cluster recovery-key`"
+	expect(t, m.Log(), "no recovery key opens the disks", nextStep)
+	expect(t, m.Run("status"), "required, 4 of 4 servers", "WRONG   the cluster has no recovery key", nextStep, "never on a data disk")
+	if said, err := m.Try("doctor"); err == nil || !strings.Contains(said, nextStep) {
+		t.Fatalf("doctor ends with %v, and says: %s", err, said)
+	}
+	mend := blockKeyFile(m, "two")
+	makeRecoveryKey(m)
+	wait.Until(t, "doctor names only the disk whose top folder lacks the recovery key", func() bool {
+		said, _ := m.Try("doctor")
+		return strings.Contains(readFile(t, filepath.Join(m.Dir, "two/blocks/data", atrest.KeyFileCopy)), `"recovery"`) &&
+			regexp.MustCompile(`does not open the folders of: blockserver \d \([^)]*\)\n`).MatchString(said)
+	})
+	mend()
+	awaitFinding(m, "encryption-keys")
 	unlock := []string{"disk", "unlock", "one", "two", "--root-key-file", third, "--recovery-key-file", "recovery"}
 	expectFailure(m, "in use", unlock...)
 	m.Kill()
@@ -111,15 +125,29 @@ func TestRootKeys(t *testing.T) {
 	}
 	expect(t, m.Refused(with()...), "has format 2")
 	expectFailure(m, "format", "blockserver", "--data", "one/blocks", "--listen", "127.0.0.1:0", "--metaservers", started.Endpoints[0])
-	expectFailure(m, "ashlar-meta.json", "metaserver", "--dir", "one/meta", "--client-listen", "127.0.0.1:0", "--raft-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0")
+	expectFailure(m, `unknown field "encrypted_with_key"`, "metaserver", "--dir", "one/meta", "--client-listen", "127.0.0.1:0", "--raft-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0")
 	m.binary = ashlar
 	if !maps.Equal(before, digestFiles(m, "one", "two")) {
 		t.Fatal("a start that was refused has changed files")
 	}
 
 	t.Log("rotation")
-	m.Start(with("--root-key-file", second, "--old-root-key-file", first)...)
+	const complete = "the rotation is complete"
+	both := []string{"--root-key-file", second, "--old-root-key-file", first}
+	must(t, os.CopyFS(filepath.Join(m.Dir, "one/meta.removed-1"), os.DirFS(filepath.Join(m.Dir, "one/meta"))))
+	mend = blockKeyFile(m, "two/blocks/data")
+	expect(t, m.Refused(with(both...)...), "still needs the old root key")
+	mend()
+	m.Launch(with(both...)...)
+	wait.Until(t, complete, func() bool { return strings.Contains(m.Log(), complete) })
 	m.Kill()
+	old, err := atrest.ReadRootKey(first)
+	must(t, err)
+	for path := range digestFiles(m, "one", "two") {
+		if strings.HasPrefix(filepath.Base(path), "ashlar-key") && strings.Contains(readFile(t, path), old.Name()) {
+			t.Errorf("%s is still for the old root key", path)
+		}
+	}
 	expect(t, m.Refused(with("--root-key-file", first)...), "use the right one")
 	m.Start(with("--root-key-file", second)...)
 	awaitStatus(m, "all roles have the new key", func(s status) bool { return s.voters() == 2 && s.hasCopies(2) })
@@ -144,6 +172,21 @@ func TestRootKeys(t *testing.T) {
 	}
 }
 
+func TestRotationNamesAMissingDisk(t *testing.T) {
+	needMachines(t)
+	t.Parallel()
+	m := NewMachine(t, ashlar, nil)
+	old, fresh := newRootKey(m), newRootKey(m)
+	m.Start("one", "two", "three", "--root-key-file", old)
+	m.Stop()
+	m.Start("one", "two", "--root-key-file", fresh, "--old-root-key-file", old)
+	m.Stop()
+	if expect(t, m.Log(), "keep the old root key", "three"); strings.Contains(m.Log(), "rotation is complete") {
+		t.Fatal("the rotation is called complete without a disk")
+	}
+	expect(t, m.Refused("one", "two", "three", "--root-key-file", fresh), "three", "--old-root-key-file")
+}
+
 // TestRebuildWithRecoveryKey loses the root key and all metadata.
 func TestRebuildWithRecoveryKey(t *testing.T) {
 	needMachines(t)
@@ -154,8 +197,12 @@ func TestRebuildWithRecoveryKey(t *testing.T) {
 	s3 := m.S3(started, started.Key())
 	load := NewLoad(t, s3)
 	load.Write(s3, 8)
-	makeRecoveryKey(m, "one", "two")
+	makeRecoveryKey(m)
+	awaitFinding(m, "encryption-keys")
 	m.Run("cluster", "backup", "--into-blocks")
+	// Only the command line can ask for a plain file.
+	m.Env = append(m.Env, "ASHLAR_CLUSTER_BACKUP_PLAIN=true", "ASHLAR_REBUILD_PLAIN=true")
+	expect(t, m.Run("cluster", "backup", "backup", "-o", "json"), `"encrypted"`)
 	m.Kill()
 	for _, path := range []string{lost, filepath.Join(m.Dir, "one", "meta"), filepath.Join(m.Dir, "two", "meta"), filepath.Join(m.Dir, "home")} {
 		must(t, os.RemoveAll(path))
@@ -179,7 +226,9 @@ func TestRebuildWithRecoveryKey(t *testing.T) {
 func TestEncryptedRoles(t *testing.T) {
 	tier.Need(t, tier.Full)
 	t.Parallel()
-	c, ctx := cluster.StartTest(t, cluster.Config{Binary: ashlar, Metaservers: 2, Secrets: t.TempDir()})
+	secrets := t.TempDir()
+	c, ctx := cluster.StartTest(t, cluster.Config{Binary: ashlar, Metaservers: 2, Secrets: secrets})
+	expect(t, readFile(t, c.Meta[0].Data+".log"), "no recovery key opens the folders", "`ashlar cluster recovery-key`")
 	for _, member := range c.Members() {
 		must(t, member.Restart())
 	}
@@ -187,6 +236,19 @@ func TestEncryptedRoles(t *testing.T) {
 	out, err := c.Command(ctx, "status").CombinedOutput()
 	must(t, err)
 	expect(t, string(out), "required, 5 of 5 servers")
+
+	fresh := filepath.Join(t.TempDir(), "root.key")
+	_, err = atrest.CreateRootKey(fresh)
+	must(t, err)
+	for _, member := range []*cluster.Member{c.Meta[1], c.Block[0]} {
+		member.Kill()
+		must(t, member.Start("--root-key-command=cat "+fresh, "--old-root-key-file", filepath.Join(secrets, "root.key")))
+		wait.Until(t, member.Name+" has rotated its key", func() bool {
+			return strings.Contains(readFile(t, member.Data+".log"), "the rotation is complete")
+		})
+		must(t, member.WithArgs("--root-key-command=cat "+fresh).Restart())
+	}
+	must(t, c.WaitReady(ctx))
 }
 
 // conversion is what `ashlar cluster encrypt` prints.
@@ -286,6 +348,31 @@ func TestConvertOneMachine(t *testing.T) {
 	if strings.Contains(m.Log(), "--lost") {
 		t.Error("the server misses a plain disk")
 	}
+}
+
+// TestConvertOneDisk moves the only metaserver, and the only copy of each block.
+func TestConvertOneDisk(t *testing.T) {
+	needMachines(t)
+	t.Parallel()
+	m := NewMachine(t, ashlar, nil)
+	key := newRootKey(m)
+	started := m.Start("old")
+	s3 := m.S3(started, started.Key())
+	load := NewLoad(t, s3)
+	load.Write(s3, 8)
+	makeRecoveryKey(m)
+	m.Stop()
+	m.Start("old", "new", "--root-key-file", key)
+	if done, err := convert(m); err != nil || len(done.Erase) != 1 {
+		t.Fatalf("%+v, %v", done, err)
+	}
+	// The operator does not wait for the machine.
+	m.Kill()
+	must(t, os.RemoveAll(filepath.Join(m.Dir, "old")))
+	m.Start("new", "--root-key-file", key)
+	load.Verify(s3)
+	load.Write(s3, 4)
+	awaitFinding(m, "encryption-keys")
 }
 
 // TestConvertThreeMachines moves the only voter of each machine, while they serve HTTPS.

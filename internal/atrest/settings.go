@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/ecdh"
 	"log/slog"
+	"strings"
 
 	"github.com/ashlar/ashlar/protocol"
 )
@@ -17,6 +18,22 @@ type Keys struct {
 	OldRoot *RootKey
 	// Recovery is the cluster's recovery key. Only tools have it.
 	Recovery *ecdh.PrivateKey
+}
+
+// LogRotation tells the operator whether OldRoot is still needed, if there is one. Call it when [Folder.Update] has
+// succeeded for each folder that could be opened. left names the others.
+func (k Keys) LogRotation(log *slog.Logger, left []string) {
+	switch {
+	case k.OldRoot == nil:
+	case k.OldRoot.Name() == k.Root.Name():
+		log.Warn("keep the old root key: the new one is the same, so nothing was rotated", "root_key", k.Root.Name())
+	case len(left) > 0:
+		log.Warn("keep the old root key: some folders may still need it; bring them back or give them up, and start with both keys again",
+			"old_root_key", k.OldRoot.Name(), "folders", strings.Join(left, "; "))
+	default:
+		log.Info("the rotation is complete: this server does not need the old root key any more; remove --old-root-key-file",
+			"root_key", k.Root.Name(), "old_root_key", k.OldRoot.Name())
+	}
 }
 
 // Settings say where the root key comes from. The zero value means that there is none.

@@ -27,7 +27,8 @@ func clusterRecoveryKeyCommand(a *app.App) *cobra.Command {
 		Long: "recovery-key makes a new recovery key and shows it once. The cluster does not store it.\n\n" +
 			"Backups contain the CA of the cluster, and what protects the keys of clients, encrypted for the\n" +
 			"recovery key. `ashlar metaserver --restore-from` opens them with it.\n\n" +
-			"The recovery key also opens encrypted disks (`ashlar disk unlock`). Servers that run change to the new one.\n\n" +
+			"The recovery key also opens encrypted disks (`ashlar disk unlock`). Servers that run change to the new one.\n" +
+			"Keep the old one until all servers run, and `ashlar doctor` finds nothing wrong.\n\n" +
 			"Use this command if the cluster has no recovery key yet, or if the key was lost, or seen by others. It\n" +
 			"changes only later backups: those from before still need the old key, and whoever has the old key can\n" +
 			"open them. So make a new backup then, and delete the old ones if the key was stolen.",

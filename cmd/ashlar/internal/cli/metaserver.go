@@ -121,6 +121,9 @@ func (m *metaserverFlags) run(cmd *cobra.Command, a *app.App) (err error) {
 		printInvitation(a.Out, i)
 		if m.cfg.Keys.Root != nil {
 			_, _ = fmt.Fprintf(a.Out, "The cluster requires encryption: give each server a root key, with --root-key-file.\n%s\n\n", rootKeyHelp)
+			if i.LacksRecoveryKey {
+				m.cfg.Logger.Warn("no recovery key opens the folders, so their data is lost with the root key; log in and run `ashlar cluster recovery-key` now")
+			}
 		}
 	}
 	if m.recoveryKey != "" {

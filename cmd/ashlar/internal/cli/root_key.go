@@ -27,7 +27,8 @@ func rootKeyCommand(a *app.App) *cobra.Command {
 		Use: "new PATH", Short: "Write a new root key to a file", Args: cobra.ExactArgs(1),
 		Long: "new writes 32 random bytes in Base64 to a new file that only its owner can read. It never replaces a\n" +
 			"file. Servers refuse a key file that is on the file system of a data folder.\n\n" +
-			"To rotate a root key, start once with the new one, and with the old one in --old-root-key-file.",
+			"To rotate a root key, start once with the new one, and with the old one in --old-root-key-file.\n" +
+			"Keep the old one until each server that had it has logged \"the rotation is complete\".",
 		Example: "  ashlar root-key new /etc/ashlar/root.key\n  ashlar server /srv/disk1 /srv/disk2 --root-key-file /etc/ashlar/root.key",
 		RunE:    func(_ *cobra.Command, args []string) error { return createRootKey(a, args[0]) },
 	})

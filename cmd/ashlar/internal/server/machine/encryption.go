@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/metaserver"
@@ -18,6 +19,9 @@ import (
 // the key that joins, and the key of the HTTPS certificate. Its blockserver and its metaserver have theirs. The roles on
 // a plain disk get no root key, so none of them calls itself encrypted while a login lies beside it in the clear.
 
+// blockKeysFolder is where a blockserver's folder has its marker and its key files.
+const blockKeysFolder = "data"
+
 // unlock opens the key of a disk with this marker, and writes nothing.
 func (d *disk) unlock(m *marker, keys atrest.Keys) (err error) {
 	if d.folder, err = atrest.OpenFolder(atrest.Dir(d.path), keys); err != nil {
@@ -28,16 +32,18 @@ func (d *disk) unlock(m *marker, keys atrest.Keys) (err error) {
 
 func (d *disk) key() *atrest.Key { return d.folder.Key() }
 
-// keysOf returns the keys for the roles on d.
-func (m *Machine) keysOf(d *disk) atrest.Keys {
+// roleKeys returns the keys for the roles on d. The machine has rotated their folders, and it alone can tell whether the
+// old root key is still needed.
+func (m *Machine) roleKeys(d *disk) atrest.Keys {
 	if d.folder == nil {
 		return atrest.Keys{}
 	}
-	return m.cfg.Keys
+	return atrest.Keys{Root: m.cfg.Keys.Root}
 }
 
+// metaFolderOf also works before the rotation.
 func (m *Machine) metaFolderOf(d *disk) metaserver.Folder {
-	return metaserver.Folder{Dir: d.file(metaFolder), Keys: m.keysOf(d)}
+	return metaserver.Folder{Dir: d.file(metaFolder), Keys: m.cfg.Keys}
 }
 
 // keyFor returns the key of the disk that has this file at its top.
@@ -63,20 +69,71 @@ func readLogin(path string, key *atrest.Key) ([]byte, error) {
 // HTTPSKey returns the key that seals the private key in HTTPSFile; nil on a plain disk.
 func (m *Machine) HTTPSKey() *atrest.Key { return m.keyFor(m.HTTPSFile()) }
 
-// updateKeyFiles completes a rotation, and repairs damaged key files. A full disk must not stop the machine, unless the
-// operator would then believe that the old root key can go.
-func (m *Machine) updateKeyFiles() error {
+// updateKeyFiles repairs damaged key files. A full disk must not stop the machine for that.
+func (m *Machine) updateKeyFiles() {
 	for _, d := range m.disks {
 		switch err := d.folder.Update(); {
-		case err != nil && m.cfg.Keys.OldRoot != nil:
-			return protocol.Errorf(protocol.Disk, "%s still needs its old key, because its key files cannot be written: %w", d.path, err)
 		case err != nil:
 			m.log.Warn("a damaged key file was not repaired; the machine tries again", "disk", d.id, "error", err)
 		case d.folder == nil && m.cfg.Keys.Root != nil && !m.cfg.DisksAreEncrypted:
 			m.log.Warn("a disk was made without a root key and stays plain; `ashlar cluster encrypt` replaces it by a new disk", "disk", d.id, "folder", d.path)
 		}
 	}
+}
+
+// rotateRootKey gives all folders on the disks the new root key before a role starts, because a role may fail or not
+// run at all. It stops the start if it cannot write, or the operator might believe that the old key can go.
+func (m *Machine) rotateRootKey(missing []entry) error {
+	if m.cfg.Keys.OldRoot == nil {
+		return nil
+	}
+	var left []string
+	for _, e := range missing {
+		if !slices.Contains(m.cfg.Lost, e.ID) {
+			left = append(left, "the missing disk "+e.ID+" of "+protocol.Quote(e.Path))
+		}
+	}
+	for _, d := range m.disks {
+		if d.folder == nil {
+			continue
+		}
+		folders := []*atrest.Folder{d.folder}
+		metas, err := listMetaFolders(d.path)
+		if err != nil {
+			left = append(left, err.Error())
+		}
+		for _, dir := range append(metas, filepath.Join(d.file(blocksFolder), blockKeysFolder)) {
+			folder, err := atrest.OpenFolder(atrest.Dir(dir), m.cfg.Keys)
+			if err != nil && !errors.Is(err, atrest.ErrLocked) { // the old key does not open a locked one either
+				left = append(left, protocol.AsError(err).Detail)
+			}
+			folders = append(folders, folder)
+		}
+		for _, folder := range folders {
+			if err := folder.Update(); err != nil {
+				return protocol.Errorf(protocol.Disk, "%s still needs the old root key, because its key files cannot be written; mend that disk or leave it out, and start with both keys again: %w", d.path, err)
+			}
+		}
+	}
+	m.cfg.Keys.LogRotation(m.log, left)
 	return nil
+}
+
+// listMetaFolders returns the folder of a disk's metaserver, and those that were set aside. They may have the best metadata.
+func listMetaFolders(disk string) (dirs []string, err error) {
+	names, err := os.ReadDir(disk)
+	for _, e := range names {
+		if e.Name() == metaFolder || e.IsDir() && strings.HasPrefix(e.Name(), metaFolder+".") {
+			dirs = append(dirs, filepath.Join(disk, e.Name()))
+		}
+	}
+	return dirs, err
+}
+
+// lacksRecoveryKey reports whether disks are encrypted, and no recovery key opens any of them.
+func (m *Machine) lacksRecoveryKey() bool {
+	return slices.ContainsFunc(m.disks, func(d *disk) bool { return d.folder != nil }) &&
+		!slices.ContainsFunc(m.disks, func(d *disk) bool { return d.folder.Recovery() != nil })
 }
 
 // renewRecoverySlots lets the cluster's present recovery key open each disk. status must come from the leader.

@@ -76,9 +76,10 @@ func (m *Machine) open() error {
 	if err := m.checkStart(); err != nil {
 		return err
 	}
-	if err := m.updateKeyFiles(); err != nil {
+	if err := m.rotateRootKey(p.missing()); err != nil {
 		return err
 	}
+	m.updateKeyFiles()
 	for _, f := range p.fresh {
 		if err := m.addDisk(f); err != nil {
 			return err

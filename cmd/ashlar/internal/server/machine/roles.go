@@ -198,7 +198,7 @@ func (m *Machine) startBlockserver(ctx context.Context, d *disk) (*blockserver.S
 	start := func(token string) (*blockserver.Server, error) {
 		return blockserver.Start(ctx, blockserver.Config{
 			Listen: m.cfg.listenAddress(blockPort(e.Slot)), Advertise: m.cfg.address(blockPort(e.Slot)), Zone: m.Name(),
-			Join: m.adminAddresses(), Token: token, Direct: &m.local, Keys: m.keysOf(d), DisksAreEncrypted: m.cfg.DisksAreEncrypted,
+			Join: m.adminAddresses(), Token: token, Direct: &m.local, Keys: m.roleKeys(d), OuterFolder: d.folder, DisksAreEncrypted: m.cfg.DisksAreEncrypted,
 			Data:      []store.Dir{{Path: dir, Capacity: d.capacity}},
 			MaxMemory: min(max(blockMemory/int64(len(m.disks)), blockserver.MinMaxMemory), blockserver.DefaultMaxMemory),
 			Logger:    m.roleLogger(d), OtherMetrics: func() prometheus.Gatherer { return m.gatewayMetrics(d) },
@@ -363,7 +363,7 @@ func (m *Machine) startMember(ctx context.Context, d *disk) (*metaserver.Server,
 func (m *Machine) startMetaserver(ctx context.Context, d *disk, adjust func(*metaserver.Config)) (*metaserver.Server, error) {
 	n, log := m.entry(d).Meta.Number-1, m.roleLogger(d)
 	cfg := metaserver.Config{
-		Dir: d.file(metaFolder), Machine: m.Name(), Join: m.adminAddresses(), Keys: m.keysOf(d), DisksAreEncrypted: m.cfg.DisksAreEncrypted,
+		Dir: d.file(metaFolder), Machine: m.Name(), Join: m.adminAddresses(), Keys: m.roleKeys(d), DisksAreEncrypted: m.cfg.DisksAreEncrypted,
 		ClientListen: m.cfg.listenAddress(clientPorts + n), ClientAdvertise: m.cfg.address(clientPorts + n),
 		RaftListen: m.cfg.listenAddress(raftPorts + n), RaftAdvertise: m.cfg.address(raftPorts + n),
 		AdminListen: m.cfg.listenAddress(adminPorts + n), AdminAdvertise: m.cfg.address(adminPorts + n),

@@ -24,7 +24,7 @@ type keyedKind struct {
 // keyedKinds are the folders of a machine's disk, of a blockserver and of a metaserver.
 var keyedKinds = []keyedKind{
 	{markerFile, lockFile},
-	{"data/ashlar-disk.json", "data/ashlar-lock"},
+	{blockKeysFolder + "/ashlar-disk.json", blockKeysFolder + "/ashlar-lock"},
 	{"ashlar-meta.json", "replica/raft.db"},
 }
 

@@ -67,6 +67,9 @@ func (m *Machine) Welcome(ctx context.Context, wishes Wishes, show func(Welcome)
 	if err != nil {
 		return err
 	}
+	if w.RecoveryKey == "" && m.lacksRecoveryKey() {
+		m.log.Warn("no recovery key opens the disks, so their data is lost with the root key; run `ashlar cluster recovery-key` now")
+	}
 	if err := show(w); err != nil {
 		m.log.Warn("the addresses and keys could not be printed; the next start prints them", "error", err)
 		return nil
