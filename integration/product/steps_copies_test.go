@@ -119,7 +119,7 @@ func restoreSnapshot(w *world) bool {
 		switch was, is := past.objects[name], present[name]; {
 		case was == nil && is != nil:
 			b.delete(name)
-		case was != nil && !is.isCopyOf(was):
+		case was != nil && (!is.isCopyOf(was) || is.Tags != was.Tags): // a restore also removes tags
 			b.putCopy(name, was)
 		}
 	}

@@ -32,5 +32,6 @@ func TestNoLockedVersionGoesEarly(t *testing.T) {
 
 // neverDone has the commands that this world can only refuse, and why. Every other command must succeed, also a new one.
 var neverDone = map[string]string{
-	"bootstrap": "the cluster exists",
+	"bootstrap":          "the cluster exists",
+	"require-encryption": "its members have plain folders",
 }

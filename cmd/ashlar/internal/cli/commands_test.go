@@ -17,7 +17,7 @@ func readListing(t *testing.T, args ...string) (text string, headings, commands 
 	if code != 0 || stderr != "" {
 		t.Fatalf("ashlar %v: exit %d, printed %q", args, code, stderr)
 	}
-	for _, section := range regexp.MustCompile(`(?m)^(\w+):\n((?:  [a-z0-9]+ +[A-Z][a-z].*\n)+)`).FindAllStringSubmatch(text, -1) {
+	for _, section := range regexp.MustCompile(`(?m)^(\w+):\n((?:  [a-z0-9-]+ +[A-Z][a-z].*\n)+)`).FindAllStringSubmatch(text, -1) {
 		headings = append(headings, section[1])
 		for line := range strings.Lines(section[2]) {
 			commands = append(commands, strings.Fields(line)[0])
