@@ -44,7 +44,7 @@ func TestBlockCat(t *testing.T) {
 		{[]string{"--dir", at("encrypted"), "--recovery-key-file", recovery.Text()}, "in place of its file"},
 		{[]string{"--dir", at("encrypted")}, "no root key was given"},
 		{[]string{"--dir", at("encrypted"), "--root-key-file", at("other")}, "the given root key is"},
-		{[]string{"--dir", dir}, "is no folder of"},
+		{[]string{"--dir", dir}, "is not a folder of"},
 		{nil, "name the disk with --dir"},
 	} {
 		code, stdout, stderr := runCommand(t, nil, append([]string{"block", "cat", hash.String()}, c.args...)...)
