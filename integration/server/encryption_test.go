@@ -324,11 +324,12 @@ func TestConvertOneMachine(t *testing.T) {
 	}
 	left := []string{filepath.Base(freed), "new1", "new2"}
 	plain := slices.DeleteFunc([]string{"old1", "old2", "old3"}, func(disk string) bool { return disk == left[0] })
+	before := map[string][sha256.Size]byte{}
 	for _, disk := range plain {
 		awaitReplaced(m, disk)
+		maps.Copy(before, digestFiles(m, disk))
 	}
 	awaitStatus(m, "the store is whole", func(s status) bool { return s.voters() == 3 && s.hasCopies(3) })
-	before := digestFiles(m, plain...)
 	load.AwaitMore(10)
 	stop()
 	if failures := load.Failures(); len(failures) > 0 {
@@ -337,8 +338,9 @@ func TestConvertOneMachine(t *testing.T) {
 	m.Stop()
 	m.Start(line...)
 	m.Stop()
-	if !maps.Equal(before, digestFiles(m, plain...)) {
-		t.Error("the plain disks are still written")
+	if after := digestFiles(m, plain...); !maps.Equal(before, after) {
+		maps.DeleteFunc(after, func(path string, digest [sha256.Size]byte) bool { return before[path] == digest })
+		t.Errorf("the plain disks are still written; new or changed: %q", slices.Sorted(maps.Keys(after)))
 	}
 
 	m.Start(append(left, "--root-key-file", key)...)

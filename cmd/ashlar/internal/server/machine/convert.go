@@ -100,7 +100,11 @@ func (m *Machine) recordReplaced(d *disk) error {
 	if err := m.update(func(r *record) { find(r.Disks, d.id).Replaced, r.LoginDisk = true, "" }); err != nil {
 		return err
 	}
+	// All that writes to the disk ends before the operator is told to erase it.
+	m.saving.Lock()
 	d.isReplaced.Store(true)
+	m.saving.Unlock()
+	d.blockserver.stop()
 	d.release()
 	m.mu.Lock()
 	delete(m.troubles, part{d.id, roleBlock})

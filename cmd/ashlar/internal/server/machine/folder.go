@@ -75,6 +75,8 @@ type disk struct {
 	// isNew says that this start has added the disk, and isReplaced that it is not used any more (convert.go).
 	isNew      bool
 	isReplaced atomic.Bool
+	// blockserver keeps the disk's blockserver running. It is a part of Machine.blockservers.
+	blockserver crew
 
 	mu   sync.Mutex
 	lock io.Closer

@@ -199,7 +199,9 @@ func (m *Machine) start(ctx context.Context) error {
 	}
 	// A recovery asks the blockservers, so they start first.
 	for _, d := range m.disks {
-		m.blockservers.start(func(ctx context.Context) { m.keepRunning(ctx, d, roleBlock, m.runBlockserver) })
+		d.blockserver.life, d.blockserver.end = context.WithCancel(m.blockservers.life)
+		d.blockserver.start(func(ctx context.Context) { m.keepRunning(ctx, d, roleBlock, m.runBlockserver) })
+		m.blockservers.running.Go(d.blockserver.running.Wait)
 	}
 	if err := m.startMetaservers(ctx); err != nil {
 		return err
