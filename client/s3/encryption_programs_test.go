@@ -14,6 +14,7 @@ func TestProgramsWithEncryption(t *testing.T) {
 	w.requireEncryption()
 	files := map[string]string{
 		"large": text(17<<20 + 11), "red": string(redKey), "blue": string(blueKey), "script.py": botoEncryptionScript,
+		"main.tf": tofuProvider + tofuEncryption, "play.yaml": ansiblePlay,
 		"authority.pem": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: w.server.Certificate().Raw})),
 	}
 	const trust = "export AWS_CA_BUNDLE=$PWD/authority.pem SSL_CERT_FILE=$PWD/authority.pem\n"
@@ -26,6 +27,16 @@ func TestProgramsWithEncryption(t *testing.T) {
 			cmp back large
 			aws s3 cp --sse AES256 large s3://aws/managed`,
 		"python3": "python3 script.py",
+		"tofu": `
+			tofu init -input=false -plugin-dir "$PLUGINS"
+			tofu apply -auto-approve -input=false -no-color
+			tofu plan -detailed-exitcode -input=false -no-color
+			tofu destroy -auto-approve -input=false -no-color`,
+		"ansible-playbook": `
+			export LC_ALL=C.UTF-8 AWS_URL=$AWS_ENDPOINT_URL
+			ansible-playbook -i localhost, play.yaml < /dev/null | cat
+			cmp back large
+			ansible-playbook -i localhost, play.yaml < /dev/null | grep changed=0`,
 		"mc": `
 			export MC_HOST_a=${MC_HOST_a/http:/https:}
 			red=$(base64 < red | tr -d =) blue=$(base64 < blue | tr -d =)
@@ -49,6 +60,28 @@ func TestProgramsWithEncryption(t *testing.T) {
 		t.Run(program, func(t *testing.T) { w.in(t).runProgram(program, trust+script, files) })
 	}
 }
+
+const tofuEncryption = `
+resource "aws_s3_bucket" "b" { bucket = "tofu" }
+resource "aws_s3_bucket_server_side_encryption_configuration" "e" {
+  bucket = aws_s3_bucket.b.id
+  rule {
+    apply_server_side_encryption_by_default { sse_algorithm = "AES256" }
+  }
+}`
+
+// ansiblePlay keeps the defaults of s3_object, which ask for SSE-S3.
+const ansiblePlay = `
+- hosts: localhost
+  connection: local
+  gather_facts: false
+  vars: {ansible_python_interpreter: "{{ ansible_playbook_python }}"}
+  tasks:
+    - amazon.aws.s3_bucket: {name: ansible}
+    - amazon.aws.s3_object: {bucket: ansible, object: large, src: large, mode: put}
+    - amazon.aws.s3_object: {bucket: ansible, object: small, content: small, mode: put}
+    - amazon.aws.s3_object: {bucket: ansible, object: large, dest: back, mode: get}
+`
 
 const botoEncryptionScript = `
 import base64, boto3, botocore.config, hashlib, os, urllib3

@@ -228,7 +228,7 @@ func isRequired(program string) bool {
 		_, err := exec.LookPath("micromamba") // they come from conda-forge
 		return err == nil
 	}
-	return slices.Contains([]string{"aws", "python3", "rclone", "restic", "s3cmd"}, program)
+	return slices.Contains([]string{"ansible-playbook", "aws", "python3", "rclone", "restic", "s3cmd"}, program)
 }
 
 // tofuScript lets ten runs take the state lock at once. Exactly one gets it, and the state has its change.
