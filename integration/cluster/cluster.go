@@ -23,6 +23,7 @@ import (
 	"github.com/ashlar/ashlar/integration/machines"
 	"github.com/ashlar/ashlar/integration/proxy"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 // Config describes a cluster.
@@ -46,6 +47,8 @@ type Config struct {
 	// Secrets is a folder for a root key and an operator's login. With it, the servers that Start starts encrypt their
 	// folders, and use TLS.
 	Secrets string
+	// Mixed leaves the folders of every second server plain, although Secrets is set.
+	Mixed bool
 	// MetaFlags and BlockFlags are further flags for the servers of each role.
 	MetaFlags, BlockFlags []string
 }
@@ -63,6 +66,8 @@ type Cluster struct {
 	cfg     Config
 	disks   []*machines.Disk
 	proxies []*proxy.Proxy
+	// trust has the operator's login; nil without TLS.
+	trust *trust.Source
 }
 
 const (
@@ -238,14 +243,20 @@ func (c *Cluster) logTails() string {
 // Blockservers keep their data. generation must be above every generation that this
 // cluster has had.
 func (c *Cluster) Restore(ctx context.Context, backup string, generation int) error {
-	for i, m := range c.Meta {
-		if i == 0 {
-			m.useNewFolder("--restore-from", backup, "--restore-generation", strconv.Itoa(generation))
-		} else {
-			m.useNewFolder("--join", c.Meta[0].Admin)
+	first := c.Meta[0]
+	first.useNewFolder(append(c.recoveryFlags(), "--restore-from", backup, "--restore-generation", strconv.Itoa(generation))...)
+	if err := first.Start(); err != nil {
+		return err
+	}
+	if c.cfg.Secrets != "" { // a restore ends all join tokens
+		if err := c.makeToken(ctx, "meta", c.Meta); err != nil {
+			return err
 		}
 	}
-	for _, m := range c.Members() {
+	for _, m := range c.Meta[1:] {
+		m.useNewFolder(m.joinFlags(first.Admin)...)
+	}
+	for _, m := range c.Members()[1:] {
 		if err := m.Start(); err != nil {
 			return err
 		}

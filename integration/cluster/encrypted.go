@@ -3,13 +3,19 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"net"
+	"net/http"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 
 	"github.com/ashlar/ashlar/internal/atrest"
 	"github.com/ashlar/ashlar/internal/sleep"
+	"github.com/ashlar/ashlar/metaserver/api/admin"
+	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/trust"
 	"github.com/ashlar/ashlar/protocol/trust/join"
 )
@@ -33,8 +39,12 @@ func (c *Cluster) foundEncrypted(ctx context.Context) error {
 	}
 	// Servers refuse a key file on the file system of their data.
 	keyFlag := "--root-key-command=cat '" + keyFile + "'"
-	for _, m := range c.Members() {
-		m.args = append(m.args, keyFlag)
+	for i, m := range c.Members() {
+		if c.cfg.Mixed && i%2 == 1 {
+			m.args = append(m.args, "--disks-are-encrypted") // the cluster admits no other plain folder
+		} else {
+			m.args = append(m.args, keyFlag)
+		}
 	}
 	first := c.Meta[0]
 	if err := first.Start(); err != nil {
@@ -45,16 +55,63 @@ func (c *Cluster) foundEncrypted(ctx context.Context) error {
 	if _, err := c.retry(ctx, "login", first.Admin, "--dir", first.Data, keyFlag, "--save", c.loginFile(), "--tls-cert=", "--tls-key=", "--tls-ca="); err != nil {
 		return err
 	}
-	for role, members := range map[string][]*Member{"meta": c.Meta[1:], "block": c.Block} {
-		token, err := c.retry(ctx, "token", "create", "--role", role, "--uses", strconv.Itoa(len(members)+1))
-		if err != nil {
-			return err
-		}
-		for _, m := range members {
-			m.begin = []string{"--join", first.Admin, "--token", token}
-		}
+	if err := errors.Join(c.makeToken(ctx, "meta", c.Meta), c.makeToken(ctx, "block", c.Block)); err != nil {
+		return err
 	}
-	return nil
+	for _, m := range c.Members()[1:] {
+		m.begin = m.joinFlags(first.Admin)
+	}
+	recoveryKey, err := c.retry(ctx, "cluster", "recovery-key")
+	if err == nil {
+		err = os.WriteFile(c.recoveryFile(), []byte(recoveryKey), 0o600)
+	}
+	if err == nil {
+		c.trust, err = trust.OpenFiles(c.login(), nil)
+	}
+	return err
+}
+
+// spareJoins is how often metaservers can be replaced.
+const spareJoins = 10
+
+// makeToken gives members a join token for their next start on an empty folder.
+func (c *Cluster) makeToken(ctx context.Context, role string, members []*Member) error {
+	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
+	defer cancel()
+	token, err := c.retry(ctx, "token", "create", "--role", role, "--uses", strconv.Itoa(len(members)+spareJoins))
+	for _, m := range members {
+		m.token = token
+	}
+	return err
+}
+
+func (c *Cluster) recoveryFile() string { return filepath.Join(c.cfg.Secrets, "recovery.key") }
+
+// recoveryFlags returns what a restore needs to open a backup.
+func (c *Cluster) recoveryFlags() []string {
+	if c.cfg.Secrets == "" {
+		return nil
+	}
+	return []string{"--recovery-key-file", c.recoveryFile()}
+}
+
+// Trust returns the operator's login; nil for a cluster without TLS.
+func (c *Cluster) Trust() *trust.Source { return c.trust }
+
+// AdminClient returns a client for the admin ports. The caller closes it.
+func (c *Cluster) AdminClient() *admin.Client { return admin.NewTLSClient(protocol.ID{}, c.trust) }
+
+// Do sends a request for http://ADDRESS to a server, over TLS if the cluster has that.
+func (c *Cluster) Do(r *http.Request) (*http.Response, error) {
+	if c.trust == nil {
+		return http.DefaultClient.Do(r)
+	}
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		return c.trust.Dial(ctx, address, trust.Meta|trust.Block, func(ctx context.Context) (net.Conn, error) {
+			return (&net.Dialer{}).DialContext(ctx, network, address)
+		})
+	}
+	return (&http.Transport{DialContext: dial, DisableKeepAlives: true}).RoundTrip(r)
 }
 
 // retry runs a command until it succeeds, and returns its output.

@@ -36,6 +36,8 @@ type Member struct {
 	Proxies []*proxy.Proxy
 
 	binary, dir string
+	// token lets it join a cluster with TLS.
+	token string
 	// args is the command line. begin has further arguments for a start with an empty
 	// folder.
 	args, begin []string
@@ -141,9 +143,16 @@ func (m *Member) Replace(admin string) error {
 		return err
 	}
 	m.mu.Lock()
-	m.begin = []string{"--join", admin}
+	m.begin = m.joinFlags(admin)
 	m.mu.Unlock()
 	return m.Start()
+}
+
+func (m *Member) joinFlags(admin string) []string {
+	if m.token == "" {
+		return []string{"--join", admin}
+	}
+	return []string{"--join", admin, "--token", m.token}
 }
 
 // Kill ends the process by SIGKILL and waits for its end.

@@ -114,6 +114,9 @@ func (c *Cluster) AddGateway(keyFile string, flags ...string) (*Member, error) {
 	}
 	m := &Member{Name: fmt.Sprintf("gateway-%d", len(c.Gateways)+1), Address: listen[0], binary: c.binary, dir: c.cfg.Dir}
 	m.args = []string{"s3", "--listen", m.Address, "--key-file", keyFile, "--endpoints", strings.Join(c.Endpoints(), ",")}
+	if c.cfg.Secrets != "" {
+		m.args = append(m.args, "--tls-cert", c.loginFile(), "--tls-key", c.loginFile(), "--tls-ca", c.loginFile())
+	}
 	m.args = append(m.args, flags...)
 	c.Gateways = append(c.Gateways, m)
 	return m, m.Start()
@@ -121,7 +124,7 @@ func (c *Cluster) AddGateway(keyFile string, flags ...string) (*Member, error) {
 
 // insecureFlag returns the flag that servers need to listen beyond loopback.
 func (c *Cluster) insecureFlag() []string {
-	if c.Network == nil {
+	if c.Network == nil || c.cfg.Secrets != "" {
 		return nil
 	}
 	return []string{"--insecure"}

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/ashlar/ashlar/integration/cluster"
-	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 )
 
@@ -46,7 +45,7 @@ func transferLeadership(ctx context.Context, c *cluster.Cluster) error {
 	if err != nil {
 		return err
 	}
-	a := admin.NewClient(protocol.ID{})
+	a := c.AdminClient()
 	defer a.Close()
 	err = a.Transfer(ctx, lead.Admin)
 	switch protocol.KindOf(err) {
@@ -87,7 +86,7 @@ func replaceFollower(c *cluster.Cluster, r *rand.Rand) Fault {
 			return err
 		}
 		m := victims[0]
-		a := admin.NewClient(protocol.ID{})
+		a := c.AdminClient()
 		defer a.Close()
 		hello, err := a.Hello(ctx, m.Admin)
 		if err != nil {
@@ -123,7 +122,7 @@ func installSnapshot(c *cluster.Cluster, r *rand.Rand) Fault {
 		if err != nil {
 			return err
 		}
-		a := admin.NewClient(protocol.ID{})
+		a := c.AdminClient()
 		defer a.Close()
 		return a.Snapshot(ctx, lead.Admin)
 	}}

@@ -104,7 +104,7 @@ func exhaustFiles(c *cluster.Cluster, name string, choose victim) Fault {
 				if slices.Contains(c.Block, m) {
 					return m.Restart()
 				}
-				return revive(ctx, m)
+				return revive(ctx, c, m)
 			})
 		}
 		return nil
@@ -113,14 +113,14 @@ func exhaustFiles(c *cluster.Cluster, name string, choose victim) Fault {
 
 // revive waits until a metaserver serves requests. If the metaserver ends meanwhile,
 // revive starts it again: after a fatal error a metaserver still runs for a moment.
-func revive(ctx context.Context, m *cluster.Member) error {
+func revive(ctx context.Context, c *cluster.Cluster, m *cluster.Member) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.StartTimeout)
 	defer cancel()
 	for {
 		if err := m.StartIfStopped(); err != nil {
 			return err
 		}
-		err := checkReady(ctx, m)
+		err := checkReady(ctx, c, m)
 		if err == nil {
 			return nil
 		}
@@ -131,12 +131,12 @@ func revive(ctx context.Context, m *cluster.Member) error {
 }
 
 // checkReady returns nil if the metaserver serves requests.
-func checkReady(ctx context.Context, m *cluster.Member) error {
+func checkReady(ctx context.Context, c *cluster.Cluster, m *cluster.Member) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+m.Admin+admin.PathReady, http.NoBody)
 	if err != nil {
 		return err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := c.Do(req)
 	if err != nil {
 		return err
 	}

@@ -62,7 +62,7 @@ func (t *run) checkEveryCopy(ctx context.Context) error {
 			return err
 		}
 		for p := range places {
-			plain, err := fetch(ctx, nodes[p.node], protocol.PathBlocks+"/"+p.hash.String(), protocol.TypeBytes)
+			plain, err := t.fetch(ctx, nodes[p.node], protocol.PathBlocks+"/"+p.hash.String(), protocol.TypeBytes)
 			if err == nil {
 				err = p.hash.Verify(plain)
 			}
@@ -84,7 +84,7 @@ func (t *run) waitForNoStrays(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			return compareInventories(ctx, nodes, want)
+			return t.compareInventories(ctx, nodes, want)
 		})
 		if err != nil && time.Since(last) > restartWalks {
 			err = errors.Join(err, t.transferLeadership(ctx))
@@ -94,10 +94,10 @@ func (t *run) waitForNoStrays(ctx context.Context) error {
 	})
 }
 
-func compareInventories(ctx context.Context, nodes map[protocol.NodeID]string, want map[place]bool) error {
+func (t *run) compareInventories(ctx context.Context, nodes map[protocol.NodeID]string, want map[place]bool) error {
 	found := 0
 	for node, address := range nodes {
-		items, err := readInventory(ctx, address)
+		items, err := t.readInventory(ctx, address)
 		if err != nil {
 			return err
 		}
@@ -130,7 +130,7 @@ func (t *run) checkNothingRemains(ctx context.Context) error {
 			if left := n.GetObjects() + n.GetLiveBlocks() + n.GetReferences() + n.GetCountedCopies() + n.GetCopiesStoredBytes() + n.GetInlineBytes(); left > 0 {
 				return fmt.Errorf("what is counted is not zero: %v", n)
 			}
-			return compareInventories(ctx, nodes, nil)
+			return t.compareInventories(ctx, nodes, nil)
 		})
 	})
 }
@@ -173,10 +173,10 @@ func (t *run) withNodes(ctx context.Context, fn func(*client.Client, *pb.Cluster
 	})
 }
 
-func readInventory(ctx context.Context, address string) (items []*pb.InventoryItem, err error) {
+func (t *run) readInventory(ctx context.Context, address string) (items []*pb.InventoryItem, err error) {
 	after := ""
 	for {
-		body, err := fetch(ctx, address, protocol.PathInventory+after, protocol.TypeProtobuf)
+		body, err := t.fetch(ctx, address, protocol.PathInventory+after, protocol.TypeProtobuf)
 		if err != nil {
 			return nil, err
 		}
@@ -193,13 +193,13 @@ func readInventory(ctx context.Context, address string) (items []*pb.InventoryIt
 }
 
 // fetch sends a plain GET.
-func fetch(ctx context.Context, address, path, accept string) ([]byte, error) {
+func (t *run) fetch(ctx context.Context, address, path, accept string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Accept", accept)
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := t.cluster.Do(req)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,8 @@ type Bed struct {
 	Name string
 	// Cluster configures the cluster; the run sets Binary and Dir.
 	Cluster cluster.Config
+	// Folders is "encrypted", "mixed" for every second server, or "" for plain ones.
+	Folders string
 }
 
 // plan decides the runs of a campaign, by number.
@@ -95,6 +97,9 @@ func (p *plan) findBed(fault string) (choice, error) {
 func startCluster(ctx context.Context, bed Bed, binary, dir string) (*cluster.Cluster, error) {
 	cfg := bed.Cluster
 	cfg.Binary, cfg.Dir = binary, dir
+	if bed.Folders != "" {
+		cfg.Secrets, cfg.Mixed = dir, bed.Folders == "mixed"
+	}
 	c, err := cluster.Start(ctx, cfg)
 	if err != nil {
 		return nil, err

@@ -5,16 +5,16 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/ashlar/ashlar/metaserver/api/admin"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 // checkSameState waits until all metaservers have applied the same last entry. Then it
 // checks that their states are equal.
 func (t *run) checkSameState(ctx context.Context) error {
-	caller := rpc.NewClient(rpc.ClientConfig{})
+	caller := rpc.NewClient(rpc.ClientConfig{Trust: t.cluster.Trust(), Servers: trust.Meta})
 	defer caller.Close()
 	return waitUntil(ctx, func(ctx context.Context) error {
 		var all []*pb.ClusterStatus
@@ -45,7 +45,7 @@ func (t *run) checkSameState(ctx context.Context) error {
 
 // checkRecounts makes every metaserver recount its state and check every invariant.
 func (t *run) checkRecounts(ctx context.Context) error {
-	asker := admin.NewClient(protocol.ID{})
+	asker := t.cluster.AdminClient()
 	defer asker.Close()
 	for _, m := range t.cluster.Meta {
 		r, err := asker.Recount(ctx, m.Admin)
@@ -66,7 +66,7 @@ func (t *run) transferLeadership(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	asker := admin.NewClient(protocol.ID{})
+	asker := t.cluster.AdminClient()
 	defer asker.Close()
 	return asker.Transfer(ctx, leader.Admin)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/ashlar/ashlar/integration/history"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/protocol/rpc"
+	"github.com/ashlar/ashlar/protocol/trust"
 )
 
 // Config describes a run.
@@ -213,7 +214,7 @@ func (t *run) newS3Worker(id int) *s3Worker {
 
 // startDirectReaders starts one directReader for each metaserver.
 func (t *run) startDirectReaders(working *sync.WaitGroup, stop <-chan struct{}) *rpc.Client {
-	caller := rpc.NewClient(rpc.ClientConfig{Cluster: t.workers[0].sdk.Cluster(), Timeout: 2 * directTimeout})
+	caller := rpc.NewClient(rpc.ClientConfig{Cluster: t.workers[0].sdk.Cluster(), Timeout: 2 * directTimeout, Trust: t.cluster.Trust(), Servers: trust.Meta})
 	for i, m := range t.cluster.Meta {
 		for j := range directEach {
 			d := &directReader{

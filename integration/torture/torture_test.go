@@ -28,6 +28,7 @@ var (
 	atOnce  = flag.Int("torture.at-once", 1, "how many runs are under way at a time")
 	through = flag.Bool("torture.through", false, "go on after a run that failed, and fail at the end")
 	codes   = flag.Bool("torture.codes", false, "give the bucket erasure codes that change")
+	folders = flag.String("torture.folders", "", "encrypted, or mixed for every second server; empty means plain")
 	out     = flag.String("torture.out", "", "folder for what is kept, and for the figures")
 )
 
@@ -67,6 +68,13 @@ func beds(t *testing.T, short bool) []torture.Bed {
 	}}
 	proxied := torture.Bed{Name: "proxied", Cluster: cluster.Config{Blockservers: nodes, Proxied: true, MetaFlags: []string{idle}}}
 	all := []torture.Bed{apart, loopback, proxied}
+	if !slices.Contains([]string{"", "encrypted", "mixed"}, *folders) {
+		t.Fatalf("-torture.folders is encrypted or mixed, not %q", *folders)
+	}
+	if *folders != "" {
+		apart.Folders, loopback.Folders = *folders, *folders
+		all, proxied = []torture.Bed{apart, loopback}, loopback // the proxies cannot read TLS
+	}
 	switch {
 	case *bed != "":
 		return slices.DeleteFunc(all, func(b torture.Bed) bool { return b.Name != *bed })
@@ -80,7 +88,20 @@ func beds(t *testing.T, short bool) []torture.Bed {
 
 func TestTorture(t *testing.T) {
 	tier.Need(t, tier.Full)
+	runCampaign(t, campaignOfFlags(t))
+}
+
+// TestMixedFolders makes one short run in which every second server encrypts. Snapshots travel between the two kinds.
+func TestMixedFolders(t *testing.T) {
+	tier.Need(t, tier.Full)
+	cluster.SkipRaced(t)
 	c := campaignOfFlags(t)
+	c.Beds, c.Named, c.Runs, c.Time, c.Load = beds(t, true)[:1], []string{"install-snapshot"}, 1, 0, shortLoad
+	c.Beds[0].Folders = "mixed"
+	runCampaign(t, c)
+}
+
+func runCampaign(t *testing.T, c torture.Campaign) {
 	t.Logf("first seed %d, faults from number %d on, load %v", c.Seed, c.From, c.Load)
 	table, err := c.Run(t.Context())
 	var text strings.Builder
