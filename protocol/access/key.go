@@ -123,6 +123,8 @@ type Key struct {
 	Secret Secret
 	// Imported is empty if Ashlar has made the secret.
 	Imported ImportedSecret
+	// Token is set for temporary credentials.
+	Token Token
 }
 
 // ParseKey reads ID:SECRET, the form of a key in files and in the environment. The error does not show
@@ -141,7 +143,11 @@ func (k Key) Text() string { return k.ID + ":" + k.SecretText() }
 // Authorize returns the value of the Authorization header for requests on the connection with this
 // binding.
 func (k Key) Authorize(binding []byte) string {
-	return FormatHeader(k.ID, k.Secret.Prove(k.ID, binding))
+	header := FormatHeader(k.ID, k.Secret.Prove(k.ID, binding))
+	if k.Token != "" {
+		header += " " + string(k.Token)
+	}
+	return header
 }
 
 // SigningKey returns the key with which S3 clients sign on one day (AWS Signature Version 4). It

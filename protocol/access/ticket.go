@@ -10,35 +10,60 @@ import (
 // TicketLifetime is for how long a gateway may use a ticket. Then it shows the client's signature again.
 const TicketLifetime = 15 * time.Minute
 
-// Ticket lets one gateway act as the key of its client. It is made with that key's secret, so it ends with the secret:
+// Ticket lets one gateway act as the key of its client. It is made with that key's secret, so it ends with the secret.
+// The second format is for temporary credentials:
 //
 //	format byte: 1 │ until 8 │ HMAC 16 │ id of the key
+//	format byte: 2 │ until 8 │ HMAC 16 │ id of the session 20 │ token
 //
-// until is in Unix seconds, big-endian. The HMAC also covers the gateway's name, which is not sent.
+// until is in Unix seconds, big-endian. The HMAC also covers the gateway's name, which is not sent. It need not cover
+// the token, because the secret derives from that.
 type Ticket string
 
 const (
-	ticketFormat  = 1
-	ticketMAC     = 1 + 8
-	ticketKey     = ticketMAC + macSize
-	ticketPurpose = "ashlar ticket 1\x00"
+	ticketOfKey     = 1
+	ticketOfSession = 2
+	ticketMAC       = 1 + 8
+	ticketKey       = ticketMAC + macSize
+	ticketToken     = ticketKey + IDLength
+	ticketPurpose   = "ashlar ticket 1\x00"
 )
 
 // GiveTicket returns a ticket for the gateway with this name.
 func (k Key) GiveTicket(gateway string, until time.Time) Ticket {
-	b := binary.BigEndian.AppendUint64([]byte{ticketFormat}, uint64(until.Unix()))
+	format := byte(ticketOfKey)
+	if k.Token != "" {
+		format = ticketOfSession
+	}
+	b := binary.BigEndian.AppendUint64([]byte{format}, uint64(until.Unix()))
 	mac := hmac.New(sha256.New, k.Secret[:])
 	mac.Write([]byte(ticketPurpose + k.ID + "\x00" + gateway + "\x00"))
 	mac.Write(b)
-	return Ticket(string(mac.Sum(b)[:ticketKey]) + k.ID)
+	return Ticket(string(mac.Sum(b)[:ticketKey]) + k.ID + string(k.Token))
 }
 
 // Read returns whose ticket t claims to be, and when it ends. It checks only the form.
 func (t Ticket) Read() (id string, until time.Time, ok bool) {
-	if len(t) <= ticketKey || t[0] != ticketFormat || CheckAnyID(string(t[ticketKey:])) != nil {
+	switch {
+	case t.Token() != "":
+		id = string(t[ticketKey:ticketToken])
+		ok = IsSessionID(id)
+	case len(t) > ticketKey && t[0] == ticketOfKey:
+		id = string(t[ticketKey:])
+		ok = CheckAnyID(id) == nil
+	}
+	if !ok {
 		return "", until, false
 	}
-	return string(t[ticketKey:]), time.Unix(int64(binary.BigEndian.Uint64([]byte(t[1:ticketMAC]))), 0), true
+	return id, time.Unix(int64(binary.BigEndian.Uint64([]byte(t[1:ticketMAC]))), 0), true
+}
+
+// Token returns the session token in t; "" if t is the ticket of a key.
+func (t Ticket) Token() Token {
+	if len(t) <= ticketToken || t[0] != ticketOfSession {
+		return ""
+	}
+	return Token(t[ticketToken:])
 }
 
 // HasGiven reports whether GiveTicket has returned t for this gateway.

@@ -53,6 +53,11 @@ func (x *exchange) checkKey(c *trust.Conn, r *route) (shown bool, err error) {
 // there was none.
 func KeyOf(ctx context.Context) any { return ctx.Value(keyKey{}) }
 
+// WithKey returns a context in which KeyOf returns key. It is for a request that carries another one, signed with this key.
+func WithKey(ctx context.Context, key any) context.Context {
+	return context.WithValue(ctx, keyKey{}, key)
+}
+
 // CertificateOf names the certificate that ctx's request came with (trust.Conn.Holder). It returns "" if there
 // was none.
 func CertificateOf(ctx context.Context) string {
