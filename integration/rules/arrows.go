@@ -100,7 +100,8 @@ var rooms = []room{
 	{"metaserver/table", []string{"protocol", "metaserver/state/...", "metaserver/table/..."}},
 	{"metaserver/replica", []string{"protocol/...", "metaserver/state/...", "metaserver/table", "metaserver/replica/..."}},
 	{"metaserver/dispatch", []string{"protocol/...", "metaserver/state/...", "metaserver/schedule", "metaserver/replica", "metaserver/dispatch/..."}},
-	{"metaserver/api", []string{"protocol/...", "metaserver/state/...", "metaserver/replica", "metaserver/dispatch/...", "metaserver/api/..."}},
+	{"metaserver/api", []string{"protocol/...", "metaserver/state/...", "metaserver/replica", "metaserver/dispatch/...", "metaserver/api/...", "metaserver/internal/oidc"}},
+	{"metaserver/internal/oidc", []string{"protocol", "protocol/pb"}},
 	{"metaserver/internal/suffrage", nil},
 	{"metaserver/internal/credentials", []string{"protocol/...", "metaserver/state/...", "metaserver/replica/...", "metaserver/authority", "metaserver/api/keys"}},
 	{"metaserver", []string{"protocol/...", "metaserver/..."}},
@@ -121,6 +122,9 @@ var owners = map[string][]string{
 	"github.com/hashicorp/raft-boltdb": {"metaserver/replica"},
 	"github.com/cockroachdb/pebble":    {"metaserver/table"},
 	"github.com/klauspost/reedsolomon": {"internal/parity"},
+	"github.com/coreos/go-oidc":        {"metaserver/internal/oidc"},
+	"github.com/go-jose/go-jose":       {"metaserver/internal/oidc", "internal/oidctest"},
+	"golang.org/x/oauth2":              {"metaserver/internal/oidc", "internal/oidctest"},
 	"github.com/spf13/cobra":           {"cmd"},
 	"github.com/zeebo/blake3":          {"protocol"},
 }
@@ -129,7 +133,7 @@ var owners = map[string][]string{
 var topLayer = []string{"cmd", "integration", "client/ashlartest", "client/embedded"}
 
 // testHelpers may be imported only by tests and by each other.
-var testHelpers = []string{"integration", "internal/tier", "cmd/ashlar/internal/console/consoletest"}
+var testHelpers = []string{"integration", "internal/oidctest", "internal/tier", "cmd/ashlar/internal/console/consoletest"}
 
 // CheckArrows finds imports that point up or sideways, folders that are not in rooms, and
 // libraries used outside their owner. Tests may also import the top layer and the other

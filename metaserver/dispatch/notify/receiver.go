@@ -13,11 +13,11 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/outbound"
 	"github.com/ashlar/ashlar/internal/s3event"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -63,20 +63,7 @@ func isVisible(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-// metadataServices are those that are not link-local: Amazon's and Google's for IPv6, and Alibaba's.
-var metadataServices = []string{"fd00:ec2::254", "fd20:ce::254", "100.100.100.200"}
-
-// checkAddress refuses the addresses at which clouds serve a machine's credentials, because whoever controls the
-// receiver's name can point it anywhere.
-func checkAddress(address netip.Addr) error {
-	switch address = address.Unmap().WithZone(""); {
-	case address.IsLinkLocalUnicast() || address.IsMulticast() || address.IsUnspecified():
-		return protocol.Errorf(protocol.InvalidArgument, "a webhook cannot be at %s, which is a link-local, multicast or unspecified address", address)
-	case slices.Contains(metadataServices, address.String()):
-		return protocol.Errorf(protocol.InvalidArgument, "a webhook cannot be at %s, which is the metadata service of a cloud", address)
-	}
-	return nil
-}
+func checkAddress(address netip.Addr) error { return outbound.CheckAddress("a webhook", address) }
 
 // receiver posts to one version of a webhook. It is safe for concurrent use.
 type receiver struct {
@@ -108,13 +95,8 @@ func newReceiver(row *record.Webhook, openToken func(*record.Webhook) (string, e
 	return r
 }
 
-// guardDial sees each address after the name was resolved, and before a packet is sent.
-func (r *receiver) guardDial(_, address string, _ syscall.RawConn) error {
-	at, err := netip.ParseAddrPort(address)
-	if err != nil {
-		return err
-	}
-	return r.checkAddress(at.Addr())
+func (r *receiver) guardDial(network, address string, c syscall.RawConn) error {
+	return outbound.Guard(r.checkAddress)(network, address, c)
 }
 
 func (r *receiver) close() { r.client.CloseIdleConnections() }

@@ -1,0 +1,230 @@
+// Package oidctest is an OpenID Connect provider in the process of a test. It serves discovery, its keys and the
+// authorization code flow with PKCE, over HTTPS on loopback. It asks nobody for a password: the test says who signs in.
+package oidctest
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"encoding/json"
+	"encoding/pem"
+	"io"
+	"log"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+	"golang.org/x/oauth2"
+)
+
+// The one client that may use the code flow.
+const (
+	ClientID     = "ashlar-console"
+	ClientSecret = "the client's secret"
+)
+
+// KeysPath is where the issuer serves its keys.
+const KeysPath = "/keys"
+
+// Claims are those of a token. A nil value removes a claim that the issuer would fill in.
+type Claims = map[string]any
+
+// Issuer is a running provider. It is safe for concurrent use.
+type Issuer struct {
+	// URL is the issuer, and CA its certificate authority in PEM.
+	URL string
+	CA  []byte
+
+	t      testing.TB
+	server *httptest.Server
+
+	mu       sync.Mutex
+	keys     []jose.JSONWebKey // the last one signs
+	person   Claims
+	codes    map[string]grant
+	replaced map[string]http.HandlerFunc
+	requests map[string]int
+}
+
+// grant is what a code stands for.
+type grant struct {
+	claims              Claims
+	challenge, redirect string
+}
+
+// Start starts an issuer, which ends with the test.
+func Start(t testing.TB) *Issuer {
+	i := &Issuer{t: t, codes: map[string]grant{}, replaced: map[string]http.HandlerFunc{}, requests: map[string]int{}}
+	i.Rotate()
+	i.server = httptest.NewUnstartedServer(http.HandlerFunc(i.serve))
+	i.server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	i.URL = "https://" + i.server.Listener.Addr().String()
+	i.server.StartTLS()
+	i.CA = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: i.server.Certificate().Raw})
+	t.Cleanup(i.Stop)
+	return i
+}
+
+// Stop takes the issuer off the network. It can still make tokens.
+func (i *Issuer) Stop() { i.server.Close() }
+
+// Rotate signs with a new key from now on. The old ones stay published until Retire.
+func (i *Issuer) Rotate() {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	i.must(err)
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.keys = append(i.keys, jose.JSONWebKey{Key: key, KeyID: rand.Text(), Algorithm: string(jose.ES256), Use: "sig"})
+}
+
+// Retire stops publishing the keys that no longer sign.
+func (i *Issuer) Retire() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.keys = i.keys[len(i.keys)-1:]
+}
+
+// JWKS returns the published keys.
+func (i *Issuer) JWKS() []byte {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	var set jose.JSONWebKeySet
+	for _, key := range i.keys {
+		set.Keys = append(set.Keys, key.Public())
+	}
+	text, err := json.Marshal(set)
+	i.must(err)
+	return text
+}
+
+// Token signs a JWT. It fills in iss, iat, and an exp in an hour.
+func (i *Issuer) Token(claims Claims) string {
+	all := Claims{"iss": i.URL, "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()}
+	maps.Copy(all, claims)
+	maps.DeleteFunc(all, func(_ string, value any) bool { return value == nil })
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: i.keys[len(i.keys)-1]}, nil)
+	i.must(err)
+	token, err := jwt.Signed(signer).Claims(all).Serialize()
+	i.must(err)
+	return token
+}
+
+// SignInAs says who signs in from now on. The issuer fills in aud and nonce too. With nil, it responds with access_denied.
+func (i *Issuer) SignInAs(claims Claims) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.person = claims
+}
+
+// Visit opens an address of the code flow as a browser does, and returns the one to which the issuer sends it back.
+func (i *Issuer) Visit(address string) *url.URL {
+	i.t.Helper()
+	if !strings.HasPrefix(address, i.URL+"/") {
+		i.t.Fatalf("%q is not at the issuer", address)
+	}
+	browser := http.Client{Transport: i.server.Client().Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	response, err := browser.Get(address)
+	if err != nil {
+		i.t.Fatal(err)
+	}
+	defer response.Body.Close()
+	back, err := response.Location()
+	if err != nil {
+		i.t.Fatalf("the issuer has refused %s: %s", address, response.Status)
+	}
+	return back
+}
+
+// Replace serves a path with another handler; nil ends that.
+func (i *Issuer) Replace(path string, handler http.HandlerFunc) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.replaced[path] = handler
+}
+
+// Requests counts the requests for a path.
+func (i *Issuer) Requests(path string) int {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.requests[path]
+}
+
+// must panics, because handlers call it too, and no input causes such an error.
+func (*Issuer) must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func (i *Issuer) serve(w http.ResponseWriter, r *http.Request) {
+	i.mu.Lock()
+	i.requests[r.URL.Path]++
+	replaced := i.replaced[r.URL.Path]
+	i.mu.Unlock()
+	w.Header().Set("Content-Type", "application/json")
+	switch path := r.URL.Path; {
+	case replaced != nil:
+		replaced(w, r)
+	case path == "/.well-known/openid-configuration":
+		_ = json.NewEncoder(w).Encode(Claims{"issuer": i.URL, "jwks_uri": i.URL + KeysPath, "authorization_endpoint": i.URL + "/authorize", "token_endpoint": i.URL + "/token"})
+	case path == KeysPath:
+		_, _ = w.Write(i.JWKS())
+	case path == "/authorize":
+		i.authorize(w, r)
+	case path == "/token":
+		i.redeem(w, r)
+	default:
+		http.NotFound(w, r)
+	}
+}
+
+func (i *Issuer) authorize(w http.ResponseWriter, r *http.Request) {
+	q := r.URL.Query()
+	if q.Get("client_id") != ClientID || q.Get("response_type") != "code" || q.Get("code_challenge_method") != "S256" || !slices.Contains(strings.Fields(q.Get("scope")), "openid") {
+		w.WriteHeader(http.StatusBadRequest)
+		return
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	back := url.Values{"state": {q.Get("state")}}
+	if i.person == nil {
+		back.Set("error", "access_denied")
+	} else {
+		claims := Claims{"aud": ClientID, "nonce": q.Get("nonce")}
+		maps.Copy(claims, i.person)
+		back.Set("code", rand.Text())
+		i.codes[back.Get("code")] = grant{claims, q.Get("code_challenge"), q.Get("redirect_uri")}
+	}
+	http.Redirect(w, r, q.Get("redirect_uri")+"?"+back.Encode(), http.StatusFound)
+}
+
+func (i *Issuer) redeem(w http.ResponseWriter, r *http.Request) {
+	refuse := func(status int, code string) {
+		w.WriteHeader(status)
+		_ = json.NewEncoder(w).Encode(Claims{"error": code})
+	}
+	if id, secret, _ := r.BasicAuth(); id != ClientID || secret != url.QueryEscape(ClientSecret) {
+		refuse(http.StatusUnauthorized, "invalid_client")
+		return
+	}
+	code := r.PostFormValue("code")
+	i.mu.Lock()
+	g, found := i.codes[code]
+	delete(i.codes, code)
+	i.mu.Unlock()
+	if !found || g.redirect != r.PostFormValue("redirect_uri") || g.challenge != oauth2.S256ChallengeFromVerifier(r.PostFormValue("code_verifier")) {
+		refuse(http.StatusBadRequest, "invalid_grant")
+		return
+	}
+	_ = json.NewEncoder(w).Encode(Claims{"access_token": rand.Text(), "token_type": "Bearer", "id_token": i.Token(g.claims)})
+}
