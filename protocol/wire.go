@@ -174,8 +174,19 @@ const (
 	PathKeyStandby     = "/v1/key/standby"
 	PathKeyStandbyList = "/v1/key/standby-list"
 	PathKeyPromote     = "/v1/key/promote"
+	// PathKeySet makes the key of a user inactive, or active again.
+	PathKeySet = "/v1/key/set"
 	// PathKeyCan says whether a key may do something, and why.
 	PathKeyCan = "/v1/key/can"
+
+	// Users, groups, roles, named policies and providers.
+	PathIdentityPut      = "/v1/identity/put"
+	PathIdentityGet      = "/v1/identity/get"
+	PathIdentityList     = "/v1/identity/list"
+	PathIdentityDelete   = "/v1/identity/delete"
+	PathIdentitySettings = "/v1/identity/settings"
+	// PathSessionsRevoke ends temporary credentials and sign-ins.
+	PathSessionsRevoke = "/v1/identity/revoke-sessions"
 
 	// PathCertificateRevoke ends a certificate before its time.
 	PathCertificateRevoke = "/v1/certificate/revoke"

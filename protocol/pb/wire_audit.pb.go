@@ -116,6 +116,14 @@ const (
 	// The secret of a key was given to a second site; or a key of another cluster was stored for a promotion.
 	AuditKind_AUDIT_KIND_KEY_EXPORTED AuditKind = 200
 	AuditKind_AUDIT_KIND_KEY_STANDBY  AuditKind = 201
+	// A user, group, role, named policy or provider was created, changed or deleted.
+	AuditKind_AUDIT_KIND_IDENTITY_CREATED AuditKind = 202
+	AuditKind_AUDIT_KIND_IDENTITY_CHANGED AuditKind = 203
+	AuditKind_AUDIT_KIND_IDENTITY_DELETED AuditKind = 204
+	// The sessions of an identity were revoked; without one, all sessions.
+	AuditKind_AUDIT_KIND_SESSIONS_REVOKED AuditKind = 205
+	// A person has signed in at a provider.
+	AuditKind_AUDIT_KIND_SIGNED_IN AuditKind = 206
 	// Stripes were sealed; hashes has their data blocks, whose surplus copies go without further rows.
 	AuditKind_AUDIT_KIND_SEALED AuditKind = 110
 	// Stripes were dissolved; hashes has the blocks that only they had kept.
@@ -181,6 +189,11 @@ var (
 		35:  "AUDIT_KIND_KEY_CHANGED",
 		200: "AUDIT_KIND_KEY_EXPORTED",
 		201: "AUDIT_KIND_KEY_STANDBY",
+		202: "AUDIT_KIND_IDENTITY_CREATED",
+		203: "AUDIT_KIND_IDENTITY_CHANGED",
+		204: "AUDIT_KIND_IDENTITY_DELETED",
+		205: "AUDIT_KIND_SESSIONS_REVOKED",
+		206: "AUDIT_KIND_SIGNED_IN",
 		110: "AUDIT_KIND_SEALED",
 		111: "AUDIT_KIND_DISSOLVED",
 	}
@@ -241,6 +254,11 @@ var (
 		"AUDIT_KIND_KEY_CHANGED":         35,
 		"AUDIT_KIND_KEY_EXPORTED":        200,
 		"AUDIT_KIND_KEY_STANDBY":         201,
+		"AUDIT_KIND_IDENTITY_CREATED":    202,
+		"AUDIT_KIND_IDENTITY_CHANGED":    203,
+		"AUDIT_KIND_IDENTITY_DELETED":    204,
+		"AUDIT_KIND_SESSIONS_REVOKED":    205,
+		"AUDIT_KIND_SIGNED_IN":           206,
 		"AUDIT_KIND_SEALED":              110,
 		"AUDIT_KIND_DISSOLVED":           111,
 	}
@@ -331,8 +349,12 @@ type AuditRow struct {
 	// gateway. Empty if the sender acted for itself.
 	ForKey string `protobuf:"bytes,26,opt,name=for_key,json=forKey,proto3" json:"for_key,omitempty"`
 	// prefix-copy, prefix-move and their prefix-cancel: where the objects go.
-	ToBucket      string `protobuf:"bytes,27,opt,name=to_bucket,json=toBucket,proto3" json:"to_bucket,omitempty"`
-	ToPrefix      string `protobuf:"bytes,28,opt,name=to_prefix,json=toPrefix,proto3" json:"to_prefix,omitempty"`
+	ToBucket string `protobuf:"bytes,27,opt,name=to_bucket,json=toBucket,proto3" json:"to_bucket,omitempty"`
+	ToPrefix string `protobuf:"bytes,28,opt,name=to_prefix,json=toPrefix,proto3" json:"to_prefix,omitempty"`
+	// The user or session that has asked, itself or through a gateway.
+	Actor *Actor `protobuf:"bytes,56,opt,name=actor,proto3" json:"actor,omitempty"`
+	// The identity that the row is about, or the user of its key. changed has the parts that were changed.
+	Identity      *IdentityRef `protobuf:"bytes,57,opt,name=identity,proto3" json:"identity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -575,6 +597,20 @@ func (x *AuditRow) GetToPrefix() string {
 		return x.ToPrefix
 	}
 	return ""
+}
+
+func (x *AuditRow) GetActor() *Actor {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
+}
+
+func (x *AuditRow) GetIdentity() *IdentityRef {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
 }
 
 // AuditSetting is a setting that was changed. Its name is that of the field in the request.
@@ -920,7 +956,7 @@ var File_wire_audit_proto protoreflect.FileDescriptor
 const file_wire_audit_proto_rawDesc = "" +
 	"\n" +
 	"\x10wire_audit.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x11wire_layout.proto\"\xa5\a\n" +
+	"wire.proto\x1a\x13wire_identity.proto\x1a\x11wire_layout.proto\"\x81\b\n" +
 	"\bAuditRow\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\rR\bsequence\x12(\n" +
@@ -954,7 +990,9 @@ const file_wire_audit_proto_rawDesc = "" +
 	"\aaddress\x18\x19 \x01(\tR\aaddress\x12\x17\n" +
 	"\afor_key\x18\x1a \x01(\tR\x06forKey\x12\x1b\n" +
 	"\tto_bucket\x18\x1b \x01(\tR\btoBucket\x12\x1b\n" +
-	"\tto_prefix\x18\x1c \x01(\tR\btoPrefix\"P\n" +
+	"\tto_prefix\x18\x1c \x01(\tR\btoPrefix\x12&\n" +
+	"\x05actor\x188 \x01(\v2\x10.ashlar.v1.ActorR\x05actor\x122\n" +
+	"\bidentity\x189 \x01(\v2\x16.ashlar.v1.IdentityRefR\bidentity\"P\n" +
 	"\fAuditSetting\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\x04R\x06before\x12\x14\n" +
@@ -982,7 +1020,7 @@ const file_wire_audit_proto_rawDesc = "" +
 	"\x04next\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\x04next\x12#\n" +
 	"\rnext_sequence\x18\x04 \x01(\rR\fnextSequence\x12*\n" +
 	"\x06oldest\x18\x05 \x01(\v2\x12.ashlar.v1.VersionR\x06oldest\x12,\n" +
-	"\aversion\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\aversion*\xf1\f\n" +
+	"\aversion\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\aversion*\x94\x0e\n" +
 	"\tAuditKind\x12\x16\n" +
 	"\x12AUDIT_KIND_UNKNOWN\x10\x00\x12\x18\n" +
 	"\x14AUDIT_KIND_OVERWRITE\x10\x01\x12\x15\n" +
@@ -1040,7 +1078,12 @@ const file_wire_audit_proto_rawDesc = "" +
 	"\x17AUDIT_KIND_KEY_IMPORTED\x10\"\x12\x1a\n" +
 	"\x16AUDIT_KIND_KEY_CHANGED\x10#\x12\x1c\n" +
 	"\x17AUDIT_KIND_KEY_EXPORTED\x10\xc8\x01\x12\x1b\n" +
-	"\x16AUDIT_KIND_KEY_STANDBY\x10\xc9\x01\x12\x15\n" +
+	"\x16AUDIT_KIND_KEY_STANDBY\x10\xc9\x01\x12 \n" +
+	"\x1bAUDIT_KIND_IDENTITY_CREATED\x10\xca\x01\x12 \n" +
+	"\x1bAUDIT_KIND_IDENTITY_CHANGED\x10\xcb\x01\x12 \n" +
+	"\x1bAUDIT_KIND_IDENTITY_DELETED\x10\xcc\x01\x12 \n" +
+	"\x1bAUDIT_KIND_SESSIONS_REVOKED\x10\xcd\x01\x12\x19\n" +
+	"\x14AUDIT_KIND_SIGNED_IN\x10\xce\x01\x12\x15\n" +
 	"\x11AUDIT_KIND_SEALED\x10n\x12\x18\n" +
 	"\x14AUDIT_KIND_DISSOLVED\x10oB-Z+github.com/ashlar/ashlar/protocol/pbb\x06proto3"
 
@@ -1067,7 +1110,9 @@ var file_wire_audit_proto_goTypes = []any{
 	(*AuditAnswer)(nil),  // 5: ashlar.v1.AuditAnswer
 	(*Version)(nil),      // 6: ashlar.v1.Version
 	(*NodeChange)(nil),   // 7: ashlar.v1.NodeChange
-	(Level)(0),           // 8: ashlar.v1.Level
+	(*Actor)(nil),        // 8: ashlar.v1.Actor
+	(*IdentityRef)(nil),  // 9: ashlar.v1.IdentityRef
+	(Level)(0),           // 10: ashlar.v1.Level
 }
 var file_wire_audit_proto_depIdxs = []int32{
 	6,  // 0: ashlar.v1.AuditRow.version:type_name -> ashlar.v1.Version
@@ -1077,20 +1122,22 @@ var file_wire_audit_proto_depIdxs = []int32{
 	6,  // 4: ashlar.v1.AuditRow.upto:type_name -> ashlar.v1.Version
 	2,  // 5: ashlar.v1.AuditRow.settings:type_name -> ashlar.v1.AuditSetting
 	7,  // 6: ashlar.v1.AuditRow.changes:type_name -> ashlar.v1.NodeChange
-	6,  // 7: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
-	6,  // 8: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
-	6,  // 9: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
-	0,  // 10: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
-	8,  // 11: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
-	1,  // 12: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
-	6,  // 13: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
-	6,  // 14: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
-	6,  // 15: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	8,  // 7: ashlar.v1.AuditRow.actor:type_name -> ashlar.v1.Actor
+	9,  // 8: ashlar.v1.AuditRow.identity:type_name -> ashlar.v1.IdentityRef
+	6,  // 9: ashlar.v1.AuditObject.version:type_name -> ashlar.v1.Version
+	6,  // 10: ashlar.v1.AuditObject.ended:type_name -> ashlar.v1.Version
+	6,  // 11: ashlar.v1.AuditRequest.after:type_name -> ashlar.v1.Version
+	0,  // 12: ashlar.v1.AuditRequest.kinds:type_name -> ashlar.v1.AuditKind
+	10, // 13: ashlar.v1.AuditRequest.level:type_name -> ashlar.v1.Level
+	1,  // 14: ashlar.v1.AuditAnswer.rows:type_name -> ashlar.v1.AuditRow
+	6,  // 15: ashlar.v1.AuditAnswer.next:type_name -> ashlar.v1.Version
+	6,  // 16: ashlar.v1.AuditAnswer.oldest:type_name -> ashlar.v1.Version
+	6,  // 17: ashlar.v1.AuditAnswer.version:type_name -> ashlar.v1.Version
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_wire_audit_proto_init() }
@@ -1099,6 +1146,7 @@ func file_wire_audit_proto_init() {
 		return
 	}
 	file_wire_proto_init()
+	file_wire_identity_proto_init()
 	file_wire_layout_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -36,6 +36,10 @@ const (
 	KeyTicketAnswer_WRONG_SIGNATURE KeyTicketAnswer_Outcome = 4
 	// The signature is right, but no request can still be running with it.
 	KeyTicketAnswer_OLD_SIGNATURE KeyTicketAnswer_Outcome = 5
+	// The session has expired or was revoked.
+	KeyTicketAnswer_EXPIRED_TOKEN KeyTicketAnswer_Outcome = 6
+	// The token is damaged, or belongs to another id or cluster.
+	KeyTicketAnswer_INVALID_TOKEN KeyTicketAnswer_Outcome = 7
 )
 
 // Enum value maps for KeyTicketAnswer_Outcome.
@@ -47,6 +51,8 @@ var (
 		3: "NO_KEY",
 		4: "WRONG_SIGNATURE",
 		5: "OLD_SIGNATURE",
+		6: "EXPIRED_TOKEN",
+		7: "INVALID_TOKEN",
 	}
 	KeyTicketAnswer_Outcome_value = map[string]int32{
 		"NONE":            0,
@@ -55,6 +61,8 @@ var (
 		"NO_KEY":          3,
 		"WRONG_SIGNATURE": 4,
 		"OLD_SIGNATURE":   5,
+		"EXPIRED_TOKEN":   6,
+		"INVALID_TOKEN":   7,
 	}
 )
 
@@ -82,14 +90,15 @@ func (x KeyTicketAnswer_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use KeyTicketAnswer_Outcome.Descriptor instead.
 func (KeyTicketAnswer_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{15, 0}
+	return file_wire_key_proto_rawDescGZIP(), []int{13, 0}
 }
 
 // Grant allows verbs on the objects of a bucket that begin with a prefix.
 type Grant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 read, 2 write, 4 delete, 8 list, 16 admin; added up. From feature level 3 on also
-	// 32 purge, 64 retain, 128 bypass, 256 configure, 512 history, 1024 gateway.
+	// 32 purge, 64 retain, 128 bypass, 256 configure, 512 history, 1024 gateway. From feature level 4 on also
+	// 2048 replicate, 4096 secrets, 8192 identity.
 	Verbs uint32 `protobuf:"varint,1,opt,name=verbs,proto3" json:"verbs,omitempty"`
 	// Empty: all buckets.
 	Bucket        string `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
@@ -169,7 +178,16 @@ type KeyInfo struct {
 	// Empty: "ashlar".
 	Owner string `protobuf:"bytes,40,opt,name=owner,proto3" json:"owner,omitempty"`
 	// The key policy in JSON, or empty.
-	Policy        string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
+	Policy string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
+	// From feature level 4 on: the name and the id of its user, if any. Its grants and its policy then only limit
+	// the user's rights. Without both, it has all of those.
+	User   string `protobuf:"bytes,42,opt,name=user,proto3" json:"user,omitempty"`
+	UserId string `protobuf:"bytes,43,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	// It is refused until it is made active again.
+	Inactive bool `protobuf:"varint,44,opt,name=inactive,proto3" json:"inactive,omitempty"`
+	// A person has made it. It is paused if that person has not signed in for too long.
+	SelfMade      bool `protobuf:"varint,45,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`
+	Paused        bool `protobuf:"varint,46,opt,name=paused,proto3" json:"paused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -288,6 +306,41 @@ func (x *KeyInfo) GetPolicy() string {
 	return ""
 }
 
+func (x *KeyInfo) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *KeyInfo) GetUserId() string {
+	if x != nil {
+		return x.UserId
+	}
+	return ""
+}
+
+func (x *KeyInfo) GetInactive() bool {
+	if x != nil {
+		return x.Inactive
+	}
+	return false
+}
+
+func (x *KeyInfo) GetSelfMade() bool {
+	if x != nil {
+		return x.SelfMade
+	}
+	return false
+}
+
+func (x *KeyInfo) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
 type KeyCreateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For people.
@@ -300,8 +353,10 @@ type KeyCreateRequest struct {
 	Id     string `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
 	Secret string `protobuf:"bytes,5,opt,name=secret,proto3" json:"secret,omitempty"`
 	// As in KeyInfo; they need feature level 3. With one of them, the key needs no grant.
-	Owner         string `protobuf:"bytes,40,opt,name=owner,proto3" json:"owner,omitempty"`
-	Policy        string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
+	Owner  string `protobuf:"bytes,40,opt,name=owner,proto3" json:"owner,omitempty"`
+	Policy string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
+	// The name of a user of this owner. It needs feature level 4. The key then needs no grant.
+	User          string `protobuf:"bytes,42,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -381,6 +436,13 @@ func (x *KeyCreateRequest) GetOwner() string {
 func (x *KeyCreateRequest) GetPolicy() string {
 	if x != nil {
 		return x.Policy
+	}
+	return ""
+}
+
+func (x *KeyCreateRequest) GetUser() string {
+	if x != nil {
+		return x.User
 	}
 	return ""
 }
@@ -468,8 +530,12 @@ type KeyImportRequest struct {
 	Owner  *string `protobuf:"bytes,40,opt,name=owner,proto3,oneof" json:"owner,omitempty"`
 	Policy *string `protobuf:"bytes,41,opt,name=policy,proto3,oneof" json:"policy,omitempty"`
 	// A key that exists keeps its name, or its grants.
-	KeepName      bool `protobuf:"varint,42,opt,name=keep_name,json=keepName,proto3" json:"keep_name,omitempty"`
-	KeepGrants    bool `protobuf:"varint,43,opt,name=keep_grants,json=keepGrants,proto3" json:"keep_grants,omitempty"`
+	KeepName   bool `protobuf:"varint,42,opt,name=keep_name,json=keepName,proto3" json:"keep_name,omitempty"`
+	KeepGrants bool `protobuf:"varint,43,opt,name=keep_grants,json=keepGrants,proto3" json:"keep_grants,omitempty"`
+	// As in KeyCreateRequest. A key never changes its user, so for one that exists it is empty or the same.
+	User string `protobuf:"bytes,44,opt,name=user,proto3" json:"user,omitempty"`
+	// Only for the key of a user. If it is absent, a key that exists stays as it is.
+	Inactive      *bool `protobuf:"varint,45,opt,name=inactive,proto3,oneof" json:"inactive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -588,126 +654,18 @@ func (x *KeyImportRequest) GetKeepGrants() bool {
 	return false
 }
 
-type KeyExportRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Lists the keys above this id, without secrets; or with revoked, the ids of revoked keys.
-	After   string `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
-	Revoked bool   `protobuf:"varint,2,opt,name=revoked,proto3" json:"revoked,omitempty"`
-	// Asks for one key with its secret instead. The audit log records that.
-	Id            string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *KeyExportRequest) Reset() {
-	*x = KeyExportRequest{}
-	mi := &file_wire_key_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *KeyExportRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*KeyExportRequest) ProtoMessage() {}
-
-func (x *KeyExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[5]
+func (x *KeyImportRequest) GetUser() string {
 	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use KeyExportRequest.ProtoReflect.Descriptor instead.
-func (*KeyExportRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *KeyExportRequest) GetAfter() string {
-	if x != nil {
-		return x.After
+		return x.User
 	}
 	return ""
 }
 
-func (x *KeyExportRequest) GetRevoked() bool {
-	if x != nil {
-		return x.Revoked
+func (x *KeyImportRequest) GetInactive() bool {
+	if x != nil && x.Inactive != nil {
+		return *x.Inactive
 	}
 	return false
-}
-
-func (x *KeyExportRequest) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-type KeyExportAnswer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Keys          []*KeyInfo             `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
-	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
-	Secret        string                 `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *KeyExportAnswer) Reset() {
-	*x = KeyExportAnswer{}
-	mi := &file_wire_key_proto_msgTypes[6]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *KeyExportAnswer) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*KeyExportAnswer) ProtoMessage() {}
-
-func (x *KeyExportAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[6]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use KeyExportAnswer.ProtoReflect.Descriptor instead.
-func (*KeyExportAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{6}
-}
-
-func (x *KeyExportAnswer) GetKeys() []*KeyInfo {
-	if x != nil {
-		return x.Keys
-	}
-	return nil
-}
-
-func (x *KeyExportAnswer) GetMore() bool {
-	if x != nil {
-		return x.More
-	}
-	return false
-}
-
-func (x *KeyExportAnswer) GetSecret() string {
-	if x != nil {
-		return x.Secret
-	}
-	return ""
 }
 
 type KeyImportAnswer struct {
@@ -724,7 +682,7 @@ type KeyImportAnswer struct {
 
 func (x *KeyImportAnswer) Reset() {
 	*x = KeyImportAnswer{}
-	mi := &file_wire_key_proto_msgTypes[7]
+	mi := &file_wire_key_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -736,7 +694,7 @@ func (x *KeyImportAnswer) String() string {
 func (*KeyImportAnswer) ProtoMessage() {}
 
 func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[7]
+	mi := &file_wire_key_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +707,7 @@ func (x *KeyImportAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyImportAnswer.ProtoReflect.Descriptor instead.
 func (*KeyImportAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{7}
+	return file_wire_key_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *KeyImportAnswer) GetKey() *KeyInfo {
@@ -786,15 +744,18 @@ type KeyListRequest struct {
 	// Only this key.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Keys after this one.
-	After         string `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
-	Limit         uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	After string `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Only the keys of this user. An empty owner is the caller's.
+	User          string `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`
+	Owner         string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyListRequest) Reset() {
 	*x = KeyListRequest{}
-	mi := &file_wire_key_proto_msgTypes[8]
+	mi := &file_wire_key_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -806,7 +767,7 @@ func (x *KeyListRequest) String() string {
 func (*KeyListRequest) ProtoMessage() {}
 
 func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[8]
+	mi := &file_wire_key_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -819,7 +780,7 @@ func (x *KeyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{8}
+	return file_wire_key_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *KeyListRequest) GetId() string {
@@ -843,6 +804,20 @@ func (x *KeyListRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *KeyListRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *KeyListRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 type KeyListAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Keys          []*KeyInfo             `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
@@ -854,7 +829,7 @@ type KeyListAnswer struct {
 
 func (x *KeyListAnswer) Reset() {
 	*x = KeyListAnswer{}
-	mi := &file_wire_key_proto_msgTypes[9]
+	mi := &file_wire_key_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +841,7 @@ func (x *KeyListAnswer) String() string {
 func (*KeyListAnswer) ProtoMessage() {}
 
 func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[9]
+	mi := &file_wire_key_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +854,7 @@ func (x *KeyListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyListAnswer.ProtoReflect.Descriptor instead.
 func (*KeyListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{9}
+	return file_wire_key_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *KeyListAnswer) GetKeys() []*KeyInfo {
@@ -920,7 +895,7 @@ type KeyRotateRequest struct {
 
 func (x *KeyRotateRequest) Reset() {
 	*x = KeyRotateRequest{}
-	mi := &file_wire_key_proto_msgTypes[10]
+	mi := &file_wire_key_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -932,7 +907,7 @@ func (x *KeyRotateRequest) String() string {
 func (*KeyRotateRequest) ProtoMessage() {}
 
 func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[10]
+	mi := &file_wire_key_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -945,7 +920,7 @@ func (x *KeyRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateRequest.ProtoReflect.Descriptor instead.
 func (*KeyRotateRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{10}
+	return file_wire_key_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *KeyRotateRequest) GetId() string {
@@ -987,7 +962,7 @@ type KeyRotateAnswer struct {
 
 func (x *KeyRotateAnswer) Reset() {
 	*x = KeyRotateAnswer{}
-	mi := &file_wire_key_proto_msgTypes[11]
+	mi := &file_wire_key_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -999,7 +974,7 @@ func (x *KeyRotateAnswer) String() string {
 func (*KeyRotateAnswer) ProtoMessage() {}
 
 func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[11]
+	mi := &file_wire_key_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1012,7 +987,7 @@ func (x *KeyRotateAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRotateAnswer.ProtoReflect.Descriptor instead.
 func (*KeyRotateAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{11}
+	return file_wire_key_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *KeyRotateAnswer) GetKey() *KeyInfo {
@@ -1051,7 +1026,7 @@ type KeySigningRequest struct {
 
 func (x *KeySigningRequest) Reset() {
 	*x = KeySigningRequest{}
-	mi := &file_wire_key_proto_msgTypes[12]
+	mi := &file_wire_key_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1063,7 +1038,7 @@ func (x *KeySigningRequest) String() string {
 func (*KeySigningRequest) ProtoMessage() {}
 
 func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[12]
+	mi := &file_wire_key_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1076,7 +1051,7 @@ func (x *KeySigningRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningRequest.ProtoReflect.Descriptor instead.
 func (*KeySigningRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{12}
+	return file_wire_key_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *KeySigningRequest) GetId() string {
@@ -1119,7 +1094,7 @@ type KeySigningAnswer struct {
 
 func (x *KeySigningAnswer) Reset() {
 	*x = KeySigningAnswer{}
-	mi := &file_wire_key_proto_msgTypes[13]
+	mi := &file_wire_key_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1131,7 +1106,7 @@ func (x *KeySigningAnswer) String() string {
 func (*KeySigningAnswer) ProtoMessage() {}
 
 func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[13]
+	mi := &file_wire_key_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1144,7 +1119,7 @@ func (x *KeySigningAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySigningAnswer.ProtoReflect.Descriptor instead.
 func (*KeySigningAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{13}
+	return file_wire_key_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *KeySigningAnswer) GetKey() *KeyInfo {
@@ -1178,15 +1153,17 @@ type KeyTicketRequest struct {
 	Texts     [][]byte `protobuf:"bytes,2,rep,name=texts,proto3" json:"texts,omitempty"`
 	Signature []byte   `protobuf:"bytes,3,opt,name=signature,proto3" json:"signature,omitempty"`
 	// For Signature Version 4: the date in UTC, as in 20260102, and the region. Empty: version 2.
-	Day           string `protobuf:"bytes,4,opt,name=day,proto3" json:"day,omitempty"`
-	Region        string `protobuf:"bytes,5,opt,name=region,proto3" json:"region,omitempty"`
+	Day    string `protobuf:"bytes,4,opt,name=day,proto3" json:"day,omitempty"`
+	Region string `protobuf:"bytes,5,opt,name=region,proto3" json:"region,omitempty"`
+	// The session token of temporary credentials. It needs feature level 4.
+	Token         string `protobuf:"bytes,6,opt,name=token,proto3" json:"token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyTicketRequest) Reset() {
 	*x = KeyTicketRequest{}
-	mi := &file_wire_key_proto_msgTypes[14]
+	mi := &file_wire_key_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1198,7 +1175,7 @@ func (x *KeyTicketRequest) String() string {
 func (*KeyTicketRequest) ProtoMessage() {}
 
 func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[14]
+	mi := &file_wire_key_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1211,7 +1188,7 @@ func (x *KeyTicketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketRequest.ProtoReflect.Descriptor instead.
 func (*KeyTicketRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{14}
+	return file_wire_key_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *KeyTicketRequest) GetId() string {
@@ -1249,6 +1226,13 @@ func (x *KeyTicketRequest) GetRegion() string {
 	return ""
 }
 
+func (x *KeyTicketRequest) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
 type KeyTicketAnswer struct {
 	state   protoimpl.MessageState  `protogen:"open.v1"`
 	Outcome KeyTicketAnswer_Outcome `protobuf:"varint,1,opt,name=outcome,proto3,enum=ashlar.v1.KeyTicketAnswer_Outcome" json:"outcome,omitempty"`
@@ -1258,16 +1242,24 @@ type KeyTicketAnswer struct {
 	// For version 4, the key that checks further signatures of this day and region.
 	SigningKey []byte `protobuf:"bytes,4,opt,name=signing_key,json=signingKey,proto3" json:"signing_key,omitempty"`
 	// Of the key. An empty owner is "ashlar".
-	Owner         string   `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
-	Grants        []*Grant `protobuf:"bytes,6,rep,name=grants,proto3" json:"grants,omitempty"`
-	Version       *Version `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
+	Owner   string   `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
+	Grants  []*Grant `protobuf:"bytes,6,rep,name=grants,proto3" json:"grants,omitempty"`
+	Version *Version `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
+	// Why a token was refused.
+	Detail string `protobuf:"bytes,8,opt,name=detail,proto3" json:"detail,omitempty"`
+	// For the access log, as in Actor.
+	Parent  string `protobuf:"bytes,9,opt,name=parent,proto3" json:"parent,omitempty"`
+	Session string `protobuf:"bytes,10,opt,name=session,proto3" json:"session,omitempty"`
+	Subject string `protobuf:"bytes,11,opt,name=subject,proto3" json:"subject,omitempty"`
+	// For how long the session lasts at most; 0 for a key.
+	SessionLeftMs uint64 `protobuf:"varint,12,opt,name=session_left_ms,json=sessionLeftMs,proto3" json:"session_left_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyTicketAnswer) Reset() {
 	*x = KeyTicketAnswer{}
-	mi := &file_wire_key_proto_msgTypes[15]
+	mi := &file_wire_key_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1271,7 @@ func (x *KeyTicketAnswer) String() string {
 func (*KeyTicketAnswer) ProtoMessage() {}
 
 func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[15]
+	mi := &file_wire_key_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1284,7 @@ func (x *KeyTicketAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTicketAnswer.ProtoReflect.Descriptor instead.
 func (*KeyTicketAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{15}
+	return file_wire_key_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *KeyTicketAnswer) GetOutcome() KeyTicketAnswer_Outcome {
@@ -1344,6 +1336,41 @@ func (x *KeyTicketAnswer) GetVersion() *Version {
 	return nil
 }
 
+func (x *KeyTicketAnswer) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *KeyTicketAnswer) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
+}
+
+func (x *KeyTicketAnswer) GetSession() string {
+	if x != nil {
+		return x.Session
+	}
+	return ""
+}
+
+func (x *KeyTicketAnswer) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *KeyTicketAnswer) GetSessionLeftMs() uint64 {
+	if x != nil {
+		return x.SessionLeftMs
+	}
+	return 0
+}
+
 // KeyOwnersRequest asks whether keys have these owners, for an ACL that names them.
 type KeyOwnersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1354,7 +1381,7 @@ type KeyOwnersRequest struct {
 
 func (x *KeyOwnersRequest) Reset() {
 	*x = KeyOwnersRequest{}
-	mi := &file_wire_key_proto_msgTypes[16]
+	mi := &file_wire_key_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1366,7 +1393,7 @@ func (x *KeyOwnersRequest) String() string {
 func (*KeyOwnersRequest) ProtoMessage() {}
 
 func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[16]
+	mi := &file_wire_key_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1379,7 +1406,7 @@ func (x *KeyOwnersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersRequest.ProtoReflect.Descriptor instead.
 func (*KeyOwnersRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{16}
+	return file_wire_key_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *KeyOwnersRequest) GetOwners() []string {
@@ -1399,7 +1426,7 @@ type KeyOwnersAnswer struct {
 
 func (x *KeyOwnersAnswer) Reset() {
 	*x = KeyOwnersAnswer{}
-	mi := &file_wire_key_proto_msgTypes[17]
+	mi := &file_wire_key_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1411,7 +1438,7 @@ func (x *KeyOwnersAnswer) String() string {
 func (*KeyOwnersAnswer) ProtoMessage() {}
 
 func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[17]
+	mi := &file_wire_key_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1424,7 +1451,7 @@ func (x *KeyOwnersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyOwnersAnswer.ProtoReflect.Descriptor instead.
 func (*KeyOwnersAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{17}
+	return file_wire_key_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *KeyOwnersAnswer) GetUnknown() []string {
@@ -1449,7 +1476,7 @@ type KeyVerifyRequest struct {
 
 func (x *KeyVerifyRequest) Reset() {
 	*x = KeyVerifyRequest{}
-	mi := &file_wire_key_proto_msgTypes[18]
+	mi := &file_wire_key_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1461,7 +1488,7 @@ func (x *KeyVerifyRequest) String() string {
 func (*KeyVerifyRequest) ProtoMessage() {}
 
 func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[18]
+	mi := &file_wire_key_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1474,7 +1501,7 @@ func (x *KeyVerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyRequest.ProtoReflect.Descriptor instead.
 func (*KeyVerifyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{18}
+	return file_wire_key_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *KeyVerifyRequest) GetId() string {
@@ -1508,7 +1535,7 @@ type KeyVerifyAnswer struct {
 
 func (x *KeyVerifyAnswer) Reset() {
 	*x = KeyVerifyAnswer{}
-	mi := &file_wire_key_proto_msgTypes[19]
+	mi := &file_wire_key_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1520,7 +1547,7 @@ func (x *KeyVerifyAnswer) String() string {
 func (*KeyVerifyAnswer) ProtoMessage() {}
 
 func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[19]
+	mi := &file_wire_key_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1533,7 +1560,7 @@ func (x *KeyVerifyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVerifyAnswer.ProtoReflect.Descriptor instead.
 func (*KeyVerifyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{19}
+	return file_wire_key_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *KeyVerifyAnswer) GetValid() bool {
@@ -1557,14 +1584,20 @@ type KeyCanRequest struct {
 	// The request is a job on all objects that begin with name.
 	IsPrefix bool `protobuf:"varint,6,opt,name=is_prefix,json=isPrefix,proto3" json:"is_prefix,omitempty"`
 	// Condition keys and their values.
-	Facts         []*Meta `protobuf:"bytes,7,rep,name=facts,proto3" json:"facts,omitempty"`
+	Facts []*Meta `protobuf:"bytes,7,rep,name=facts,proto3" json:"facts,omitempty"`
+	// In place of id: the name of a user or of a role. An empty owner is the caller's. They need feature level 4.
+	User  string `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`
+	Role  string `protobuf:"bytes,9,opt,name=role,proto3" json:"role,omitempty"`
+	Owner string `protobuf:"bytes,10,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Decide for a session that this policy limits.
+	SessionPolicy string `protobuf:"bytes,11,opt,name=session_policy,json=sessionPolicy,proto3" json:"session_policy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyCanRequest) Reset() {
 	*x = KeyCanRequest{}
-	mi := &file_wire_key_proto_msgTypes[20]
+	mi := &file_wire_key_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1576,7 +1609,7 @@ func (x *KeyCanRequest) String() string {
 func (*KeyCanRequest) ProtoMessage() {}
 
 func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[20]
+	mi := &file_wire_key_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1589,7 +1622,7 @@ func (x *KeyCanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanRequest.ProtoReflect.Descriptor instead.
 func (*KeyCanRequest) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{20}
+	return file_wire_key_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *KeyCanRequest) GetId() string {
@@ -1641,6 +1674,34 @@ func (x *KeyCanRequest) GetFacts() []*Meta {
 	return nil
 }
 
+func (x *KeyCanRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *KeyCanRequest) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *KeyCanRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *KeyCanRequest) GetSessionPolicy() string {
+	if x != nil {
+		return x.SessionPolicy
+	}
+	return ""
+}
+
 type KeyCanAnswer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Allowed bool                   `protobuf:"varint,1,opt,name=allowed,proto3" json:"allowed,omitempty"`
@@ -1650,16 +1711,19 @@ type KeyCanAnswer struct {
 	// public-access-block, other-owner, default, expired or nothing.
 	By string `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`
 	// The number of a statement, from 1, and its Sid.
-	Statement     uint32   `protobuf:"varint,4,opt,name=statement,proto3" json:"statement,omitempty"`
-	Sid           string   `protobuf:"bytes,5,opt,name=sid,proto3" json:"sid,omitempty"`
-	Version       *Version `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
+	Statement uint32   `protobuf:"varint,4,opt,name=statement,proto3" json:"statement,omitempty"`
+	Sid       string   `protobuf:"bytes,5,opt,name=sid,proto3" json:"sid,omitempty"`
+	Version   *Version `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
+	// For a user, a role or their key: what has the statement or grant, as in group/staff, and the name of its policy.
+	Holder        string `protobuf:"bytes,7,opt,name=holder,proto3" json:"holder,omitempty"`
+	Policy        string `protobuf:"bytes,8,opt,name=policy,proto3" json:"policy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyCanAnswer) Reset() {
 	*x = KeyCanAnswer{}
-	mi := &file_wire_key_proto_msgTypes[21]
+	mi := &file_wire_key_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1735,7 @@ func (x *KeyCanAnswer) String() string {
 func (*KeyCanAnswer) ProtoMessage() {}
 
 func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_key_proto_msgTypes[21]
+	mi := &file_wire_key_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1748,7 @@ func (x *KeyCanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCanAnswer.ProtoReflect.Descriptor instead.
 func (*KeyCanAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_key_proto_rawDescGZIP(), []int{21}
+	return file_wire_key_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *KeyCanAnswer) GetAllowed() bool {
@@ -1723,6 +1787,125 @@ func (x *KeyCanAnswer) GetSid() string {
 }
 
 func (x *KeyCanAnswer) GetVersion() *Version {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+func (x *KeyCanAnswer) GetHolder() string {
+	if x != nil {
+		return x.Holder
+	}
+	return ""
+}
+
+func (x *KeyCanAnswer) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+// KeySetRequest makes the key of a user inactive, or active again. Feature level 4.
+type KeySetRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Inactive      bool                   `protobuf:"varint,2,opt,name=inactive,proto3" json:"inactive,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeySetRequest) Reset() {
+	*x = KeySetRequest{}
+	mi := &file_wire_key_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeySetRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeySetRequest) ProtoMessage() {}
+
+func (x *KeySetRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_key_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeySetRequest.ProtoReflect.Descriptor instead.
+func (*KeySetRequest) Descriptor() ([]byte, []int) {
+	return file_wire_key_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *KeySetRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *KeySetRequest) GetInactive() bool {
+	if x != nil {
+		return x.Inactive
+	}
+	return false
+}
+
+type KeySetAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           *KeyInfo               `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Version       *Version               `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeySetAnswer) Reset() {
+	*x = KeySetAnswer{}
+	mi := &file_wire_key_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeySetAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeySetAnswer) ProtoMessage() {}
+
+func (x *KeySetAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_key_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeySetAnswer.ProtoReflect.Descriptor instead.
+func (*KeySetAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_key_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *KeySetAnswer) GetKey() *KeyInfo {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *KeySetAnswer) GetVersion() *Version {
 	if x != nil {
 		return x.Version
 	}
@@ -1826,7 +2009,7 @@ const file_wire_key_proto_rawDesc = "" +
 	"\x05Grant\x12\x14\n" +
 	"\x05verbs\x18\x01 \x01(\rR\x05verbs\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x16\n" +
-	"\x06prefix\x18\x03 \x01(\tR\x06prefix\"\x99\x03\n" +
+	"\x06prefix\x18\x03 \x01(\tR\x06prefix\"\x97\x04\n" +
 	"\aKeyInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12(\n" +
@@ -1842,7 +2025,12 @@ const file_wire_key_proto_rawDesc = "" +
 	"\x05ended\x18\n" +
 	" \x01(\bR\x05ended\x12\x14\n" +
 	"\x05owner\x18( \x01(\tR\x05owner\x12\x16\n" +
-	"\x06policy\x18) \x01(\tR\x06policy\"\xbf\x01\n" +
+	"\x06policy\x18) \x01(\tR\x06policy\x12\x12\n" +
+	"\x04user\x18* \x01(\tR\x04user\x12\x17\n" +
+	"\auser_id\x18+ \x01(\tR\x06userId\x12\x1a\n" +
+	"\binactive\x18, \x01(\bR\binactive\x12\x1b\n" +
+	"\tself_made\x18- \x01(\bR\bselfMade\x12\x16\n" +
+	"\x06paused\x18. \x01(\bR\x06paused\"\xd3\x01\n" +
 	"\x10KeyCreateRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x06grants\x18\x02 \x03(\v2\x10.ashlar.v1.GrantR\x06grants\x12\x17\n" +
@@ -1850,11 +2038,12 @@ const file_wire_key_proto_rawDesc = "" +
 	"\x02id\x18\x04 \x01(\tR\x02id\x12\x16\n" +
 	"\x06secret\x18\x05 \x01(\tR\x06secret\x12\x14\n" +
 	"\x05owner\x18( \x01(\tR\x05owner\x12\x16\n" +
-	"\x06policy\x18) \x01(\tR\x06policy\"}\n" +
+	"\x06policy\x18) \x01(\tR\x06policy\x12\x12\n" +
+	"\x04user\x18* \x01(\tR\x04user\"}\n" +
 	"\x0fKeyCreateAnswer\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\x12,\n" +
-	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xe7\x02\n" +
+	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\xa9\x03\n" +
 	"\x10KeyImportRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\x12\x12\n" +
@@ -1868,26 +2057,23 @@ const file_wire_key_proto_rawDesc = "" +
 	"\x06policy\x18) \x01(\tH\x01R\x06policy\x88\x01\x01\x12\x1b\n" +
 	"\tkeep_name\x18* \x01(\bR\bkeepName\x12\x1f\n" +
 	"\vkeep_grants\x18+ \x01(\bR\n" +
-	"keepGrantsB\b\n" +
+	"keepGrants\x12\x12\n" +
+	"\x04user\x18, \x01(\tR\x04user\x12\x1f\n" +
+	"\binactive\x18- \x01(\bH\x02R\binactive\x88\x01\x01B\b\n" +
 	"\x06_ownerB\t\n" +
-	"\a_policy\"R\n" +
-	"\x10KeyExportRequest\x12\x14\n" +
-	"\x05after\x18\x01 \x01(\tR\x05after\x12\x18\n" +
-	"\arevoked\x18\x02 \x01(\bR\arevoked\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\tR\x02id\"e\n" +
-	"\x0fKeyExportAnswer\x12&\n" +
-	"\x04keys\x18\x01 \x03(\v2\x12.ashlar.v1.KeyInfoR\x04keys\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\x12\x16\n" +
-	"\x06secret\x18\x03 \x01(\tR\x06secret\"\xab\x01\n" +
+	"\a_policyB\v\n" +
+	"\t_inactive\"\xab\x01\n" +
 	"\x0fKeyImportAnswer\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12*\n" +
 	"\x06before\x18\x02 \x01(\v2\x12.ashlar.v1.KeyInfoR\x06before\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\bR\achanged\x12,\n" +
-	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"L\n" +
+	"\aversion\x18\x04 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"v\n" +
 	"\x0eKeyListRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"y\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x12\n" +
+	"\x04user\x18\x04 \x01(\tR\x04user\x12\x14\n" +
+	"\x05owner\x18\x05 \x01(\tR\x05owner\"y\n" +
 	"\rKeyListAnswer\x12&\n" +
 	"\x04keys\x18\x01 \x03(\v2\x12.ashlar.v1.KeyInfoR\x04keys\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12,\n" +
@@ -1910,13 +2096,14 @@ const file_wire_key_proto_rawDesc = "" +
 	"\x10KeySigningAnswer\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12!\n" +
 	"\fsigning_keys\x18\x02 \x03(\fR\vsigningKeys\x12,\n" +
-	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x80\x01\n" +
+	"\aversion\x18\x03 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\x96\x01\n" +
 	"\x10KeyTicketRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05texts\x18\x02 \x03(\fR\x05texts\x12\x1c\n" +
 	"\tsignature\x18\x03 \x01(\fR\tsignature\x12\x10\n" +
 	"\x03day\x18\x04 \x01(\tR\x03day\x12\x16\n" +
-	"\x06region\x18\x05 \x01(\tR\x06region\"\xfe\x02\n" +
+	"\x06region\x18\x05 \x01(\tR\x06region\x12\x14\n" +
+	"\x05token\x18\x06 \x01(\tR\x05token\"\xb1\x04\n" +
 	"\x0fKeyTicketAnswer\x12<\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\".ashlar.v1.KeyTicketAnswer.OutcomeR\aoutcome\x12\x1f\n" +
 	"\vis_operator\x18\x02 \x01(\bR\n" +
@@ -1926,7 +2113,13 @@ const file_wire_key_proto_rawDesc = "" +
 	"signingKey\x12\x14\n" +
 	"\x05owner\x18\x05 \x01(\tR\x05owner\x12(\n" +
 	"\x06grants\x18\x06 \x03(\v2\x10.ashlar.v1.GrantR\x06grants\x12,\n" +
-	"\aversion\x18\a \x01(\v2\x12.ashlar.v1.VersionR\aversion\"e\n" +
+	"\aversion\x18\a \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x16\n" +
+	"\x06detail\x18\b \x01(\tR\x06detail\x12\x16\n" +
+	"\x06parent\x18\t \x01(\tR\x06parent\x12\x18\n" +
+	"\asession\x18\n" +
+	" \x01(\tR\asession\x12\x18\n" +
+	"\asubject\x18\v \x01(\tR\asubject\x12&\n" +
+	"\x0fsession_left_ms\x18\f \x01(\x04R\rsessionLeftMs\"\x8b\x01\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04NONE\x10\x00\x12\x11\n" +
 	"\rNOT_A_GATEWAY\x10\x01\x12\t\n" +
@@ -1934,7 +2127,9 @@ const file_wire_key_proto_rawDesc = "" +
 	"\n" +
 	"\x06NO_KEY\x10\x03\x12\x13\n" +
 	"\x0fWRONG_SIGNATURE\x10\x04\x12\x11\n" +
-	"\rOLD_SIGNATURE\x10\x05\"*\n" +
+	"\rOLD_SIGNATURE\x10\x05\x12\x11\n" +
+	"\rEXPIRED_TOKEN\x10\x06\x12\x11\n" +
+	"\rINVALID_TOKEN\x10\a\"*\n" +
 	"\x10KeyOwnersRequest\x12\x16\n" +
 	"\x06owners\x18\x01 \x03(\tR\x06owners\"+\n" +
 	"\x0fKeyOwnersAnswer\x12\x18\n" +
@@ -1944,7 +2139,7 @@ const file_wire_key_proto_rawDesc = "" +
 	"\x05texts\x18\x02 \x03(\fR\x05texts\x12\x1c\n" +
 	"\tsignature\x18\x03 \x01(\fR\tsignature\"'\n" +
 	"\x0fKeyVerifyAnswer\x12\x14\n" +
-	"\x05valid\x18\x01 \x01(\bR\x05valid\"\xc6\x01\n" +
+	"\x05valid\x18\x01 \x01(\bR\x05valid\"\xab\x02\n" +
 	"\rKeyCanRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x16\n" +
@@ -1953,14 +2148,27 @@ const file_wire_key_proto_rawDesc = "" +
 	"\n" +
 	"version_id\x18\x05 \x01(\tR\tversionId\x12\x1b\n" +
 	"\tis_prefix\x18\x06 \x01(\bR\bisPrefix\x12%\n" +
-	"\x05facts\x18\a \x03(\v2\x0f.ashlar.v1.MetaR\x05facts\"\xae\x01\n" +
+	"\x05facts\x18\a \x03(\v2\x0f.ashlar.v1.MetaR\x05facts\x12\x12\n" +
+	"\x04user\x18\b \x01(\tR\x04user\x12\x12\n" +
+	"\x04role\x18\t \x01(\tR\x04role\x12\x14\n" +
+	"\x05owner\x18\n" +
+	" \x01(\tR\x05owner\x12%\n" +
+	"\x0esession_policy\x18\v \x01(\tR\rsessionPolicy\"\xde\x01\n" +
 	"\fKeyCanAnswer\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x0e\n" +
 	"\x02by\x18\x03 \x01(\tR\x02by\x12\x1c\n" +
 	"\tstatement\x18\x04 \x01(\rR\tstatement\x12\x10\n" +
 	"\x03sid\x18\x05 \x01(\tR\x03sid\x12,\n" +
-	"\aversion\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\"\n" +
+	"\aversion\x18\x06 \x01(\v2\x12.ashlar.v1.VersionR\aversion\x12\x16\n" +
+	"\x06holder\x18\a \x01(\tR\x06holder\x12\x16\n" +
+	"\x06policy\x18\b \x01(\tR\x06policy\";\n" +
+	"\rKeySetRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\binactive\x18\x02 \x01(\bR\binactive\"b\n" +
+	"\fKeySetAnswer\x12$\n" +
+	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12,\n" +
+	"\aversion\x18\x02 \x01(\v2\x12.ashlar.v1.VersionR\aversion\"\"\n" +
 	"\x10KeyRevokeRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"?\n" +
 	"\x0fKeyRevokeAnswer\x12,\n" +
@@ -1987,23 +2195,23 @@ var file_wire_key_proto_goTypes = []any{
 	(*KeyCreateRequest)(nil),     // 3: ashlar.v1.KeyCreateRequest
 	(*KeyCreateAnswer)(nil),      // 4: ashlar.v1.KeyCreateAnswer
 	(*KeyImportRequest)(nil),     // 5: ashlar.v1.KeyImportRequest
-	(*KeyExportRequest)(nil),     // 6: ashlar.v1.KeyExportRequest
-	(*KeyExportAnswer)(nil),      // 7: ashlar.v1.KeyExportAnswer
-	(*KeyImportAnswer)(nil),      // 8: ashlar.v1.KeyImportAnswer
-	(*KeyListRequest)(nil),       // 9: ashlar.v1.KeyListRequest
-	(*KeyListAnswer)(nil),        // 10: ashlar.v1.KeyListAnswer
-	(*KeyRotateRequest)(nil),     // 11: ashlar.v1.KeyRotateRequest
-	(*KeyRotateAnswer)(nil),      // 12: ashlar.v1.KeyRotateAnswer
-	(*KeySigningRequest)(nil),    // 13: ashlar.v1.KeySigningRequest
-	(*KeySigningAnswer)(nil),     // 14: ashlar.v1.KeySigningAnswer
-	(*KeyTicketRequest)(nil),     // 15: ashlar.v1.KeyTicketRequest
-	(*KeyTicketAnswer)(nil),      // 16: ashlar.v1.KeyTicketAnswer
-	(*KeyOwnersRequest)(nil),     // 17: ashlar.v1.KeyOwnersRequest
-	(*KeyOwnersAnswer)(nil),      // 18: ashlar.v1.KeyOwnersAnswer
-	(*KeyVerifyRequest)(nil),     // 19: ashlar.v1.KeyVerifyRequest
-	(*KeyVerifyAnswer)(nil),      // 20: ashlar.v1.KeyVerifyAnswer
-	(*KeyCanRequest)(nil),        // 21: ashlar.v1.KeyCanRequest
-	(*KeyCanAnswer)(nil),         // 22: ashlar.v1.KeyCanAnswer
+	(*KeyImportAnswer)(nil),      // 6: ashlar.v1.KeyImportAnswer
+	(*KeyListRequest)(nil),       // 7: ashlar.v1.KeyListRequest
+	(*KeyListAnswer)(nil),        // 8: ashlar.v1.KeyListAnswer
+	(*KeyRotateRequest)(nil),     // 9: ashlar.v1.KeyRotateRequest
+	(*KeyRotateAnswer)(nil),      // 10: ashlar.v1.KeyRotateAnswer
+	(*KeySigningRequest)(nil),    // 11: ashlar.v1.KeySigningRequest
+	(*KeySigningAnswer)(nil),     // 12: ashlar.v1.KeySigningAnswer
+	(*KeyTicketRequest)(nil),     // 13: ashlar.v1.KeyTicketRequest
+	(*KeyTicketAnswer)(nil),      // 14: ashlar.v1.KeyTicketAnswer
+	(*KeyOwnersRequest)(nil),     // 15: ashlar.v1.KeyOwnersRequest
+	(*KeyOwnersAnswer)(nil),      // 16: ashlar.v1.KeyOwnersAnswer
+	(*KeyVerifyRequest)(nil),     // 17: ashlar.v1.KeyVerifyRequest
+	(*KeyVerifyAnswer)(nil),      // 18: ashlar.v1.KeyVerifyAnswer
+	(*KeyCanRequest)(nil),        // 19: ashlar.v1.KeyCanRequest
+	(*KeyCanAnswer)(nil),         // 20: ashlar.v1.KeyCanAnswer
+	(*KeySetRequest)(nil),        // 21: ashlar.v1.KeySetRequest
+	(*KeySetAnswer)(nil),         // 22: ashlar.v1.KeySetAnswer
 	(*KeyRevokeRequest)(nil),     // 23: ashlar.v1.KeyRevokeRequest
 	(*KeyRevokeAnswer)(nil),      // 24: ashlar.v1.KeyRevokeAnswer
 	(*Version)(nil),              // 25: ashlar.v1.Version
@@ -2017,28 +2225,29 @@ var file_wire_key_proto_depIdxs = []int32{
 	2,  // 4: ashlar.v1.KeyCreateAnswer.key:type_name -> ashlar.v1.KeyInfo
 	25, // 5: ashlar.v1.KeyCreateAnswer.version:type_name -> ashlar.v1.Version
 	1,  // 6: ashlar.v1.KeyImportRequest.grants:type_name -> ashlar.v1.Grant
-	2,  // 7: ashlar.v1.KeyExportAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	2,  // 8: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
-	2,  // 9: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
-	25, // 10: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
-	2,  // 11: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
-	25, // 12: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
-	25, // 13: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
-	2,  // 14: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
-	25, // 15: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
-	2,  // 16: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
-	25, // 17: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
-	0,  // 18: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
-	1,  // 19: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
-	25, // 20: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
-	26, // 21: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
-	25, // 22: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
-	25, // 23: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	2,  // 7: ashlar.v1.KeyImportAnswer.key:type_name -> ashlar.v1.KeyInfo
+	2,  // 8: ashlar.v1.KeyImportAnswer.before:type_name -> ashlar.v1.KeyInfo
+	25, // 9: ashlar.v1.KeyImportAnswer.version:type_name -> ashlar.v1.Version
+	2,  // 10: ashlar.v1.KeyListAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	25, // 11: ashlar.v1.KeyListAnswer.version:type_name -> ashlar.v1.Version
+	25, // 12: ashlar.v1.KeyRotateRequest.if_version:type_name -> ashlar.v1.Version
+	2,  // 13: ashlar.v1.KeyRotateAnswer.key:type_name -> ashlar.v1.KeyInfo
+	25, // 14: ashlar.v1.KeyRotateAnswer.version:type_name -> ashlar.v1.Version
+	2,  // 15: ashlar.v1.KeySigningAnswer.key:type_name -> ashlar.v1.KeyInfo
+	25, // 16: ashlar.v1.KeySigningAnswer.version:type_name -> ashlar.v1.Version
+	0,  // 17: ashlar.v1.KeyTicketAnswer.outcome:type_name -> ashlar.v1.KeyTicketAnswer.Outcome
+	1,  // 18: ashlar.v1.KeyTicketAnswer.grants:type_name -> ashlar.v1.Grant
+	25, // 19: ashlar.v1.KeyTicketAnswer.version:type_name -> ashlar.v1.Version
+	26, // 20: ashlar.v1.KeyCanRequest.facts:type_name -> ashlar.v1.Meta
+	25, // 21: ashlar.v1.KeyCanAnswer.version:type_name -> ashlar.v1.Version
+	2,  // 22: ashlar.v1.KeySetAnswer.key:type_name -> ashlar.v1.KeyInfo
+	25, // 23: ashlar.v1.KeySetAnswer.version:type_name -> ashlar.v1.Version
+	25, // 24: ashlar.v1.KeyRevokeAnswer.version:type_name -> ashlar.v1.Version
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_wire_key_proto_init() }

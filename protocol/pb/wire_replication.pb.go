@@ -542,9 +542,11 @@ func (x *Standby) GetThorough() bool {
 type StandbyKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As that cluster describes it. A revoked key has only its id.
-	Key           *KeyInfo `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Revoked       bool     `protobuf:"varint,2,opt,name=revoked,proto3" json:"revoked,omitempty"`
-	Source        []byte   `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
+	Key     *KeyInfo `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Revoked bool     `protobuf:"varint,2,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	Source  []byte   `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
+	// An identity of that cluster waits here instead of a key. The key then has only an id, which names the row.
+	Identity      *Identity `protobuf:"bytes,4,opt,name=identity,proto3" json:"identity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -600,6 +602,161 @@ func (x *StandbyKey) GetSource() []byte {
 	return nil
 }
 
+func (x *StandbyKey) GetIdentity() *Identity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+type KeyExportRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Lists the keys above this id, without secrets; or with revoked, the ids of revoked keys.
+	After   string `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	Revoked bool   `protobuf:"varint,2,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	// Asks for one key with its secret instead. The audit log records that.
+	Id string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
+	// Lists identities instead of keys, after the field next of the previous page. With an id, it asks for one.
+	Identities    bool `protobuf:"varint,4,opt,name=identities,proto3" json:"identities,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyExportRequest) Reset() {
+	*x = KeyExportRequest{}
+	mi := &file_wire_replication_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyExportRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyExportRequest) ProtoMessage() {}
+
+func (x *KeyExportRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_replication_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyExportRequest.ProtoReflect.Descriptor instead.
+func (*KeyExportRequest) Descriptor() ([]byte, []int) {
+	return file_wire_replication_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *KeyExportRequest) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *KeyExportRequest) GetRevoked() bool {
+	if x != nil {
+		return x.Revoked
+	}
+	return false
+}
+
+func (x *KeyExportRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *KeyExportRequest) GetIdentities() bool {
+	if x != nil {
+		return x.Identities
+	}
+	return false
+}
+
+type KeyExportAnswer struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Keys       []*KeyInfo             `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	More       bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	Secret     string                 `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`
+	Identities []*Identity            `protobuf:"bytes,4,rep,name=identities,proto3" json:"identities,omitempty"`
+	// Empty on the last page of identities.
+	Next          string `protobuf:"bytes,5,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyExportAnswer) Reset() {
+	*x = KeyExportAnswer{}
+	mi := &file_wire_replication_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyExportAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyExportAnswer) ProtoMessage() {}
+
+func (x *KeyExportAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_replication_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyExportAnswer.ProtoReflect.Descriptor instead.
+func (*KeyExportAnswer) Descriptor() ([]byte, []int) {
+	return file_wire_replication_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *KeyExportAnswer) GetKeys() []*KeyInfo {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *KeyExportAnswer) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *KeyExportAnswer) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+func (x *KeyExportAnswer) GetIdentities() []*Identity {
+	if x != nil {
+		return x.Identities
+	}
+	return nil
+}
+
+func (x *KeyExportAnswer) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
 type KeyStandbyRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Standby *StandbyKey            `protobuf:"bytes,1,opt,name=standby,proto3" json:"standby,omitempty"`
@@ -612,7 +769,7 @@ type KeyStandbyRequest struct {
 
 func (x *KeyStandbyRequest) Reset() {
 	*x = KeyStandbyRequest{}
-	mi := &file_wire_replication_proto_msgTypes[5]
+	mi := &file_wire_replication_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -624,7 +781,7 @@ func (x *KeyStandbyRequest) String() string {
 func (*KeyStandbyRequest) ProtoMessage() {}
 
 func (x *KeyStandbyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_replication_proto_msgTypes[5]
+	mi := &file_wire_replication_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -637,7 +794,7 @@ func (x *KeyStandbyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStandbyRequest.ProtoReflect.Descriptor instead.
 func (*KeyStandbyRequest) Descriptor() ([]byte, []int) {
-	return file_wire_replication_proto_rawDescGZIP(), []int{5}
+	return file_wire_replication_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *KeyStandbyRequest) GetStandby() *StandbyKey {
@@ -670,7 +827,7 @@ type KeyStandbyAnswer struct {
 
 func (x *KeyStandbyAnswer) Reset() {
 	*x = KeyStandbyAnswer{}
-	mi := &file_wire_replication_proto_msgTypes[6]
+	mi := &file_wire_replication_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -682,7 +839,7 @@ func (x *KeyStandbyAnswer) String() string {
 func (*KeyStandbyAnswer) ProtoMessage() {}
 
 func (x *KeyStandbyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_replication_proto_msgTypes[6]
+	mi := &file_wire_replication_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -695,7 +852,7 @@ func (x *KeyStandbyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStandbyAnswer.ProtoReflect.Descriptor instead.
 func (*KeyStandbyAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_replication_proto_rawDescGZIP(), []int{6}
+	return file_wire_replication_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *KeyStandbyAnswer) GetVersion() *Version {
@@ -714,7 +871,7 @@ type KeyStandbyListRequest struct {
 
 func (x *KeyStandbyListRequest) Reset() {
 	*x = KeyStandbyListRequest{}
-	mi := &file_wire_replication_proto_msgTypes[7]
+	mi := &file_wire_replication_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -726,7 +883,7 @@ func (x *KeyStandbyListRequest) String() string {
 func (*KeyStandbyListRequest) ProtoMessage() {}
 
 func (x *KeyStandbyListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_replication_proto_msgTypes[7]
+	mi := &file_wire_replication_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -739,7 +896,7 @@ func (x *KeyStandbyListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStandbyListRequest.ProtoReflect.Descriptor instead.
 func (*KeyStandbyListRequest) Descriptor() ([]byte, []int) {
-	return file_wire_replication_proto_rawDescGZIP(), []int{7}
+	return file_wire_replication_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *KeyStandbyListRequest) GetAfter() string {
@@ -759,7 +916,7 @@ type KeyStandbyListAnswer struct {
 
 func (x *KeyStandbyListAnswer) Reset() {
 	*x = KeyStandbyListAnswer{}
-	mi := &file_wire_replication_proto_msgTypes[8]
+	mi := &file_wire_replication_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -771,7 +928,7 @@ func (x *KeyStandbyListAnswer) String() string {
 func (*KeyStandbyListAnswer) ProtoMessage() {}
 
 func (x *KeyStandbyListAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_replication_proto_msgTypes[8]
+	mi := &file_wire_replication_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -784,7 +941,7 @@ func (x *KeyStandbyListAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStandbyListAnswer.ProtoReflect.Descriptor instead.
 func (*KeyStandbyListAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_replication_proto_rawDescGZIP(), []int{8}
+	return file_wire_replication_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *KeyStandbyListAnswer) GetKeys() []*StandbyKey {
@@ -815,7 +972,7 @@ type KeyPromoteRequest struct {
 
 func (x *KeyPromoteRequest) Reset() {
 	*x = KeyPromoteRequest{}
-	mi := &file_wire_replication_proto_msgTypes[9]
+	mi := &file_wire_replication_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -827,7 +984,7 @@ func (x *KeyPromoteRequest) String() string {
 func (*KeyPromoteRequest) ProtoMessage() {}
 
 func (x *KeyPromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_replication_proto_msgTypes[9]
+	mi := &file_wire_replication_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -840,7 +997,7 @@ func (x *KeyPromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyPromoteRequest.ProtoReflect.Descriptor instead.
 func (*KeyPromoteRequest) Descriptor() ([]byte, []int) {
-	return file_wire_replication_proto_rawDescGZIP(), []int{9}
+	return file_wire_replication_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *KeyPromoteRequest) GetId() string {
@@ -881,7 +1038,7 @@ type KeyPromoteAnswer struct {
 
 func (x *KeyPromoteAnswer) Reset() {
 	*x = KeyPromoteAnswer{}
-	mi := &file_wire_replication_proto_msgTypes[10]
+	mi := &file_wire_replication_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -893,7 +1050,7 @@ func (x *KeyPromoteAnswer) String() string {
 func (*KeyPromoteAnswer) ProtoMessage() {}
 
 func (x *KeyPromoteAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_replication_proto_msgTypes[10]
+	mi := &file_wire_replication_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -906,7 +1063,7 @@ func (x *KeyPromoteAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyPromoteAnswer.ProtoReflect.Descriptor instead.
 func (*KeyPromoteAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_replication_proto_rawDescGZIP(), []int{10}
+	return file_wire_replication_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *KeyPromoteAnswer) GetOutcome() string {
@@ -921,7 +1078,7 @@ var File_wire_replication_proto protoreflect.FileDescriptor
 const file_wire_replication_proto_rawDesc = "" +
 	"\n" +
 	"\x16wire_replication.proto\x12\tashlar.v1\x1a\n" +
-	"wire.proto\x1a\x11wire_bucket.proto\x1a\x0ewire_key.proto\"\xf1\x04\n" +
+	"wire.proto\x1a\x11wire_bucket.proto\x1a\x13wire_identity.proto\x1a\x0ewire_key.proto\"\xf1\x04\n" +
 	"\aReplica\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\fR\x06source\x127\n" +
@@ -968,12 +1125,28 @@ const file_wire_replication_proto_rawDesc = "" +
 	"\x06shared\x18\x03 \x03(\fR\x06shared\x12\x1a\n" +
 	"\bpromoted\x18\x04 \x01(\bR\bpromoted\x12\x18\n" +
 	"\apending\x18\x05 \x03(\tR\apending\x12\x1a\n" +
-	"\bthorough\x18\x06 \x01(\bR\bthorough\"d\n" +
+	"\bthorough\x18\x06 \x01(\bR\bthorough\"\x95\x01\n" +
 	"\n" +
 	"StandbyKey\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.ashlar.v1.KeyInfoR\x03key\x12\x18\n" +
 	"\arevoked\x18\x02 \x01(\bR\arevoked\x12\x16\n" +
-	"\x06source\x18\x03 \x01(\fR\x06source\"t\n" +
+	"\x06source\x18\x03 \x01(\fR\x06source\x12/\n" +
+	"\bidentity\x18\x04 \x01(\v2\x13.ashlar.v1.IdentityR\bidentity\"r\n" +
+	"\x10KeyExportRequest\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\tR\x05after\x12\x18\n" +
+	"\arevoked\x18\x02 \x01(\bR\arevoked\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\x12\x1e\n" +
+	"\n" +
+	"identities\x18\x04 \x01(\bR\n" +
+	"identities\"\xae\x01\n" +
+	"\x0fKeyExportAnswer\x12&\n" +
+	"\x04keys\x18\x01 \x03(\v2\x12.ashlar.v1.KeyInfoR\x04keys\x12\x12\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12\x16\n" +
+	"\x06secret\x18\x03 \x01(\tR\x06secret\x123\n" +
+	"\n" +
+	"identities\x18\x04 \x03(\v2\x13.ashlar.v1.IdentityR\n" +
+	"identities\x12\x12\n" +
+	"\x04next\x18\x05 \x01(\tR\x04next\"t\n" +
 	"\x11KeyStandbyRequest\x12/\n" +
 	"\astandby\x18\x01 \x01(\v2\x15.ashlar.v1.StandbyKeyR\astandby\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\x12\x16\n" +
@@ -1005,44 +1178,50 @@ func file_wire_replication_proto_rawDescGZIP() []byte {
 	return file_wire_replication_proto_rawDescData
 }
 
-var file_wire_replication_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_wire_replication_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_wire_replication_proto_goTypes = []any{
 	(*Replica)(nil),               // 0: ashlar.v1.Replica
 	(*ReplicaReport)(nil),         // 1: ashlar.v1.ReplicaReport
 	(*ReplicaLane)(nil),           // 2: ashlar.v1.ReplicaLane
 	(*Standby)(nil),               // 3: ashlar.v1.Standby
 	(*StandbyKey)(nil),            // 4: ashlar.v1.StandbyKey
-	(*KeyStandbyRequest)(nil),     // 5: ashlar.v1.KeyStandbyRequest
-	(*KeyStandbyAnswer)(nil),      // 6: ashlar.v1.KeyStandbyAnswer
-	(*KeyStandbyListRequest)(nil), // 7: ashlar.v1.KeyStandbyListRequest
-	(*KeyStandbyListAnswer)(nil),  // 8: ashlar.v1.KeyStandbyListAnswer
-	(*KeyPromoteRequest)(nil),     // 9: ashlar.v1.KeyPromoteRequest
-	(*KeyPromoteAnswer)(nil),      // 10: ashlar.v1.KeyPromoteAnswer
-	(*Version)(nil),               // 11: ashlar.v1.Version
-	(*BucketInfo)(nil),            // 12: ashlar.v1.BucketInfo
-	(SettingKind)(0),              // 13: ashlar.v1.SettingKind
-	(*KeyInfo)(nil),               // 14: ashlar.v1.KeyInfo
+	(*KeyExportRequest)(nil),      // 5: ashlar.v1.KeyExportRequest
+	(*KeyExportAnswer)(nil),       // 6: ashlar.v1.KeyExportAnswer
+	(*KeyStandbyRequest)(nil),     // 7: ashlar.v1.KeyStandbyRequest
+	(*KeyStandbyAnswer)(nil),      // 8: ashlar.v1.KeyStandbyAnswer
+	(*KeyStandbyListRequest)(nil), // 9: ashlar.v1.KeyStandbyListRequest
+	(*KeyStandbyListAnswer)(nil),  // 10: ashlar.v1.KeyStandbyListAnswer
+	(*KeyPromoteRequest)(nil),     // 11: ashlar.v1.KeyPromoteRequest
+	(*KeyPromoteAnswer)(nil),      // 12: ashlar.v1.KeyPromoteAnswer
+	(*Version)(nil),               // 13: ashlar.v1.Version
+	(*BucketInfo)(nil),            // 14: ashlar.v1.BucketInfo
+	(SettingKind)(0),              // 15: ashlar.v1.SettingKind
+	(*KeyInfo)(nil),               // 16: ashlar.v1.KeyInfo
+	(*Identity)(nil),              // 17: ashlar.v1.Identity
 }
 var file_wire_replication_proto_depIdxs = []int32{
-	11, // 0: ashlar.v1.Replica.source_bucket:type_name -> ashlar.v1.Version
-	11, // 1: ashlar.v1.Replica.began:type_name -> ashlar.v1.Version
-	11, // 2: ashlar.v1.Replica.rejoined:type_name -> ashlar.v1.Version
-	11, // 3: ashlar.v1.Replica.position:type_name -> ashlar.v1.Version
-	11, // 4: ashlar.v1.Replica.complete:type_name -> ashlar.v1.Version
+	13, // 0: ashlar.v1.Replica.source_bucket:type_name -> ashlar.v1.Version
+	13, // 1: ashlar.v1.Replica.began:type_name -> ashlar.v1.Version
+	13, // 2: ashlar.v1.Replica.rejoined:type_name -> ashlar.v1.Version
+	13, // 3: ashlar.v1.Replica.position:type_name -> ashlar.v1.Version
+	13, // 4: ashlar.v1.Replica.complete:type_name -> ashlar.v1.Version
 	1,  // 5: ashlar.v1.Replica.report:type_name -> ashlar.v1.ReplicaReport
-	11, // 6: ashlar.v1.ReplicaLane.position:type_name -> ashlar.v1.Version
-	12, // 7: ashlar.v1.Standby.source:type_name -> ashlar.v1.BucketInfo
-	13, // 8: ashlar.v1.Standby.unknown:type_name -> ashlar.v1.SettingKind
-	14, // 9: ashlar.v1.StandbyKey.key:type_name -> ashlar.v1.KeyInfo
-	4,  // 10: ashlar.v1.KeyStandbyRequest.standby:type_name -> ashlar.v1.StandbyKey
-	11, // 11: ashlar.v1.KeyStandbyAnswer.version:type_name -> ashlar.v1.Version
-	4,  // 12: ashlar.v1.KeyStandbyListAnswer.keys:type_name -> ashlar.v1.StandbyKey
-	11, // 13: ashlar.v1.KeyPromoteRequest.rejoined:type_name -> ashlar.v1.Version
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	13, // 6: ashlar.v1.ReplicaLane.position:type_name -> ashlar.v1.Version
+	14, // 7: ashlar.v1.Standby.source:type_name -> ashlar.v1.BucketInfo
+	15, // 8: ashlar.v1.Standby.unknown:type_name -> ashlar.v1.SettingKind
+	16, // 9: ashlar.v1.StandbyKey.key:type_name -> ashlar.v1.KeyInfo
+	17, // 10: ashlar.v1.StandbyKey.identity:type_name -> ashlar.v1.Identity
+	16, // 11: ashlar.v1.KeyExportAnswer.keys:type_name -> ashlar.v1.KeyInfo
+	17, // 12: ashlar.v1.KeyExportAnswer.identities:type_name -> ashlar.v1.Identity
+	4,  // 13: ashlar.v1.KeyStandbyRequest.standby:type_name -> ashlar.v1.StandbyKey
+	13, // 14: ashlar.v1.KeyStandbyAnswer.version:type_name -> ashlar.v1.Version
+	4,  // 15: ashlar.v1.KeyStandbyListAnswer.keys:type_name -> ashlar.v1.StandbyKey
+	13, // 16: ashlar.v1.KeyPromoteRequest.rejoined:type_name -> ashlar.v1.Version
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_wire_replication_proto_init() }
@@ -1052,6 +1231,7 @@ func file_wire_replication_proto_init() {
 	}
 	file_wire_proto_init()
 	file_wire_bucket_proto_init()
+	file_wire_identity_proto_init()
 	file_wire_key_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1059,7 +1239,7 @@ func file_wire_replication_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_replication_proto_rawDesc), len(file_wire_replication_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

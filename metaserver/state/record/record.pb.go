@@ -179,6 +179,13 @@ type Command struct {
 	//	*Command_ImportKey
 	//	*Command_PutStandbyKey
 	//	*Command_NoteKeyExport
+	//	*Command_PutIdentity
+	//	*Command_RemoveIdentity
+	//	*Command_EndSessions
+	//	*Command_BeginEpoch
+	//	*Command_SignIn
+	//	*Command_SetIdentitySettings
+	//	*Command_SetKey
 	//	*Command_SetRedundancy
 	//	*Command_RequireEncryption
 	//	*Command_AddStripes
@@ -193,7 +200,9 @@ type Command struct {
 	// something with which the sender could get another certificate or key.
 	ByAuthority []byte `protobuf:"bytes,76,opt,name=by_authority,json=byAuthority,proto3" json:"by_authority,omitempty"`
 	// Ignored below feature level 3.
-	Access        *AccessCheck `protobuf:"bytes,170,opt,name=access,proto3" json:"access,omitempty"`
+	Access *AccessCheck `protobuf:"bytes,170,opt,name=access,proto3" json:"access,omitempty"`
+	// Ignored below feature level 4: the user or session in whose name the command runs.
+	Actor         *pb.Actor `protobuf:"bytes,171,opt,name=actor,proto3" json:"actor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1054,6 +1063,69 @@ func (x *Command) GetNoteKeyExport() *NoteKeyExport {
 	return nil
 }
 
+func (x *Command) GetPutIdentity() *PutIdentity {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutIdentity); ok {
+			return x.PutIdentity
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRemoveIdentity() *RemoveIdentity {
+	if x != nil {
+		if x, ok := x.Body.(*Command_RemoveIdentity); ok {
+			return x.RemoveIdentity
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetEndSessions() *EndSessions {
+	if x != nil {
+		if x, ok := x.Body.(*Command_EndSessions); ok {
+			return x.EndSessions
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetBeginEpoch() *BeginEpoch {
+	if x != nil {
+		if x, ok := x.Body.(*Command_BeginEpoch); ok {
+			return x.BeginEpoch
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSignIn() *SignIn {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SignIn); ok {
+			return x.SignIn
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetIdentitySettings() *SetIdentitySettings {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetIdentitySettings); ok {
+			return x.SetIdentitySettings
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetKey() *SetKey {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetKey); ok {
+			return x.SetKey
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetSetRedundancy() *SetRedundancy {
 	if x != nil {
 		if x, ok := x.Body.(*Command_SetRedundancy); ok {
@@ -1145,6 +1217,13 @@ func (x *Command) GetByAuthority() []byte {
 func (x *Command) GetAccess() *AccessCheck {
 	if x != nil {
 		return x.Access
+	}
+	return nil
+}
+
+func (x *Command) GetActor() *pb.Actor {
+	if x != nil {
+		return x.Actor
 	}
 	return nil
 }
@@ -1499,6 +1578,35 @@ type Command_NoteKeyExport struct {
 	NoteKeyExport *NoteKeyExport `protobuf:"bytes,401,opt,name=note_key_export,json=noteKeyExport,proto3,oneof"`
 }
 
+type Command_PutIdentity struct {
+	// 402 to 408 need feature level 4.
+	PutIdentity *PutIdentity `protobuf:"bytes,402,opt,name=put_identity,json=putIdentity,proto3,oneof"`
+}
+
+type Command_RemoveIdentity struct {
+	RemoveIdentity *RemoveIdentity `protobuf:"bytes,403,opt,name=remove_identity,json=removeIdentity,proto3,oneof"`
+}
+
+type Command_EndSessions struct {
+	EndSessions *EndSessions `protobuf:"bytes,404,opt,name=end_sessions,json=endSessions,proto3,oneof"`
+}
+
+type Command_BeginEpoch struct {
+	BeginEpoch *BeginEpoch `protobuf:"bytes,405,opt,name=begin_epoch,json=beginEpoch,proto3,oneof"`
+}
+
+type Command_SignIn struct {
+	SignIn *SignIn `protobuf:"bytes,406,opt,name=sign_in,json=signIn,proto3,oneof"`
+}
+
+type Command_SetIdentitySettings struct {
+	SetIdentitySettings *SetIdentitySettings `protobuf:"bytes,407,opt,name=set_identity_settings,json=setIdentitySettings,proto3,oneof"`
+}
+
+type Command_SetKey struct {
+	SetKey *SetKey `protobuf:"bytes,408,opt,name=set_key,json=setKey,proto3,oneof"`
+}
+
 type Command_SetRedundancy struct {
 	SetRedundancy *SetRedundancy `protobuf:"bytes,110,opt,name=set_redundancy,json=setRedundancy,proto3,oneof"`
 }
@@ -1703,6 +1811,20 @@ func (*Command_PutStandbyKey) isCommand_Body() {}
 
 func (*Command_NoteKeyExport) isCommand_Body() {}
 
+func (*Command_PutIdentity) isCommand_Body() {}
+
+func (*Command_RemoveIdentity) isCommand_Body() {}
+
+func (*Command_EndSessions) isCommand_Body() {}
+
+func (*Command_BeginEpoch) isCommand_Body() {}
+
+func (*Command_SignIn) isCommand_Body() {}
+
+func (*Command_SetIdentitySettings) isCommand_Body() {}
+
+func (*Command_SetKey) isCommand_Body() {}
+
 func (*Command_SetRedundancy) isCommand_Body() {}
 
 func (*Command_RequireEncryption) isCommand_Body() {}
@@ -1747,6 +1869,7 @@ type Result struct {
 	//	*Result_Schedule
 	//	*Result_Expire
 	//	*Result_PrefixStep
+	//	*Result_Identity
 	Body          isResult_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1952,6 +2075,15 @@ func (x *Result) GetPrefixStep() *PrefixStepResult {
 	return nil
 }
 
+func (x *Result) GetIdentity() *IdentityResult {
+	if x != nil {
+		if x, ok := x.Body.(*Result_Identity); ok {
+			return x.Identity
+		}
+	}
+	return nil
+}
+
 type isResult_Body interface {
 	isResult_Body()
 }
@@ -2016,6 +2148,10 @@ type Result_PrefixStep struct {
 	PrefixStep *PrefixStepResult `protobuf:"bytes,42,opt,name=prefix_step,json=prefixStep,proto3,oneof"`
 }
 
+type Result_Identity struct {
+	Identity *IdentityResult `protobuf:"bytes,402,opt,name=identity,proto3,oneof"`
+}
+
 func (*Result_Commit) isResult_Body() {}
 
 func (*Result_Delete) isResult_Body() {}
@@ -2045,6 +2181,8 @@ func (*Result_Schedule) isResult_Body() {}
 func (*Result_Expire) isResult_Body() {}
 
 func (*Result_PrefixStep) isResult_Body() {}
+
+func (*Result_Identity) isResult_Body() {}
 
 // EffectResult counts the items of a command of reclamation: those that changed
 // something, and those that were stale, as if not said, or beyond what the entry
@@ -2213,8 +2351,18 @@ type Cluster struct {
 	StandbyKeys uint32 `protobuf:"varint,200,opt,name=standby_keys,json=standbyKeys,proto3" json:"standby_keys,omitempty"`
 	// From feature level 4 on: no member has a plain folder, and none is admitted.
 	EncryptionRequired bool `protobuf:"varint,310,opt,name=encryption_required,json=encryptionRequired,proto3" json:"encryption_required,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// From feature level 4 on: the rows of Identity.
+	Identities uint32 `protobuf:"varint,311,opt,name=identities,proto3" json:"identities,omitempty"`
+	// Random bytes, on which the key of session tokens depends. Empty: no token is valid.
+	SessionEpoch []byte `protobuf:"bytes,312,opt,name=session_epoch,json=sessionEpoch,proto3" json:"session_epoch,omitempty"`
+	// The last version at which all sessions ended.
+	SessionsEnded *pb.Version `protobuf:"bytes,313,opt,name=sessions_ended,json=sessionsEnded,proto3" json:"sessions_ended,omitempty"`
+	// As in IdentitySettingsRequest.
+	PauseKeysAfterMs uint64 `protobuf:"varint,314,opt,name=pause_keys_after_ms,json=pauseKeysAfterMs,proto3" json:"pause_keys_after_ms,omitempty"`
+	// Those of the keys that belong to users.
+	UserKeys      uint32 `protobuf:"varint,315,opt,name=user_keys,json=userKeys,proto3" json:"user_keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -2674,14 +2822,49 @@ func (x *Cluster) GetEncryptionRequired() bool {
 	return false
 }
 
+func (x *Cluster) GetIdentities() uint32 {
+	if x != nil {
+		return x.Identities
+	}
+	return 0
+}
+
+func (x *Cluster) GetSessionEpoch() []byte {
+	if x != nil {
+		return x.SessionEpoch
+	}
+	return nil
+}
+
+func (x *Cluster) GetSessionsEnded() *pb.Version {
+	if x != nil {
+		return x.SessionsEnded
+	}
+	return nil
+}
+
+func (x *Cluster) GetPauseKeysAfterMs() uint64 {
+	if x != nil {
+		return x.PauseKeysAfterMs
+	}
+	return 0
+}
+
+func (x *Cluster) GetUserKeys() uint32 {
+	if x != nil {
+		return x.UserKeys
+	}
+	return 0
+}
+
 var File_record_proto protoreflect.FileDescriptor
 
 const file_record_proto_rawDesc = "" +
 	"\n" +
-	"\frecord.proto\x12\x10ashlar.record.v1\x1a\x13record_backup.proto\x1a\x12record_block.proto\x1a\x13record_bucket.proto\x1a\x11record_cert.proto\x1a\x14record_cluster.proto\x1a\x11record_feed.proto\x1a\x10record_key.proto\x1a\x13record_layout.proto\x1a\x16record_lifecycle.proto\x1a\x11record_lock.proto\x1a\x11record_node.proto\x1a\x13record_object.proto\x1a\x13record_prefix.proto\x1a\x12record_quota.proto\x1a\x14record_session.proto\x1a\x15record_snapshot.proto\x1a\x13record_stripe.proto\x1a\x12record_trash.proto\x1a\x13record_upload.proto\x1a\x14record_webhook.proto\x1a\n" +
-	"wire.proto\x1a\x15wire_attributes.proto\x1a\x10wire_block.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_cert.proto\x1a\x12wire_cluster.proto\x1a\x0fwire_feed.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_object.proto\x1a\x11wire_prefix.proto\x1a\x13wire_snapshot.proto\x1a\x11wire_stripe.proto\x1a\x10wire_trash.proto\x1a\x11wire_upload.proto\x1a\x12wire_webhook.proto\">\n" +
+	"\frecord.proto\x12\x10ashlar.record.v1\x1a\x13record_backup.proto\x1a\x12record_block.proto\x1a\x13record_bucket.proto\x1a\x11record_cert.proto\x1a\x14record_cluster.proto\x1a\x11record_feed.proto\x1a\x15record_identity.proto\x1a\x10record_key.proto\x1a\x13record_layout.proto\x1a\x16record_lifecycle.proto\x1a\x11record_lock.proto\x1a\x11record_node.proto\x1a\x13record_object.proto\x1a\x13record_prefix.proto\x1a\x12record_quota.proto\x1a\x14record_session.proto\x1a\x15record_snapshot.proto\x1a\x13record_stripe.proto\x1a\x12record_trash.proto\x1a\x13record_upload.proto\x1a\x14record_webhook.proto\x1a\n" +
+	"wire.proto\x1a\x15wire_attributes.proto\x1a\x10wire_block.proto\x1a\x11wire_bucket.proto\x1a\x0fwire_cert.proto\x1a\x12wire_cluster.proto\x1a\x0fwire_feed.proto\x1a\x13wire_identity.proto\x1a\x11wire_import.proto\x1a\x0fwire_lock.proto\x1a\x0fwire_node.proto\x1a\x11wire_object.proto\x1a\x11wire_prefix.proto\x1a\x13wire_snapshot.proto\x1a\x11wire_stripe.proto\x1a\x10wire_trash.proto\x1a\x11wire_upload.proto\x1a\x12wire_webhook.proto\">\n" +
 	"\x05Entry\x125\n" +
-	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xdd3\n" +
+	"\bcommands\x18\x01 \x03(\v2\x19.ashlar.record.v1.CommandR\bcommands\"\xea7\n" +
 	"\aCommand\x12\x1e\n" +
 	"\vnow_unix_ms\x18\x01 \x01(\x03R\tnowUnixMs\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\tR\arequest\x12\x15\n" +
@@ -2790,7 +2973,15 @@ const file_record_proto_rawDesc = "" +
 	"\n" +
 	"import_key\x18\x82\x01 \x01(\v2\x1b.ashlar.record.v1.ImportKeyH\x00R\timportKey\x12J\n" +
 	"\x0fput_standby_key\x18\x90\x03 \x01(\v2\x1f.ashlar.record.v1.PutStandbyKeyH\x00R\rputStandbyKey\x12J\n" +
-	"\x0fnote_key_export\x18\x91\x03 \x01(\v2\x1f.ashlar.record.v1.NoteKeyExportH\x00R\rnoteKeyExport\x12H\n" +
+	"\x0fnote_key_export\x18\x91\x03 \x01(\v2\x1f.ashlar.record.v1.NoteKeyExportH\x00R\rnoteKeyExport\x12C\n" +
+	"\fput_identity\x18\x92\x03 \x01(\v2\x1d.ashlar.record.v1.PutIdentityH\x00R\vputIdentity\x12L\n" +
+	"\x0fremove_identity\x18\x93\x03 \x01(\v2 .ashlar.record.v1.RemoveIdentityH\x00R\x0eremoveIdentity\x12C\n" +
+	"\fend_sessions\x18\x94\x03 \x01(\v2\x1d.ashlar.record.v1.EndSessionsH\x00R\vendSessions\x12@\n" +
+	"\vbegin_epoch\x18\x95\x03 \x01(\v2\x1c.ashlar.record.v1.BeginEpochH\x00R\n" +
+	"beginEpoch\x124\n" +
+	"\asign_in\x18\x96\x03 \x01(\v2\x18.ashlar.record.v1.SignInH\x00R\x06signIn\x12\\\n" +
+	"\x15set_identity_settings\x18\x97\x03 \x01(\v2%.ashlar.record.v1.SetIdentitySettingsH\x00R\x13setIdentitySettings\x124\n" +
+	"\aset_key\x18\x98\x03 \x01(\v2\x18.ashlar.record.v1.SetKeyH\x00R\x06setKey\x12H\n" +
 	"\x0eset_redundancy\x18n \x01(\v2\x1f.ashlar.record.v1.SetRedundancyH\x00R\rsetRedundancy\x12U\n" +
 	"\x12require_encryption\x18\xc0\x02 \x01(\v2#.ashlar.record.v1.RequireEncryptionH\x00R\x11requireEncryption\x12@\n" +
 	"\vadd_stripes\x18\xac\x02 \x01(\v2\x1c.ashlar.record.v1.AddStripesH\x00R\n" +
@@ -2804,8 +2995,9 @@ const file_record_proto_rawDesc = "" +
 	"leave_over\x18\xb1\x02 \x01(\v2\x1b.ashlar.record.v1.LeaveOverH\x00R\tleaveOver\x12C\n" +
 	"\fconvert_step\x18\xb6\x02 \x01(\v2\x1d.ashlar.record.v1.ConvertStepH\x00R\vconvertStep\x12!\n" +
 	"\fby_authority\x18L \x01(\fR\vbyAuthority\x126\n" +
-	"\x06access\x18\xaa\x01 \x01(\v2\x1d.ashlar.record.v1.AccessCheckR\x06accessB\x06\n" +
-	"\x04body\"\x8c\b\n" +
+	"\x06access\x18\xaa\x01 \x01(\v2\x1d.ashlar.record.v1.AccessCheckR\x06access\x12'\n" +
+	"\x05actor\x18\xab\x01 \x01(\v2\x10.ashlar.v1.ActorR\x05actorB\x06\n" +
+	"\x04body\"\xcd\b\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12,\n" +
@@ -2828,11 +3020,12 @@ const file_record_proto_rawDesc = "" +
 	"\bschedule\x18\x85\x02 \x01(\v2 .ashlar.record.v1.ScheduleResultH\x00R\bschedule\x129\n" +
 	"\x06expire\x18\xc3\x01 \x01(\v2\x1e.ashlar.record.v1.ExpireResultH\x00R\x06expire\x12E\n" +
 	"\vprefix_step\x18* \x01(\v2\".ashlar.record.v1.PrefixStepResultH\x00R\n" +
-	"prefixStepB\x06\n" +
+	"prefixStep\x12?\n" +
+	"\bidentity\x18\x92\x03 \x01(\v2 .ashlar.record.v1.IdentityResultH\x00R\bidentityB\x06\n" +
 	"\x04body\"B\n" +
 	"\fEffectResult\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\rR\aapplied\x12\x18\n" +
-	"\aignored\x18\x02 \x01(\rR\aignored\"\xf8\x13\n" +
+	"\aignored\x18\x02 \x01(\rR\aignored\"\xc9\x15\n" +
 	"\aCluster\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1e\n" +
 	"\n" +
@@ -2905,7 +3098,14 @@ const file_record_proto_rawDesc = "" +
 	"\x10block_sizes_used\x18\x8c\x01 \x01(\bR\x0eblockSizesUsed\x125\n" +
 	"\fpiece_placed\x18e \x01(\v2\x12.ashlar.v1.VersionR\vpiecePlaced\x12\"\n" +
 	"\fstandby_keys\x18\xc8\x01 \x01(\rR\vstandbyKeys\x120\n" +
-	"\x13encryption_required\x18\xb6\x02 \x01(\bR\x12encryptionRequiredB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\x13encryption_required\x18\xb6\x02 \x01(\bR\x12encryptionRequired\x12\x1f\n" +
+	"\n" +
+	"identities\x18\xb7\x02 \x01(\rR\n" +
+	"identities\x12$\n" +
+	"\rsession_epoch\x18\xb8\x02 \x01(\fR\fsessionEpoch\x12:\n" +
+	"\x0esessions_ended\x18\xb9\x02 \x01(\v2\x12.ashlar.v1.VersionR\rsessionsEnded\x12.\n" +
+	"\x13pause_keys_after_ms\x18\xba\x02 \x01(\x04R\x10pauseKeysAfterMs\x12\x1c\n" +
+	"\tuser_keys\x18\xbb\x02 \x01(\rR\buserKeysB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_proto_rawDescOnce sync.Once
@@ -3010,35 +3210,44 @@ var file_record_proto_goTypes = []any{
 	(*ImportKey)(nil),                   // 86: ashlar.record.v1.ImportKey
 	(*PutStandbyKey)(nil),               // 87: ashlar.record.v1.PutStandbyKey
 	(*NoteKeyExport)(nil),               // 88: ashlar.record.v1.NoteKeyExport
-	(*SetRedundancy)(nil),               // 89: ashlar.record.v1.SetRedundancy
-	(*RequireEncryption)(nil),           // 90: ashlar.record.v1.RequireEncryption
-	(*AddStripes)(nil),                  // 91: ashlar.record.v1.AddStripes
-	(*PlacePieces)(nil),                 // 92: ashlar.record.v1.PlacePieces
-	(*StripeList)(nil),                  // 93: ashlar.record.v1.StripeList
-	(*LeaveOver)(nil),                   // 94: ashlar.record.v1.LeaveOver
-	(*ConvertStep)(nil),                 // 95: ashlar.record.v1.ConvertStep
-	(*AccessCheck)(nil),                 // 96: ashlar.record.v1.AccessCheck
-	(*pb.CommitAnswer)(nil),             // 97: ashlar.v1.CommitAnswer
-	(*pb.DeleteAnswer)(nil),             // 98: ashlar.v1.DeleteAnswer
-	(*pb.UploadCreateAnswer)(nil),       // 99: ashlar.v1.UploadCreateAnswer
-	(*pb.RegisterAnswer)(nil),           // 100: ashlar.v1.RegisterAnswer
-	(*pb.ClaimsAnswer)(nil),             // 101: ashlar.v1.ClaimsAnswer
-	(*UnreferenceResult)(nil),           // 102: ashlar.record.v1.UnreferenceResult
-	(*DigestResult)(nil),                // 103: ashlar.record.v1.DigestResult
-	(*pb.UndeleteAnswer)(nil),           // 104: ashlar.v1.UndeleteAnswer
-	(*pb.BucketChangeAnswer)(nil),       // 105: ashlar.v1.BucketChangeAnswer
-	(*EmptyTrashResult)(nil),            // 106: ashlar.record.v1.EmptyTrashResult
-	(*pb.SnapshotAnswer)(nil),           // 107: ashlar.v1.SnapshotAnswer
-	(*ScheduleResult)(nil),              // 108: ashlar.record.v1.ScheduleResult
-	(*ExpireResult)(nil),                // 109: ashlar.record.v1.ExpireResult
-	(*PrefixStepResult)(nil),            // 110: ashlar.record.v1.PrefixStepResult
-	(*Settings)(nil),                    // 111: ashlar.record.v1.Settings
-	(*pb.Counters)(nil),                 // 112: ashlar.v1.Counters
-	(*Suspect)(nil),                     // 113: ashlar.record.v1.Suspect
-	(*Past)(nil),                        // 114: ashlar.record.v1.Past
-	(*BackupPin)(nil),                   // 115: ashlar.record.v1.BackupPin
-	(*Locks)(nil),                       // 116: ashlar.record.v1.Locks
-	(*pb.CodeUse)(nil),                  // 117: ashlar.v1.CodeUse
+	(*PutIdentity)(nil),                 // 89: ashlar.record.v1.PutIdentity
+	(*RemoveIdentity)(nil),              // 90: ashlar.record.v1.RemoveIdentity
+	(*EndSessions)(nil),                 // 91: ashlar.record.v1.EndSessions
+	(*BeginEpoch)(nil),                  // 92: ashlar.record.v1.BeginEpoch
+	(*SignIn)(nil),                      // 93: ashlar.record.v1.SignIn
+	(*SetIdentitySettings)(nil),         // 94: ashlar.record.v1.SetIdentitySettings
+	(*SetKey)(nil),                      // 95: ashlar.record.v1.SetKey
+	(*SetRedundancy)(nil),               // 96: ashlar.record.v1.SetRedundancy
+	(*RequireEncryption)(nil),           // 97: ashlar.record.v1.RequireEncryption
+	(*AddStripes)(nil),                  // 98: ashlar.record.v1.AddStripes
+	(*PlacePieces)(nil),                 // 99: ashlar.record.v1.PlacePieces
+	(*StripeList)(nil),                  // 100: ashlar.record.v1.StripeList
+	(*LeaveOver)(nil),                   // 101: ashlar.record.v1.LeaveOver
+	(*ConvertStep)(nil),                 // 102: ashlar.record.v1.ConvertStep
+	(*AccessCheck)(nil),                 // 103: ashlar.record.v1.AccessCheck
+	(*pb.Actor)(nil),                    // 104: ashlar.v1.Actor
+	(*pb.CommitAnswer)(nil),             // 105: ashlar.v1.CommitAnswer
+	(*pb.DeleteAnswer)(nil),             // 106: ashlar.v1.DeleteAnswer
+	(*pb.UploadCreateAnswer)(nil),       // 107: ashlar.v1.UploadCreateAnswer
+	(*pb.RegisterAnswer)(nil),           // 108: ashlar.v1.RegisterAnswer
+	(*pb.ClaimsAnswer)(nil),             // 109: ashlar.v1.ClaimsAnswer
+	(*UnreferenceResult)(nil),           // 110: ashlar.record.v1.UnreferenceResult
+	(*DigestResult)(nil),                // 111: ashlar.record.v1.DigestResult
+	(*pb.UndeleteAnswer)(nil),           // 112: ashlar.v1.UndeleteAnswer
+	(*pb.BucketChangeAnswer)(nil),       // 113: ashlar.v1.BucketChangeAnswer
+	(*EmptyTrashResult)(nil),            // 114: ashlar.record.v1.EmptyTrashResult
+	(*pb.SnapshotAnswer)(nil),           // 115: ashlar.v1.SnapshotAnswer
+	(*ScheduleResult)(nil),              // 116: ashlar.record.v1.ScheduleResult
+	(*ExpireResult)(nil),                // 117: ashlar.record.v1.ExpireResult
+	(*PrefixStepResult)(nil),            // 118: ashlar.record.v1.PrefixStepResult
+	(*IdentityResult)(nil),              // 119: ashlar.record.v1.IdentityResult
+	(*Settings)(nil),                    // 120: ashlar.record.v1.Settings
+	(*pb.Counters)(nil),                 // 121: ashlar.v1.Counters
+	(*Suspect)(nil),                     // 122: ashlar.record.v1.Suspect
+	(*Past)(nil),                        // 123: ashlar.record.v1.Past
+	(*BackupPin)(nil),                   // 124: ashlar.record.v1.BackupPin
+	(*Locks)(nil),                       // 125: ashlar.record.v1.Locks
+	(*pb.CodeUse)(nil),                  // 126: ashlar.v1.CodeUse
 }
 var file_record_proto_depIdxs = []int32{
 	1,   // 0: ashlar.record.v1.Entry.commands:type_name -> ashlar.record.v1.Command
@@ -3127,59 +3336,69 @@ var file_record_proto_depIdxs = []int32{
 	86,  // 83: ashlar.record.v1.Command.import_key:type_name -> ashlar.record.v1.ImportKey
 	87,  // 84: ashlar.record.v1.Command.put_standby_key:type_name -> ashlar.record.v1.PutStandbyKey
 	88,  // 85: ashlar.record.v1.Command.note_key_export:type_name -> ashlar.record.v1.NoteKeyExport
-	89,  // 86: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
-	90,  // 87: ashlar.record.v1.Command.require_encryption:type_name -> ashlar.record.v1.RequireEncryption
-	91,  // 88: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
-	92,  // 89: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
-	93,  // 90: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
-	93,  // 91: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
-	93,  // 92: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
-	94,  // 93: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
-	95,  // 94: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
-	96,  // 95: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
-	5,   // 96: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
-	97,  // 97: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
-	98,  // 98: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
-	99,  // 99: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
-	100, // 100: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
-	101, // 101: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
-	102, // 102: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
-	103, // 103: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
-	3,   // 104: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
-	104, // 105: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
-	105, // 106: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
-	106, // 107: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
-	107, // 108: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
-	108, // 109: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
-	109, // 110: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
-	110, // 111: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
-	5,   // 112: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
-	5,   // 113: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
-	111, // 114: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
-	5,   // 115: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
-	112, // 116: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
-	5,   // 117: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
-	113, // 118: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
-	111, // 119: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
-	5,   // 120: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
-	5,   // 121: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
-	5,   // 122: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
-	5,   // 123: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
-	114, // 124: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
-	5,   // 125: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
-	115, // 126: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
-	5,   // 127: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
-	111, // 128: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
-	5,   // 129: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
-	5,   // 130: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
-	116, // 131: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
-	117, // 132: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
-	5,   // 133: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
-	134, // [134:134] is the sub-list for method output_type
-	134, // [134:134] is the sub-list for method input_type
-	134, // [134:134] is the sub-list for extension type_name
-	134, // [134:134] is the sub-list for extension extendee
-	0,   // [0:134] is the sub-list for field type_name
+	89,  // 86: ashlar.record.v1.Command.put_identity:type_name -> ashlar.record.v1.PutIdentity
+	90,  // 87: ashlar.record.v1.Command.remove_identity:type_name -> ashlar.record.v1.RemoveIdentity
+	91,  // 88: ashlar.record.v1.Command.end_sessions:type_name -> ashlar.record.v1.EndSessions
+	92,  // 89: ashlar.record.v1.Command.begin_epoch:type_name -> ashlar.record.v1.BeginEpoch
+	93,  // 90: ashlar.record.v1.Command.sign_in:type_name -> ashlar.record.v1.SignIn
+	94,  // 91: ashlar.record.v1.Command.set_identity_settings:type_name -> ashlar.record.v1.SetIdentitySettings
+	95,  // 92: ashlar.record.v1.Command.set_key:type_name -> ashlar.record.v1.SetKey
+	96,  // 93: ashlar.record.v1.Command.set_redundancy:type_name -> ashlar.record.v1.SetRedundancy
+	97,  // 94: ashlar.record.v1.Command.require_encryption:type_name -> ashlar.record.v1.RequireEncryption
+	98,  // 95: ashlar.record.v1.Command.add_stripes:type_name -> ashlar.record.v1.AddStripes
+	99,  // 96: ashlar.record.v1.Command.place_pieces:type_name -> ashlar.record.v1.PlacePieces
+	100, // 97: ashlar.record.v1.Command.seal_stripes:type_name -> ashlar.record.v1.StripeList
+	100, // 98: ashlar.record.v1.Command.end_stripes:type_name -> ashlar.record.v1.StripeList
+	100, // 99: ashlar.record.v1.Command.dissolve_stripes:type_name -> ashlar.record.v1.StripeList
+	101, // 100: ashlar.record.v1.Command.leave_over:type_name -> ashlar.record.v1.LeaveOver
+	102, // 101: ashlar.record.v1.Command.convert_step:type_name -> ashlar.record.v1.ConvertStep
+	103, // 102: ashlar.record.v1.Command.access:type_name -> ashlar.record.v1.AccessCheck
+	104, // 103: ashlar.record.v1.Command.actor:type_name -> ashlar.v1.Actor
+	5,   // 104: ashlar.record.v1.Result.version:type_name -> ashlar.v1.Version
+	105, // 105: ashlar.record.v1.Result.commit:type_name -> ashlar.v1.CommitAnswer
+	106, // 106: ashlar.record.v1.Result.delete:type_name -> ashlar.v1.DeleteAnswer
+	107, // 107: ashlar.record.v1.Result.create_upload:type_name -> ashlar.v1.UploadCreateAnswer
+	108, // 108: ashlar.record.v1.Result.register:type_name -> ashlar.v1.RegisterAnswer
+	109, // 109: ashlar.record.v1.Result.copied:type_name -> ashlar.v1.ClaimsAnswer
+	110, // 110: ashlar.record.v1.Result.unreference:type_name -> ashlar.record.v1.UnreferenceResult
+	111, // 111: ashlar.record.v1.Result.digest:type_name -> ashlar.record.v1.DigestResult
+	3,   // 112: ashlar.record.v1.Result.effect:type_name -> ashlar.record.v1.EffectResult
+	112, // 113: ashlar.record.v1.Result.undelete:type_name -> ashlar.v1.UndeleteAnswer
+	113, // 114: ashlar.record.v1.Result.bucket:type_name -> ashlar.v1.BucketChangeAnswer
+	114, // 115: ashlar.record.v1.Result.empty_trash:type_name -> ashlar.record.v1.EmptyTrashResult
+	115, // 116: ashlar.record.v1.Result.snapshot:type_name -> ashlar.v1.SnapshotAnswer
+	116, // 117: ashlar.record.v1.Result.schedule:type_name -> ashlar.record.v1.ScheduleResult
+	117, // 118: ashlar.record.v1.Result.expire:type_name -> ashlar.record.v1.ExpireResult
+	118, // 119: ashlar.record.v1.Result.prefix_step:type_name -> ashlar.record.v1.PrefixStepResult
+	119, // 120: ashlar.record.v1.Result.identity:type_name -> ashlar.record.v1.IdentityResult
+	5,   // 121: ashlar.record.v1.Cluster.first:type_name -> ashlar.v1.Version
+	5,   // 122: ashlar.record.v1.Cluster.watermark:type_name -> ashlar.v1.Version
+	120, // 123: ashlar.record.v1.Cluster.settings:type_name -> ashlar.record.v1.Settings
+	5,   // 124: ashlar.record.v1.Cluster.settings_version:type_name -> ashlar.v1.Version
+	121, // 125: ashlar.record.v1.Cluster.counters:type_name -> ashlar.v1.Counters
+	5,   // 126: ashlar.record.v1.Cluster.mark:type_name -> ashlar.v1.Version
+	122, // 127: ashlar.record.v1.Cluster.suspects:type_name -> ashlar.record.v1.Suspect
+	120, // 128: ashlar.record.v1.Cluster.indexed:type_name -> ashlar.record.v1.Settings
+	5,   // 129: ashlar.record.v1.Cluster.met:type_name -> ashlar.v1.Version
+	5,   // 130: ashlar.record.v1.Cluster.buckets_cleared:type_name -> ashlar.v1.Version
+	5,   // 131: ashlar.record.v1.Cluster.webhooks_changed:type_name -> ashlar.v1.Version
+	5,   // 132: ashlar.record.v1.Cluster.lifecycle_changed:type_name -> ashlar.v1.Version
+	123, // 133: ashlar.record.v1.Cluster.past:type_name -> ashlar.record.v1.Past
+	5,   // 134: ashlar.record.v1.Cluster.key_ended:type_name -> ashlar.v1.Version
+	124, // 135: ashlar.record.v1.Cluster.backup_pin:type_name -> ashlar.record.v1.BackupPin
+	5,   // 136: ashlar.record.v1.Cluster.recovered_at:type_name -> ashlar.v1.Version
+	120, // 137: ashlar.record.v1.Cluster.indexing:type_name -> ashlar.record.v1.Settings
+	5,   // 138: ashlar.record.v1.Cluster.buckets_changed:type_name -> ashlar.v1.Version
+	5,   // 139: ashlar.record.v1.Cluster.guards_changed:type_name -> ashlar.v1.Version
+	125, // 140: ashlar.record.v1.Cluster.locks:type_name -> ashlar.record.v1.Locks
+	126, // 141: ashlar.record.v1.Cluster.codes:type_name -> ashlar.v1.CodeUse
+	5,   // 142: ashlar.record.v1.Cluster.piece_placed:type_name -> ashlar.v1.Version
+	5,   // 143: ashlar.record.v1.Cluster.sessions_ended:type_name -> ashlar.v1.Version
+	144, // [144:144] is the sub-list for method output_type
+	144, // [144:144] is the sub-list for method input_type
+	144, // [144:144] is the sub-list for extension type_name
+	144, // [144:144] is the sub-list for extension extendee
+	0,   // [0:144] is the sub-list for field type_name
 }
 
 func init() { file_record_proto_init() }
@@ -3193,6 +3412,7 @@ func file_record_proto_init() {
 	file_record_cert_proto_init()
 	file_record_cluster_proto_init()
 	file_record_feed_proto_init()
+	file_record_identity_proto_init()
 	file_record_key_proto_init()
 	file_record_layout_proto_init()
 	file_record_lifecycle_proto_init()
@@ -3292,6 +3512,13 @@ func file_record_proto_init() {
 		(*Command_ImportKey)(nil),
 		(*Command_PutStandbyKey)(nil),
 		(*Command_NoteKeyExport)(nil),
+		(*Command_PutIdentity)(nil),
+		(*Command_RemoveIdentity)(nil),
+		(*Command_EndSessions)(nil),
+		(*Command_BeginEpoch)(nil),
+		(*Command_SignIn)(nil),
+		(*Command_SetIdentitySettings)(nil),
+		(*Command_SetKey)(nil),
 		(*Command_SetRedundancy)(nil),
 		(*Command_RequireEncryption)(nil),
 		(*Command_AddStripes)(nil),
@@ -3318,6 +3545,7 @@ func file_record_proto_init() {
 		(*Result_Schedule)(nil),
 		(*Result_Expire)(nil),
 		(*Result_PrefixStep)(nil),
+		(*Result_Identity)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -35,8 +35,11 @@ type PutKey struct {
 	// 0: the key is valid for ever.
 	KeepMs uint64 `protobuf:"varint,5,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"`
 	// From feature level 3 on, as in KeyInfo.
-	Owner         string `protobuf:"bytes,40,opt,name=owner,proto3" json:"owner,omitempty"`
-	Policy        string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
+	Owner  string `protobuf:"bytes,40,opt,name=owner,proto3" json:"owner,omitempty"`
+	Policy string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
+	// From feature level 4 on, as in KeyInfo. The user must belong to the owner.
+	UserId        string `protobuf:"bytes,42,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	SelfMade      bool   `protobuf:"varint,43,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -120,6 +123,20 @@ func (x *PutKey) GetPolicy() string {
 	return ""
 }
 
+func (x *PutKey) GetUserId() string {
+	if x != nil {
+		return x.UserId
+	}
+	return ""
+}
+
+func (x *PutKey) GetSelfMade() bool {
+	if x != nil {
+		return x.SelfMade
+	}
+	return false
+}
+
 // ImportKey adds a key with a given id, or changes it. From feature level 3 on.
 type ImportKey struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -136,8 +153,12 @@ type ImportKey struct {
 	// Add the key even if its id was revoked.
 	Revive bool `protobuf:"varint,8,opt,name=revive,proto3" json:"revive,omitempty"`
 	// From feature level 3 on, as in KeyInfo.
-	Owner         string `protobuf:"bytes,40,opt,name=owner,proto3" json:"owner,omitempty"`
-	Policy        string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
+	Owner  string `protobuf:"bytes,40,opt,name=owner,proto3" json:"owner,omitempty"`
+	Policy string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
+	// From feature level 4 on, as in KeyInfo. A key that exists must have this user.
+	UserId        string `protobuf:"bytes,42,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	SelfMade      bool   `protobuf:"varint,43,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`
+	Inactive      bool   `protobuf:"varint,44,opt,name=inactive,proto3" json:"inactive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -240,6 +261,27 @@ func (x *ImportKey) GetPolicy() string {
 		return x.Policy
 	}
 	return ""
+}
+
+func (x *ImportKey) GetUserId() string {
+	if x != nil {
+		return x.UserId
+	}
+	return ""
+}
+
+func (x *ImportKey) GetSelfMade() bool {
+	if x != nil {
+		return x.SelfMade
+	}
+	return false
+}
+
+func (x *ImportKey) GetInactive() bool {
+	if x != nil {
+		return x.Inactive
+	}
+	return false
 }
 
 // StandbyKey is a key of another cluster that waits for a promotion.
@@ -780,8 +822,12 @@ type Key struct {
 	OldDueUnixMs    int64  `protobuf:"varint,11,opt,name=old_due_unix_ms,json=oldDueUnixMs,proto3" json:"old_due_unix_ms,omitempty"`
 	OldDueElapsedMs int64  `protobuf:"varint,12,opt,name=old_due_elapsed_ms,json=oldDueElapsedMs,proto3" json:"old_due_elapsed_ms,omitempty"`
 	// From feature level 3 on, as in KeyInfo.
-	Owner         string `protobuf:"bytes,40,opt,name=owner,proto3" json:"owner,omitempty"`
-	Policy        string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
+	Owner  string `protobuf:"bytes,40,opt,name=owner,proto3" json:"owner,omitempty"`
+	Policy string `protobuf:"bytes,41,opt,name=policy,proto3" json:"policy,omitempty"`
+	// From feature level 4 on, as in KeyInfo.
+	UserId        string `protobuf:"bytes,42,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	SelfMade      bool   `protobuf:"varint,43,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`
+	Inactive      bool   `protobuf:"varint,44,opt,name=inactive,proto3" json:"inactive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -914,12 +960,33 @@ func (x *Key) GetPolicy() string {
 	return ""
 }
 
+func (x *Key) GetUserId() string {
+	if x != nil {
+		return x.UserId
+	}
+	return ""
+}
+
+func (x *Key) GetSelfMade() bool {
+	if x != nil {
+		return x.SelfMade
+	}
+	return false
+}
+
+func (x *Key) GetInactive() bool {
+	if x != nil {
+		return x.Inactive
+	}
+	return false
+}
+
 var File_record_key_proto protoreflect.FileDescriptor
 
 const file_record_key_proto_rawDesc = "" +
 	"\n" +
 	"\x10record_key.proto\x12\x10ashlar.record.v1\x1a\n" +
-	"wire.proto\x1a\x0ewire_key.proto\x1a\x16wire_replication.proto\"\xb5\x01\n" +
+	"wire.proto\x1a\x0ewire_key.proto\x1a\x16wire_replication.proto\"\xeb\x01\n" +
 	"\x06PutKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12(\n" +
@@ -927,7 +994,9 @@ const file_record_key_proto_rawDesc = "" +
 	"\x06sealed\x18\x04 \x01(\fR\x06sealed\x12\x17\n" +
 	"\akeep_ms\x18\x05 \x01(\x04R\x06keepMs\x12\x14\n" +
 	"\x05owner\x18( \x01(\tR\x05owner\x12\x16\n" +
-	"\x06policy\x18) \x01(\tR\x06policy\"\x9e\x02\n" +
+	"\x06policy\x18) \x01(\tR\x06policy\x12\x17\n" +
+	"\auser_id\x18* \x01(\tR\x06userId\x12\x1b\n" +
+	"\tself_made\x18+ \x01(\bR\bselfMade\"\xf0\x02\n" +
 	"\tImportKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12(\n" +
@@ -939,7 +1008,10 @@ const file_record_key_proto_rawDesc = "" +
 	"if_version\x18\a \x01(\v2\x12.ashlar.v1.VersionR\tifVersion\x12\x16\n" +
 	"\x06revive\x18\b \x01(\bR\x06revive\x12\x14\n" +
 	"\x05owner\x18( \x01(\tR\x05owner\x12\x16\n" +
-	"\x06policy\x18) \x01(\tR\x06policy\"U\n" +
+	"\x06policy\x18) \x01(\tR\x06policy\x12\x17\n" +
+	"\auser_id\x18* \x01(\tR\x06userId\x12\x1b\n" +
+	"\tself_made\x18+ \x01(\bR\bselfMade\x12\x1a\n" +
+	"\binactive\x18, \x01(\bR\binactive\"U\n" +
 	"\n" +
 	"StandbyKey\x12/\n" +
 	"\astandby\x18\x01 \x01(\v2\x15.ashlar.v1.StandbyKeyR\astandby\x12\x16\n" +
@@ -976,7 +1048,7 @@ const file_record_key_proto_rawDesc = "" +
 	"\x06KeyUse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
 	"\fused_unix_ms\x18\x02 \x01(\x03R\n" +
-	"usedUnixMs\"\xe8\x03\n" +
+	"usedUnixMs\"\xba\x04\n" +
 	"\x03Key\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x06grants\x18\x02 \x03(\v2\x10.ashlar.v1.GrantR\x06grants\x12\x16\n" +
@@ -994,7 +1066,10 @@ const file_record_key_proto_rawDesc = "" +
 	"\x0fold_due_unix_ms\x18\v \x01(\x03R\foldDueUnixMs\x12+\n" +
 	"\x12old_due_elapsed_ms\x18\f \x01(\x03R\x0foldDueElapsedMs\x12\x14\n" +
 	"\x05owner\x18( \x01(\tR\x05owner\x12\x16\n" +
-	"\x06policy\x18) \x01(\tR\x06policyB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
+	"\x06policy\x18) \x01(\tR\x06policy\x12\x17\n" +
+	"\auser_id\x18* \x01(\tR\x06userId\x12\x1b\n" +
+	"\tself_made\x18+ \x01(\bR\bselfMade\x12\x1a\n" +
+	"\binactive\x18, \x01(\bR\binactiveB9Z7github.com/ashlar/ashlar/metaserver/state/recordb\x06proto3"
 
 var (
 	file_record_key_proto_rawDescOnce sync.Once

@@ -342,6 +342,8 @@ type PrefixJob struct {
 	Owner string `protobuf:"bytes,20,opt,name=owner,proto3" json:"owner,omitempty"`
 	// From feature level 4 on: the last key looked at, while the versions of one name take several steps to return.
 	VersionCursor []byte `protobuf:"bytes,220,opt,name=version_cursor,json=versionCursor,proto3" json:"version_cursor,omitempty"`
+	// From feature level 4 on: the user or session that started the job. It is canceled when their rights change.
+	Actor         *pb.Actor `protobuf:"bytes,221,opt,name=actor,proto3" json:"actor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -495,6 +497,13 @@ func (x *PrefixJob) GetVersionCursor() []byte {
 	return nil
 }
 
+func (x *PrefixJob) GetActor() *pb.Actor {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
+}
+
 // PendingCopy is an object that a job has begun to copy, and that needs more steps.
 type PendingCopy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -574,7 +583,7 @@ var File_record_prefix_proto protoreflect.FileDescriptor
 const file_record_prefix_proto_rawDesc = "" +
 	"\n" +
 	"\x13record_prefix.proto\x12\x10ashlar.record.v1\x1a\n" +
-	"wire.proto\x1a\x11wire_prefix.proto\"f\n" +
+	"wire.proto\x1a\x13wire_identity.proto\x1a\x11wire_prefix.proto\"f\n" +
 	"\x10DeletePrefixStep\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.ashlar.v1.VersionR\x03job\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x14\n" +
@@ -588,7 +597,7 @@ const file_record_prefix_proto_rawDesc = "" +
 	"\x05stale\x18\x01 \x01(\bR\x05stale\x12\x14\n" +
 	"\x05ended\x18\x02 \x01(\rR\x05ended\x12\x12\n" +
 	"\x04kept\x18\x03 \x01(\rR\x04kept\x12\x12\n" +
-	"\x04done\x18\x04 \x01(\bR\x04done\"\xd6\x04\n" +
+	"\x04done\x18\x04 \x01(\bR\x04done\"\xff\x04\n" +
 	"\tPrefixJob\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12&\n" +
@@ -609,7 +618,8 @@ const file_record_prefix_proto_rawDesc = "" +
 	"\x04copy\x18\x0e \x01(\v2\x15.ashlar.v1.PrefixCopyR\x04copy\x12\x15\n" +
 	"\x06by_key\x18\x0f \x01(\tR\x05byKey\x12\x14\n" +
 	"\x05owner\x18\x14 \x01(\tR\x05owner\x12&\n" +
-	"\x0eversion_cursor\x18\xdc\x01 \x01(\fR\rversionCursor\",\n" +
+	"\x0eversion_cursor\x18\xdc\x01 \x01(\fR\rversionCursor\x12'\n" +
+	"\x05actor\x18\xdd\x01 \x01(\v2\x10.ashlar.v1.ActorR\x05actor\",\n" +
 	"\x05State\x12\v\n" +
 	"\aRUNNING\x10\x00\x12\b\n" +
 	"\x04DONE\x10\x01\x12\f\n" +
@@ -644,6 +654,7 @@ var file_record_prefix_proto_goTypes = []any{
 	(*PendingCopy)(nil),      // 6: ashlar.record.v1.PendingCopy
 	(*pb.Version)(nil),       // 7: ashlar.v1.Version
 	(*pb.PrefixCopy)(nil),    // 8: ashlar.v1.PrefixCopy
+	(*pb.Actor)(nil),         // 9: ashlar.v1.Actor
 }
 var file_record_prefix_proto_depIdxs = []int32{
 	7, // 0: ashlar.record.v1.DeletePrefixStep.job:type_name -> ashlar.v1.Version
@@ -653,12 +664,13 @@ var file_record_prefix_proto_depIdxs = []int32{
 	0, // 4: ashlar.record.v1.PrefixJob.state:type_name -> ashlar.record.v1.PrefixJob.State
 	7, // 5: ashlar.record.v1.PrefixJob.ended:type_name -> ashlar.v1.Version
 	8, // 6: ashlar.record.v1.PrefixJob.copy:type_name -> ashlar.v1.PrefixCopy
-	7, // 7: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	9, // 7: ashlar.record.v1.PrefixJob.actor:type_name -> ashlar.v1.Actor
+	7, // 8: ashlar.record.v1.PendingCopy.version:type_name -> ashlar.v1.Version
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_record_prefix_proto_init() }
