@@ -37,6 +37,8 @@ type Sealer struct {
 	id     [sealerSize]byte
 	aead   cipher.AEAD
 	blocks access.BlockSecret
+	// sessions is the secret from which the keys of session tokens derive.
+	sessions [32]byte
 }
 
 // NewSealer returns the sealer that belongs to a secret file. The same bytes always give the same one.
@@ -79,8 +81,12 @@ func newSealer(secret []byte) (*Sealer, error) {
 	if err != nil {
 		return nil, err
 	}
+	sessions, err := hkdf.Key(sha256.New, secret, nil, sessionPurpose, 32)
+	if err != nil {
+		return nil, err
+	}
 	aead, err := cipher.NewGCMWithRandomNonce(block)
-	return &Sealer{aead: aead}, err
+	return &Sealer{aead: aead, sessions: [32]byte(sessions)}, err
 }
 
 // Seal encrypts the secret of the key with this id.
