@@ -57,8 +57,8 @@ type Config struct {
 	// `ashlar login`, the client renews the certificate and writes the new one there.
 	// Without files it does not use TLS.
 	TLS trust.Files
-	// Key is what the client may use the cluster with, if it has TLS (access.ParseKey). Zero means
-	// none: then the certificate's role decides.
+	// Key is what the client may use the cluster with, if it has TLS (access.ParseKey, or
+	// access.NewTemporaryKey for credentials from STS). Zero means none: then the certificate's role decides.
 	Key access.Key
 	// BlockSize is the size of the blocks that puts are cut into, in bytes; 0 means
 	// Bucket.BlockSize, or else protocol.DefaultBlockSize.

@@ -174,6 +174,8 @@ const (
 	PathKeyStandby     = "/v1/key/standby"
 	PathKeyStandbyList = "/v1/key/standby-list"
 	PathKeyPromote     = "/v1/key/promote"
+	// PathQuery forwards a request of STS or IAM.
+	PathQuery = "/v1/query"
 	// PathKeySet makes the key of a user inactive, or active again.
 	PathKeySet = "/v1/key/set"
 	// PathKeyCan says whether a key may do something, and why.

@@ -128,6 +128,16 @@ func (a *Client) Ticket(ctx context.Context, q *pb.KeyTicketRequest) (*pb.KeyTic
 	return resp, err
 }
 
+// Query forwards the request of an STS or IAM client. It takes the grant gateway or the rights of an operator, and runs
+// with neither: only the signature in q counts. A refusal of the client is in the response.
+func (a *Client) Query(ctx context.Context, q *pb.QueryRequest) (*pb.QueryAnswer, error) {
+	resp, err := call[pb.QueryAnswer](ctx, a, protocol.PathQuery, q)
+	if protocol.KindOf(err) == protocol.NotFound { // the path
+		err = protocol.Errorf(protocol.Unsupported, "STS and IAM need feature level 4; upgrade all metaservers")
+	}
+	return resp, err
+}
+
 // FindUnknownOwners returns those of at most protocol.MaxACLEntries owners that no key has. It takes the grant gateway
 // or the rights of an operator, and fails with [protocol.Unsupported] if the metaservers know no owners yet.
 func (a *Client) FindUnknownOwners(ctx context.Context, owners []string) ([]string, error) {

@@ -80,18 +80,11 @@ const (
 // collectFacts returns the facts of the request. h has its headers, or those that the fields of its form stand for.
 func (q *request) collectFacts(h http.Header) access.Facts {
 	const usualFacts = 8
-	facts := make(access.Facts, 0, usualFacts)
+	facts := q.factsOfConnection(make(access.Facts, 0, usualFacts))
 	add := func(key, value string) {
 		if value != "" {
 			facts = append(facts, access.Fact{Key: key, Value: value})
 		}
-	}
-	add(access.KeySecureTransport, strconv.FormatBool(q.isTLSProven))
-	if q.http.TLS != nil && !q.isProxied {
-		add(access.KeyTLSVersion, strings.TrimPrefix(tls.VersionName(q.http.TLS.Version), "TLS "))
-	}
-	if from := q.address(); from.IsValid() {
-		add(access.KeySourceIP, from.String())
 	}
 	switch {
 	case q.anonymous:
@@ -136,6 +129,18 @@ func (q *request) collectFacts(h http.Header) access.Facts {
 		add(access.KeyMaxKeys, q.query.Get("max-keys"))
 	case action == access.PutObject && !q.operation.isDecidedLater:
 		facts = append(facts, q.factsOfUpload(h)...)
+	}
+	return facts
+}
+
+// factsOfConnection appends the facts about the client's connection.
+func (q *request) factsOfConnection(facts access.Facts) access.Facts {
+	facts = append(facts, access.Fact{Key: access.KeySecureTransport, Value: strconv.FormatBool(q.isTLSProven)})
+	if q.http.TLS != nil && !q.isProxied {
+		facts = append(facts, access.Fact{Key: access.KeyTLSVersion, Value: strings.TrimPrefix(tls.VersionName(q.http.TLS.Version), "TLS ")})
+	}
+	if from := q.address(); from.IsValid() {
+		facts = append(facts, access.Fact{Key: access.KeySourceIP, Value: from.String()})
 	}
 	return facts
 }

@@ -18,8 +18,8 @@ const (
 	// keyMemory is how long a gateway relies on what it knows of a key. Below feature level 3, a revoked key works so much
 	// longer. From then on the metaservers refuse its ticket at once.
 	keyMemory = 5 * time.Second
-	// maxKeys bounds the keys that a gateway remembers, each with a day and a region, and also the ids that it refuses.
-	maxKeys = 1000
+	// maxKeys bounds the keys and sessions that a gateway remembers, each with a day and a region, and also the ids that it refuses.
+	maxKeys = 10000
 )
 
 // ClusterKeys finds the keys that `ashlar key` makes. A gateway that has them as Config.Keys acts as each client's key, so
@@ -94,10 +94,14 @@ func (k *ClusterKeys) FindKey(ctx context.Context, id string, at SigningPlace) (
 	return found.key, nil
 }
 
-// addBounded adds a value to a cache, and first empties the cache if it has maxKeys entries.
+// addBounded adds a value to a cache of maxKeys entries. A full cache loses one at random, so that many sessions do not
+// make all clients ask at once.
 func addBounded[K comparable, V any](m map[K]V, key K, value V) {
-	if len(m) >= maxKeys {
-		clear(m)
+	if _, known := m[key]; !known && len(m) >= maxKeys {
+		for other := range m {
+			delete(m, other)
+			break
+		}
 	}
 	m[key] = value
 }

@@ -22,6 +22,11 @@ const MaxShare = sigv4.MaxExpires
 // gateway. Share tests the URL with client, or with http.DefaultClient if that is nil, before it returns it. So it fails with protocol.NotFound if there is no such object, and
 // with protocol.Unauthorized if the key may not read it.
 func Share(ctx context.Context, client *http.Client, endpoint string, key OneKey, bucket, name string, valid time.Duration) (string, error) {
+	return ShareTemporary(ctx, client, endpoint, key, "", bucket, name, valid)
+}
+
+// ShareTemporary is Share for a key that may have a session token. The URL then also ends with the session.
+func ShareTemporary(ctx context.Context, client *http.Client, endpoint string, key OneKey, token, bucket, name string, valid time.Duration) (string, error) {
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return "", protocol.Errorf(protocol.InvalidArgument, "the address of a gateway is like https://s3.example.com, not %s", protocol.Quote(endpoint))
@@ -34,6 +39,9 @@ func Share(ctx context.Context, client *http.Client, endpoint string, key OneKey
 	}
 	u.Host = hostHeader(u)
 	u.Path = strings.TrimSuffix(u.Path, "/") + "/" + bucket + "/" + name
+	if u.RawQuery = ""; token != "" {
+		u.RawQuery = sigv4.TokenHeader + "=" + sigv4.Escape(token, false)
+	}
 	link := sigv4.Presign(http.MethodGet, *u, key.ID, key.Secret, DefaultRegion, time.Now(), valid)
 	return link, open(ctx, cmp.Or(client, http.DefaultClient), link)
 }

@@ -31,9 +31,17 @@ func (q *request) authenticate() error {
 	}
 	q.signature = s
 	return q.identify(&signature{
-		keyUse: keyUse{s.KeyID, SigningPlace{s.Day, s.Region}}, show: s.Show,
+		id: s.KeyID, token: q.findToken(s.KeyID), at: SigningPlace{s.Day, s.Region}, show: s.Show,
 		verify: func(keys [][]byte) error { return s.Verify(q.http, keys, q.gateway.cfg.Now()) },
 	})
+}
+
+// findToken returns the session token that belongs to id. Clients also send one that is left over in their environment.
+func (q *request) findToken(id string) string {
+	if !access.IsSessionID(id) {
+		return ""
+	}
+	return sigv4.FindToken(q.http)
 }
 
 // refuseUnsigned returns the same error for every bucket, so that nobody learns which are public.
@@ -49,7 +57,7 @@ func (q *request) identify(s *signature) error {
 	}
 	switch {
 	case err == nil:
-		q.keyID, q.key = s.id, Key{Owner: q.ticket.owner}
+		q.keyID, q.key, q.actor = s.id, Key{Owner: q.ticket.owner}, q.ticket.actor
 	case protocol.KindOf(err) == protocol.Unsupported:
 		err = q.identifyWithoutTicket(s)
 	case asS3(err).Code == signatureMismatch:
@@ -98,7 +106,7 @@ func (q *request) authenticateV2() error {
 		err = s.CheckTime(q.gateway.cfg.Now())
 	}
 	if err == nil {
-		err = q.verifyV2(s)
+		err = q.verifyV2(s, q.findToken(s.KeyID))
 	}
 	if err == nil {
 		q.signature, err = sigv4.Unsigned(q.http) // Version 2 does not sign the body.
@@ -107,11 +115,11 @@ func (q *request) authenticateV2() error {
 }
 
 // verifyV2 finds the key that has made a signature of version 2.
-func (q *request) verifyV2(s *sigv2.Signature) error {
+func (q *request) verifyV2(s *sigv2.Signature, token string) error {
 	if q.gateway.cfg.NoSignatureV2 {
 		return refuseV2("this gateway has switched off Signature Version 2")
 	}
-	return q.identify(&signature{keyUse: keyUse{id: s.KeyID}, show: func() ([][]byte, []byte) { return s.Texts, s.MAC }})
+	return q.identify(&signature{id: s.KeyID, token: token, show: func() ([][]byte, []byte) { return s.Texts, s.MAC }})
 }
 
 func refuseV2(why string) error {
@@ -119,7 +127,10 @@ func refuseV2(why string) error {
 }
 
 func explainKey(id string, err error) error {
-	if errors.Is(err, client.ErrNotFound) {
+	switch {
+	case errors.Is(err, client.ErrNotFound) && access.IsSessionID(id):
+		return refuse("InvalidAccessKeyId", "the access key "+protocol.Quote(id)+" is temporary; send its session token too, which most clients read from AWS_SESSION_TOKEN")
+	case errors.Is(err, client.ErrNotFound):
 		return refuse("InvalidAccessKeyId", "there is no access key "+protocol.Quote(id)+", or it is no longer valid")
 	}
 	return err

@@ -2,9 +2,12 @@ package s3
 
 import (
 	"context"
+	"crypto/sha256"
 	"slices"
+	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
@@ -19,8 +22,8 @@ type tickets struct {
 
 	mu sync.Mutex
 	// known has the ticket of each secret, the newest first. refused is as in ClusterKeys.
-	known   map[keyUse][]*ticketOfKey
-	refused map[string]time.Time
+	known   map[signerUse][]*ticketOfKey
+	refused map[signer]refusedSigner
 	// unsupported is when the cluster last said that it gives this gateway none.
 	unsupported time.Time
 }
@@ -30,7 +33,24 @@ func newTickets(cfg Config) *tickets {
 	if _, ok := cfg.Keys.(*ClusterKeys); !ok {
 		return nil
 	}
-	return &tickets{admin: admin.New(cfg.Client), known: map[keyUse][]*ticketOfKey{}, refused: map[string]time.Time{}}
+	return &tickets{admin: admin.New(cfg.Client), known: map[signerUse][]*ticketOfKey{}, refused: map[signer]refusedSigner{}}
+}
+
+// signer is a key, or a session with the hash of its token. So a wrong token is neither served as the right one, nor has
+// that refused.
+type signer struct {
+	id    string
+	token [sha256.Size]byte
+}
+
+type signerUse struct {
+	signer
+	at SigningPlace
+}
+
+type refusedSigner struct {
+	err error
+	at  time.Time
 }
 
 // ticketOfKey is what a gateway gets for a valid signature of a key of the cluster.
@@ -41,7 +61,10 @@ type ticketOfKey struct {
 	owner      string
 	// grants only save the gateway a request. The metaservers decide.
 	grants access.Grants
-	given  time.Time
+	actor  actor
+	// given is when the gateway asked. Further requests can use the ticket for so long.
+	given time.Time
+	fresh time.Duration
 }
 
 // maxSecrets is how many secrets of a key can be valid, during a rotation.
@@ -49,32 +72,45 @@ const maxSecrets = 2
 
 // signature is what a client has sent, in either version and wherever in the request.
 type signature struct {
-	keyUse
+	id, token string
+	at        SigningPlace
 	// verify fails unless one of these signing keys has made the signature. It is nil for version 2.
 	verify func(signingKeys [][]byte) error
 	// show returns the texts that the client may have signed, and their HMAC. For version 4, verify has run.
 	show func() (texts [][]byte, mac []byte)
 }
 
+// use returns the key of the caches.
+func (s *signature) use() signerUse {
+	use := signerUse{signer{id: s.id}, s.at}
+	if s.token != "" {
+		use.token = sha256.Sum256([]byte(s.token))
+	}
+	return use
+}
+
 // find returns a ticket for the key that has made a signature. It fails with client.ErrNotFound if there is no such
 // key, and with protocol.Unsupported if the cluster gives this gateway no tickets.
 func (k *tickets) find(ctx context.Context, s *signature) (*ticketOfKey, error) {
-	now := time.Now()
+	now, use := time.Now(), s.use()
 	k.mu.Lock()
-	known := k.known[s.keyUse]
-	refusedAt, refused := k.refused[s.id]
+	known, refused := k.known[use], k.refused[use.signer]
 	tooOld := !k.unsupported.IsZero() && now.Sub(k.unsupported) < keyMemory
 	k.mu.Unlock()
 	switch {
 	case tooOld:
 		return nil, errNoTickets
-	case access.CheckAnyID(s.id) != nil, refused && now.Sub(refusedAt) < keyMemory:
+	case access.CheckAnyID(s.id) != nil:
 		return nil, client.ErrNotFound
+	case len(s.token) > access.MaxToken || !utf8.ValidString(s.token):
+		return nil, refuse("InvalidToken", "the session token is too long, or is not text; get new credentials")
+	case refused.err != nil && now.Sub(refused.at) < keyMemory:
+		return nil, refused.err
 	case s.verify == nil:
 		return k.ask(ctx, s)
 	}
 	for _, t := range known {
-		if now.Sub(t.given) < keyMemory && s.verify([][]byte{t.signingKey}) == nil {
+		if now.Sub(t.given) < t.fresh && s.verify([][]byte{t.signingKey}) == nil {
 			return t, nil
 		}
 	}
@@ -102,7 +138,8 @@ var errOldSignature error = refuse("AccessDenied", "the signature is too old for
 
 // ask sends the signature to a metaserver, to get a ticket.
 func (k *tickets) ask(ctx context.Context, s *signature) (*ticketOfKey, error) {
-	now, q := time.Now(), &pb.KeyTicketRequest{Id: s.id, Day: s.at.Day, Region: s.at.Region}
+	now, use := time.Now(), s.use()
+	q := &pb.KeyTicketRequest{Id: s.id, Token: s.token, Day: s.at.Day, Region: s.at.Region}
 	q.Texts, q.Signature = s.show()
 	ans, err := k.admin.Ticket(ctx, q)
 	k.mu.Lock()
@@ -116,11 +153,19 @@ func (k *tickets) ask(ctx context.Context, s *signature) (*ticketOfKey, error) {
 	if err != nil {
 		return nil, err
 	}
+	remember := func(refusal error) (*ticketOfKey, error) {
+		// The id is a part of the request's headers, which may be large.
+		addBounded(k.refused, signer{strings.Clone(s.id), use.token}, refusedSigner{refusal, now})
+		return nil, refusal
+	}
 	switch ans.GetOutcome() {
 	case pb.KeyTicketAnswer_GIVEN:
 	case pb.KeyTicketAnswer_NO_KEY:
-		addBounded(k.refused, s.id, now)
-		return nil, client.ErrNotFound
+		return remember(client.ErrNotFound)
+	case pb.KeyTicketAnswer_EXPIRED_TOKEN:
+		return remember(refuse("ExpiredToken", ans.GetDetail()))
+	case pb.KeyTicketAnswer_INVALID_TOKEN:
+		return remember(refuse("InvalidToken", ans.GetDetail()))
 	case pb.KeyTicketAnswer_WRONG_SIGNATURE:
 		return nil, errNotSigned
 	case pb.KeyTicketAnswer_OLD_SIGNATURE:
@@ -128,11 +173,17 @@ func (k *tickets) ask(ctx context.Context, s *signature) (*ticketOfKey, error) {
 	default:
 		return nil, protocol.Errorf(protocol.Internal, "a request for a ticket has the unknown outcome %d", ans.GetOutcome())
 	}
-	t := &ticketOfKey{access.Ticket(ans.GetTicket()), ans.GetSigningKey(), ans.GetOwner(), grantsFromWire(ans.GetGrants()), now}
+	t := &ticketOfKey{
+		ticket: access.Ticket(ans.GetTicket()), signingKey: ans.GetSigningKey(), owner: ans.GetOwner(), grants: grantsFromWire(ans.GetGrants()),
+		actor: actor{ans.GetParent(), ans.GetSession(), ans.GetSubject()}, given: now, fresh: keyMemory,
+	}
+	if left := ans.GetSessionLeftMs(); left > 0 { // The ticket outlasts its session, but only for requests that have begun.
+		t.fresh = min(keyMemory, time.Duration(left)*time.Millisecond)
+	}
 	if s.verify != nil {
 		// Requests read the old list without the lock.
-		others := slices.DeleteFunc(slices.Clone(k.known[s.keyUse]), func(old *ticketOfKey) bool { return slices.Equal(old.signingKey, t.signingKey) })
-		addBounded(k.known, s.keyUse, append([]*ticketOfKey{t}, others[:min(len(others), maxSecrets-1)]...))
+		others := slices.DeleteFunc(slices.Clone(k.known[use]), func(old *ticketOfKey) bool { return slices.Equal(old.signingKey, t.signingKey) })
+		addBounded(k.known, use, append([]*ticketOfKey{t}, others[:min(len(others), maxSecrets-1)]...))
 	}
 	return t, nil
 }
@@ -144,7 +195,7 @@ func (q *request) renewTicket(ctx context.Context) (access.Ticket, error) {
 	if err = explainKey(q.keyID, err); err == nil {
 		return t.ticket, nil
 	}
-	if statusOf(asS3(err)) == statuses["AccessDenied"] {
+	if e := asS3(err); statusOf(e) == statuses["AccessDenied"] || e.Code == "ExpiredToken" || e.Code == "InvalidToken" {
 		err = protocol.Errorf(protocol.Unauthorized, "%w", err)
 	}
 	return "", err

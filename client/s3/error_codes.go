@@ -27,6 +27,8 @@ var statuses = map[string]int{
 	"ConditionalRequestConflict":              http.StatusConflict,
 	"EntityTooLarge":                          http.StatusBadRequest,
 	"EntityTooSmall":                          http.StatusBadRequest,
+	"ExpiredToken":                            http.StatusBadRequest,
+	"InvalidToken":                            http.StatusBadRequest,
 	"IncompleteBody":                          http.StatusBadRequest,
 	"InsufficientStorage":                     http.StatusInsufficientStorage,
 	"InternalError":                           http.StatusInternalServerError,
@@ -251,6 +253,10 @@ func statusOf(e *sigv4.Error) int { return cmp.Or(statuses[e.Code], http.StatusI
 
 // fail responds with an error.
 func (q *request) fail(err error) {
+	if q.service != "" {
+		q.failQuery(err)
+		return
+	}
 	err = q.suggestDomain(err)
 	e := asS3(err)
 	status := statusOf(e)

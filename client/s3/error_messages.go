@@ -13,6 +13,8 @@ var standardMessages = map[string]string{
 	"BucketAlreadyOwnedByYou": "Your previous request to create the named bucket succeeded and you already own it.",
 	"BucketNotEmpty":          "The bucket you tried to delete is not empty",
 	"EntityTooSmall":          "Your proposed upload is smaller than the minimum allowed size",
+	"ExpiredToken":            "The provided token has expired.",
+	"InvalidToken":            "The provided token is malformed or otherwise invalid.",
 	"InvalidAccessKeyId":      "The AWS Access Key Id you provided does not exist in our records.",
 	"InvalidPart": "One or more of the specified parts could not be found.  The part may not have been uploaded, " +
 		"or the specified entity tag may not match the part's entity tag.",

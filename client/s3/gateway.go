@@ -149,6 +149,9 @@ type request struct {
 	key       Key
 	// keyID is the id of key.
 	keyID string
+	actor actor
+	// service is set for a request of STS or IAM.
+	service string
 	// signed is the valid signature, and ticket what the cluster has given for it, if anything.
 	signed *signature
 	ticket *ticketOfKey
@@ -260,7 +263,7 @@ func (q *request) admitAndRun(refusal error) (err error) {
 	if q.isHealthCheck() {
 		return q.checkHealth()
 	}
-	if refusal != nil {
+	if q.service = q.findService(); refusal != nil {
 		return refusal
 	}
 	if err := q.admit(); err != nil {
@@ -272,6 +275,9 @@ func (q *request) admitAndRun(refusal error) (err error) {
 func (q *request) run() error {
 	if q.http.Method == http.MethodOptions {
 		return q.preflight()
+	}
+	if q.service != "" {
+		return q.serveQuery()
 	}
 	if call := q.findMinIOCall(); call != "" {
 		return q.serveMinIOCall(call)

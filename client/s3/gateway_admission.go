@@ -167,6 +167,9 @@ func (q *request) address() netip.Addr {
 // one proxy, and all may have the same key, so neither the address nor the key is enough.
 func (q *request) countForKey() error {
 	q.verified = true
+	if q.actor.parent != "" { // Sessions cost nothing, so all of one parent count as one client.
+		return q.countFor(rpc.SenderAt(q.address(), q.key.Owner+" "+q.actor.parent))
+	}
 	return q.countFor(rpc.SenderAt(q.address(), q.keyID))
 }
 

@@ -17,16 +17,19 @@ const slowRate = 10 << 20
 type incident struct{ operation, what string }
 
 // isFault reports whether e is a fault of the cluster or the gateway.
-func isFault(e *sigv4.Error) bool {
-	status := statusOf(e)
+func isFault(e *sigv4.Error) bool { return isStatusOfFault(statusOf(e)) }
+
+func isStatusOfFault(status int) bool {
 	return status >= http.StatusInternalServerError && status != http.StatusNotImplemented
 }
 
 // logFailure logs err, which the client gets as e, and has the servers that the request has used log its id too.
-func (q *request) logFailure(e *sigv4.Error, err error) {
-	status, level, message := statusOf(e), slog.LevelInfo, "an S3 request was refused"
+func (q *request) logFailure(e *sigv4.Error, err error) { q.logFailureAs(statusOf(e), e, err) }
+
+func (q *request) logFailureAs(status int, e *sigv4.Error, err error) {
+	level, message := slog.LevelInfo, "an S3 request was refused"
 	switch {
-	case isFault(e):
+	case isStatusOfFault(status):
 		level, message = slog.LevelWarn, "an S3 request failed"
 	case status == http.StatusNotModified, status == http.StatusNotFound && q.http.Method == http.MethodHead:
 		return // these are the responses that the client has asked for

@@ -20,12 +20,18 @@ type Served struct {
 	Cut Cut
 	// KeyID is the key that the request names, if it exists. The signature may still be wrong.
 	KeyID string
+	// Parent says whose rights a user's key or a session has, such as user/ann or role/ci. Session is the name of the
+	// session, and Subject the claim sub of the JWT with which it began.
+	Parent, Session, Subject string
 	// Received and Sent are the bytes of the bodies.
 	Received, Sent int64
 	// Method, Path, Remote and Agent are what the client says, up to maxText bytes of each. The query is left out, because
 	// a presigned URL has its signature there. Behind one of Config.TrustedProxies, Remote is the client's address, without a port.
 	Method, Path, Remote, Agent string
 }
+
+// actor is the user or session behind a request, as in Served.
+type actor struct{ parent, session, subject string }
 
 // Cut is the cause of a response that has ended early.
 type Cut string
@@ -51,6 +57,7 @@ func clip(text string) string { return text[:min(len(text), maxText)] }
 func (q *request) summarize(began time.Time, took time.Duration, err error, cut Cut) Served {
 	s := Served{
 		At: began, Took: took, ID: q.id, Operation: q.operation.name, Bucket: clip(q.bucket), Status: q.response.status, KeyID: q.keyID, Cut: cut, Received: q.body.count, Sent: q.response.sent,
+		Parent: q.actor.parent, Session: q.actor.session, Subject: q.actor.subject,
 		Method: clip(q.http.Method), Path: clip(q.http.URL.Path), Remote: q.http.RemoteAddr, Agent: clip(q.http.UserAgent()),
 	}
 	if err != nil {

@@ -21,6 +21,8 @@ import (
 const (
 	maxFormFields = 100
 	maxFormBytes  = 64 << 10
+
+	tokenField = "x-amz-security-token"
 )
 
 // isForm reports whether the request is an upload by an HTML form, which has its signature in the body.
@@ -154,12 +156,13 @@ func (q *request) authenticateForm(fields map[string]string) (*formPolicy, error
 
 // verifyForm finds the key that has signed the policy of the form.
 func (q *request) verifyForm(fields map[string]string) error {
+	token := fields[tokenField]
 	older, err := sigv2.ParseForm(fields)
 	if err != nil {
 		return err
 	}
 	if older != nil {
-		return q.verifyV2(older)
+		return q.verifyV2(older, token)
 	}
 	s, err := sigv4.ParseForm(fields)
 	if err != nil {
@@ -171,13 +174,13 @@ func (q *request) verifyForm(fields map[string]string) error {
 		}
 		return q.countAsAnonymous()
 	}
-	return q.identify(&signature{keyUse: keyUse{s.KeyID, SigningPlace{s.Day, s.Region}}, verify: s.Verify, show: s.Show})
+	return q.identify(&signature{id: s.KeyID, token: token, at: SigningPlace{s.Day, s.Region}, verify: s.Verify, show: s.Show})
 }
 
 // formOnly has the fields that are not headers of an upload.
 var formOnly = map[string]bool{
 	"key": true, "bucket": true, "policy": true, "signature": true, "awsaccesskeyid": true, "x-amz-signature": true, "x-amz-credential": true,
-	"x-amz-algorithm": true, "success_action_status": true, "success_action_redirect": true, "redirect": true, "submit": true,
+	"x-amz-algorithm": true, tokenField: true, "success_action_status": true, "success_action_redirect": true, "redirect": true, "submit": true,
 }
 
 // headersOfForm turns the fields into the headers of an upload that says the same.

@@ -25,6 +25,8 @@ type Client struct {
 	// Endpoint is the address of the gateway, such as http://127.0.0.1:7480.
 	Endpoint string
 	Key      s3.OneKey
+	// Token is the session token, if Key is temporary.
+	Token string
 	// HTTP sends the requests; nil means http.DefaultClient.
 	HTTP *http.Client
 	// Unsigned leaves the bodies out of the signatures, as clients do that use HTTPS.
@@ -73,6 +75,9 @@ func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 	r.URL.Path, r.URL.RawPath, r.URL.RawQuery = q.Path, sigv4.Escape(q.Path, true), q.Query.Encode()
 	for name, values := range q.Header {
 		r.Header[http.CanonicalHeaderKey(name)] = values
+	}
+	if c.Token != "" {
+		r.Header.Set(sigv4.TokenHeader, c.Token)
 	}
 	payload := ""
 	if !c.Unsigned {

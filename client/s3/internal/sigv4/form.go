@@ -24,7 +24,7 @@ func ParseForm(fields map[string]string) (*FormSignature, error) {
 			return nil, refuse("InvalidArgument", "the field x-amz-algorithm must be %s", algorithm)
 		}
 		var ok bool
-		if f.KeyID, f.Day, f.Region, ok = cutCredential(credential); !ok {
+		if f.KeyID, f.Day, f.Region, ok = cutCredential(credential, Service); !ok {
 			return nil, refuse("InvalidArgument", "the field x-amz-credential is KEY/DAY/REGION/s3/%s", terminator)
 		}
 		f.signature = fields["x-amz-signature"]

@@ -1,6 +1,7 @@
 package sigv4
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strconv"
@@ -50,7 +51,10 @@ type Signature struct {
 }
 
 // Parse returns the signature of a request, or nil if it has none.
-func Parse(r *http.Request) (*Signature, error) {
+func Parse(r *http.Request) (*Signature, error) { return parse(r, Service, "") }
+
+// parse is Parse for any service. payload, if it is set, stands for a missing x-amz-content-sha256.
+func parse(r *http.Request, service, payload string) (*Signature, error) {
 	query, err := ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return nil, err
@@ -61,25 +65,25 @@ func Parse(r *http.Request) (*Signature, error) {
 	case len(headers) > 1 || len(headers) == 1 && presigned:
 		return nil, refuse("InvalidArgument", "a request must have only one signature; send it in the header or in the query, not in both")
 	case presigned:
-		return parsePresigned(r, query)
+		return parsePresigned(r, query, service, cmp.Or(payload, unsignedPayload))
 	case len(headers) == 1:
-		return parseHeader(r, query, headers[0])
+		return parseHeader(r, query, headers[0], service, payload)
 	}
 	return nil, nil
 }
 
-func parseHeader(r *http.Request, query Parameters, header string) (*Signature, error) {
+func parseHeader(r *http.Request, query Parameters, header, service, payload string) (*Signature, error) {
 	rest, ok := strings.CutPrefix(header, algorithm)
 	if !ok {
 		return nil, refuse("InvalidRequest", "the Authorization header has an unknown kind of signature; sign with %s", algorithm)
 	}
-	s := &Signature{payload: r.Header.Get("X-Amz-Content-Sha256"), query: query}
+	s := &Signature{payload: cmp.Or(r.Header.Get("X-Amz-Content-Sha256"), payload), query: query}
 	for field := range strings.SplitSeq(rest, ",") {
 		name, value, _ := strings.Cut(strings.TrimSpace(field), "=")
 		switch name {
 		case "Credential":
-			if !s.parseCredential(value) {
-				return nil, refuse("AuthorizationHeaderMalformed", "the credential is KEY/DAY/REGION/s3/%s, not %q", terminator, value)
+			if !s.parseCredential(value, service) {
+				return nil, refuse("AuthorizationHeaderMalformed", "the credential is KEY/DAY/REGION/%s/%s, not %q", service, terminator, value)
 			}
 		case "SignedHeaders":
 			s.signedHeaders = value
@@ -123,15 +127,15 @@ func (s *Signature) parseStamp(text string) (ok bool) {
 	return err == nil
 }
 
-func parsePresigned(r *http.Request, query Parameters) (*Signature, error) {
+func parsePresigned(r *http.Request, query Parameters, service, payload string) (*Signature, error) {
 	const code = "AuthorizationQueryParametersError"
 	get := query.Get
 	if get("X-Amz-Algorithm") != algorithm {
 		return nil, refuse(code, "X-Amz-Algorithm must be %s", algorithm)
 	}
 	s := &Signature{presigned: true, signature: get("X-Amz-Signature"), signedHeaders: get("X-Amz-SignedHeaders"), query: query}
-	if !s.parseCredential(get("X-Amz-Credential")) {
-		return nil, refuse(code, "X-Amz-Credential is KEY/DAY/REGION/s3/%s, not %q", terminator, get("X-Amz-Credential"))
+	if !s.parseCredential(get("X-Amz-Credential"), service) {
+		return nil, refuse(code, "X-Amz-Credential is KEY/DAY/REGION/%s/%s, not %q", service, terminator, get("X-Amz-Credential"))
 	}
 	if !s.parseStamp(get("X-Amz-Date")) {
 		return nil, refuse(code, "X-Amz-Date is a time such as %s, not %q", stampLayout, get("X-Amz-Date"))
@@ -141,7 +145,7 @@ func parsePresigned(r *http.Request, query Parameters) (*Signature, error) {
 	if err != nil || seconds < 1 || s.expires > MaxExpires {
 		return nil, refuse(code, "X-Amz-Expires is a number of seconds from 1 to %d", int64(MaxExpires/time.Second))
 	}
-	s.payload = unsignedPayload
+	s.payload = payload
 	for _, given := range []string{get("X-Amz-Content-Sha256"), r.Header.Get("X-Amz-Content-Sha256")} {
 		if given != "" {
 			s.payload = given
@@ -150,14 +154,14 @@ func parsePresigned(r *http.Request, query Parameters) (*Signature, error) {
 	return s, s.checkDay(code)
 }
 
-func (s *Signature) parseCredential(text string) (ok bool) {
-	s.KeyID, s.Day, s.Region, ok = cutCredential(text)
+func (s *Signature) parseCredential(text, service string) (ok bool) {
+	s.KeyID, s.Day, s.Region, ok = cutCredential(text, service)
 	return ok && s.KeyID != ""
 }
 
-// cutCredential reads KEY/DAY/REGION/s3/aws4_request. A key may contain slashes.
-func cutCredential(text string) (keyID, day, region string, ok bool) {
-	text, ok = strings.CutSuffix(text, "/"+Service+"/"+terminator)
+// cutCredential reads KEY/DAY/REGION/SERVICE/aws4_request. A key may contain slashes.
+func cutCredential(text, service string) (keyID, day, region string, ok bool) {
+	text, ok = strings.CutSuffix(text, "/"+service+"/"+terminator)
 	at := strings.LastIndexByte(text, '/')
 	if !ok || at < 0 {
 		return "", "", "", false

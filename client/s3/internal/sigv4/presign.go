@@ -28,11 +28,14 @@ func Sign(r *http.Request, keyID, secret, region, payload string, now time.Time)
 }
 
 // Presign returns the URL with a signature in its query. Until it expires, everybody who has it can make a request
-// with this method as if they had the key.
+// with this method as if they had the key. The query of u is signed too.
 func Presign(method string, u url.URL, keyID, secret, region string, now time.Time, expires time.Duration) string {
 	s := &Signature{KeyID: keyID, Day: now.UTC().Format("20060102"), Region: region, stamp: now.UTC().Format(stampLayout), signedHeaders: "host", presigned: true, payload: unsignedPayload}
 	u.RawPath = Escape(u.Path, true)
-	u.RawQuery = "X-Amz-Algorithm=" + algorithm + "&X-Amz-Credential=" + Escape(keyID+"/"+s.scope(), false) + "&X-Amz-Date=" + s.stamp +
+	if u.RawQuery != "" {
+		u.RawQuery += "&"
+	}
+	u.RawQuery += "X-Amz-Algorithm=" + algorithm + "&X-Amz-Credential=" + Escape(keyID+"/"+s.scope(), false) + "&X-Amz-Date=" + s.stamp +
 		"&X-Amz-Expires=" + strconv.FormatInt(int64(expires/time.Second), 10) + "&X-Amz-SignedHeaders=host"
 	s.query, _ = ParseQuery(u.RawQuery)
 	s.key = DeriveKey(secret, s.Day, region)

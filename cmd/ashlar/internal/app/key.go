@@ -28,8 +28,12 @@ func readKeyOf(flag, path string) (access.Key, error) {
 		return access.Key{}, protocol.Errorf(protocol.InvalidArgument, "%s: others can read %s; run `chmod 600` on it, and rotate the key if they may have read it", flag, path)
 	}
 	found, err := keyfile.Read(path)
+	token := ""
+	if err == nil && access.IsSessionID(found.ID) {
+		token, err = keyfile.ReadToken(path)
+	}
 	if err != nil {
 		return access.Key{}, protocol.Errorf(protocol.InvalidArgument, "%s: %s", flag, protocol.AsError(err).Detail)
 	}
-	return access.NewKey(found.ID, found.Secret)
+	return access.NewTemporaryKey(found.ID, found.Secret, token)
 }

@@ -36,9 +36,9 @@ const (
 type Endpoint struct {
 	URL string
 	Key s3.OneKey
-	// Region may be empty, and TLS nil.
-	Region string
-	TLS    *tls.Config
+	// Token and Region may be empty, and TLS nil.
+	Token, Region string
+	TLS           *tls.Config
 	// Bucket is one that exists. If it is empty, the run creates a bucket, and deletes it at the end.
 	Bucket string
 }
@@ -63,7 +63,7 @@ func newS3Store(e Endpoint) (*s3Store, error) {
 	}
 	return &s3Store{
 		bucket: cmp.Or(e.Bucket, sdkBucket+"-"+hex.EncodeToString(draw.Bytes(8))),
-		client: s3test.Client{Endpoint: u.Scheme + "://" + u.Host, Key: e.Key, Region: e.Region, Unsigned: true, HTTP: &http.Client{
+		client: s3test.Client{Endpoint: u.Scheme + "://" + u.Host, Key: e.Key, Token: e.Token, Region: e.Region, Unsigned: true, HTTP: &http.Client{
 			Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: e.TLS, MaxIdleConnsPerHost: MaxConcurrency, DisableCompression: true},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 			Timeout:       requestTimeout,

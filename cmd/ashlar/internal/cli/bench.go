@@ -62,7 +62,7 @@ func benchCommand(a *app.App) *cobra.Command {
 			o.Endpoints, o.TLS = a.Endpoints, a.TLS
 			if o.S3.URL == "" {
 				o.Key, err = a.Key()
-			} else if o.S3.Key, err = findS3Key(a); err == nil {
+			} else if o.S3.Key, o.S3.Token, err = findS3Key(a); err == nil {
 				o.S3.TLS, err = readCABundle(a)
 			}
 			if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/transfer/location"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 )
 
 // sharePatience bounds the wait for the gateway.
@@ -31,7 +32,8 @@ func shareCommand(a *app.App) *cobra.Command {
 			"as long as the URL is used.\n\n" +
 			"share signs the URL with the key in --use-key, or with the one that S3 clients use: AWS_ACCESS_KEY_ID\n" +
 			"and AWS_SECRET_ACCESS_KEY. Like them, it trusts the CAs in the file AWS_CA_BUNDLE. The only way to\n" +
-			"invalidate a URL early is to revoke or rotate that key.",
+			"invalidate a URL early is to revoke or rotate that key. With temporary credentials (AWS_SESSION_TOKEN),\n" +
+			"the URL also ends with their session.",
 		Example: "  ashlar share docs/report.pdf\n  ashlar share docs/report.pdf --for 7d --gateway https://s3.example.com --use-key app.key",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,7 +47,7 @@ func shareCommand(a *app.App) *cobra.Command {
 			if gateway == "" {
 				return protocol.Errorf(protocol.InvalidArgument, "the address of the S3 gateway is unknown; name it with --gateway or AWS_ENDPOINT_URL")
 			}
-			key, err := findS3Key(a)
+			key, token, err := findS3Key(a)
 			if err != nil {
 				return err
 			}
@@ -55,12 +57,15 @@ func shareCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			link, err := s3.Share(ctx, trusting, gateway, key, o.Bucket, o.Key, valid)
+			link, err := s3.ShareTemporary(ctx, trusting, gateway, key, token, o.Bucket, o.Key, valid)
 			if protocol.KindOf(err) == protocol.Unavailable {
 				err = app.WithHint(err, "check that a gateway runs at this address (`ashlar s3` or `ashlar dev`), and that this machine trusts its certificate, or name a file with its CA in AWS_CA_BUNDLE")
 			}
 			if err != nil {
 				return err
+			}
+			if access.IsSessionID(key.ID) {
+				a.Screen.Notef("the key is temporary, so the URL ends with its session, even before --for is over")
 			}
 			if a.Screen.JSON {
 				return a.Screen.PrintJSON(map[string]string{"url": link})
@@ -103,19 +108,20 @@ func readCABundle(a *app.App) (*tls.Config, error) {
 	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, nil
 }
 
-// findS3Key returns the key that this user has for S3.
-func findS3Key(a *app.App) (s3.OneKey, error) {
+// findS3Key returns the key that this user has for S3, and its session token if it is temporary.
+func findS3Key(a *app.App) (s3.OneKey, string, error) {
 	key, err := a.Key()
 	if err != nil {
-		return s3.OneKey{}, err
+		return s3.OneKey{}, "", err
 	}
 	if key.ID != "" {
-		return s3.OneKey{ID: key.ID, Secret: key.SecretText()}, nil
+		return s3.OneKey{ID: key.ID, Secret: key.SecretText()}, string(key.Token), nil
 	}
 	id, _ := a.Env("AWS_ACCESS_KEY_ID")
 	secret, _ := a.Env("AWS_SECRET_ACCESS_KEY")
 	if id == "" || secret == "" {
-		return s3.OneKey{}, protocol.Errorf(protocol.InvalidArgument, "there is no access key to sign with; name one with --use-key, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+		return s3.OneKey{}, "", protocol.Errorf(protocol.InvalidArgument, "there is no access key to sign with; name one with --use-key, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
-	return s3.OneKey{ID: id, Secret: secret}, nil
+	token, _ := a.Env("AWS_SESSION_TOKEN")
+	return s3.OneKey{ID: id, Secret: secret}, token, nil
 }

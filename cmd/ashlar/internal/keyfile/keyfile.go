@@ -33,6 +33,7 @@ const (
 	maxSize = 1 << 20
 
 	idName, secretName = "aws_access_key_id", "aws_secret_access_key"
+	tokenName          = "aws_session_token"
 )
 
 // Key is an access key and its secret.
@@ -60,6 +61,17 @@ func Read(path string) (Key, error) { return readFile(path, Parse) }
 
 // ReadFrom is Read for a stream. name is for errors.
 func ReadFrom(name string, r io.Reader) (Key, error) { return read(name, r, Parse) }
+
+// ReadToken returns the session token that belongs to the key in a file.
+func ReadToken(path string) (string, error) {
+	return readFile(path, func(content []byte) (string, error) {
+		found, err := settings{idName, tokenName, map[string]setting{}}.read(Text(content))
+		if errors.Is(err, errNoKey) {
+			err = fmt.Errorf("the key is temporary, so the file also needs a line %s = TOKEN", tokenName)
+		}
+		return found.Secret, err
+	})
+}
 
 // ReadSecret returns the only line of a file that has a secret alone, as Docker and Kubernetes mount them.
 func ReadSecret(path string) (string, error) {

@@ -217,6 +217,9 @@ type accessLine struct {
 	Request   string  `json:"request"`
 	Remote    string  `json:"remote"`
 	Key       string  `json:"key,omitempty"`
+	Parent    string  `json:"parent,omitempty"`
+	Session   string  `json:"session,omitempty"`
+	Subject   string  `json:"subject,omitempty"`
 	Operation string  `json:"operation,omitempty"`
 	Method    string  `json:"method"`
 	Path      string  `json:"path"`
@@ -233,6 +236,7 @@ type accessLine struct {
 func (l *AccessLog) Write(r s3.Served) {
 	line, err := json.Marshal(accessLine{
 		Time: r.At.UTC().Format("2006-01-02T15:04:05.000Z"), Request: r.ID, Remote: r.Remote, Key: r.KeyID, Operation: r.Operation, Method: r.Method, Path: r.Path,
+		Parent: r.Parent, Session: r.Session, Subject: r.Subject,
 		Status: r.Status, Code: r.Code, Cut: r.Cut, Received: r.Received, Sent: r.Sent, Seconds: r.Took.Seconds(), Agent: r.Agent,
 	})
 	if err == nil {
