@@ -12,6 +12,7 @@ import (
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/dispatch/notify"
+	"github.com/ashlar/ashlar/metaserver/internal/oidc"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
@@ -141,6 +142,7 @@ type API struct {
 	reports *reports
 	fleet   *fleet.Verbs
 	keys    *keys.Verbs
+	oidc    *oidc.Providers
 	clocks  clocks
 	joins   joins
 	// rules has the rules of access of the buckets that were used lately.
@@ -181,7 +183,7 @@ func New(cfg Config) *API {
 	if cfg.ReadTimeout > 0 {
 		cfg.Log = impatientLog{cfg.Log, cfg.ReadTimeout}
 	}
-	a := &API{cfg: cfg, reports: newReports(cfg.Logger)}
+	a := &API{cfg: cfg, reports: newReports(cfg.Logger), oidc: oidc.New(cfg.Now)}
 	a.fleet = fleet.New(fleet.Config{
 		View:    func(ctx context.Context, level pb.Level) (state.View, error) { return a.view(ctx, level, nil) },
 		Propose: a.propose, Leader: a.cfg.Work, CheckKeepsRunning: a.checkKeepsRunning,

@@ -1,0 +1,30 @@
+package keys
+
+import (
+	"bytes"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// sealClientSecret is the format byte of a provider's client secret. The layout is that of a webhook's token.
+const sealClientSecret = 4
+
+// clientContext binds a client secret to its issuer, so it is never sent to another.
+func clientContext(issuer, clientID string) []byte {
+	return []byte("provider\x00" + issuer + "\x00" + clientID)
+}
+
+// SealClientSecret encrypts the secret with which the leader redeems codes at an OIDC provider.
+func (s *Sealer) SealClientSecret(issuer, clientID, secret string) []byte {
+	return s.aead.Seal(append([]byte{sealClientSecret}, s.id[:]...), nil, []byte(secret), clientContext(issuer, clientID))
+}
+
+// OpenClientSecret decrypts what SealClientSecret has returned for the same issuer and client id.
+func (s *Sealer) OpenClientSecret(issuer, clientID string, sealed []byte) (string, error) {
+	if sealed, ok := bytes.CutPrefix(sealed, append([]byte{sealClientSecret}, s.id[:]...)); ok {
+		if plain, err := s.aead.Open(nil, nil, sealed, clientContext(issuer, clientID)); err == nil {
+			return string(plain), nil
+		}
+	}
+	return "", protocol.Errorf(protocol.PreconditionFailed, "the client secret of the provider %s was stored for another issuer or client ID, or with another file to protect secrets; an operator must store it again", issuer)
+}

@@ -1,0 +1,103 @@
+package oidc
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// freshFor is how long a response is used without a fetch. So long can a key work that the provider has withdrawn.
+	freshFor = 10 * time.Minute
+	// usableFor is how long a response is used while fetches fail.
+	usableFor = 24 * time.Hour
+	// retryEvery is the least time from a failed fetch to the next.
+	retryEvery = 5 * time.Second
+	// doubtEvery is the least time between two fetches that callers ask for.
+	doubtEvery = time.Minute
+)
+
+// cached is a response of a provider. One fetch runs at a time.
+type cached[T any] struct {
+	now   func() time.Time
+	fetch func(context.Context) (T, error)
+
+	mu    sync.Mutex
+	value T
+	// err is that of the last fetch.
+	err                      error
+	fetched, failed, doubted time.Time
+	running                  chan struct{}
+}
+
+// get returns the response. isNew is set if it has waited for a fetch.
+func (c *cached[T]) get(ctx context.Context) (value T, isNew bool, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.isWithin(c.fetched, freshFor) {
+		if !c.isWithin(c.failed, retryEvery) {
+			c.start(ctx)
+		}
+		// While a provider is down, its old response serves at once.
+		if isNew = c.err == nil || !c.isWithin(c.fetched, usableFor); isNew {
+			err = c.wait(ctx)
+		}
+	}
+	if c.isWithin(c.fetched, usableFor) {
+		return c.value, isNew, nil
+	}
+	return value, false, err
+}
+
+// doubt is for a caller that misses something in the response. It fetches again, unless that was done lately.
+func (c *cached[T]) doubt(ctx context.Context) (T, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.isWithin(c.doubted, doubtEvery) {
+		c.doubted = c.now()
+		c.start(ctx)
+	}
+	err := c.wait(ctx)
+	return c.value, err
+}
+
+func (c *cached[T]) isWithin(since time.Time, limit time.Duration) bool {
+	return !since.IsZero() && c.now().Sub(since).Abs() < limit
+}
+
+// start begins a fetch, unless one runs. It outlasts its caller, because others wait for it too.
+func (c *cached[T]) start(ctx context.Context) {
+	if c.running != nil {
+		return
+	}
+	c.running = make(chan struct{})
+	go func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fetchTimeout)
+		defer cancel()
+		value, err := c.fetch(ctx)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.err = err; err == nil {
+			c.value, c.fetched, c.failed = value, c.now(), time.Time{}
+		} else {
+			c.failed = c.now()
+		}
+		close(c.running)
+		c.running = nil
+	}()
+}
+
+// wait returns the error of the fetch that runs, or else of the last one. It releases mu meanwhile.
+func (c *cached[T]) wait(ctx context.Context) error {
+	if running := c.running; running != nil {
+		c.mu.Unlock()
+		select {
+		case <-running:
+			c.mu.Lock()
+		case <-ctx.Done():
+			c.mu.Lock()
+			return ctx.Err()
+		}
+	}
+	return c.err
+}

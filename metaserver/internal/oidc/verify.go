@@ -1,0 +1,187 @@
+package oidc
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/json"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// MaxToken bounds a token, in bytes, as AWS does.
+	MaxToken = 20000
+	// Leeway is how far the clocks of a provider and the leader may differ.
+	Leeway = time.Minute
+	// maxSubject is the limit of OpenID Connect, in bytes.
+	maxSubject = 255
+	// maxClaimName bounds the name of a claim with those of the objects around it. Longer ones are left out.
+	maxClaimName = 256
+)
+
+// The causes that callers tell apart. Any other error means that the token is not valid.
+var (
+	ErrExpired     = errors.New("the token has expired")
+	ErrUnreachable = errors.New("the leader cannot use the provider")
+)
+
+// Identity is what a valid token says.
+type Identity struct {
+	// Audience is the first listed one that the token has.
+	Subject, Audience string
+	// Claims has every claim as text. A list gives several values, and the member b of an object a has the name a.b.
+	Claims map[string][]string
+}
+
+func refuse(format string, args ...any) error {
+	return protocol.Errorf(protocol.InvalidArgument, format, args...)
+}
+
+// IssuerOf returns the issuer that a token names, without checking anything. It serves only to find the provider.
+func IssuerOf(token string) (string, error) {
+	signed, err := parseToken(token)
+	if err != nil {
+		return "", err
+	}
+	claims, err := parseClaims(signed.UnsafePayloadWithoutVerification())
+	return claims.Issuer, err
+}
+
+func parseToken(token string) (*jose.JSONWebSignature, error) {
+	if len(token) > MaxToken {
+		return nil, refuse("the token has %d bytes, and may have %d; let the provider send fewer claims", len(token), MaxToken)
+	}
+	signed, err := jose.ParseSignedCompact(strings.TrimSpace(token), algorithms) // a file may end with a newline
+	if _, isOther := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); isOther {
+		return nil, refuse("the token is not signed with RSA, ECDSA or EdDSA; choose one of these at the provider")
+	}
+	if err != nil {
+		return nil, refuse("the token is not a signed JWT; send the provider's ID token")
+	}
+	return signed, nil
+}
+
+// parseClaims uses the JSON of go-jose, which refuses repeated names and does not ignore their case.
+func parseClaims(payload []byte) (claims jwt.Claims, err error) {
+	if json.Unmarshal(payload, &claims) != nil || claims.Issuer == "" {
+		return jwt.Claims{}, refuse("the token's claims are malformed, or name no issuer")
+	}
+	return claims, nil
+}
+
+// Verify checks a token for one of the provider's audiences.
+func (ps *Providers) Verify(ctx context.Context, p *pb.Provider, token string) (*Identity, error) {
+	return ps.verify(ctx, p, token, p.GetAudiences())
+}
+
+func (ps *Providers) verify(ctx context.Context, p *pb.Provider, token string, audiences []string) (*Identity, error) {
+	signed, err := parseToken(token)
+	if err != nil {
+		return nil, err
+	}
+	payload, err := ps.find(p).checkSignature(ctx, signed)
+	if err != nil {
+		return nil, err
+	}
+	claims, err := parseClaims(payload)
+	if err != nil {
+		return nil, err
+	}
+	listed, now := slices.IndexFunc(audiences, claims.Audience.Contains), ps.now()
+	switch dates := claims.ValidateWithLeeway(jwt.Expected{Time: now}, Leeway); {
+	case claims.Issuer != p.GetIssuer():
+		return nil, refuse("the token is from the issuer %s, not from %s", protocol.Quote(claims.Issuer), protocol.Quote(p.GetIssuer()))
+	case listed < 0:
+		return nil, refuse("the token is for the audience %s, which the provider does not list; ask for a token with another audience, or add this one", protocol.Quote(strings.Join(claims.Audience, ", ")))
+	case claims.Subject == "" || len(claims.Subject) > maxSubject || claims.Expiry == nil:
+		return nil, refuse("a token needs the claim exp, and the claim sub with at most %d bytes", maxSubject)
+	case errors.Is(dates, jwt.ErrExpired):
+		return nil, refuse("%w: it was valid until %s, and the leader's clock says %s; get a new one", ErrExpired, stamp(claims.Expiry.Time()), stamp(now))
+	case dates != nil:
+		return nil, refuse("the token is not valid yet; the leader's clock says %s, so compare it with the provider's", stamp(now))
+	}
+	who := &Identity{Subject: claims.Subject, Audience: audiences[listed]}
+	who.Claims, err = flattenClaims(payload)
+	return who, err
+}
+
+func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
+
+// checkSignature returns the payload. A signature that no known key has made may mean that the provider has a new one.
+func (r *remote) checkSignature(ctx context.Context, signed *jose.JSONWebSignature) ([]byte, error) {
+	keys, isNew, err := r.keys.get(ctx)
+	payload, ok := verifyWithAny(signed, keys)
+	if err == nil && !ok && !isNew {
+		keys, err = r.keys.doubt(ctx)
+		payload, ok = verifyWithAny(signed, keys)
+	}
+	switch {
+	case ok:
+		return payload, nil
+	case err != nil:
+		return nil, r.unreachable(err)
+	case r.jwks != "":
+		return nil, refuse("none of the keys that are stored with the provider %s has signed the token; if it has new keys, store them", r.issuer)
+	}
+	return nil, refuse("no key of the provider %s has signed the token; a new key is accepted within a minute", r.issuer)
+}
+
+func flattenClaims(payload []byte) (map[string][]string, error) {
+	decoder := json.NewDecoder(bytes.NewReader(payload))
+	decoder.SetNumberType(json.UnmarshalJSONNumber)
+	var top map[string]any
+	if decoder.Decode(&top) != nil {
+		return nil, refuse("the token's claims are malformed")
+	}
+	claims := map[string][]string{}
+	addClaims(claims, "", top)
+	return claims, nil
+}
+
+// addClaims adds objects last, so that a member never hides a claim whose own name has a dot.
+func addClaims(claims map[string][]string, prefix string, object map[string]any) {
+	var inner []string
+	for _, name := range slices.Sorted(maps.Keys(object)) {
+		_, isObject := object[name].(map[string]any)
+		switch _, isTaken := claims[prefix+name]; {
+		case len(prefix)+len(name) > maxClaimName:
+		case isObject:
+			inner = append(inner, name)
+		case !isTaken:
+			if values := formatValues(object[name]); len(values) > 0 {
+				claims[prefix+name] = values
+			}
+		}
+	}
+	for _, name := range inner {
+		addClaims(claims, prefix+name+".", object[name].(map[string]any))
+	}
+}
+
+func formatValues(claim any) (texts []string) {
+	values, isList := claim.([]any)
+	if !isList {
+		values = []any{claim}
+	}
+	for _, value := range values {
+		switch value := value.(type) {
+		case string:
+			texts = append(texts, value)
+		case json.Number:
+			texts = append(texts, value.String())
+		case bool:
+			texts = append(texts, strconv.FormatBool(value))
+		}
+	}
+	return texts
+}
