@@ -149,6 +149,13 @@ func (d *decider) rulesOf(bucket string) (rules bucketRules, err error) {
 			rules.Bucket = &access.Bucket{Owner: nobody}
 		}
 	}
+	if err == nil && !rules.isCreated && rules.Owner == protocol.DefaultOwner && d.caller.IsUserOrRole() {
+		// The users and roles of the default owner are bound by a marker.
+		var owner string
+		if owner, err = state.FindOwner(d.view, d.cluster, bucket); owner != "" && owner != protocol.DefaultOwner && d.deleted.bucket != bucket {
+			rules.Bucket = &access.Bucket{Owner: owner}
+		}
+	}
 	d.last = rules
 	return rules, err
 }
@@ -209,7 +216,7 @@ func (d *decider) evaluate(q access.Request, rules *access.Bucket, object *acces
 
 // hasPolicy reports whether anything can ask for the facts of a request.
 func (d *decider) hasPolicy(rules *access.Bucket) bool {
-	return rules.Policy != nil || d.caller.Policy != nil
+	return rules.Policy != nil || d.caller.HasPolicy()
 }
 
 // require returns Unauthorized unless all requests are allowed.
@@ -264,6 +271,10 @@ func (d *decider) requireSomewhere(action access.Action) error {
 		return nil
 	case action == access.Operate && c.via == nil && (c.Key == "" || c.IsOperator()): // without a key, the role has decided
 		return nil
+	case action == access.ManageIdentities && c.via == nil && c.ManagesIdentities(c.Owner):
+		return nil
+	case action == access.ManageIdentities:
+		return d.refuseByGrants("manage users, groups, roles and policies, which takes the grant identity and no limit")
 	case action == access.Operate:
 		return d.refuseByGrants(access.Need{Verb: access.Admin}.String())
 	}
@@ -280,7 +291,10 @@ func (d *decider) mayDoSomewhere(p *access.Principal, action access.Action) (boo
 	if verbs&access.Read != 0 {
 		verbs |= access.Replicate
 	}
-	if p.Grants.AllowSomewhere(verbs) || p.Policy.MayAllow(p, action) {
+	if !p.LimitsMayAllow(action) {
+		return false, nil
+	}
+	if p.MayDo(action, verbs) {
 		return true, nil
 	}
 	g, err := d.findGuards()
@@ -298,7 +312,7 @@ func (d *decider) limitedHolder() (string, error) {
 	mayDeny := func(policy *access.Policy) bool {
 		return policy.MayDeny(p, access.GetObject) || policy.MayDeny(p, access.GetObjectVersion)
 	}
-	if p.Owner == protocol.DefaultOwner && p.Grants.Allow(access.Need{Verb: access.Read}) && !mayDeny(p.Policy) {
+	if p.Actor == nil && p.Owner == protocol.DefaultOwner && p.Grants.Allow(access.Need{Verb: access.Read}) && !mayDeny(p.Policy) {
 		if g, err := d.findGuards(); err != nil || !g.hasOwners && !slices.ContainsFunc(g.policies, mayDeny) {
 			return "", err
 		}

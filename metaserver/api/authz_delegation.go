@@ -27,7 +27,7 @@ func (a *API) keyTicket(ctx context.Context, q *pb.KeyTicketRequest) (ans *pb.Ke
 		return nil, err
 	case !sender.IsGateway():
 		ans = &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_NOT_A_GATEWAY}
-		if q.GetId() == "" && sender.Policy == nil { // a policy may allow more
+		if q.GetId() == "" && sender.Policy == nil && sender.Actor == nil { // other rights may allow more
 			for _, g := range sender.Grants {
 				ans.Grants = append(ans.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
 			}

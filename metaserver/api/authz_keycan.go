@@ -19,6 +19,7 @@ var sourceNames = map[access.Source]string{
 	access.ByNothing: "nothing", access.ByOtherOwner: "other-owner", access.ByPublicAccessBlock: "public-access-block", access.ByDefault: "default",
 	access.ByGrant: "grant", access.ByKeyPolicy: "key-policy", access.ByBucketPolicy: "bucket-policy",
 	access.ByBucketACL: "bucket-acl", access.ByObjectACL: "object-acl", access.ByObjectOwner: "object-owner",
+	access.ByPolicy: "policy", access.ByLimit: "limit", access.ByOwnRights: "own-rights", access.ByTrustPolicy: "trust-policy",
 }
 
 // keyCan says whether a key may do something, and why. It takes the way of a real request.

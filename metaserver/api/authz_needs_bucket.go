@@ -134,7 +134,7 @@ func needsOfBucketDelete(d *decider, action access.Action, q *pb.BucketDeleteReq
 		return err
 	}
 	if err = onBucket(d, access.DeleteBucketPolicy, q); isRefusal(err) {
-		return protocol.RefusedGrant.Errorf("the policy of bucket %s also guards its trash, so %s may not delete the bucket; somebody with the verb configure can", q.GetBucket(), d.caller.name())
+		return protocol.RefusedGrant.Errorf("the policy of bucket %s also guards its trash, so %s may not delete the bucket; somebody with the verb configure can", q.GetBucket(), d.caller.Name())
 	}
 	return err
 }
@@ -186,6 +186,9 @@ func needsOfChange(d *decider, bucket string, rules *access.Bucket, c *pb.Bucket
 	if err := after.Policy.Check(); storesPolicy && err != nil && !d.storesPolicyOfSource(bucket, c) {
 		return err
 	}
+	if level := d.cluster.GetSettings().GetFeatureLevel(); storesPolicy && level < 4 && after.Policy.NamesIdentities() {
+		return protocol.Errorf(protocol.Unsupported, "a policy about roles or claims needs feature level 4, and the cluster is at %d; upgrade all metaservers", level)
+	}
 	if storesPolicy && after.BlockPublicPolicy && after.Policy.IsPublic() {
 		return protocol.RefusedGrant.Errorf("the policy is public, and the public access block of bucket %s has BlockPublicPolicy", bucket)
 	}
@@ -219,16 +222,28 @@ func needsOfBucketAdopt(d *decider, action access.Action, q *pb.BucketAdoptReque
 // Call it after the decision, which collects the facts of the connection.
 func (d *decider) viewer() *access.Principal {
 	p := d.caller.Principal
-	p.Grants = slices.DeleteFunc(slices.Clone(p.Grants), func(g access.Grant) bool {
+	p.Grants = keepShowingGrants(p.Grants)
+	if p.Actor != nil {
+		actor := *p.Actor
+		actor.Rights = slices.Clone(actor.Rights)
+		for i := range actor.Rights {
+			actor.Rights[i].Grants = keepShowingGrants(actor.Rights[i].Grants)
+		}
+		p.Actor = &actor
+	}
+	return &p
+}
+
+func keepShowingGrants(grants access.Grants) access.Grants {
+	return slices.DeleteFunc(slices.Clone(grants), func(g access.Grant) bool {
 		return g.Bucket == "" && g.Verbs&^(access.Read|access.Write|access.Delete) == 0
 	})
-	return &p
 }
 
 // sees reports whether the caller's list of buckets has b. viewer is from d.viewer.
 func (d *decider) sees(viewer *access.Principal, b *pb.BucketInfo) bool {
 	c, owner := &d.caller, cmp.Or(b.GetOwner(), protocol.DefaultOwner)
-	if b.GetState() != pb.BucketState_BUCKET_STATE_CREATED && c.via == nil && c.Owner == protocol.DefaultOwner {
+	if b.GetState() != pb.BucketState_BUCKET_STATE_CREATED && c.via == nil && c.Owner == protocol.DefaultOwner && !c.IsUserOrRole() {
 		owner = c.Owner
 	}
 	return viewer.Sees(b.GetBucket(), owner) && (c.limit == nil || c.limit.Allows(access.Request{Action: access.HeadBucket, Bucket: b.GetBucket()}, nil))

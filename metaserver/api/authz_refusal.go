@@ -14,7 +14,7 @@ const maxShownGrants = 200
 // refuse returns the error for a request that is not allowed.
 func (d *decider) refuse(q access.Request, decision access.Decision, rules *access.Bucket) error {
 	c, action := &d.caller, rules.ActionOf(q)
-	if verbs := action.Verbs(); decision.By == access.ByNothing && verbs != 0 && c.Key != "" && c.Policy == nil && c.limit == nil {
+	if verbs := action.Verbs(); decision.By == access.ByNothing && verbs != 0 && c.Key != "" && c.Policy == nil && c.Actor == nil && c.limit == nil {
 		first := verbs & -verbs
 		if action.Ways()[0] != first {
 			return d.refuseByGrants(fmt.Sprintf("do %s on %s, which takes %s", action, protocol.Quote(q.Bucket+"/"+q.Name), action.Needs()))
@@ -32,7 +32,7 @@ func (d *decider) refuse(q access.Request, decision access.Decision, rules *acce
 	case q.IsPrefix:
 		place = "all of " + place
 	}
-	return protocol.RefusedGrant.Errorf("%s may not do %s on %s: %s", c.name(), action, place, reason)
+	return protocol.RefusedGrant.Errorf("%s may not do %s on %s: %s", c.Name(), action, place, reason)
 }
 
 // refuseByGrants returns the error for a caller that may not do something, for example "read anything".
@@ -43,20 +43,12 @@ func (d *decider) refuseByGrants(something string) error {
 	}
 	may := strings.Join(texts, " ")
 	switch {
+	case d.caller.Actor != nil:
+		return protocol.RefusedGrant.Errorf("%s may not %s", d.caller.Name(), something)
 	case may == "":
-		return protocol.RefusedGrant.Errorf("%s may not %s; it has no grants", d.caller.name(), something)
+		return protocol.RefusedGrant.Errorf("%s may not %s; it has no grants", d.caller.Name(), something)
 	case len(may) > maxShownGrants:
 		may = may[:maxShownGrants] + "..."
 	}
-	return protocol.RefusedGrant.Errorf("%s may not %s; it may %s", d.caller.name(), something, protocol.Quote(may))
-}
-
-func (c *caller) name() string {
-	switch {
-	case c.IsAnonymous():
-		return "an anonymous client"
-	case c.Key == "":
-		return "this client"
-	}
-	return fmt.Sprintf("the key %s", c.Key)
+	return protocol.RefusedGrant.Errorf("%s may not %s; it may %s", d.caller.Name(), something, protocol.Quote(may))
 }

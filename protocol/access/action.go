@@ -88,8 +88,14 @@ const (
 	GetReplicationConfiguration
 	PutReplicationConfiguration
 
+	// ManageIdentities is for users, groups, roles and named policies (Principal.ManagesIdentities). No policy can name it.
+	ManageIdentities
+
 	actionEnd
 )
+
+// s3End follows the actions that a policy can name.
+const s3End = ManageIdentities
 
 // target is what an action is done to.
 type target uint8
@@ -124,6 +130,8 @@ var actions = [actionEnd]struct {
 }{
 	Operate: {name: "Operate", verbs: Admin},
 	Connect: {name: "Connect"},
+
+	ManageIdentities: {name: "ManageIdentities", verbs: Identity},
 
 	GetObject:                  {name: "GetObject", on: onObject, verbs: Read, objectACL: aclRead, versioned: GetObjectVersion},
 	GetObjectVersion:           {name: "GetObjectVersion", on: onObject, verbs: Read | History, objectACL: aclRead},
@@ -219,7 +227,7 @@ func FindAction(name string) Action {
 	if hasPrefixFold(name, actionPrefix) {
 		name = name[len(actionPrefix):]
 	}
-	for a := GetObject; a < actionEnd; a++ {
+	for a := GetObject; a < s3End; a++ {
 		if strings.EqualFold(actions[a].name, name) {
 			return a
 		}
@@ -233,7 +241,7 @@ func hasPrefixFold(text, prefix string) bool {
 
 // Actions returns all actions that a policy can name.
 func Actions() (all []Action) {
-	for a := GetObject; a < actionEnd; a++ {
+	for a := GetObject; a < s3End; a++ {
 		all = append(all, a)
 	}
 	return all
@@ -241,7 +249,7 @@ func Actions() (all []Action) {
 
 // String returns the name in policies, such as s3:GetObject.
 func (a Action) String() string {
-	if a < GetObject {
+	if a < GetObject || a >= s3End {
 		return actions[a].name
 	}
 	return actionPrefix + actions[a].name

@@ -161,11 +161,22 @@ func (e *evaluation) matchesValue(c *condition, value string) bool {
 	}
 	return slices.ContainsFunc(c.patterns, func(p pattern) bool {
 		p, ok := e.resolve(p)
-		if ok && (c.kind == equalTextFold || c.kind == equalBool) {
-			return strings.EqualFold(p[0].String(), value)
+		if !ok || c.matchesText(p, value) {
+			return ok
 		}
-		return ok && p.matches(value)
+		// Only a pattern with a whole number gets the number. Otherwise 1* would match owners by chance.
+		return slices.Contains(accountKeys, c.key) && p.hasAccountNumber() && c.matchesText(p, e.numberedValue(c.key))
 	})
+}
+
+// accountKeys have the name of an owner. Conditions can write its number too.
+var accountKeys = []string{keyAccount, keyARN, keyBucketOwner, keyS3BucketOwner}
+
+func (c *condition) matchesText(resolved pattern, value string) bool {
+	if c.kind == equalTextFold || c.kind == equalBool {
+		return strings.EqualFold(resolved[0].String(), value)
+	}
+	return resolved.matches(value)
 }
 
 // S3 counts a statement as public if it allows wider networks than these.

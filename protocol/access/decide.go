@@ -10,7 +10,7 @@ import (
 
 // Principal is who sends a request. The zero Principal is anonymous.
 type Principal struct {
-	// Key is the id of the key; empty for a client that has only a certificate.
+	// Key is the id of the key or of the temporary credentials; empty for a client that has only a certificate.
 	Key string
 	// Owner is whose key it is. It is empty only for an anonymous request.
 	Owner  string
@@ -18,23 +18,18 @@ type Principal struct {
 	Policy *Policy
 	// Facts are about the connection, and about the S3 request that a gateway serves. They win over those of a Request.
 	Facts Facts
+	// Actor is nil for a key without a user. If it is set, Policy is nil and Grants is empty, or admin in the console.
+	Actor *Actor
 }
 
 // IsAnonymous reports whether nobody has signed the request.
 func (p *Principal) IsAnonymous() bool { return p.Owner == "" }
 
-// IsOperator reports whether p has the grant admin.
-func (p *Principal) IsOperator() bool { return p.Grants.AllowSomewhere(Admin) }
+// IsOperator reports whether p has the grant admin, and no limit.
+func (p *Principal) IsOperator() bool { return p.Grants.AllowSomewhere(Admin) && !p.IsLimited() }
 
-// IsGateway reports whether p has the grant gateway, or admin.
-func (p *Principal) IsGateway() bool { return p.Grants.AllowSomewhere(Gateway) }
-
-func (p *Principal) arn() string {
-	if p.Key == "" {
-		return ""
-	}
-	return iamPrefix + p.Owner + ":user/" + p.Key
-}
+// IsGateway reports whether p has the grant gateway, or admin, and no limit.
+func (p *Principal) IsGateway() bool { return p.Grants.AllowSomewhere(Gateway) && !p.IsLimited() }
 
 // Request is one action on one resource.
 type Request struct {
@@ -119,6 +114,14 @@ const (
 	ByBucketACL
 	ByObjectACL
 	ByObjectOwner
+	// ByPolicy: a policy of an Actor's rights or limits.
+	ByPolicy
+	// ByLimit: a rule would allow the request, but a limit does not.
+	ByLimit
+	// ByOwnRights: the bucket or the role would allow it, but the caller's own rights must too.
+	ByOwnRights
+	// ByTrustPolicy has no statement if none allows the request.
+	ByTrustPolicy
 )
 
 // Decision says whether a request is allowed, and why.
@@ -129,6 +132,8 @@ type Decision struct {
 	Statement *Statement
 	Grant     Grant
 	Entry     ACLEntry
+	// Of says for people whose grant, policy or limit has decided about an Actor, such as `the policy "read" of the group "devs"`.
+	Of string
 }
 
 // String gives the reason, such as "the grant read:docs allows it".
@@ -146,7 +151,21 @@ func (d Decision) String() string {
 	case ByDefault:
 		return "it needs no grant, and no policy denies it"
 	case ByGrant:
+		if d.Of != "" {
+			return fmt.Sprintf("the grant %s of %s %s", d.Grant, d.Of, effect)
+		}
 		return fmt.Sprintf("the grant %s %s", d.Grant, effect)
+	case ByPolicy:
+		return fmt.Sprintf("%s of %s %s", d.Statement, d.Of, effect)
+	case ByLimit:
+		return fmt.Sprintf("it is beyond the limit of %s", d.Of)
+	case ByOwnRights:
+		return "the caller's own rights must allow it too, and do not"
+	case ByTrustPolicy:
+		if d.Statement == nil {
+			return "no statement of the role's trust policy allows it"
+		}
+		return fmt.Sprintf("%s of the role's trust policy %s", d.Statement, effect)
 	case ByKeyPolicy:
 		return fmt.Sprintf("%s of the key's policy %s", d.Statement, effect)
 	case ByBucketPolicy:
@@ -167,7 +186,8 @@ func NeedsObject(p *Principal, q Request, b *Bucket) bool {
 	if !a.IsOnObject() || q.IsPrefix {
 		return false
 	}
-	return p.Owner != b.Owner && actions[a].objectACL != "" && !p.IsOperator() || p.Policy.asksForTags(a) || b.Policy.asksForTags(a)
+	return p.Owner != b.Owner && actions[a].objectACL != "" && !p.IsOperator() || b.Policy.asksForTags(a) ||
+		p.hasPolicyThat(func(policy *Policy) bool { return policy.asksForTags(a) })
 }
 
 // Decide says whether p may do q in the bucket b. o is nil if the object does not exist. The package comment has
@@ -175,8 +195,8 @@ func NeedsObject(p *Principal, q Request, b *Bucket) bool {
 func Decide(p *Principal, q Request, b *Bucket, o *Object) Decision {
 	q.Action = b.ActionOf(q)
 	e := evaluation{p: p, q: q, b: b, o: o}
-	if s := e.findDeny(p.Policy); s != nil {
-		return Decision{By: ByKeyPolicy, Statement: s}
+	if d, denies := e.findOwnDeny(); denies {
+		return d
 	}
 	if s := e.findDeny(b.Policy); s != nil {
 		return Decision{By: ByBucketPolicy, Statement: s}
@@ -184,6 +204,12 @@ func Decide(p *Principal, q Request, b *Bucket, o *Object) Decision {
 	if q.UnlessDenied || q.Action == Connect || q.Action == ListAllMyBuckets && !p.IsAnonymous() {
 		return Decision{Allowed: true, By: ByDefault}
 	}
+	return e.applyLimits(e.findAllow())
+}
+
+// findAllow decides a request that nothing denies, whatever the limits say.
+func (e *evaluation) findAllow() Decision {
+	p := e.p
 	own, reaches := e.decideByOwnRights()
 	if own.Allowed {
 		return own
@@ -197,8 +223,11 @@ func Decide(p *Principal, q Request, b *Bucket, o *Object) Decision {
 			d = byACL
 		}
 	}
-	if d.By == ByNothing {
+	switch {
+	case d.By == ByNothing:
 		return own
+	case d.Allowed && !reaches && e.isGuest():
+		return Decision{By: ByOwnRights}
 	}
 	return d
 }
@@ -209,6 +238,49 @@ type evaluation struct {
 	q Request
 	b *Bucket
 	o *Object
+	// role is set if the request is to assume it, and web if that is with a JWT. isSelf marks a session with p's own rights.
+	role   *Role
+	web    *WebIdentity
+	isSelf bool
+}
+
+// isGuest reports whether a user or a role asks for something of another owner.
+func (e *evaluation) isGuest() bool { return e.p.IsUserOrRole() && e.p.Owner != e.b.Owner }
+
+// findOwnDeny looks at all policies of the caller, those of its limits too.
+func (e *evaluation) findOwnDeny() (d Decision, denies bool) {
+	if s := e.findDeny(e.p.Policy); s != nil {
+		return Decision{By: ByKeyPolicy, Statement: s}, true
+	}
+	for _, list := range [...][]Rights{e.p.rights(), e.p.limits()} {
+		for i := range list {
+			for _, named := range list[i].Policies {
+				if s := e.findDeny(named.Policy); s != nil {
+					return list[i].decideBy(named, s), true
+				}
+			}
+		}
+	}
+	return d, false
+}
+
+// decideBy returns the decision of a statement in one of r's policies.
+func (r *Rights) decideBy(named NamedPolicy, s *Statement) Decision {
+	if r.Of == "" {
+		return Decision{Allowed: !s.Denies, By: ByKeyPolicy, Statement: s}
+	}
+	return Decision{Allowed: !s.Denies, By: ByPolicy, Statement: s, Of: r.describe(named)}
+}
+
+// applyLimits returns d, unless it allows what a limit does not.
+func (e *evaluation) applyLimits(d Decision) Decision {
+	limits := e.p.limits()
+	for i := 0; d.Allowed && i < len(limits); i++ {
+		if _, reaches := e.decideByRights(limits[i:i+1], everywhere, OfCluster); !reaches {
+			return Decision{By: ByLimit, Of: limits[i].Of}
+		}
+	}
+	return d
 }
 
 func (e *evaluation) findDeny(policy *Policy) *Statement {
@@ -226,25 +298,69 @@ func (e *evaluation) findDeny(policy *Policy) *Statement {
 	return nil
 }
 
-// decideByOwnRights looks at the grants and the policy of the key. reaches reports whether they would allow the request
-// if the bucket had the key's owner.
-func (e *evaluation) decideByOwnRights() (d Decision, reaches bool) {
-	isOwn := e.p.Owner == e.b.Owner || e.q.Bucket == ""
-	if e.q.Bucket == protocol.GatewayBucket {
-		// Only the keys that an old gateway may have keep this bucket among all buckets.
-		isOwn = isOwn && e.p.Policy == nil
+// extent says which of a caller's own rights hold in a bucket.
+type extent uint8
+
+const (
+	nowhere extent = iota
+	// ifNamed is for those that name the bucket.
+	ifNamed
+	everywhere
+)
+
+// extentIn returns which rights of p's Actor hold in a bucket of this owner.
+func (p *Principal) extentIn(owner string) extent {
+	switch {
+	case p.Owner == owner:
+		return everywhere
+	case p.IsUserOrRole():
+		return nowhere
 	}
-	for _, g := range e.p.Grants {
-		if e.p.Grants.allowBy(g, e.q, true) {
-			if reaches = true; isOwn || g.Verbs&OfCluster != 0 || g.Bucket != "" && e.p.Grants.allowBy(g, e.q, false) {
-				return Decision{Allowed: true, By: ByGrant, Grant: g}, true
+	return ifNamed
+}
+
+// decideByOwnRights looks at the grants and the policies of the caller. reaches reports whether they would allow the request
+// if the bucket had the caller's owner.
+func (e *evaluation) decideByOwnRights() (d Decision, reaches bool) {
+	holds, policy := e.p.extentIn(e.b.Owner), e.p.Policy
+	if e.q.Bucket == "" {
+		holds = everywhere
+	}
+	isOfGateways := e.q.Bucket == protocol.GatewayBucket
+	if isOfGateways && policy != nil {
+		// Only the keys that an old gateway may have keep this bucket among all buckets.
+		holds, policy = ifNamed, nil
+	}
+	d, reaches = e.decideByRights([]Rights{{Grants: e.p.Grants, Policies: []NamedPolicy{{Policy: policy}}}}, holds, 0)
+	if d.Allowed || e.p.Actor == nil || isOfGateways {
+		return d, reaches
+	}
+	return e.decideByRights(e.p.Actor.Rights, holds, OfCluster)
+}
+
+// decideByRights is decideByOwnRights for some rights. Grants with one of the ignored verbs do not count.
+func (e *evaluation) decideByRights(list []Rights, holds extent, ignored Verbs) (d Decision, reaches bool) {
+	var pool Grants
+	for i := 0; actions[e.q.Action].with != 0 && i < len(list); i++ {
+		pool = append(pool, list[i].Grants...)
+	}
+	for i := range list {
+		r := &list[i]
+		for _, g := range r.Grants {
+			if g.Verbs&ignored != 0 || !pool.allowBy(g, e.q, true) {
+				continue
+			}
+			if reaches = true; holds == everywhere || g.Verbs&OfCluster != 0 || holds == ifNamed && g.Bucket != "" && pool.allowBy(g, e.q, false) {
+				return Decision{Allowed: true, By: ByGrant, Grant: g, Of: r.Of}, true
 			}
 		}
-	}
-	for i := range e.p.Policy.all() {
-		if s := &e.p.Policy.statements[i]; !s.Denies && e.q.Bucket != protocol.GatewayBucket && e.matches(s) {
-			if reaches = true; isOwn || e.namesBucket(s) {
-				return Decision{Allowed: true, By: ByKeyPolicy, Statement: s}, true
+		for _, named := range r.Policies {
+			for j := range named.Policy.all() {
+				if s := &named.Policy.statements[j]; !s.Denies && e.matches(s) {
+					if reaches = true; holds == everywhere || holds == ifNamed && e.namesBucket(s) {
+						return r.decideBy(named, s), true
+					}
+				}
 			}
 		}
 	}
@@ -298,7 +414,10 @@ func (gs Grants) Allows(q Request, b *Bucket) bool {
 
 func (e *evaluation) decideByBucketPolicy(reaches bool) Decision {
 	for i := range e.b.Policy.all() {
-		if s := &e.b.Policy.statements[i]; !s.Denies && s.isFor(e.p, reaches) && e.matches(s) {
+		s := &e.b.Policy.statements[i]
+		// Every owner can have a user ann. An Allow for everybody who is called so means the bucket's own.
+		isForOwn := s.usesLocalNames && e.isGuest() && slices.Contains(s.principals, principalName{})
+		if !s.Denies && !isForOwn && s.isFor(e.p, reaches) && e.matches(s) {
 			if e.b.RestrictPublicBuckets && e.p.Owner != e.b.Owner && e.b.Policy.IsPublic() {
 				return Decision{By: ByPublicAccessBlock}
 			}
@@ -339,21 +458,21 @@ func (e *evaluation) decideByACLs() (d Decision) {
 // isFor reports whether the statement is about p. Unless byOwner is set, it is not enough that it names p's owner.
 func (s *Statement) isFor(p *Principal, byOwner bool) bool {
 	return s.principals == nil || slices.ContainsFunc(s.principals, func(n principalName) bool {
-		isKey, isOwner := n.key != "" && n.key == p.Key, n.owner == p.Owner
-		if n.both {
-			return isKey && isOwner
-		}
-		return n == principalName{} || isKey || isOwner && byOwner
+		return n == principalName{} || byOwner && n.isOwnerOf(p) || p.isNamedBy(n, s.Denies)
 	})
 }
 
 // matches reports whether the statement is about the request. For a prefix, an Allow must hold for all objects,
 // and it is enough that a Deny may hold for one.
 func (e *evaluation) matches(s *Statement) bool {
-	if !s.actions.has(e.q.Action) {
+	switch {
+	case e.role != nil:
+		if !e.matchesRole(s) {
+			return false
+		}
+	case !s.actions.has(e.q.Action):
 		return false
-	}
-	if slices.ContainsFunc(s.resources, func(p pattern) bool { return e.matchesResource(p, s.Denies != s.notResources) }) == s.notResources {
+	case slices.ContainsFunc(s.resources, func(p pattern) bool { return e.matchesResource(p, s.Denies != s.notResources) }) == s.notResources:
 		return false
 	}
 	for i := range s.conditions {
@@ -405,19 +524,4 @@ func (p *Policy) mentions(who *Principal, a Action, denies bool) bool {
 		}
 	}
 	return false
-}
-
-// Sees reports whether a list of buckets shows p the bucket of this name and owner: p's own rights are about it. What a
-// bucket gives to others does not put it on their lists.
-func (p *Principal) Sees(bucket, owner string) bool {
-	e := evaluation{p: p, q: Request{Action: HeadBucket, Bucket: bucket}, b: &Bucket{Owner: owner}}
-	if d, _ := e.decideByOwnRights(); d.Allowed {
-		return true
-	}
-	return slices.ContainsFunc(p.Policy.all(), func(s Statement) bool {
-		return !s.Denies && !s.notResources && slices.ContainsFunc(s.resources, func(r pattern) bool {
-			r, ok := e.resolve(r)
-			return ok && (owner == p.Owner || r.namesBucket()) && (r.matches(bucket) || r.overlaps(bucket+"/"))
-		})
-	})
 }

@@ -29,6 +29,17 @@
 // The public access block turns public rules off, and BucketOwnerEnforced turns off ACLs and the owners of objects.
 // A request about a whole prefix needs an Allow that holds for all its objects, and no Deny that may hold for one.
 //
+// # Users, roles and sessions
+//
+// An [Actor] has [Rights] in place of a key's grants and policy. The same rules decide, with these additions:
+//
+//   - Each limit must allow the request too, whichever rule has allowed it. A Deny in a limit refuses.
+//   - In a bucket of another owner, a user or a role needs its own Allow and the bucket's. Rule 2 alone never does.
+//   - A bare name in a Principal is a key or an owner, and never a user.
+//   - An actor has no verb of [OfCluster], and a limit removes [Identity].
+//
+// [DecideAssume] and [DecideWebIdentity] say who may begin a session of a [Role], with the same evaluator.
+//
 // # Proof
 //
 // A client proves its key once for each connection, and sends the proof with every request. The

@@ -37,6 +37,8 @@ const (
 	Servers
 	// Cluster is all else: the keys, the layout, and the data of all owners.
 	Cluster
+	// Identities are the users, groups, roles, named policies and providers of one owner, and the keys of its users.
+	Identities
 )
 
 // dataKinds says which grants may reveal and change each kind. Each entry is enough if a key has all its verbs. A
@@ -59,6 +61,7 @@ var dataKinds = []struct {
 	{Sessions, "its own session", anyKey, anyKey},
 	{Servers, "servers", anyKey, nil},
 	{Cluster, "cluster", nil, nil},
+	{Identities, "identities", []Verbs{Identity}, []Verbs{Identity}},
 }
 
 var (

@@ -32,6 +32,11 @@ const (
 	KeyIfNoneMatch = "s3:if-none-match"
 	// KeyCreatesObject is false for the requests of a multipart upload before its completion. Other puts need not say true.
 	KeyCreatesObject = "s3:ObjectCreationOperation"
+	// KeyExternalID and KeyRoleSessionName are parameters of a request to STS.
+	KeyExternalID      = "sts:ExternalId"
+	KeyRoleSessionName = "sts:RoleSessionName"
+	// KeyClaim is followed by the name of a claim (Actor.Claims). No fact can set one.
+	KeyClaim = "jwt:"
 
 	// The evaluator takes these from the principal, the request and the object. No fact can set them.
 	keyUserName      = "aws:username"
@@ -83,14 +88,14 @@ var derivedKeys = []string{
 // otherKeys are the condition keys that are neither headers nor tags.
 var otherKeys = append([]string{
 	KeySourceIP, KeySecureTransport, KeyTLSVersion, KeySignatureVersion, KeyAuthType, KeyDelimiter, KeyMaxKeys, KeyLockDays,
-	KeyCreatesObject, keyRequestTagKeys,
+	KeyCreatesObject, keyRequestTagKeys, KeyExternalID, KeyRoleSessionName,
 }, derivedKeys...)
 
 // anonymous is the user id and the account of an unsigned request, as in IAM.
 const anonymous = "anonymous"
 
 // FindConditionKey returns the spelling that facts use for a condition key, or "" if it is not supported. Case
-// matters only in the key of a tag.
+// matters only in the key of a tag and the name of a claim.
 func FindConditionKey(name string) string {
 	for _, key := range otherKeys {
 		if strings.EqualFold(key, name) {
@@ -102,7 +107,7 @@ func FindConditionKey(name string) string {
 			return h.Key
 		}
 	}
-	for _, prefix := range []string{keyExistingTag, KeyRequestTag} {
+	for _, prefix := range []string{keyExistingTag, KeyRequestTag, KeyClaim} {
 		if len(name) > len(prefix) && hasPrefixFold(name, prefix) {
 			return prefix + name[len(prefix):]
 		}
@@ -113,7 +118,17 @@ func FindConditionKey(name string) string {
 // IsFact reports whether a request brings the value of a condition key. Other keys follow from the principal, the resource
 // or the object.
 func IsFact(key string) bool {
-	return key != "" && !slices.Contains(derivedKeys, key) && !strings.HasPrefix(key, keyExistingTag)
+	return key != "" && !slices.Contains(derivedKeys, key) && !strings.HasPrefix(key, keyExistingTag) && !strings.HasPrefix(key, KeyClaim)
+}
+
+// isOfIdentities reports whether a key has come with feature level 4.
+func isOfIdentities(key string) bool {
+	return key == KeyExternalID || key == KeyRoleSessionName || strings.HasPrefix(key, KeyClaim)
+}
+
+// isLocalName reports whether a key has values that each owner chooses for its own users and roles.
+func isLocalName(key string) bool {
+	return key == keyUserName || key == keyUserID || strings.HasPrefix(key, KeyClaim)
 }
 
 // variesByObject reports whether a key can have another value for each object of a job on a prefix.
@@ -152,8 +167,10 @@ func (e *evaluation) values(key string) []string {
 		return []string{anonymous}
 	}
 	switch key {
-	case keyUserName, keyUserID:
-		return unlessEmpty(e.p.Key)
+	case keyUserName:
+		return unlessEmpty(e.p.userName())
+	case keyUserID:
+		return unlessEmpty(e.p.UserID())
 	case keyAccount:
 		return []string{e.p.Owner}
 	case keyIsService, keyViaService:
@@ -168,10 +185,13 @@ func (e *evaluation) values(key string) []string {
 			return []string{"true"}
 		}
 	case keyARN:
-		return unlessEmpty(e.p.arn())
+		return unlessEmpty(e.p.arnIn(e.p.Owner))
 	case keyPrincipalType:
 		if e.p.IsAnonymous() {
 			return []string{"Anonymous"}
+		}
+		if e.p.Actor != nil && e.p.Actor.Role != "" {
+			return []string{"AssumedRole"}
 		}
 		return []string{"User"}
 	case keyPrefix:
@@ -188,10 +208,37 @@ func (e *evaluation) values(key string) []string {
 		}
 		return e.o.Tags.Values(tag)
 	}
+	if claim, ok := strings.CutPrefix(key, KeyClaim); ok {
+		return e.claimValues(claim)
+	}
 	if values := e.p.Facts.Values(key); values != nil {
 		return values
 	}
 	return e.q.Facts.Values(key)
+}
+
+// claimValues leaves out empty values. With one, home/${jwt:name}* would match all homes.
+func (e *evaluation) claimValues(claim string) (values []string) {
+	switch {
+	case e.web != nil:
+		values = e.web.Claims.Values(claim)
+	case e.p.Actor != nil:
+		values = e.p.Actor.Claims.Values(claim)
+	}
+	return slices.DeleteFunc(values, func(v string) bool { return v == "" })
+}
+
+// numberedValue returns the value of a key with an account number in place of the owner's name, or "" if it has none.
+func (e *evaluation) numberedValue(key string) string {
+	switch {
+	case key == keyAccount && !e.p.IsAnonymous():
+		return AccountOf(e.p.Owner)
+	case key == keyARN:
+		return e.p.arnIn(AccountOf(e.p.Owner))
+	case key == keyBucketOwner || key == keyS3BucketOwner:
+		return AccountOf(e.b.Owner)
+	}
+	return ""
 }
 
 func unlessEmpty(value string) []string {

@@ -37,6 +37,9 @@ const (
 	Replicate
 	// Secrets is for a second site that keeps the keys of clients. It reads their secrets.
 	Secrets
+	// Identity is for the users, groups, roles and named policies of the key's owner, and for the keys of its users. It
+	// is a grant of its own, and needs feature level 4.
+	Identity
 
 	// OfSite has the verbs of a second site. They need feature level 4.
 	OfSite = Replicate | Secrets
@@ -66,6 +69,7 @@ var verbNames = []struct {
 	{Gateway, "gateway"},
 	{Replicate, "replicate"},
 	{Secrets, "secrets"},
+	{Identity, "identity"},
 }
 
 // String returns the names of the verbs, for example "read,list".
@@ -82,8 +86,8 @@ func (v Verbs) String() string {
 	return strings.Join(names, ",")
 }
 
-// standAlone reports whether v is one verb of OfCluster.
-func (v Verbs) standAlone() bool { return v&OfCluster != 0 && v&(v-1) == 0 }
+// standAlone reports whether v is Identity, or one verb of OfCluster.
+func (v Verbs) standAlone() bool { return v&(OfCluster|Identity) != 0 && v&(v-1) == 0 }
 
 // parseVerbs reads the names of verbs, or "all".
 func parseVerbs(text string) (v Verbs, err error) {
@@ -98,7 +102,7 @@ func parseVerbs(text string) (v Verbs, err error) {
 			}
 		}
 		if one == 0 {
-			return 0, protocol.Errorf(protocol.InvalidArgument, "a key may read, write, delete, list, all of these, or admin; %s is none of them, nor purge, retain, bypass, configure, history, gateway, replicate or secrets", protocol.Quote(name))
+			return 0, protocol.Errorf(protocol.InvalidArgument, "a key may read, write, delete, list, all of these, or admin; %s is none of them, nor purge, retain, bypass, configure, history, identity, gateway, replicate or secrets", protocol.Quote(name))
 		}
 		v |= one
 	}
@@ -117,14 +121,14 @@ type Grant struct {
 // everyBucket stands for all buckets in the text of a grant.
 const everyBucket = "*"
 
-// ParseGrant reads VERBS:BUCKET, VERBS:BUCKET/PREFIX, VERBS:* for all buckets, or one of OfCluster. Verbs are
+// ParseGrant reads VERBS:BUCKET, VERBS:BUCKET/PREFIX, VERBS:* for all buckets, identity, or one of OfCluster. Verbs are
 // separated by commas.
 func ParseGrant(text string) (g Grant, err error) {
 	verbs, place, placed := strings.Cut(text, ":")
 	if g.Verbs, err = parseVerbs(strings.ToLower(verbs)); err != nil {
 		return Grant{}, err
 	}
-	if !placed && g.Verbs&OfSite == 0 && !g.Verbs.standAlone() {
+	if !placed && g.Verbs&(OfSite|Identity) == 0 && !g.Verbs.standAlone() {
 		return Grant{}, protocol.Errorf(protocol.InvalidArgument, "%s does not say where; write %s:BUCKET, %s:BUCKET/PREFIX, or %s:* for all buckets", protocol.Quote(text), verbs, verbs, verbs)
 	}
 	if placed && place != everyBucket {
@@ -139,12 +143,14 @@ func ParseGrant(text string) (g Grant, err error) {
 // Check returns InvalidArgument unless the grant means something.
 func (g Grant) Check() error {
 	switch {
-	case g.Verbs == 0 || g.Verbs&^(All|Special|OfCluster) != 0:
+	case g.Verbs == 0 || g.Verbs&^(All|Special|OfCluster|Identity) != 0:
 		return protocol.Errorf(protocol.InvalidArgument, "a grant has one or more known verbs, not %#x", uint32(g.Verbs))
 	case g.Verbs&Admin != 0 && g != Grant{Verbs: Admin}:
 		return protocol.Errorf(protocol.InvalidArgument, "admin allows everything in all buckets, so it has no other verb and no bucket")
 	case g.Verbs&Gateway != 0 && g != Grant{Verbs: Gateway}:
 		return protocol.Errorf(protocol.InvalidArgument, "gateway is a grant of its own, with no other verb and no bucket")
+	case g.Verbs&Identity != 0 && g != Grant{Verbs: Identity}:
+		return protocol.Errorf(protocol.InvalidArgument, "identity is a grant of its own, with no other verb and no bucket")
 	case g.Verbs&OfSite != 0 && (!g.Verbs.standAlone() || g.Bucket != ""):
 		return protocol.Errorf(protocol.InvalidArgument, "replicate and secrets are grants of their own, each with no other verb and no bucket")
 	case g.Verbs&Configure != 0 && g.Prefix != "":

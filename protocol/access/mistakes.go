@@ -47,11 +47,11 @@ var fixedValues = []struct {
 
 // findWrongOperator refuses a comparison that no value of the key can pass.
 func (c *condition) findWrongOperator() error {
-	isTag := strings.HasPrefix(c.key, keyExistingTag) || strings.HasPrefix(c.key, KeyRequestTag)
+	isFree := strings.HasPrefix(c.key, keyExistingTag) || strings.HasPrefix(c.key, KeyRequestTag) || strings.HasPrefix(c.key, KeyClaim)
 	switch {
-	case c.kind == compareNumber && !isTag && !slices.Contains(numericKeys, c.key):
+	case c.kind == compareNumber && !isFree && !slices.Contains(numericKeys, c.key):
 		return fmt.Errorf("%s is not a number, so %s never matches it; use a String operator", c.key, c.name)
-	case c.kind == equalBool && !isTag && !slices.Contains(booleanKeys, c.key):
+	case c.kind == equalBool && !isFree && !slices.Contains(booleanKeys, c.key):
 		return fmt.Errorf("%s is neither true nor false, so Bool never matches it; Null asks whether a request has it", c.key)
 	}
 	return nil
@@ -104,7 +104,7 @@ func (s *Statement) findIdleDeny(ofKey bool) error {
 func (s *Statement) whyIdle() string {
 	onObjects, onBuckets := s.hasAction(Action.IsOnObject), s.hasAction(isOnBucket)
 	switch {
-	case s.notResources || onObjects == onBuckets:
+	case s.notResources || onObjects == onBuckets || s.places == nil && s.roles != nil:
 	case onObjects && !slices.ContainsFunc(s.places, func(place string) bool { return strings.ContainsAny(place, "/*?$") }):
 		return "its actions are about objects, and its resources are buckets; add /* to them"
 	case onBuckets && !slices.ContainsFunc(s.places, func(place string) bool { return !strings.Contains(place, "/") }):

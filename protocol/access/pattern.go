@@ -68,7 +68,7 @@ func parseVariable(text string) (piece, error) {
 	name, fallback, hasDefault := strings.Cut(text, ",")
 	v := piece{key: FindConditionKey(strings.TrimSpace(name)), hasDefault: hasDefault}
 	if v.key == "" || variesByObject(v.key) {
-		return v, fmt.Errorf("the variable ${%s} is not supported; ${aws:username} is the id of the key, and ${aws:PrincipalAccount} its owner", clip(name))
+		return v, fmt.Errorf("the variable ${%s} is not supported; ${aws:username} is the name of the user or the id of the key, and ${aws:PrincipalAccount} its owner", clip(name))
 	}
 	if fallback = strings.TrimSpace(fallback); hasDefault {
 		if len(fallback) < 2 || fallback[0] != '\'' || fallback[len(fallback)-1] != '\'' {
@@ -91,6 +91,10 @@ func isVariable(p piece) bool { return p.key != "" }
 
 func (p pattern) hasVariables() bool {
 	return slices.ContainsFunc(p, func(s segment) bool { return slices.ContainsFunc(s, isVariable) })
+}
+
+func (p pattern) usesKey(is func(key string) bool) bool {
+	return slices.ContainsFunc(p, func(s segment) bool { return slices.ContainsFunc(s, func(one piece) bool { return is(one.key) }) })
 }
 
 // resolve returns p with values in place of its variables; a wildcard in a value means itself. ok is false if a variable has no

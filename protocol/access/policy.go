@@ -19,13 +19,15 @@ const (
 	MaxPolicyCost = 128
 )
 
-// Policy is a bucket policy or a key policy that was found valid. It never changes, and nil has no statements.
+// Policy is the policy of a bucket, a key or an identity, or a trust policy, that was found valid. It never changes, and nil has no statements.
 type Policy struct {
 	statements []Statement
 	notes      []string
 	ofKey      bool
 	// mistake is the first reason not to store the policy (mistakes.go).
 	mistake error
+	// size and cost are what MaxPolicySize and MaxPolicyCost bound.
+	size, cost int
 }
 
 // Statement is one rule of a policy.
@@ -42,6 +44,12 @@ type Statement struct {
 	resources    []pattern
 	notResources bool
 	conditions   []condition
+	// assumes is set if it is about sts:AssumeRole, and spellsAssume if that is not just by * or NotAction. roles
+	// are the resources for that action.
+	assumes, spellsAssume, assumesByWeb bool
+	roles                               []pattern
+	// usesLocalNames is set if it asks for a name that other owners can give to their users too.
+	usesLocalNames bool
 	// These say how it was written: with NotAction, which actions by their whole names, and the texts of the resources.
 	notActions bool
 	spelled    actionSet
@@ -61,6 +69,15 @@ func (s *Statement) String() string {
 type principalName struct {
 	key, owner string
 	both       bool
+	// role is one of the owner, and session perhaps one of its sessions.
+	role, session string
+	// issuer is that of a provider of the owner, or of the role's owner.
+	issuer string
+}
+
+// isOwnerOf reports whether n is all of p's owner.
+func (n principalName) isOwnerOf(p *Principal) bool {
+	return !n.both && n.role == "" && n.issuer == "" && isAccountOf(n.owner, p.Owner)
 }
 
 // ParseBucketPolicy reads the policy of a bucket. The error is MalformedPolicy, and names the place.
@@ -71,9 +88,15 @@ func ParseBucketPolicy(text []byte, bucket string) (*Policy, error) {
 // ParseKeyPolicy reads the policy of a key, which has no Principal. The error is MalformedPolicy, and names the place.
 func ParseKeyPolicy(text []byte) (*Policy, error) { return (&policyParser{ofKey: true}).parse(text) }
 
+// ParseIdentityPolicy reads the policy of a user, a group, a role or a session, or a named one. It is ParseKeyPolicy, but
+// also refuses faults in statements about roles.
+func ParseIdentityPolicy(text []byte) (*Policy, error) {
+	return (&policyParser{ofKey: true, isStrict: true}).parse(text)
+}
+
 // DenyAll returns the policy that stands in for a stored one which this build cannot read.
 func DenyAll() *Policy {
-	s := Statement{Number: 1, Line: 1, Sid: "the stored policy needs a newer release", Denies: true, notResources: true}
+	s := Statement{Number: 1, Line: 1, Sid: "the stored policy needs a newer release", Denies: true, notResources: true, assumes: true, spellsAssume: true, assumesByWeb: true}
 	for _, a := range Actions() {
 		s.actions.add(a)
 	}
@@ -82,6 +105,26 @@ func DenyAll() *Policy {
 
 // Notes describes what the policy names in vain, such as the actions of MinIO's administration.
 func (p *Policy) Notes() []string { return p.notes }
+
+// NamesIdentities reports whether the policy needs feature level 4. A metaserver of an earlier release cannot read it, and
+// would deny everything.
+func (p *Policy) NamesIdentities() bool {
+	return slices.ContainsFunc(p.all(), func(s Statement) bool {
+		if p.ofKey && s.actions == (actionSet{}) { // earlier releases skip it
+			return false
+		}
+		isAll := func(role pattern) bool { return role.covers("") }
+		return s.usesKey(isOfIdentities) || slices.ContainsFunc(s.roles, func(role pattern) bool { return !isAll(role) }) ||
+			slices.ContainsFunc(s.principals, func(n principalName) bool { return n.role != "" })
+	})
+}
+
+// usesKey reports whether a condition or a variable of the statement has such a key.
+func (s *Statement) usesKey(is func(key string) bool) bool {
+	has := func(p pattern) bool { return p.usesKey(is) }
+	return slices.ContainsFunc(s.resources, has) ||
+		slices.ContainsFunc(s.conditions, func(c condition) bool { return is(c.key) || slices.ContainsFunc(c.patterns, has) })
+}
 
 func (p *Policy) all() []Statement {
 	if p == nil {
@@ -109,14 +152,17 @@ func (p *Policy) asksForTags(a Action) bool {
 }
 
 type policyParser struct {
-	ofKey  bool
-	bucket string
+	// ofKey is for all policies without a Principal, and ofRole for trust policies.
+	ofKey, ofRole bool
+	isStrict      bool
+	bucket        string
 
 	text      []byte
 	root      *node
 	policy    Policy
 	variables bool
-	cost      int
+	// assumeCost is the cost of the statements that are only about roles.
+	cost, assumeCost int
 	// statement is the number of the one that is being read, or 0.
 	statement int
 }
@@ -136,7 +182,7 @@ func (r *policyParser) parse(text []byte) (*Policy, error) {
 	if err != nil {
 		return nil, r.refuse(err)
 	}
-	r.root = root
+	r.root, r.policy.size, r.policy.cost = root, len(text), r.cost+r.assumeCost
 	return &r.policy, nil
 }
 
@@ -188,6 +234,7 @@ func (r *policyParser) readPolicy(root *node) error {
 		if err := r.readStatement(n, &s); err != nil {
 			return err
 		}
+		s.usesLocalNames = s.usesKey(isLocalName)
 		r.policy.statements = append(r.policy.statements, s)
 	}
 	return err
@@ -198,7 +245,7 @@ func (r *policyParser) readStatement(n *node, s *Statement) error {
 	if err != nil {
 		return err
 	}
-	sid, effect, principal, conditions := f[0], f[1], f[2], f[7]
+	sid, effect, principal := f[0], f[1], f[2]
 	if sid != nil {
 		s.Sid = sid.text
 	}
@@ -208,7 +255,9 @@ func (r *policyParser) readStatement(n *node, s *Statement) error {
 	case effect.text != "Allow" && effect.text != "Deny":
 		return errorAt(effect.at, `Effect is "Allow" or "Deny"`)
 	}
-	s.Denies = effect.text == "Deny"
+	if s.Denies = effect.text == "Deny"; r.ofRole {
+		return r.readTrust(n, f, s)
+	}
 	if err := r.readPrincipal(n, principal, s); err != nil {
 		return err
 	}
@@ -219,9 +268,18 @@ func (r *policyParser) readStatement(n *node, s *Statement) error {
 	if err != nil {
 		return err
 	}
-	if s.actions == (actionSet{}) && r.ofKey {
-		return nil // statements for other services have other resources and conditions, or none
+	switch {
+	case s.actions != actionSet{} || !r.ofKey:
+		return r.readResourcesAndConditions(n, f, s)
+	case s.assumes:
+		return r.readAssumeStatement(n, f, s)
 	}
+	return nil // statements for other services have other resources and conditions, or none
+}
+
+// readResourcesAndConditions takes the fields of readStatement.
+func (r *policyParser) readResourcesAndConditions(n *node, f []*node, s *Statement) error {
+	conditions := f[7]
 	resource, negated, err := oneOf(n, "Resource", f[5], f[6])
 	if s.notResources = negated; err == nil {
 		err = resource.eachText(func(text string) error { return r.addResource(text, s) })
@@ -250,6 +308,8 @@ func oneOf(statement *node, name string, plain, not *node) (n *node, negated boo
 
 func (r *policyParser) readPrincipal(statement, n *node, s *Statement) error {
 	switch {
+	case r.isStrict && n != nil:
+		return errorAt(n.nameAt, "this policy has no Principal, because it is about whoever has it; this may be a bucket policy or a trust policy")
 	case r.ofKey && n != nil:
 		return errorAt(n.nameAt, "the policy of a key has no Principal, because it is about that key; this may be a bucket policy")
 	case r.ofKey:
@@ -282,9 +342,7 @@ func (r *policyParser) readPrincipal(statement, n *node, s *Statement) error {
 	return err
 }
 
-const iamPrefix = "arn:aws:iam::"
-
-// parsePrincipal reads *, the ARN of an owner or a key, or a bare name, which is either. Ceph writes its
+// parsePrincipal reads *, the ARN of an owner, a key, a user, a role or a session, or a bare name, which is an owner or a key. Ceph writes its
 // users, who own buckets, as keys without an owner.
 func parsePrincipal(text string) (name principalName, err error) {
 	rest, isARN := strings.CutPrefix(text, iamPrefix)
@@ -302,11 +360,32 @@ func parsePrincipal(text string) (name principalName, err error) {
 		name = principalName{key: key, owner: owner, both: true}
 	case isARN && strings.HasSuffix(rest, ":root"):
 		name = principalName{owner: strings.TrimSuffix(rest, ":root")}
+	default:
+		name = parseRolePrincipal(text)
 	}
 	if name.owner == "" {
-		err = fmt.Errorf("the principal %q is not supported; write *, %sOWNER:root or %sOWNER:user/KEY-ID", clip(text), iamPrefix, iamPrefix)
+		err = fmt.Errorf("the principal %q is not supported; write *, or %sOWNER: with root, user/NAME, user/KEY-ID or role/NAME", clip(text), iamPrefix)
 	}
 	return name, err
+}
+
+// parseRolePrincipal reads the ARN of a role, or of one of its sessions. For other texts it returns no owner.
+func parseRolePrincipal(text string) principalName {
+	if arn, err := ParseARN(text); err == nil && arn.Kind == KindRole {
+		return principalName{owner: arn.Account, role: arn.Name}
+	}
+	rest, isSTS := strings.CutPrefix(text, stsPrefix)
+	owner, rest, _ := strings.Cut(rest, assumedRole)
+	if role, session, _ := strings.Cut(rest, "/"); isSTS && role != "" && session != "" {
+		return principalName{owner: owner, role: role, session: session}
+	}
+	return principalName{}
+}
+
+func (r *policyParser) addNote(format string, args ...any) {
+	if note := fmt.Sprintf(format, args...); !slices.Contains(r.policy.notes, note) {
+		r.policy.notes = append(r.policy.notes, note)
+	}
 }
 
 // otherServices appear in the canned policies of MinIO.
@@ -315,14 +394,19 @@ var otherServices = []string{"admin:", "kms:", "sts:"}
 func (r *policyParser) readActions(n *node, negated bool, s *Statement) error {
 	var named actionSet
 	err := n.eachText(func(text string) error {
-		if slices.ContainsFunc(otherServices, func(service string) bool { return hasPrefixFold(text, service) }) {
-			note := fmt.Sprintf("statement %d names actions of other services than S3, such as admin:*; they have no effect", s.Number)
-			if !slices.Contains(r.policy.notes, note) {
-				r.policy.notes = append(r.policy.notes, note)
-			}
-			return nil
-		}
 		p, _ := parsePattern(strings.ToLower(text), true, false)
+		assumes := r.ofKey && p.matches(assumeAction)
+		s.assumes = s.assumes || assumes
+		switch {
+		case assumes && hasPrefixFold(text, "sts:"):
+			s.spellsAssume = !negated
+			return nil
+		case slices.ContainsFunc(otherServices, func(service string) bool { return hasPrefixFold(text, service) }):
+			r.addNote("statement %d names actions of other services than S3, such as admin:*; they have no effect", s.Number)
+			return nil
+		case hasPrefixFold(text, "iam:"):
+			return fmt.Errorf("there is no action %q in policies; the grant identity allows managing users and roles", clip(text))
+		}
 		isNamed := func(name string) bool { return p.matches(actionPrefix + strings.ToLower(name)) }
 		known := slices.ContainsFunc(idleActions, isNamed)
 		if a := FindAction(text); a != 0 && !negated {
@@ -351,7 +435,7 @@ func (r *policyParser) readActions(n *node, negated bool, s *Statement) error {
 			named.add(a)
 		}
 	}
-	s.notActions = negated
+	s.notActions, s.assumes = negated, r.ofKey && s.assumes != negated
 	for _, a := range Actions() {
 		if (named.has(a) || named.has(actions[a].also)) != negated {
 			s.actions.add(a)
@@ -363,6 +447,11 @@ func (r *policyParser) readActions(n *node, negated bool, s *Statement) error {
 const resourcePrefix = "arn:aws:s3:::"
 
 func (r *policyParser) addResource(text string, s *Statement) error {
+	if s.assumes && (text == "*" || strings.HasPrefix(text, iamPrefix)) {
+		if err := r.addRole(text, s); err != nil || text != "*" {
+			return err
+		}
+	}
 	place, ok := strings.CutPrefix(text, resourcePrefix)
 	if !ok && text != "*" || place == "" || place[0] == '/' {
 		return fmt.Errorf("a resource is %sBUCKET or %sBUCKET/NAME, not %q", resourcePrefix, resourcePrefix, clip(text))
@@ -399,7 +488,10 @@ func (r *policyParser) readConditions(n *node, s *Statement) error {
 		}
 		for _, values := range block.items {
 			c := empty
-			if c.key = FindConditionKey(values.name); c.key == "" {
+			if c.key = s.findKeyOf(values.name); c.key == "" && r.ofRole {
+				return errorAt(values.nameAt, "the condition key %q is not supported; a claim is ISSUER:CLAIM, with the issuer of the statement's Federated principal", clip(values.name))
+			}
+			if c.key == "" {
 				return errorAt(values.nameAt, "the condition key %q is not supported", clip(values.name))
 			}
 			if c.kind == inNetwork && c.key != KeySourceIP {

@@ -92,7 +92,7 @@ var refusedPolicies = map[string]string{
 	withMistake(`"Principal"`, `^"NotPrincipal"`):                                                           "not supported",
 	withMistake(`{"Effect": "Allow", "Principal": "*",`, `^{"Effect": "Deny",`):                             "Principal is missing",
 	withMistake(`"*"`, `{^"Service": "s3.amazonaws.com"}`):                                                  "not supported",
-	withMistake(`"*"`, `{"AWS": ["a", ^"arn:aws:iam::a:role/b"]}`):                                          "not supported",
+	withMistake(`"*"`, `{"AWS": ["a", ^"arn:aws:iam::a:group/b"]}`):                                         "not supported",
 	withMistake(`"*"`, `{"AWS": ^"arn:aws:iam::*:root"}`):                                                   "wildcard",
 	withMistake(`"*"`, `{"AWS": ^""}`):                                                                      "not supported",
 	withMistake(`"*"`, `{"CanonicalUser": ^"*"}`):                                                           "owner",
@@ -102,7 +102,7 @@ var refusedPolicies = map[string]string{
 	withMistake(`"s3:GetObject"`, `"*", ^"NotAction": "*"`):                                                 "either",
 	withMistake(`"arn:aws:s3:::docs/*"`, `^"docs/*"`):                                                       "a resource is",
 	withMistake(`"arn:aws:s3:::docs/*"`, `^"arn:aws:s3:::doc/*"`):                                           "not in bucket",
-	withMistake(`"arn:aws:s3:::docs/*"`, `^"arn:aws:s3:::docs/${jwt:sub}"`):                                 "variable",
+	withMistake(`"arn:aws:s3:::docs/*"`, `^"arn:aws:s3:::docs/${ldap:user}"`):                               "variable",
 	withMistake(`"arn:aws:s3:::docs/*"`, `^"arn:aws:s3:::docs/${aws:userid"`):                               "}",
 	withMistake(`"arn:aws:s3:::docs/*"`, `^"arn:aws:s3:::docs/`+strings.Repeat("*a", MaxPolicyCost+1)+`*"`): "slow",
 	withCondition(`{^"DateLessThan": {"aws:CurrentTime": "2030-01-01"}}`):                                   "operator",
@@ -221,7 +221,7 @@ func TestReleasedGrantsGainNoPower(t *testing.T) {
 		}
 	}
 	const want = "Operate PutObjectRetention PutObjectLegalHold BypassGovernanceRetention DeleteObjectVersion PutBucketPolicy DeleteBucketPolicy " +
-		"PutBucketVersioning PutBucketObjectLockConfiguration PutLifecycleConfiguration PutBucketNotification ReadPast ListPast CreateSnapshot DeleteSnapshot"
+		"PutBucketVersioning PutBucketObjectLockConfiguration PutLifecycleConfiguration PutBucketNotification ReadPast ListPast CreateSnapshot DeleteSnapshot ManageIdentities"
 	if got := strings.Join(refused, " "); got != want {
 		t.Errorf("all does not allow %s", got)
 	}

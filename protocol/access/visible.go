@@ -17,26 +17,49 @@ func (r BucketRange) Contains(bucket string) bool {
 	return bucket == r.Name || r.IsPrefix && strings.HasPrefix(bucket, r.Name)
 }
 
+// Sees reports whether a list of buckets shows p the bucket of this name and owner: p's own rights are about it, and so is
+// each limit. What a bucket gives to others does not put it on their lists.
+func (p *Principal) Sees(bucket, owner string) bool {
+	e := evaluation{p: p, q: Request{Action: HeadBucket, Bucket: bucket}, b: &Bucket{Owner: owner}}
+	for i, limits := 0, p.limits(); i < len(limits); i++ {
+		if _, reaches := e.decideByRights(limits[i:i+1], everywhere, OfCluster); !reaches && !e.isAboutBucket(limits[i:i+1], everywhere) {
+			return false
+		}
+	}
+	d, _ := e.decideByOwnRights()
+	holds := p.extentIn(owner)
+	return d.Allowed || e.isAboutBucket(p.keyRights(), holds) || e.isAboutBucket(p.rights(), holds)
+}
+
+func (p *Principal) keyRights() []Rights {
+	return []Rights{{Grants: p.Grants, Policies: []NamedPolicy{{Policy: p.Policy}}}}
+}
+
+// isAboutBucket reports whether a resource of an Allow can be the bucket, or one of its objects.
+func (e *evaluation) isAboutBucket(list []Rights, holds extent) bool {
+	isAbout := func(r pattern) bool {
+		r, ok := e.resolve(r)
+		return ok && (holds == everywhere || holds == ifNamed && r.namesBucket()) && (r.matches(e.q.Bucket) || r.overlaps(e.q.Bucket+"/"))
+	}
+	for _, r := range list {
+		for _, named := range r.Policies {
+			if slices.ContainsFunc(named.Policy.all(), func(s Statement) bool {
+				return !s.Denies && !s.notResources && slices.ContainsFunc(s.resources, isAbout)
+			}) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // VisibleRanges returns sorted ranges that do not overlap, and outside which p sees no bucket (Sees). Without them, a
 // key for one bucket would walk the names of all.
 func (p *Principal) VisibleRanges() (ranges []BucketRange) {
 	var all []BucketRange
-	for _, g := range p.Grants {
-		all = append(all, BucketRange{g.Bucket, g.Bucket == ""})
-	}
-	e := evaluation{p: p, q: Request{Action: HeadBucket}}
-	for _, s := range p.Policy.all() {
-		if s.Denies {
-			continue
-		}
-		if s.notResources {
-			return []BucketRange{{IsPrefix: true}}
-		}
-		for _, resource := range s.resources {
-			if resolved, ok := e.resolve(resource); ok {
-				all = append(all, resolved.bucketRange())
-			}
-		}
+	e := evaluation{p: p, q: Request{Action: HeadBucket}, b: &Bucket{}}
+	for _, r := range append(p.keyRights(), p.rights()...) {
+		all = append(all, e.rangesOf(r)...)
 	}
 	slices.SortFunc(all, func(a, b BucketRange) int { return cmp.Compare(a.Name, b.Name) })
 	for _, r := range all {
@@ -47,6 +70,28 @@ func (p *Principal) VisibleRanges() (ranges []BucketRange) {
 		}
 	}
 	return ranges
+}
+
+func (e *evaluation) rangesOf(r Rights) (all []BucketRange) {
+	for _, g := range r.Grants {
+		all = append(all, BucketRange{g.Bucket, g.Bucket == ""})
+	}
+	for _, named := range r.Policies {
+		for _, s := range named.Policy.all() {
+			if s.Denies {
+				continue
+			}
+			if s.notResources {
+				return []BucketRange{{IsPrefix: true}}
+			}
+			for _, resource := range s.resources {
+				if resolved, ok := e.resolve(resource); ok {
+					all = append(all, resolved.bucketRange())
+				}
+			}
+		}
+	}
+	return all
 }
 
 // bucketRange returns a range with all the buckets that a resolved resource can be about.

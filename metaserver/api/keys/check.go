@@ -1,7 +1,6 @@
 package keys
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -13,30 +12,6 @@ import (
 	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
-
-// Holder is the key that a request came with, after it was found valid.
-type Holder struct {
-	ID     string
-	Grants access.Grants
-	// Owner is empty for the default owner, and Policy nil if the key has none.
-	Owner  string
-	Policy *access.Policy
-	// Checked is the version of the state in which it was valid.
-	Checked protocol.Version
-}
-
-// KeyID returns the id of the key, for which all of its requests count (rpc.NamedKey).
-func (h *Holder) KeyID() string { return h.ID }
-
-// Principal returns the key as policies see it.
-func (h *Holder) Principal() access.Principal {
-	return access.Principal{Key: h.ID, Owner: cmp.Or(h.Owner, protocol.DefaultOwner), Grants: h.Grants, Policy: h.Policy}
-}
-
-// HolderOf describes a key that was read from the state at the version checked.
-func (v *Verbs) HolderOf(k state.ClientKey, checked protocol.Version) *Holder {
-	return &Holder{ID: k.ID, Grants: state.GrantsFromPB(k.Grants), Owner: k.Owner, Policy: v.policies.parse(k.Policy), Checked: checked}
-}
 
 // CheckProof finds the key of an Authorization header. binding is that of the connection. The
 // error is Unauthorized if the proof is wrong or the key has expired or was revoked.

@@ -70,7 +70,10 @@ func (v *Verbs) checkLevelOfRights(ctx context.Context, put *record.PutKey) erro
 		return nil
 	}
 	return v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(_ state.Reader, cluster *record.Cluster, _ state.KeyTimes) error {
-		if level := cluster.GetSettings().GetFeatureLevel(); level < 3 {
+		switch level := cluster.GetSettings().GetFeatureLevel(); {
+		case level < 4 && v.policies.parse(put.Policy).NamesIdentities():
+			return protocol.Errorf(protocol.Unsupported, "a policy about roles or claims needs feature level 4, and the cluster is at %d; upgrade all metaservers", level)
+		case level < 3:
 			return protocol.Errorf(protocol.Unsupported, "owners, policies and verbs outside of all need feature level 3, and the cluster is at %d; upgrade all metaservers", level)
 		}
 		return nil

@@ -1,0 +1,234 @@
+package access
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// These bound the rights and limits of one Actor together, and so the time of a decision.
+const (
+	// MaxActorSize is for the texts of the policies, in bytes.
+	MaxActorSize = 256 << 10
+	// MaxActorCost is for the parts of patterns that MaxPolicyCost counts.
+	MaxActorCost = 8 * MaxPolicyCost
+	// MaxActorGrants is for the grants.
+	MaxActorGrants = 1024
+)
+
+// MaxSessionPolicySize bounds the policy of a session, in bytes. Each request carries it in its token.
+const MaxSessionPolicySize = 4 << 10
+
+// Actor is a user, a role, or a session of a key. Its rights are not in the Grants and the Policy of its Principal, so
+// code that reads only those allows nothing.
+type Actor struct {
+	// At most one of User and Role is set. With neither, the actor is a session of Key, and policies see that key.
+	User, Role string
+	// Path and ID are those of the user or role.
+	Path, ID string
+	// Key is the id of the long-lived key that the request, or its session, goes back to. It may be empty.
+	Key string
+	// IsSession is set for temporary credentials, and Session is the name that their caller has chosen.
+	IsSession bool
+	Session   string
+	// Rights add up. Verbs of OfCluster in them have no effect.
+	Rights []Rights
+	// Limits must each allow a request too, whichever rule has allowed it.
+	Limits []Rights
+	// Claims are the values of ${jwt:CLAIM}, by the names of the claims.
+	Claims Facts
+}
+
+// Rights are grants and policies that add up.
+type Rights struct {
+	// Of says for people whose they are, such as `the group "devs"`.
+	Of       string
+	Grants   Grants
+	Policies []NamedPolicy
+}
+
+// NamedPolicy is one of the policies of Rights. Name may be empty.
+type NamedPolicy struct {
+	Name   string
+	Policy *Policy
+}
+
+// describe names one of r's policies for people. It is empty for the policy of a plain key.
+func (r *Rights) describe(p NamedPolicy) string {
+	switch {
+	case r.Of == "":
+		return ""
+	case p.Name == "":
+		return "the policy of " + r.Of
+	}
+	return "the policy " + protocol.Quote(p.Name) + " of " + r.Of
+}
+
+// Check returns LimitExceeded if the actor's rights and limits would make requests slow.
+func (a *Actor) Check() error {
+	var size, cost, grants int
+	for _, r := range slices.Concat(a.Rights, a.Limits) {
+		grants += len(r.Grants)
+		for _, p := range r.Policies {
+			size, cost = size+p.Policy.size, cost+p.Policy.cost
+		}
+	}
+	if size <= MaxActorSize && cost <= MaxActorCost && grants <= MaxActorGrants {
+		return nil
+	}
+	return protocol.Errorf(protocol.LimitExceeded, "%s has policies of %d bytes with %d parts between two stars, and %d grants; the limits are %d, %d and %d; detach some, or leave a group",
+		a.name(), size, cost, grants, MaxActorSize, MaxActorCost, MaxActorGrants)
+}
+
+func (a *Actor) name() string {
+	name := "the key " + a.Key
+	switch {
+	case a.Role != "":
+		return "the role " + protocol.Quote(a.Role)
+	case a.User != "":
+		name = "the user " + protocol.Quote(a.User)
+	}
+	if a.IsSession {
+		return "a session of " + name
+	}
+	return name
+}
+
+// Name names p for people, such as `the user "ann"`.
+func (p *Principal) Name() string {
+	switch {
+	case p.IsAnonymous():
+		return "an anonymous client"
+	case p.Actor != nil:
+		return p.Actor.name()
+	case p.Key == "":
+		return "this client"
+	}
+	return "the key " + p.Key
+}
+
+// IsUserOrRole reports whether p has its rights from a user or a role. Those are not written by operators alone, so they
+// never suffice in another owner's bucket.
+func (p *Principal) IsUserOrRole() bool {
+	return p.Actor != nil && (p.Actor.User != "" || p.Actor.Role != "")
+}
+
+// IsLimited reports whether p has a limit.
+func (p *Principal) IsLimited() bool { return len(p.limits()) > 0 }
+
+// ManagesIdentities reports whether p may change the users, groups, roles and policies of an owner. A limit removes that
+// right, or a narrow key could make a wide one. "" is the default owner.
+func (p *Principal) ManagesIdentities(owner string) bool {
+	has := func(r Rights) bool { return slices.Contains(r.Grants, Grant{Verbs: Identity}) }
+	return p.IsOperator() || p.Owner == cmp.Or(owner, protocol.DefaultOwner) && !p.IsLimited() && (has(Rights{Grants: p.Grants}) || slices.ContainsFunc(p.rights(), has))
+}
+
+func (p *Principal) rights() []Rights {
+	if p.Actor == nil {
+		return nil
+	}
+	return p.Actor.Rights
+}
+
+func (p *Principal) limits() []Rights {
+	if p.Actor == nil {
+		return nil
+	}
+	return p.Actor.Limits
+}
+
+// HasPolicy reports whether p's rights or limits have a policy, which may ask for the facts of a request.
+func (p *Principal) HasPolicy() bool {
+	return p.hasPolicyThat(func(policy *Policy) bool { return policy != nil })
+}
+
+func (p *Principal) hasPolicyThat(is func(*Policy) bool) bool {
+	has := func(r Rights) bool {
+		return slices.ContainsFunc(r.Policies, func(n NamedPolicy) bool { return is(n.Policy) })
+	}
+	return is(p.Policy) || slices.ContainsFunc(p.rights(), has) || slices.ContainsFunc(p.limits(), has)
+}
+
+// MayDo reports whether p's own rights may allow the action anywhere. verbs are those of which a grant needs one.
+func (p *Principal) MayDo(a Action, verbs Verbs) bool {
+	return p.Grants.AllowSomewhere(verbs) || p.Policy.MayAllow(p, a) || slices.ContainsFunc(p.rights(), func(r Rights) bool { return r.mayAllow(p, a) })
+}
+
+// LimitsMayAllow reports whether each limit of p may allow the action somewhere.
+func (p *Principal) LimitsMayAllow(a Action) bool {
+	return !slices.ContainsFunc(p.limits(), func(r Rights) bool { return !r.mayAllow(p, a) })
+}
+
+func (r *Rights) mayAllow(p *Principal, a Action) bool {
+	return slices.ContainsFunc(r.Grants, func(g Grant) bool { return g.Verbs&a.Verbs()&^OfCluster != 0 }) ||
+		slices.ContainsFunc(r.Policies, func(n NamedPolicy) bool { return n.Policy.MayAllow(p, a) })
+}
+
+// keyID returns the key that policies know p as, or "".
+func (p *Principal) keyID() string {
+	switch {
+	case p.IsUserOrRole():
+		return ""
+	case p.Actor != nil:
+		return p.Actor.Key
+	}
+	return p.Key
+}
+
+// userName returns aws:username. A role has none.
+func (p *Principal) userName() string {
+	if p.IsUserOrRole() {
+		return p.Actor.User
+	}
+	return p.keyID()
+}
+
+// UserID returns aws:userid: the id of a key or a user, or ROLE-ID:SESSION.
+func (p *Principal) UserID() string {
+	switch {
+	case !p.IsUserOrRole():
+		return p.keyID()
+	case p.Actor.Role != "":
+		return p.Actor.ID + ":" + p.Actor.Session
+	}
+	return p.Actor.ID
+}
+
+// ARN returns what GetCallerIdentity does, with the number of p's owner. It is empty without a key.
+func (p *Principal) ARN() string {
+	if p.Actor != nil && p.Actor.Role != "" {
+		return stsPrefix + AccountOf(p.Owner) + assumedRole + p.Actor.Role + "/" + p.Actor.Session
+	}
+	return p.arnIn(AccountOf(p.Owner))
+}
+
+const assumedRole = ":assumed-role/"
+
+// arnIn returns aws:PrincipalArn, with the name or the number of p's owner.
+func (p *Principal) arnIn(account string) string {
+	switch a := p.Actor; {
+	case p.IsUserOrRole() && a.Role != "":
+		return ARN{account, KindRole, a.Path, a.Role}.String()
+	case p.IsUserOrRole():
+		return ARN{account, KindUser, a.Path, a.User}.String()
+	case p.keyID() == "":
+		return ""
+	}
+	return ARN{Account: account, Kind: KindUser, Name: p.keyID()}.String()
+}
+
+// isNamedBy reports whether n, from a statement that allows or denies, names p itself and not just its owner.
+func (p *Principal) isNamedBy(n principalName, denies bool) bool {
+	isOwner, a := isAccountOf(n.owner, p.Owner), p.Actor
+	isKey := func(id string) bool { return id != "" && n.key == id && (isOwner || !n.both) }
+	switch {
+	case !p.IsUserOrRole():
+		return isKey(p.keyID())
+	case a.Role != "":
+		return isOwner && strings.EqualFold(n.role, a.Role) && (n.session == "" || n.session == a.Session)
+	}
+	// Tenants choose the names of their users, so only an ARN with the owner names one. Its path does not count.
+	return isOwner && n.both && strings.EqualFold(n.key[strings.LastIndexByte(n.key, '/')+1:], a.User) || denies && isKey(a.Key)
+}

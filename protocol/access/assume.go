@@ -1,0 +1,105 @@
+package access
+
+import (
+	"slices"
+)
+
+// Role is what a role says about who may assume it.
+type Role struct {
+	Owner, Path, Name string
+	Trust             *Policy
+}
+
+// WebIdentity is a JWT that was found valid.
+type WebIdentity struct {
+	// Owner is whose provider has verified it, and Issuer is that provider's URL.
+	Owner, Issuer string
+	// Claims has a fact for each claim, and for each item of a list.
+	Claims Facts
+}
+
+// selfRole stands for the caller's own rights, as in MinIO.
+const selfRole = "self"
+
+// DecideAssume says whether p may begin a session of a role. The trust policy must allow it. If that names only p's
+// owner, or the role has another owner, p's own rights must allow sts:AssumeRole too. So must each limit, or
+// a narrow key could shed it.
+//
+// With a nil role, the session has p's own rights and limits. Only a Deny that names sts:AssumeRole refuses that.
+func DecideAssume(p *Principal, role *Role, facts Facts) Decision {
+	if p.IsAnonymous() {
+		return Decision{}
+	}
+	e := evaluation{p: p, q: Request{Facts: facts}, role: role}
+	if role == nil {
+		e.role, e.isSelf = &Role{Owner: p.Owner, Name: selfRole}, true
+	}
+	e.b = &Bucket{Owner: e.role.Owner}
+	if d, denies := e.findOwnDeny(); denies {
+		return d
+	}
+	if role == nil {
+		return Decision{Allowed: true, By: ByDefault}
+	}
+	if s := e.findDeny(role.Trust); s != nil {
+		return Decision{By: ByTrustPolicy, Statement: s}
+	}
+	isOwn := p.Owner == role.Owner
+	byOwner := e.findTrust(func(n principalName) bool {
+		return isOwn && n == principalName{} || n.isOwnerOf(p) || p.isNamedBy(n, false)
+	})
+	if byOwner == nil {
+		return Decision{By: ByTrustPolicy}
+	}
+	if byName := e.findTrust(func(n principalName) bool { return isOwn && p.isNamedBy(n, false) }); byName != nil {
+		return e.applyLimits(Decision{Allowed: true, By: ByTrustPolicy, Statement: byName})
+	}
+	if _, reaches := e.decideByOwnRights(); !reaches {
+		return Decision{By: ByOwnRights}
+	}
+	return e.applyLimits(Decision{Allowed: true, By: ByTrustPolicy, Statement: byOwner})
+}
+
+// findTrust returns the first Allow of the trust policy that holds, and has a principal that is the caller.
+func (e *evaluation) findTrust(isCaller func(principalName) bool) *Statement {
+	for i := range e.role.Trust.all() {
+		if s := &e.role.Trust.statements[i]; !s.Denies && slices.ContainsFunc(s.principals, isCaller) && e.matches(s) {
+			return s
+		}
+	}
+	return nil
+}
+
+// DecideWebIdentity says whether the holder of a JWT may begin a session of a role.
+func DecideWebIdentity(w *WebIdentity, role *Role, facts Facts) Decision {
+	e := evaluation{p: &Principal{}, q: Request{Facts: facts}, b: &Bucket{Owner: role.Owner}, role: role, web: w}
+	isProvider := func(n principalName) bool {
+		return n.issuer != "" && n.issuer == IssuerName(w.Issuer) && (isAccountOf(n.owner, w.Owner) || n.owner == "" && w.Owner == role.Owner)
+	}
+	isAny := func(n principalName) bool { return n == principalName{} || isProvider(n) }
+	for i := range role.Trust.all() {
+		if s := &role.Trust.statements[i]; s.Denies && slices.ContainsFunc(s.principals, isAny) && e.matches(s) {
+			return Decision{By: ByTrustPolicy, Statement: s}
+		}
+	}
+	s := e.findTrust(isProvider)
+	return Decision{Allowed: s != nil, By: ByTrustPolicy, Statement: s}
+}
+
+// matchesRole reports whether the statement is about assuming the evaluation's role.
+func (e *evaluation) matchesRole(s *Statement) bool {
+	switch {
+	case e.web != nil:
+		return s.assumesByWeb
+	case !s.assumes || e.isSelf && !s.spellsAssume:
+		return false
+	case s.principals != nil: // a trust policy has no resources
+		return true
+	}
+	byName := ARN{e.role.Owner, KindRole, e.role.Path, e.role.Name}.String()
+	byNumber := NewARN(e.role.Owner, KindRole, e.role.Path, e.role.Name).String()
+	return s.notResources != slices.ContainsFunc(s.roles, func(p pattern) bool {
+		p, ok := e.resolve(p)
+		return ok && (p.matches(byName) || p.matches(byNumber))
+	})
+}

@@ -1,0 +1,193 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file reads what policies say about roles: trust policies, and sts:AssumeRole in the others.
+
+const (
+	assumeAction      = "sts:assumerole"
+	assumeByWebAction = "sts:assumerolewithwebidentity"
+)
+
+// idleTrustActions go along with the two above in AWS. STS refuses the parameters that need them.
+var idleTrustActions = []string{"sts:tagsession", "sts:setsourceidentity", "sts:setcontext", "sts:assumerolewithsaml"}
+
+// ParseTrustPolicy reads the policy that says who may assume a role. The error is MalformedPolicy, and names the place.
+func ParseTrustPolicy(text []byte) (*Policy, error) { return (&policyParser{ofRole: true}).parse(text) }
+
+// readTrust reads a statement of a trust policy, whose effect is known. f has the fields of readStatement.
+func (r *policyParser) readTrust(n *node, f []*node, s *Statement) error {
+	principal, conditions := f[2], f[7]
+	for _, resource := range f[5:7] {
+		if resource != nil {
+			return errorAt(resource.nameAt, "a trust policy has no %s, because it is about its role", resource.name)
+		}
+	}
+	if principal == nil {
+		return errorAt(n.at, "Principal is missing; a trust policy says who may assume the role")
+	}
+	if err := r.readTrusted(principal, s); err != nil {
+		return err
+	}
+	action, negated, err := oneOf(n, "Action", f[3], f[4])
+	if err == nil {
+		err = readTrustActions(action, negated, s)
+	}
+	if err == nil && conditions != nil {
+		err = r.readConditions(conditions, s)
+	}
+	if err != nil || s.Denies {
+		return err
+	}
+	switch issuer := s.issuer(); {
+	case issuer != "" && !s.assumesByWeb:
+		r.noteMistake(action.at, errors.New("a Federated principal needs the action sts:AssumeRoleWithWebIdentity"))
+	case issuer != "" && !slices.ContainsFunc(s.conditions, func(c condition) bool { return c.limitsSubjects() }):
+		r.noteMistake(n.at, fmt.Errorf("this trusts everybody who can get a token from %s, at a CI service every repository; add a condition such as StringEquals on %s:sub", clip(issuer), clip(issuer)))
+	case issuer == "" && !s.assumes:
+		r.noteMistake(action.at, errors.New("only a Federated principal has a web identity; the others need the action sts:AssumeRole"))
+	}
+	return nil
+}
+
+func (r *policyParser) readTrusted(n *node, s *Statement) error {
+	s.principals = []principalName{}
+	f := []*node{n, nil, nil}
+	if n.text != "*" {
+		var err error
+		if f, err = n.fields(`a Principal other than "*"`, "AWS", "Federated", "Service"); err != nil {
+			return err
+		}
+	}
+	if !slices.ContainsFunc(f, func(list *node) bool { return list != nil }) {
+		return errorAt(n.at, "Principal names nobody")
+	}
+	for i, parse := range []func(string) (principalName, error){parsePrincipal, parseFederated} {
+		if f[i] == nil {
+			continue
+		}
+		err := f[i].eachText(func(text string) error {
+			name, err := parse(text)
+			if err == nil && len(s.principals) > 0 && name.issuer != s.issuer() {
+				// Its conditions would be asked of claims that another issuer has made.
+				return errors.New("a provider needs a statement of its own")
+			}
+			s.principals = append(s.principals, name)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if f[2] != nil {
+		r.addNote("statement %d trusts a service of AWS, which has no effect", s.Number)
+	}
+	if !s.Denies && slices.Contains(s.principals, principalName{}) {
+		r.addNote("statement %d trusts *, which means the role's own owner; name other owners", s.Number)
+	}
+	return nil
+}
+
+// parseFederated reads the ARN of a provider, or just its issuer if it has the role's owner.
+func parseFederated(text string) (principalName, error) {
+	name := principalName{issuer: IssuerName(text)}
+	if strings.HasPrefix(text, "arn:") {
+		arn, _ := ParseARN(text)
+		if name = (principalName{}); arn.Kind == KindProvider {
+			name = principalName{owner: arn.Account, issuer: IssuerName(arn.Name)}
+		}
+	}
+	if name.issuer == "" || strings.Contains(text, "*") {
+		return name, fmt.Errorf("a Federated principal is %sACCOUNT:%s/ISSUER, not %q", iamPrefix, KindProvider, clip(text))
+	}
+	return name, nil
+}
+
+// issuer returns that of the statement's provider, or "".
+func (s *Statement) issuer() string {
+	if len(s.principals) == 0 {
+		return ""
+	}
+	return s.principals[0].issuer
+}
+
+func readTrustActions(n *node, negated bool, s *Statement) error {
+	err := n.eachText(func(text string) error {
+		p, _ := parsePattern(strings.ToLower(text), true, false)
+		assumes, byWeb := p.matches(assumeAction), p.matches(assumeByWebAction)
+		if !assumes && !byWeb && !slices.ContainsFunc(idleTrustActions, p.matches) {
+			return fmt.Errorf("the actions of a trust policy are sts:AssumeRole and sts:AssumeRoleWithWebIdentity, not %q", clip(text))
+		}
+		s.assumes, s.assumesByWeb = s.assumes || assumes, s.assumesByWeb || byWeb
+		return nil
+	})
+	s.assumes, s.assumesByWeb = s.assumes != negated, s.assumesByWeb != negated
+	return err
+}
+
+// findKeyOf is FindConditionKey for a statement. In one about a provider, ISSUER:CLAIM is a claim of the token.
+func (s *Statement) findKeyOf(name string) string {
+	issuer := s.issuer()
+	for _, prefix := range []string{issuer + ":", issuer + "/:"} { // AWS keeps the last slash of an issuer
+		if issuer != "" && len(name) > len(prefix) && hasPrefixFold(name, prefix) {
+			return KeyClaim + name[len(prefix):]
+		}
+	}
+	return FindConditionKey(name)
+}
+
+// sharedClaims have the same value for all subjects of a provider, or one that the subject can choose.
+var sharedClaims = []string{"aud", "oaud", "azp", "client_id", "app_id", "iss", "typ", "iat", "nbf", "exp", "jti", "nonce", "scope"}
+
+// limitsSubjects reports whether only some of a provider's subjects can meet the condition.
+func (c *condition) limitsSubjects() bool {
+	claim, isClaim := strings.CutPrefix(c.key, KeyClaim)
+	if !isClaim || slices.Contains(sharedClaims, claim) || c.negated || c.ifExists || c.forAll || c.kind > likeText {
+		return false
+	}
+	return !slices.ContainsFunc(c.patterns, func(p pattern) bool {
+		if p.hasVariables() {
+			return true
+		}
+		// The subjects of GitHub and GitLab begin alike. What follows is the organization.
+		for _, common := range []string{"repo:", "project_path:"} {
+			if len(p) > 1 && len(p[0]) > 0 && strings.HasPrefix(common, p[0][0].text) {
+				return true
+			}
+		}
+		return len(p) > 1 && !slices.ContainsFunc(p, func(s segment) bool { return strings.Trim(s.String(), ":/") != "" })
+	})
+}
+
+// readAssumeStatement reads the rest of a statement that is about sts:AssumeRole and no action of S3. Earlier releases
+// have stored such statements of keys unread, so a fault in one must not spoil the policy: an Allow then allows
+// nothing, and a Deny denies every role. The same goes for MinIO's form without a resource.
+func (r *policyParser) readAssumeStatement(n *node, f []*node, s *Statement) error {
+	cost, mistake := r.cost, r.policy.mistake
+	r.cost = r.assumeCost
+	err := r.readResourcesAndConditions(n, f, s)
+	r.cost, r.assumeCost = cost, r.cost
+	if r.isStrict && (f[5] != nil || f[6] != nil) {
+		return err
+	}
+	if r.policy.mistake = mistake; err != nil {
+		s.roles, s.conditions, s.notResources = nil, nil, s.Denies
+		r.addNote("statement %d is about sts:AssumeRole, and allows no role or denies all: %v", s.Number, err)
+	}
+	return nil
+}
+
+// addRole adds a resource that can be a role.
+func (r *policyParser) addRole(text string, s *Statement) error {
+	p, err := parsePattern(text, true, r.variables)
+	if err != nil {
+		return err
+	}
+	s.roles = append(s.roles, p)
+	return r.addCost(p.searchCost())
+}
