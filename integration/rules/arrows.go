@@ -80,6 +80,7 @@ var rooms = []room{
 	{"internal/carry", []string{"client", "protocol", "protocol/lifecycle", "protocol/pb"}},
 	{"internal/damage", []string{"protocol", "protocol/pb", "protocol/rpc"}},
 	{"internal/direct", []string{"protocol", "protocol/pb", "protocol/trust"}},
+	{"internal/identities", []string{"protocol", "protocol/pb"}},
 	{"internal/parity", []string{"protocol", "protocol/pb"}},
 	{"internal/pbversion", []string{"protocol", "protocol/pb"}},
 	{"internal/s3event", []string{"protocol", "protocol/pb"}},

@@ -31,6 +31,8 @@ type asked struct {
 	forKey string
 	// access is nil below feature level 3.
 	access *record.AccessCheck
+	// actor is the user or session, if any. It is nil below feature level 4.
+	actor *pb.Actor
 }
 
 // owner names the client, to compare it with others: by its key, else its certificate, else its address.
@@ -63,6 +65,9 @@ func (a *applier) askedBy(c *record.Command) asked {
 	if a.level() >= 3 {
 		out.access = c.Access
 	}
+	if a.level() >= 4 {
+		out.actor = sanitizeActor(c.Actor)
+	}
 	out.certificate = cutText(c.ByCertificate, protocol.MaxCertificateName)
 	return out
 }
@@ -77,7 +82,7 @@ type audited struct {
 // rows if there are too many. The row gets the version that the command has taken. Call
 // addAuditRow last, so that the row exists exactly if its effects do.
 func (a *applier) addAuditRow(row *pb.AuditRow) {
-	row.AtUnixMs, row.Request, row.Session = a.nowUnixMs, a.asked.request, a.asked.session
+	row.AtUnixMs, row.Request, row.Session, row.Actor = a.nowUnixMs, a.asked.request, a.asked.session, a.asked.actor
 	row.ByKey, row.From, row.ByCertificate, row.ForKey = a.asked.key, a.asked.from, a.asked.certificate, a.asked.forKey
 	at := audited{version: a.version()}
 	if at.version == a.audited.version {

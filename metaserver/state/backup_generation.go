@@ -20,7 +20,7 @@ func validateStartGeneration(q *record.StartGeneration) error {
 // was read. The entry also pauses the classes of work that it names, like a change of the
 // settings. So nothing is deleted because of the restored state before an operator has
 // checked it. Nor is anything deleted before the next backup is complete: the newest one may
-// name blocks that the restored metadata does not know. All join tokens end.
+// name blocks that the restored metadata does not know. All join tokens and sessions end.
 func (a *applier) startGeneration(q *record.StartGeneration) *record.Result {
 	highest := HighestGeneration(a.cluster)
 	if q.Generation <= highest {
@@ -64,6 +64,7 @@ func (a *applier) startGeneration(q *record.StartGeneration) *record.Result {
 	}
 	a.cluster.Suspects = suspects(a.m.nodes)
 	a.removeAllJoinTokens()
+	a.endEpoch()
 	if q.ForgetAuthorities {
 		a.forgetAuthorities()
 	}

@@ -47,7 +47,7 @@ func (a *applier) loadAuthorities(known *pb.Version) (*record.Authorities, *reco
 }
 
 // replaceAuthority begins to replace the CA, or changes whether the old one is kept. If all must log in again, the join
-// tokens and the recovery key end at once: a thief may have made them, and could get a certificate or the key of the
+// tokens, the sessions and the recovery key end at once: a thief may have made them, and could get a certificate or the key of the
 // new CA with them.
 func (a *applier) replaceAuthority(q *record.ReplaceAuthority) *record.Result {
 	row, refused := a.loadAuthorities(q.IfVersion)
@@ -61,6 +61,7 @@ func (a *applier) replaceAuthority(q *record.ReplaceAuthority) *record.Result {
 	a.store(keyAuthorities(), &record.Authorities{Certificates: q.Certificates, KeepOld: q.KeepOld, LogInAgain: q.LogInAgain, Issuer: q.Issuer, Version: VersionToPB(a.takeVersion())})
 	if isNew && q.LogInAgain {
 		a.removeAllJoinTokens()
+		a.endEpoch()
 		if a.load(keyRecoveryKey(), &record.RecoveryKey{}) {
 			a.delete(keyRecoveryKey())
 		}

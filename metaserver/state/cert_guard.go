@@ -17,7 +17,7 @@ import (
 func GivesAccess(c *record.Command) bool {
 	switch c.Body.(type) {
 	case *record.Command_PutJoinToken, *record.Command_PutRecoveryKey, *record.Command_PutKey, *record.Command_ImportKey, *record.Command_RotateKey, *record.Command_PutWebhook,
-		*record.Command_PutStandbyKey, *record.Command_NoteKeyExport,
+		*record.Command_PutStandbyKey, *record.Command_NoteKeyExport, *record.Command_PutIdentity, *record.Command_SetKey,
 		*record.Command_ReplaceAuthority: // it can keep the old CA
 		return true
 	}

@@ -21,7 +21,7 @@ func Check(r Reader) error {
 	invariants := []func(*world) error{
 		checkPhases, checkFloors, checkDrops, checkNodes, checkReferences, checkStripes, checkSchedule, checkCritical, checkLayout, checkKeptLayouts, checkSweeps,
 		checkMarks, checkObjects, checkUploads, checkPages, checkJobs, checkSessions, checkTrash, checkVersions, checkImports, checkBuckets, checkDeletedBuckets, checkSettings, checkLifecycles, checkAttributes, checkPrefixJobs, checkPendingCopies,
-		checkUsage, checkTagIndex, checkFeeds, checkWebhooks, checkAuditRows, checkJoinTokens, checkKeys, checkHolds, checkLocks, checkAutoSettings, checkEncryption,
+		checkUsage, checkTagIndex, checkFeeds, checkWebhooks, checkAuditRows, checkJoinTokens, checkKeys, checkIdentities, checkHolds, checkLocks, checkAutoSettings, checkEncryption,
 		checkSnapshots, checkPublished, checkSpans, checkShadows, checkDates, checkCodes, checkStripeCounts, checkConversions,
 	}
 	for _, invariant := range invariants {

@@ -55,6 +55,7 @@ type world struct {
 	revoked        []keyed[[]byte]
 	authorities    *record.Authorities
 	past           pastWorld
+	people         identityWorld
 	// dues are the rows of table 'w': the due times of work by hash.
 	dues []keyed[[]byte]
 }
@@ -151,6 +152,8 @@ func (w *world) decodeRow(key, value []byte) error {
 		return addRow(&w.joinTokens, key, value, joinTokenIDSize)
 	case tableClientKeys:
 		return addRow(&w.clientKeys, key, value, len(id))
+	case tableIdentityRows, tableIdentityIndex, tableOwners:
+		return w.people.decodeRow(key, value)
 	case tableStandbyKeys:
 		return addRow(&w.standbyKeys, key, value, len(id))
 	case tableRevokedKeys:

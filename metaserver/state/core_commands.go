@@ -328,6 +328,28 @@ var commands = []command{
 		name: "note-key-uses", level: 2, body: (*record.Command).GetNoteKeyUses, validate: validateNoteKeyUses, apply: (*applier).noteKeyUses,
 		rows: func(q *record.NoteKeyUses) int { return fewRows + len(q.Uses) },
 	},
+	&kind[record.SetKey]{name: "set-key", level: 4, body: (*record.Command).GetSetKey, validate: validateSetKey, apply: (*applier).setKey},
+
+	// Users, groups, roles, named policies and providers.
+	&kind[record.PutIdentity]{
+		name: "put-identity", level: 4, body: (*record.Command).GetPutIdentity, validate: validatePutIdentity, apply: (*applier).putIdentity,
+		rows: func(*record.PutIdentity) int { return rowsOfIdentityChange },
+	},
+	&kind[record.RemoveIdentity]{
+		name: "remove-identity", level: 4, body: (*record.Command).GetRemoveIdentity, validate: validateRemoveIdentity, apply: (*applier).removeIdentity, rows: rowsOfRemoveIdentity,
+	},
+	&kind[record.SignIn]{
+		name: "sign-in", level: 4, body: (*record.Command).GetSignIn, validate: validateSignIn, apply: (*applier).signIn,
+		rows: func(q *record.SignIn) int { return rowsOfIdentityChange + min(len(q.ClaimedGroups), MaxClaimedGroups) },
+	},
+	&kind[record.EndSessions]{
+		name: "end-sessions", level: 4, body: (*record.Command).GetEndSessions, validate: validateEndSessions, apply: (*applier).endSessions,
+		rows: func(*record.EndSessions) int { return 2*fewRows + protocol.MaxJoinTokens },
+	},
+	&kind[record.BeginEpoch]{name: "begin-epoch", level: 4, body: (*record.Command).GetBeginEpoch, validate: validateBeginEpoch, apply: (*applier).beginEpoch},
+	&kind[record.SetIdentitySettings]{
+		name: "set-identity-settings", level: 4, body: (*record.Command).GetSetIdentitySettings, validate: validateSetIdentitySettings, apply: (*applier).setIdentitySettings,
+	},
 }
 
 // kind describes one command of the log. T is the type of its message.

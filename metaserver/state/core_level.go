@@ -51,6 +51,7 @@ import (
 //	   a change of zones that ends zone survival has to be accepted (layout_zoneloss.go)
 //	   copies keep long tables of parts (object_parttable.go), keep to BlockPublicAcls, and count what they leave out (prefix_leftout.go)
 //	   the rows of members say whether their folders are encrypted, and a cluster can require it (encryption_require.go)
+//	   users, groups, roles, named policies and providers (identity_put.go), their keys (identity_keys.go) and sessions (identity_revoke.go)
 const FeatureLevel = 4
 
 // Level returns the current feature level; 0 before Bootstrap.

@@ -10,6 +10,9 @@ import (
 
 // The first byte of a key names its table. Numbers are big endian, so keys sort by number.
 //
+//	'#' purpose byte ...             id: the index of identities (identity_rows.go)
+//	'$' account number               record.Owner
+//	'@' id                           record.Identity
 //	'A'                              record.Authorities
 //	'B' bucket 0x00 ^version(12)     record.DeletedBucket, by the version at which it began
 //	'C' id                           empty: a revoked certificate
@@ -67,6 +70,9 @@ import (
 // row for each hash, class and lane. One seek finds the page that holds a given offset of
 // an object: it is the first page whose key is above the offset.
 const (
+	tableIdentityIndex  = '#'
+	tableOwners         = '$'
+	tableIdentityRows   = '@'
 	tableAuthorities    = 'A'
 	tableDeletedBuckets = 'B'
 	tableRevoked        = 'C'

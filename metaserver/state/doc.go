@@ -36,6 +36,7 @@
 //   - node: registering, draining and removing blockservers.
 //   - layout: where blocks belong, zones, and the sweeps that move blocks there.
 //   - key: access keys.
+//   - identity: users, groups, roles, named policies and providers, sign-ins, and the end of sessions.
 //   - access: bucket policies and ACLs, as authorization reads them and apply checks them again.
 //   - cert: certificates, the certificate authority (CA) and join tokens.
 //   - encryption: which members encrypt their folders, and the requirement that all do.
@@ -149,6 +150,7 @@
 //     row names the oldest of them.
 //   - join tokens: none was used more often than it may be.
 //   - keys: the cluster's row has their number, and each has a sealed secret and valid grants.
+//   - identities: each refers only to rows of its owner, as the key of a user does. The index and the counts follow from them.
 //   - counters: the counters that apply maintains equal a recount.
 //
 // # Purity

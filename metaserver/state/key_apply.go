@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/ashlar/ashlar/metaserver/state/record"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -39,6 +41,7 @@ type keyRights interface {
 	GetGrants() []*pb.Grant
 	GetOwner() string
 	GetPolicy() string
+	GetUserId() string
 }
 
 func validateKeyRights(k keyRights, keepMs uint64) error {
@@ -55,7 +58,7 @@ func validateKeyRights(k keyRights, keepMs uint64) error {
 	if size := len(k.GetPolicy()); size > access.MaxPolicySize {
 		return protocol.Errorf(protocol.TooLarge, "the policy of a key has at most %d bytes, not %d", access.MaxPolicySize, size)
 	}
-	if len(grants) == 0 && k.GetOwner() == "" && k.GetPolicy() == "" || len(grants) > protocol.MaxGrants {
+	if len(grants) == 0 && k.GetOwner() == "" && k.GetPolicy() == "" && k.GetUserId() == "" || len(grants) > protocol.MaxGrants {
 		return protocol.Errorf(protocol.InvalidArgument, "a key has 1 to %d grants, not %d", protocol.MaxGrants, len(grants))
 	}
 	for _, g := range GrantsFromPB(grants) {
@@ -70,7 +73,7 @@ func validatePutKey(q *record.PutKey) error {
 	if err := validateKeyRights(q, q.KeepMs); err != nil {
 		return err
 	}
-	if err := validateSealed(q.Sealed); err != nil {
+	if err := cmp.Or(validateUserOfKey(q, q.Grants, false), validateSealed(q.Sealed)); err != nil {
 		return err
 	}
 	return access.CheckID(q.Id)
@@ -141,23 +144,31 @@ func (a *applier) putKey(q *record.PutKey) *record.Result {
 	if a.load(keyClientKey(q.Id), &record.Key{}) {
 		return a.refuse(protocol.PreconditionFailed, "there is a key %s already", q.Id)
 	}
-	return a.addKey(q, pb.AuditKind_AUDIT_KIND_KEY_CREATED)
+	// A tenant chooses this id, and must not take the place of a key that policies still name.
+	if q.UserId != "" {
+		if err := CheckNotRevoked(a, q.Id); err != nil {
+			return a.refuseWith(err)
+		}
+	}
+	row := &record.Key{Name: q.Name, Grants: q.Grants, Owner: q.Owner, Policy: q.Policy, Sealed: q.Sealed, UserId: q.UserId, SelfMade: q.SelfMade}
+	return a.addKey(q.Id, row, q.KeepMs, pb.AuditKind_AUDIT_KIND_KEY_CREATED)
 }
 
-// addKey stores a key whose id no other key has.
-func (a *applier) addKey(q *record.PutKey, kind pb.AuditKind) *record.Result {
-	if a.cluster.Keys >= protocol.MaxKeys {
-		return a.refuse(protocol.LimitExceeded, "there are %d keys, which is the limit; revoke those that nobody uses", a.cluster.Keys)
+// addKey stores a key whose id no other key has. It gives row its versions and dates.
+func (a *applier) addKey(id string, row *record.Key, keepMs uint64, kind pb.AuditKind) *record.Result {
+	if err := a.guardNewKey(id, row); err != nil {
+		return a.refuseWith(err)
 	}
 	a.cluster.Keys++
 	made := VersionToPB(a.takeVersion())
-	row := &record.Key{Name: q.Name, Grants: q.Grants, Owner: q.Owner, Policy: q.Policy, Sealed: q.Sealed, Version: made, Created: made, CreatedUnixMs: a.nowUnixMs}
-	a.setKeyEnd(row, q.KeepMs)
-	a.store(keyClientKey(q.Id), row)
-	if a.level() >= 3 && CheckNotRevoked(a, q.Id) != nil {
-		a.delete(keyRevokedKey(q.Id))
+	row.Version, row.Created, row.CreatedUnixMs = made, made, a.nowUnixMs
+	a.setKeyEnd(row, keepMs)
+	a.store(keyClientKey(id), row)
+	a.indexUserKey(id, row, 1)
+	if a.level() >= 3 && CheckNotRevoked(a, id) != nil {
+		a.delete(keyRevokedKey(id))
 	}
-	a.auditKey(kind, q.Id)
+	a.auditKeyOf(kind, id, row)
 	return a.success()
 }
 
@@ -197,24 +208,25 @@ func (a *applier) rotateKey(q *record.RotateKey) *record.Result {
 	row.Sealed, row.Version = q.Sealed, VersionToPB(a.takeVersion())
 	a.cluster.KeyEnded = row.Version
 	a.store(key, row)
-	a.auditKey(pb.AuditKind_AUDIT_KIND_KEY_ROTATED, q.Id)
+	a.auditKeyOf(pb.AuditKind_AUDIT_KIND_KEY_ROTATED, q.Id, row)
 	return a.success()
 }
 
 // removeKey revokes a key. The join tokens that were made with it end too.
 func (a *applier) removeKey(q *record.RemoveKey) *record.Result {
-	key := keyClientKey(q.Id)
-	if !a.load(key, &record.Key{}) {
+	key, row := keyClientKey(q.Id), &record.Key{}
+	if !a.load(key, row) {
 		return a.refuseMissingKey(q.Id)
 	}
 	a.delete(key)
+	a.indexUserKey(q.Id, row, -1)
 	if a.level() >= 3 {
 		a.put(keyRevokedKey(q.Id), []byte{})
 	}
 	a.removeJoinTokens(func(t *record.JoinToken) bool { return t.MadeWith == q.Id })
 	a.cluster.Keys--
 	a.cluster.KeyEnded = VersionToPB(a.takeVersion())
-	a.auditKey(pb.AuditKind_AUDIT_KIND_KEY_REVOKED, q.Id)
+	a.auditKeyOf(pb.AuditKind_AUDIT_KIND_KEY_REVOKED, q.Id, row)
 	return a.success()
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -14,7 +15,7 @@ import (
 // Revive passes it. Keys that Ashlar has made get one too, because they can be imported as well.
 
 func validateImportKey(q *record.ImportKey) error {
-	if err := validateKeyRights(q, q.KeepMs); err != nil {
+	if err := cmp.Or(validateKeyRights(q, q.KeepMs), validateUserOfKey(q, q.Grants, q.Inactive)); err != nil {
 		return err
 	}
 	if q.IfVersion == nil || len(q.Sealed) > 0 {
@@ -58,13 +59,17 @@ func (a *applier) importKey(q *record.ImportKey) *record.Result {
 	if exists != (q.IfVersion != nil) || VersionFromPB(q.IfVersion) != VersionFromPB(row.Version) {
 		return a.refuse(protocol.Changed, "the key %s was changed in the meantime; try again", q.Id)
 	}
+	if exists && (q.UserId != row.UserId || row.UserId != "" && q.Owner != row.Owner) {
+		return a.refuse(protocol.PreconditionFailed, "the key %s cannot change or lose its user, or get one; revoke it, and import it again", q.Id)
+	}
 	if exists {
 		return a.changeKey(q, row)
 	}
 	if err := CheckNotRevoked(a, q.Id); err != nil && !q.Revive {
 		return a.refuseWith(err)
 	}
-	return a.addKey(&record.PutKey{Id: q.Id, Name: q.Name, Grants: q.Grants, Owner: q.Owner, Policy: q.Policy, Sealed: q.Sealed, KeepMs: q.KeepMs}, pb.AuditKind_AUDIT_KIND_KEY_IMPORTED)
+	row = &record.Key{Name: q.Name, Grants: q.Grants, Owner: q.Owner, Policy: q.Policy, Sealed: q.Sealed, UserId: q.UserId, SelfMade: q.SelfMade, Inactive: q.Inactive}
+	return a.addKey(q.Id, row, q.KeepMs, pb.AuditKind_AUDIT_KIND_KEY_IMPORTED)
 }
 
 // changeKey gives a key what an import asks for. If the key loses a grant, or gets another owner or policy, what it has
@@ -72,12 +77,13 @@ func (a *applier) importKey(q *record.ImportKey) *record.Result {
 func (a *applier) changeKey(q *record.ImportKey, row *record.Key) *record.Result {
 	grants := GrantsFromPB(q.Grants)
 	narrowed := slices.ContainsFunc(GrantsFromPB(row.Grants), func(g access.Grant) bool { return !grants.Cover(g) }) ||
-		q.Owner != row.Owner || q.Policy != row.Policy
+		q.Owner != row.Owner || q.Policy != row.Policy ||
+		row.UserId != "" && len(row.Grants) == 0 && len(q.Grants) > 0 // its first limit
 	if narrowed || len(q.Sealed) > 0 {
 		a.removeJoinTokens(func(t *record.JoinToken) bool { return t.MadeWith == q.Id })
 	}
 	row.Name, row.Grants, row.Version = q.Name, q.Grants, VersionToPB(a.takeVersion())
-	row.Owner, row.Policy = q.Owner, q.Policy
+	row.Owner, row.Policy, row.SelfMade, row.Inactive = q.Owner, q.Policy, q.SelfMade, q.Inactive
 	if narrowed {
 		row.Created = row.Version
 	}
@@ -91,7 +97,7 @@ func (a *applier) changeKey(q *record.ImportKey, row *record.Key) *record.Result
 	}
 	a.cluster.KeyEnded = row.Version
 	a.store(keyClientKey(q.Id), row)
-	a.auditKey(kind, q.Id)
+	a.auditKeyOf(kind, q.Id, row)
 	return a.success()
 }
 

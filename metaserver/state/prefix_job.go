@@ -62,6 +62,9 @@ func (a *applier) storeNewJob(job *record.PrefixJob, kind pb.AuditKind) *record.
 	if a.level() >= 3 && a.knowsKey(a.asked.forKey) {
 		job.ByKey = a.asked.forKey // the job ends with the key whose rights allowed it
 	}
+	if job.Actor = a.asked.actor; job.Actor != nil {
+		job.ByKey = job.Actor.Key // a session has no row of its own
+	}
 	a.store(keyPrefixJob(upto), job)
 	a.addAuditRow(auditRowOfJob(kind, job))
 	return a.success()
@@ -91,7 +94,7 @@ func IsPrefixJobPaused(c *record.Cluster, begun protocol.Version) bool {
 
 // admitStep returns the job that began at this version, or nil if it takes no step now. If the
 // job's key was revoked, admitStep cancels the job: nothing more happens in that key's name. It also
-// does if the rules of a bucket have changed, by which the job was allowed.
+// does if the rules of a bucket or the rights of a user or role have changed, by which the job was allowed.
 func (a *applier) admitStep(begun protocol.Version) *record.PrefixJob {
 	job := &record.PrefixJob{}
 	if IsPrefixJobPaused(a.cluster, begun) || !a.load(keyPrefixJob(begun), job) || job.State != record.PrefixJob_RUNNING {
@@ -102,7 +105,7 @@ func (a *applier) admitStep(begun protocol.Version) *record.PrefixJob {
 		a.cancelRunningJob(job) // if there is no room, the next step does it
 		return nil
 	}
-	if a.hasAccessChanged(job.Bucket, begun) || job.Copy != nil && a.hasAccessChanged(job.Copy.ToBucket, begun) {
+	if a.hasActorEnded(job.Actor, begun) || a.hasAccessChanged(job.Bucket, begun) || job.Copy != nil && a.hasAccessChanged(job.Copy.ToBucket, begun) {
 		a.cancelRunningJob(job)
 		return nil
 	}

@@ -495,12 +495,12 @@ type Account struct {
 	ProviderId string `protobuf:"bytes,2,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"`
 	// The claim sub.
 	Subject string `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
-	// Those values of the groups claim that had a mirror at the last sign-in, sorted. A put changes neither these nor
-	// the dates of an account that exists.
+	// Those values of the groups claim that had a mirror at the last sign-in, sorted. A put changes these and the
+	// dates of an account that exists only if it has a later sign-in.
 	ClaimedGroups []string `protobuf:"bytes,4,rep,name=claimed_groups,json=claimedGroups,proto3" json:"claimed_groups,omitempty"`
 	// Set by the cluster: the names of the groups that mirror them.
 	MirroredGroups []string `protobuf:"bytes,5,rep,name=mirrored_groups,json=mirroredGroups,proto3" json:"mirrored_groups,omitempty"`
-	// The last sign-in, by the leader's clock. A put can only give a new account an earlier date than the present.
+	// The last sign-in, by the leader's clock. A put cannot set a later date than the present.
 	SignedInUnixMs int64 `protobuf:"varint,6,opt,name=signed_in_unix_ms,json=signedInUnixMs,proto3" json:"signed_in_unix_ms,omitempty"`
 	// Set by the cluster: the time that the log had counted then. It is negative for a sign-in before the count began.
 	SignedInElapsedMs int64 `protobuf:"varint,7,opt,name=signed_in_elapsed_ms,json=signedInElapsedMs,proto3" json:"signed_in_elapsed_ms,omitempty"`

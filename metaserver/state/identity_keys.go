@@ -1,0 +1,178 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// The key of a user has the rights of that user. Its own grants and policy only limit them. So a key never changes its
+// user, and never loses it: a limit would become a right.
+
+// minPauseKeysAfterMs keeps a slip of the unit from pausing all keys at once.
+const minPauseKeysAfterMs = 1000
+
+func managesIdentities(g *pb.Grant) bool { return access.Verbs(g.GetVerbs())&access.Identity != 0 }
+
+// userKey is a command or a row of a key that may have a user.
+type userKey interface {
+	GetUserId() string
+	GetSelfMade() bool
+}
+
+func validateUserOfKey(k userKey, grants []*pb.Grant, inactive bool) error {
+	if k.GetUserId() == "" {
+		if k.GetSelfMade() || inactive {
+			return invalidIdentity("only the key of a user can be inactive or paused; revoke any other")
+		}
+		return nil
+	}
+	if GrantsFromPB(grants).AllowSomewhere(access.OfCluster | access.Identity) {
+		return invalidIdentity("the grants of a user's key only limit the rights of the user, so none is admin, gateway, replicate, secrets or identity")
+	}
+	return validateIDOfKind(identities.User, k.GetUserId())
+}
+
+// guardNewKey refuses a key for which there is no room, or whose id or user does not fit.
+func (a *applier) guardNewKey(id string, k *record.Key) error {
+	if k.UserId == "" {
+		if plain := a.cluster.Keys - a.cluster.UserKeys; plain >= protocol.MaxKeys {
+			return protocol.Errorf(protocol.LimitExceeded, "there are %d keys, which is the limit; revoke those that nobody uses", plain)
+		}
+		if a.cluster.Identities > 0 && a.hasRows(keyByUserName(id, "")) {
+			return protocol.Errorf(protocol.PreconditionFailed, "a user has the name %s, and policies could not tell it from a key with this id; give the key to a user", protocol.Quote(id))
+		}
+		return nil
+	}
+	user, err := IdentityByID(a, k.UserId)
+	switch {
+	case err != nil:
+		return err
+	case user.Owner != cmp.Or(k.Owner, protocol.DefaultOwner):
+		return invalidIdentity("the key of a user has the owner of that user")
+	case len(a.keyIDsOfUser(user.Id)) >= protocol.MaxKeysOfUser:
+		return protocol.Errorf(protocol.LimitExceeded, "the %s has %d keys, which is the limit; revoke those that nobody uses", identities.Title(user.Identity), protocol.MaxKeysOfUser)
+	case a.loadOwner(user.Owner).Keys >= protocol.MaxUserKeysOfOwner || a.cluster.UserKeys >= protocol.MaxUserKeys:
+		return protocol.Errorf(protocol.LimitExceeded, "users have at most %d keys, and those of one owner %d; revoke those that nobody uses", protocol.MaxUserKeys, protocol.MaxUserKeysOfOwner)
+	}
+	return nil
+}
+
+func (a *applier) keyIDsOfUser(user string) (ids []string) {
+	prefix := keyOfUserKey(user, "")
+	a.noteError(a.Scan(prefix, prefixEnd(prefix), func(_, id []byte) bool {
+		ids = append(ids, string(id))
+		return true
+	}))
+	return ids
+}
+
+// indexUserKey adds the key of a user to the index and the counts, or with a sign of -1 removes it.
+func (a *applier) indexUserKey(id string, k *record.Key, sign int) {
+	if k.UserId == "" {
+		return
+	}
+	if sign > 0 {
+		a.put(keyOfUserKey(k.UserId, id), []byte(id))
+	} else {
+		a.delete(keyOfUserKey(k.UserId, id))
+	}
+	a.countForOwner(cmp.Or(k.Owner, protocol.DefaultOwner), 0, sign)
+}
+
+// auditKeyOf writes an audit row about a key, which names its user if it has one.
+func (a *applier) auditKeyOf(kind pb.AuditKind, id string, k *record.Key, changed ...string) {
+	row := &pb.AuditRow{Kind: kind, Key: id, Changed: changed}
+	if k.UserId != "" {
+		row.Identity = identities.Ref(a.loadIdentity(k.UserId).Identity)
+	}
+	a.addAuditRow(row)
+}
+
+func validateSetKey(q *record.SetKey) error { return validateKeyID(q.Id) }
+
+// setKey makes the key of a user inactive, or active again. Its sessions and jobs end for good.
+func (a *applier) setKey(q *record.SetKey) *record.Result {
+	row := &record.Key{}
+	if !a.load(keyClientKey(q.Id), row) {
+		return a.refuseMissingKey(q.Id)
+	}
+	if err := validateUserOfKey(row, nil, q.Inactive); err != nil {
+		return a.refuseWith(err)
+	}
+	if row.Inactive == q.Inactive {
+		return a.success()
+	}
+	row.Inactive, row.Version = q.Inactive, VersionToPB(a.takeVersion())
+	a.cluster.KeyEnded = row.Version
+	a.store(keyClientKey(q.Id), row)
+	state := "active"
+	if q.Inactive {
+		state = "inactive"
+	}
+	a.auditKeyOf(pb.AuditKind_AUDIT_KIND_KEY_CHANGED, q.Id, row, state)
+	return a.success()
+}
+
+func validateSetIdentitySettings(q *record.SetIdentitySettings) error {
+	if ms := q.PauseKeysAfterMs; ms != 0 && ms < minPauseKeysAfterMs || ms > protocol.MaxKeyKeepMs {
+		return invalidIdentity("keys pause after a second to ten years, not after %d ms", ms)
+	}
+	return nil
+}
+
+func (a *applier) setIdentitySettings(q *record.SetIdentitySettings) *record.Result {
+	before := PauseKeysAfterMs(a.cluster)
+	if a.cluster.PauseKeysAfterMs != q.PauseKeysAfterMs {
+		a.cluster.PauseKeysAfterMs, a.cluster.KeyEnded = q.PauseKeysAfterMs, VersionToPB(a.takeVersion())
+		a.auditChanges(pb.AuditKind_AUDIT_KIND_SETTINGS, "", []*pb.AuditSetting{{Name: "pause_keys_after_ms", Before: before, After: PauseKeysAfterMs(a.cluster)}})
+	}
+	return a.success()
+}
+
+// PauseKeysAfterMs returns how long after a person's last sign-in the keys that they have made pause.
+func PauseKeysAfterMs(cluster *record.Cluster) uint64 {
+	return cmp.Or(cluster.GetPauseKeysAfterMs(), protocol.DefaultPauseKeysAfterMs)
+}
+
+// IsKeyPaused reports whether a person has made k, and has not signed in for too long, by either clock.
+func IsKeyPaused(cluster *record.Cluster, k ClientKey, user Identity, now KeyTimes) bool {
+	account, period := user.GetAccount(), int64(PauseKeysAfterMs(cluster))
+	return k.SelfMade && (account == nil || now.areAt(AddWait(account.SignedInUnixMs, uint64(period)), account.SignedInElapsedMs+period))
+}
+
+// UserOfKey returns the user of a key that has one. The error is Unauthorized if the key is inactive or paused, or if
+// the user or its provider is disabled.
+func UserOfKey(r Reader, cluster *record.Cluster, k ClientKey, now KeyTimes) (Identity, error) {
+	user, err := IdentityByID(r, k.UserId)
+	switch {
+	case err != nil:
+	case k.Inactive:
+		err = protocol.RefusedKey.Errorf("the key %s is inactive; make it active again, or use another key", k.ID)
+	case IsKeyPaused(cluster, k, user, now):
+		err = cmp.Or(CheckEnabled(r, user), error(protocol.RefusedKey.Errorf("the key %s is paused, because the %s has not signed in for too long; sign in to the console to resume it", k.ID, identities.Title(user.Identity))))
+	default:
+		err = CheckEnabled(r, user)
+	}
+	return user, err
+}
+
+// KeysOfUser returns up to limit keys of a user whose ids are above after, and whether there are more.
+func KeysOfUser(r Reader, userID, after string, limit int) (keys []ClientKey, more bool, err error) {
+	var failed error
+	err = r.Scan(slices.Concat(keyOfUserKey(userID, after), []byte{0}), prefixEnd(keyOfUserKey(userID, "")), func(_, id []byte) bool {
+		if more = len(keys) == limit; more {
+			return false
+		}
+		var k ClientKey
+		k, failed = FindKey(r, string(id))
+		keys = append(keys, k)
+		return failed == nil
+	})
+	return keys, more, cmp.Or(err, failed)
+}

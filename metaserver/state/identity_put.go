@@ -1,0 +1,283 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// rowsOfIdentity bounds the rows of an identity and its index. A change may replace all of them, and end join tokens.
+const (
+	rowsOfIdentity       = 8 + 2*protocol.MaxGroupsOfUser + protocol.MaxAttachedPolicies
+	rowsOfIdentityChange = 2*fewRows + 2*rowsOfIdentity + protocol.MaxJoinTokens
+)
+
+// putIdentity creates an identity, or replaces the one that has the version IfVersion. If the identity is as q asks
+// already, nothing changes, so a request can be sent again.
+func (a *applier) putIdentity(q *record.PutIdentity) *record.Result {
+	asked := q.Identity
+	old := a.loadIdentity(asked.Id)
+	exists := old.Identity != nil
+	switch {
+	case !exists && q.IfVersion != nil:
+		return a.refuse(protocol.NotFound, "the %s was deleted in the meantime", identities.Title(asked))
+	case exists && old.Owner != asked.Owner:
+		return a.refuse(protocol.PreconditionFailed, "another owner has an identity with the id %s", asked.Id)
+	}
+	next, err := a.draftIdentity(q, old)
+	switch {
+	case err == nil && exists && proto.Equal(next.Identity, old.Identity) && bytes.Equal(next.SealedSecret, old.SealedSecret):
+		return a.identityResult(old.Id, false)
+	case exists && q.IfVersion == nil:
+		return a.refuse(protocol.PreconditionFailed, "there is a %s already", identities.Title(old.Identity))
+	case exists && VersionFromPB(q.IfVersion) != VersionFromPB(old.Version):
+		return a.refuse(protocol.Changed, "the %s was changed in the meantime; try again", identities.Title(old.Identity))
+	case err == nil:
+		err = a.guardIdentity(old.Identity, next.Identity)
+	}
+	if err != nil {
+		return a.refuseWith(err)
+	}
+	a.commitIdentity(old, next)
+	return a.identityResult(next.Id, true)
+}
+
+func (a *applier) identityResult(id string, changed bool) *record.Result {
+	result := a.success()
+	ended := changed && VersionFromPB(a.cluster.KeyEnded) == a.version()
+	result.Body = &record.Result_Identity{Identity: &record.IdentityResult{Id: id, Changed: changed, Ended: ended}}
+	return result
+}
+
+// draftIdentity returns the row that q asks for, still with the versions and dates of old. It copies field by field, so
+// nothing else of a request gets into a row.
+func (a *applier) draftIdentity(q *record.PutIdentity, old Identity) (Identity, error) {
+	x := q.Identity
+	next := Identity{SealedSecret: old.SealedSecret, Identity: &pb.Identity{
+		Kind: x.Kind, Owner: x.Owner, Name: x.Name, Id: x.Id, Path: x.Path, Description: x.Description, Disabled: x.Disabled,
+		TrustPolicy: x.TrustPolicy, MaxSessionSeconds: x.MaxSessionSeconds, DefaultVersion: x.DefaultVersion,
+		Version: old.GetVersion(), Created: old.GetCreated(), CreatedUnixMs: old.GetCreatedUnixMs(), ChangedUnixMs: old.GetChangedUnixMs(),
+		RightsChanged: old.GetRightsChanged(), SessionsEnded: old.GetSessionsEnded(), LastVersion: old.GetLastVersion(),
+	}}
+	if q.SealedSecret != nil {
+		next.SealedSecret = q.SealedSecret
+	}
+	for _, t := range x.Tags {
+		next.Tags = append(next.Tags, &pb.Meta{Key: t.Key, Value: t.Value})
+	}
+	for _, g := range x.Grants {
+		next.Grants = append(next.Grants, &pb.Grant{Verbs: g.Verbs, Bucket: g.Bucket, Prefix: g.Prefix})
+	}
+	for _, p := range x.InlinePolicies {
+		next.InlinePolicies = append(next.InlinePolicies, &pb.InlinePolicy{Name: p.Name, Document: p.Document})
+	}
+	for _, v := range x.PolicyVersions {
+		version := &pb.PolicyVersion{Number: v.Number, Document: v.Document, CreatedUnixMs: a.nowUnixMs}
+		for _, had := range old.GetPolicyVersions() {
+			if had.Number == v.Number && had.Document == v.Document {
+				version = had
+			}
+		}
+		next.PolicyVersions, next.LastVersion = append(next.PolicyVersions, version), max(next.LastVersion, v.Number)
+	}
+	if p := x.Provider; p != nil {
+		next.Provider = &pb.Provider{
+			Issuer: p.Issuer, Audiences: p.Audiences, Ca: p.Ca, JwksUrl: p.JwksUrl, Jwks: p.Jwks, Claims: p.Claims, Thumbprints: p.Thumbprints,
+			ClientId: p.ClientId, HasClientSecret: len(next.SealedSecret) > 0, Scopes: p.Scopes, GroupsClaim: p.GroupsClaim, NameClaim: p.NameClaim, DisplayName: p.DisplayName,
+		}
+	}
+	return next, a.resolveNames(x, old.GetAccount(), next.Identity)
+}
+
+// resolveNames gives next the ids of what x names.
+func (a *applier) resolveNames(x *pb.Identity, oldAccount *pb.Account, next *pb.Identity) error {
+	for _, name := range x.Attached {
+		id := findBuiltinPolicy(name)
+		if id == "" {
+			policy, err := FindIdentity(a, identities.Policy, x.Owner, name)
+			if err != nil {
+				return err
+			}
+			id = policy.Id
+		}
+		next.AttachedIds = append(next.AttachedIds, id)
+	}
+	for _, name := range x.Groups {
+		group, err := FindIdentity(a, identities.Group, x.Owner, name)
+		if err != nil {
+			return err
+		}
+		if group.Mirror != nil {
+			return invalidIdentity("the %s mirrors a group of a provider; add the person to that group instead", identities.Title(group.Identity))
+		}
+		next.GroupIds = append(next.GroupIds, group.Id)
+	}
+	if x.Mirror == nil && x.Account == nil {
+		return nil
+	}
+	provider, err := FindIdentity(a, identities.Provider, x.Owner, cmp.Or(x.Mirror.GetProvider(), x.Account.GetProvider()))
+	if x.Mirror != nil {
+		next.Mirror = &pb.Mirror{ProviderId: provider.GetId(), Group: x.Mirror.Group}
+	} else {
+		next.Account = a.draftAccount(x.Account, oldAccount, provider.GetId())
+	}
+	return err
+}
+
+// findBuiltinPolicy returns the built-in policy of this name, whatever the case of its letters, or "".
+func findBuiltinPolicy(name string) string {
+	for _, builtin := range access.BuiltinPolicies() {
+		if strings.EqualFold(builtin, name) {
+			return builtin
+		}
+	}
+	return ""
+}
+
+// draftAccount takes the groups and the date of a sign-in from a put only if that sign-in is later than the last one
+// here. So a second site can learn of them, and a put of what was read earlier undoes none.
+func (a *applier) draftAccount(asked, old *pb.Account, providerID string) *pb.Account {
+	at := min(max(asked.SignedInUnixMs, 0), a.nowUnixMs)
+	if old.GetProviderId() == providerID && old.GetSubject() == asked.Subject && at <= old.GetSignedInUnixMs() {
+		return old
+	}
+	return &pb.Account{
+		ProviderId: providerID, Subject: asked.Subject, ClaimedGroups: slices.Compact(slices.Sorted(slices.Values(asked.ClaimedGroups))),
+		SignedInUnixMs: at, SignedInElapsedMs: int64(a.cluster.ElapsedMs) - (a.nowUnixMs - at),
+	}
+}
+
+// guardIdentity refuses a row that does not fit beside the others. old is nil for a new one.
+func (a *applier) guardIdentity(old, next *pb.Identity) error {
+	if size := next.SizeVT(); size > protocol.MaxIdentitySize {
+		return protocol.Errorf(protocol.LimitExceeded, "the %s would have %d bytes, and the limit is %d; move inline policies into named ones", identities.Title(next), size, protocol.MaxIdentitySize)
+	}
+	if err := a.guardIdentityName(next); err != nil {
+		return err
+	}
+	var unique []byte
+	var what string
+	switch {
+	case next.Provider != nil:
+		unique, what = keyByIssuer(next.Owner, next.Provider.Issuer), "issuer"
+	case next.Mirror != nil:
+		unique, what = keyByMirror(next.Mirror.ProviderId, next.Mirror.Group), "mirror"
+	case next.Account != nil:
+		unique, what = keyBySubject(next.Account.ProviderId, next.Account.Subject), "account"
+	}
+	if unique != nil {
+		if other := a.indexedID(unique); other != "" && other != next.Id {
+			return protocol.Errorf(protocol.PreconditionFailed, "the %s has this %s already", identities.Title(a.loadIdentity(other).Identity), what)
+		}
+	}
+	if next.Mirror != nil && a.hasRows(keyOfReferrer(next.Id, "")) {
+		return protocol.Errorf(protocol.Conflict, "the %s has members of its own, so it cannot mirror a group; remove them first", identities.Title(next))
+	}
+	if old != nil {
+		return nil
+	}
+	return a.guardRoomForIdentity(next.Owner)
+}
+
+func (a *applier) guardIdentityName(x *pb.Identity) error {
+	other := a.indexedID(keyByName(x.Kind, x.Owner, x.Name))
+	key := &record.Key{}
+	switch {
+	case other != "" && other != x.Id:
+		return protocol.Errorf(protocol.PreconditionFailed, "there is a %s already", identities.Title(a.loadIdentity(other).Identity))
+	case x.Kind == identities.Policy && findBuiltinPolicy(x.Name) != "":
+		return protocol.Errorf(protocol.PreconditionFailed, "the policy %s is built in; choose another name", findBuiltinPolicy(x.Name))
+	case x.Kind == identities.User && a.load(keyClientKey(x.Name), key) && key.UserId == "": // aws:username would be the same
+		return protocol.Errorf(protocol.PreconditionFailed, "a key without a user has the id %s, and policies could not tell the two apart; choose another name", protocol.Quote(x.Name))
+	}
+	return nil
+}
+
+func (a *applier) guardRoomForIdentity(owner string) error {
+	switch row := a.loadOwner(owner); {
+	case row.Name != owner:
+		return protocol.Errorf(protocol.PreconditionFailed, "the owner %s has the same account number as another one; choose another name", protocol.Quote(owner))
+	case row.Identities >= protocol.MaxIdentitiesOfOwner:
+		return protocol.Errorf(protocol.LimitExceeded, "the owner %s has %d identities, which is the limit; delete those that nobody uses", protocol.Quote(owner), row.Identities)
+	case a.cluster.Identities >= protocol.MaxIdentities:
+		return protocol.Errorf(protocol.LimitExceeded, "there are %d identities, which is the limit; delete those that nobody uses", a.cluster.Identities)
+	}
+	return nil
+}
+
+// commitIdentity stores next under a new version, and ends what its change ends. old.Identity is nil for a new row.
+func (a *applier) commitIdentity(old, next Identity) {
+	now := VersionToPB(a.takeVersion())
+	row := &pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_IDENTITY_CREATED, Identity: identities.Ref(next.Identity)}
+	decides := next.Mirror != nil // people may have claimed its group for an earlier mirror
+	if old.Identity == nil {
+		next.Created, next.CreatedUnixMs, next.RightsChanged = now, a.nowUnixMs, now
+	} else {
+		row.Kind = pb.AuditKind_AUDIT_KIND_IDENTITY_CHANGED
+		row.Changed, decides = compareIdentities(old, next)
+	}
+	next.Version, next.ChangedUnixMs = now, a.nowUnixMs
+	if decides {
+		next.RightsChanged = now
+		a.endRights(cmp.Or(old.Identity, next.Identity))
+	}
+	// Otherwise tokens would come back when it is enabled, or pass to another person.
+	if next.Disabled && !old.GetDisabled() || old.GetAccount() != nil && !isSameAccount(old.Account, next.Account) {
+		next.SessionsEnded = now
+	}
+	a.replaceIdentity(old.Identity, next)
+	a.addAuditRow(row)
+}
+
+func isSameAccount(x, y *pb.Account) bool {
+	return x.GetProviderId() == y.GetProviderId() && x.GetSubject() == y.GetSubject()
+}
+
+// compareIdentities names the parts that differ, for the audit, and reports whether one of them may alter a decision.
+func compareIdentities(old, next Identity) (parts []string, decides bool) {
+	state := "enabled"
+	if next.Disabled {
+		state = "disabled"
+	}
+	for _, part := range []struct {
+		name          string
+		same, decides bool
+	}{
+		{"name", old.Name == next.Name, true},
+		{"path", old.Path == next.Path, true},
+		{"description", old.Description == next.Description, false},
+		{"tags", equalMessages(old.Tags, next.Tags), false},
+		{state, old.Disabled == next.Disabled, true},
+		{"grants", equalMessages(old.Grants, next.Grants), true},
+		{"inline policies", equalMessages(old.InlinePolicies, next.InlinePolicies), true},
+		{"attached policies", slices.Equal(old.AttachedIds, next.AttachedIds), true},
+		{"groups", slices.Equal(old.GroupIds, next.GroupIds), true},
+		{"account", isSameAccount(old.Account, next.Account), true},
+		{"mirrored groups", slices.Equal(old.Account.GetClaimedGroups(), next.Account.GetClaimedGroups()), true},
+		{"mirror", proto.Equal(old.Mirror, next.Mirror), true},
+		{"trust policy", old.TrustPolicy == next.TrustPolicy, true},
+		{"session length", old.MaxSessionSeconds == next.MaxSessionSeconds, false},
+		{"document", identities.Document(old.Identity) == identities.Document(next.Identity), true},
+		{"versions", equalMessages(old.PolicyVersions, next.PolicyVersions) && old.DefaultVersion == next.DefaultVersion, false},
+		{"provider", proto.Equal(old.Provider, next.Provider), true},
+		{"client secret", bytes.Equal(old.SealedSecret, next.SealedSecret), false},
+	} {
+		if !part.same {
+			parts, decides = append(parts, part.name), decides || part.decides
+		}
+	}
+	return parts, decides
+}
+
+func equalMessages[M proto.Message](x, y []M) bool {
+	return slices.EqualFunc(x, y, func(x, y M) bool { return proto.Equal(x, y) })
+}

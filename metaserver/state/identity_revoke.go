@@ -1,0 +1,180 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Sessions are not stored. A token names the version of its issue and the rows that it comes from, and its key depends
+// on the cluster's epoch. So it ends when one of these rows notes a later version, or when the epoch ends.
+//
+// Every change that may alter a decision sets Cluster.KeyEnded, also one that only adds a right. So guardKey refuses
+// the commands that are on their way, and metaservers can cache rights until that version changes.
+
+const (
+	// minEpochSize and maxEpochSize bound an epoch, in bytes.
+	minEpochSize = 16
+	maxEpochSize = 64
+	// maxActorSize bounds the actor of a command, and maxActorText each of its texts, in bytes.
+	maxActorSize = 8 << 10
+	maxActorText = 320
+)
+
+// endRights ends what was allowed by x before the current version.
+func (a *applier) endRights(x *pb.Identity) {
+	a.cluster.KeyEnded = VersionToPB(a.version())
+	switch {
+	case x.Mirror != nil:
+		// Its members do not refer to it, so their jobs learn of the change from the provider.
+		provider := a.loadIdentity(x.Mirror.ProviderId)
+		provider.RightsChanged = a.cluster.KeyEnded
+		a.replaceIdentity(provider.Identity, provider)
+		a.removeJoinTokensOfPeople()
+	case x.Kind == identities.Provider:
+		a.removeJoinTokensOfPeople()
+	case x.Kind == identities.User:
+		a.removeJoinTokens(func(t *record.JoinToken) bool { return t.MadeWith == x.Id })
+	}
+}
+
+func (a *applier) removeJoinTokensOfPeople() {
+	a.removeJoinTokens(func(t *record.JoinToken) bool { return identities.KindOfID(t.MadeWith) == identities.User })
+}
+
+// maker returns what a join token of this sender ends with: the user of a sign-in, else the key.
+func (a asked) maker() string {
+	for _, id := range a.actor.GetIds() {
+		if identities.KindOfID(id) == identities.User {
+			return id
+		}
+	}
+	return a.key
+}
+
+func validateEndSessions(q *record.EndSessions) error {
+	switch identities.KindOfID(q.Id) {
+	case identities.User, identities.Role, identities.Provider:
+		return nil
+	}
+	if q.Id != "" {
+		return invalidIdentity("only users, roles and providers have sessions")
+	}
+	return nil
+}
+
+// endSessions ends the tokens of one identity, or all.
+func (a *applier) endSessions(q *record.EndSessions) *record.Result {
+	row := &pb.AuditRow{Kind: pb.AuditKind_AUDIT_KIND_SESSIONS_REVOKED}
+	if q.Id == "" {
+		a.takeVersion()
+		a.endEpoch()
+		a.addAuditRow(row)
+		return a.success()
+	}
+	x, err := IdentityByID(a, q.Id)
+	if err != nil {
+		return a.refuseWith(err)
+	}
+	x.SessionsEnded, row.Identity = VersionToPB(a.takeVersion()), identities.Ref(x.Identity)
+	a.endRights(x.Identity)
+	a.replaceIdentity(x.Identity, x)
+	a.addAuditRow(row)
+	return a.success()
+}
+
+// endEpoch ends all tokens at the current version. The leader draws the next epoch when it needs one, so no
+// command that ends it needs random bytes.
+func (a *applier) endEpoch() {
+	if len(a.cluster.SessionEpoch) == 0 {
+		return
+	}
+	a.cluster.SessionEpoch, a.cluster.SessionsEnded = nil, VersionToPB(a.version())
+	a.cluster.KeyEnded = a.cluster.SessionsEnded
+	a.removeJoinTokensOfPeople()
+}
+
+func validateBeginEpoch(q *record.BeginEpoch) error {
+	if len(q.Epoch) < minEpochSize || len(q.Epoch) > maxEpochSize {
+		return invalidIdentity("an epoch has %d to %d bytes, not %d", minEpochSize, maxEpochSize, len(q.Epoch))
+	}
+	return nil
+}
+
+func (a *applier) beginEpoch(q *record.BeginEpoch) *record.Result {
+	if len(a.cluster.SessionEpoch) == 0 {
+		a.takeVersion()
+		a.cluster.SessionEpoch = slices.Clone(q.Epoch)
+	}
+	return a.success()
+}
+
+// guardIdentities refuses the verb identity below feature level 4, with the kind of error of those builds. From that
+// level on it bounds the actor, of which a job must not lose a part.
+func (a *applier) guardIdentities(c *record.Command) error {
+	if a.level() >= 4 {
+		if size := c.Actor.SizeVT(); size > maxActorSize {
+			return protocol.Errorf(protocol.TooLarge, "the actor of a command has at most %d bytes, not %d", maxActorSize, size)
+		}
+		return nil
+	}
+	if slices.ContainsFunc(c.GetPutKey().GetGrants(), managesIdentities) || slices.ContainsFunc(c.GetImportKey().GetGrants(), managesIdentities) {
+		return protocol.Errorf(protocol.InvalidArgument, "the grant identity needs feature level 4, and the cluster is at %d; upgrade all metaservers", a.level())
+	}
+	return nil
+}
+
+// sanitizeActor returns a copy of an actor with valid texts, or nil for nil.
+func sanitizeActor(x *pb.Actor) *pb.Actor {
+	if x == nil {
+		return nil
+	}
+	cut := func(text string) string { return cutText(text, maxActorText) }
+	out := &pb.Actor{Parent: cut(x.Parent), Owner: cut(x.Owner), Session: cut(x.Session), Subject: cut(x.Subject), Key: cut(x.Key)}
+	for _, id := range x.Ids {
+		if identities.KindOfID(id) != 0 {
+			out.Ids = append(out.Ids, id)
+		}
+	}
+	if x.Issued != nil {
+		out.Issued = VersionToPB(VersionFromPB(x.Issued))
+	}
+	return out
+}
+
+// hasActorEnded reports whether the user or session that began a job may have lost the right to it. The end of a
+// session's time does not stop its jobs, as that of a key does not.
+func (a *applier) hasActorEnded(actor *pb.Actor, begun protocol.Version) bool {
+	if actor == nil || !begun.Less(VersionFromPB(a.cluster.KeyEnded)) {
+		return false
+	}
+	isLater := func(v *pb.Version) bool { return begun.Less(VersionFromPB(v)) }
+	isSession := actor.Issued != nil
+	if key := (&record.Key{}); actor.Key != "" && a.load(keyClientKey(actor.Key), key) && (key.Inactive || isSession && isLater(key.Version)) {
+		return true
+	}
+	if isSession && isLater(a.cluster.SessionsEnded) {
+		return true
+	}
+	seen := map[string]bool{}
+	for ids := slices.Clone(actor.Ids); len(ids) > 0; ids = ids[1:] {
+		if seen[ids[0]] {
+			continue
+		}
+		seen[ids[0]] = true
+		x := a.loadIdentity(ids[0])
+		if x.Identity == nil || isLater(x.RightsChanged) || isSession && isLater(x.SessionsEnded) {
+			return true
+		}
+		ids = append(ids, references(x.Identity)...)
+		for _, group := range x.Account.GetClaimedGroups() {
+			if id := a.indexedID(keyByMirror(x.Account.ProviderId, group)); id != "" {
+				ids = append(ids, id)
+			}
+		}
+	}
+	return false
+}
