@@ -45,13 +45,13 @@ func (a *API) FindKey(ctx context.Context, shown rpc.KeyShown) (key any, roles t
 func nameSender(ctx context.Context, cmd *record.Command) {
 	cmd.From, cmd.ByCertificate = rpc.Caller(ctx).Unmap().AsSlice(), rpc.CertificateOf(ctx)
 	if holder, ok := rpc.KeyOf(ctx).(*keys.Holder); ok {
-		cmd.ByKey = holder.ID
+		cmd.ByKey, cmd.Actor = holder.ID, holder.Describe()
 	}
 	if checked, ok := findKeysChecked(ctx); ok {
 		cmd.KeyChecked = pbversion.To(checked)
 	}
 	if d := deciderOf(ctx); d != nil && d.caller.ticket != nil {
-		cmd.ForKey = d.caller.ticket.ID
+		cmd.ForKey, cmd.Actor = d.caller.ticket.ID, d.caller.ticket.Describe()
 	}
 	call := state.SessionCall(cmd)
 	if call.GetForKey() == "" {

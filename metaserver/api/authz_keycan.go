@@ -1,7 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/ashlar/ashlar/internal/pbversion"
@@ -22,35 +24,74 @@ var sourceNames = map[access.Source]string{
 	access.ByPolicy: "policy", access.ByLimit: "limit", access.ByOwnRights: "own-rights", access.ByTrustPolicy: "trust-policy",
 }
 
-// keyCan says whether a key may do something, and why. It takes the way of a real request.
+// keyCan says whether a key, a user or a role may do something, and why. It takes the way of a real request.
 func (a *API) keyCan(ctx context.Context, q *pb.KeyCanRequest) (*pb.KeyCanAnswer, error) {
 	request, facts, err := parseKeyCan(q)
+	if err == nil {
+		err = checkAskedPrincipal(q)
+	}
+	q.Owner = cmp.Or(q.GetOwner(), senderOf(ctx).Owner)
 	if err != nil {
 		return nil, err
 	}
 	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *pb.KeyCanRequest) (ans *pb.KeyCanAnswer, err error) {
 		d := &decider{Context: ctx, api: a}
 		err = d.run(r, func() error {
-			ans, err = d.decideRequest(q.GetId(), request, facts)
+			ans, err = d.decideRequest(q, request, facts)
 			return err
 		})
 		return ans, err
 	})
 }
 
-func (d *decider) decideRequest(id string, q access.Request, facts access.Facts) (*pb.KeyCanAnswer, error) {
-	present := state.PresentVersion(d.cluster)
-	ans := &pb.KeyCanAnswer{Version: pbversion.To(present)}
-	if id != "" {
-		k, err := state.FindKey(d.view, id)
-		if err != nil {
-			return nil, err
+func checkAskedPrincipal(q *pb.KeyCanRequest) error {
+	switch named := len(slices.DeleteFunc([]string{q.GetId(), q.GetUser(), q.GetRole()}, func(name string) bool { return name == "" })); {
+	case named > 1:
+		return invalidArgument("ask about one key, one user or one role")
+	case q.GetSessionPolicy() == "":
+		return nil
+	case named == 0:
+		return invalidArgument("an anonymous client has no session; name a key, a user or a role")
+	}
+	_, err := access.ParseIdentityPolicy([]byte(q.GetSessionPolicy()))
+	return err
+}
+
+// actAs makes the caller whom q asks about. It reports false, with the reason in ans, if all its requests are refused.
+func (d *decider) actAs(q *pb.KeyCanRequest, facts access.Facts, ans *pb.KeyCanAnswer) (bool, error) {
+	if cmp.Or(q.GetId(), q.GetUser(), q.GetRole()) == "" {
+		return true, nil
+	}
+	holder, err := d.api.keys.Suppose(d.view, d.cluster, q, state.KeyTimes{UnixMs: d.api.cfg.Now().UnixMilli(), ElapsedMs: int64(d.cluster.GetElapsedMs())})
+	switch kind := protocol.KindOf(err); {
+	case err != nil && (kind == protocol.Unauthorized || kind == protocol.LimitExceeded):
+		ans.By, ans.Reason = "refused", protocol.AsError(err).Detail
+		return false, nil
+	case err != nil:
+		return false, err
+	case holder == nil:
+		ans.By, ans.Reason = "expired", "the key has expired"
+		return false, nil
+	}
+	d.caller.Principal = holder.Principal()
+	for _, f := range facts {
+		claim, isClaim := strings.CutPrefix(f.Key, access.KeyClaim)
+		switch {
+		case isClaim && !d.caller.IsUserOrRole():
+			return false, invalidArgument("only the sessions of users and roles have claims such as %s", protocol.Quote(f.Key))
+		case isClaim:
+			holder.Actor.Claims = append(holder.Actor.Claims, access.Fact{Key: claim, Value: f.Value})
+		case f.Key == access.KeyRoleSessionName && holder.Actor != nil:
+			holder.Actor.Session = f.Value
 		}
-		if k.HasEnded(state.KeyTimes{UnixMs: d.api.cfg.Now().UnixMilli(), ElapsedMs: int64(d.cluster.GetElapsedMs())}) {
-			ans.By, ans.Reason = "expired", "the key has expired"
-			return ans, nil
-		}
-		d.caller.Principal = d.api.keys.HolderOf(k, present).Principal()
+	}
+	return true, nil
+}
+
+func (d *decider) decideRequest(asked *pb.KeyCanRequest, q access.Request, facts access.Facts) (*pb.KeyCanAnswer, error) {
+	ans := &pb.KeyCanAnswer{Version: pbversion.To(state.PresentVersion(d.cluster))}
+	if isValid, err := d.actAs(asked, facts, ans); !isValid {
+		return ans, err
 	}
 	d.caller.Facts = facts
 	rules, err := d.rulesOf(q.Bucket)
@@ -62,6 +103,7 @@ func (d *decider) decideRequest(id string, q access.Request, facts access.Facts)
 	}
 	decision, err := d.decide(q, rules.Bucket)
 	ans.Allowed, ans.By, ans.Reason = decision.Allowed, sourceNames[decision.By], decision.String()
+	ans.Holder, ans.Policy = decision.Of, decision.Policy
 	if s := decision.Statement; s != nil {
 		ans.Statement, ans.Sid = uint32(s.Number), s.Sid
 	}
@@ -97,7 +139,7 @@ func parseKeyCan(q *pb.KeyCanRequest) (r access.Request, facts access.Facts, err
 			facts = append(facts, access.TagFacts([]*pb.Meta{{Key: tag, Value: f.GetValue()}})...)
 			continue
 		}
-		if facts = append(facts, access.Fact{Key: key, Value: f.GetValue()}); err == nil && !access.IsFact(key) {
+		if facts = append(facts, access.Fact{Key: key, Value: f.GetValue()}); err == nil && !access.IsFact(key) && !strings.HasPrefix(key, access.KeyClaim) {
 			err = invalidArgument("%s is not a condition key that a request can set", protocol.Quote(f.GetKey()))
 		}
 	}

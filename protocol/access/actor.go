@@ -8,7 +8,7 @@ import (
 	"github.com/ashlar/ashlar/protocol"
 )
 
-// These bound the rights and limits of one Actor together, and so the time of a decision.
+// These bound all rights of one Actor together, and all its limits. So they bound the time of a decision.
 const (
 	// MaxActorSize is for the texts of the policies, in bytes.
 	MaxActorSize = 256 << 10
@@ -43,7 +43,7 @@ type Actor struct {
 
 // Rights are grants and policies that add up.
 type Rights struct {
-	// Of says for people whose they are, such as `the group "devs"`.
+	// Of says for people whose they are, such as group/devs.
 	Of       string
 	Grants   Grants
 	Policies []NamedPolicy
@@ -55,24 +55,17 @@ type NamedPolicy struct {
 	Policy *Policy
 }
 
-// describe names one of r's policies for people. It is empty for the policy of a plain key.
-func (r *Rights) describe(p NamedPolicy) string {
-	switch {
-	case r.Of == "":
-		return ""
-	case p.Name == "":
-		return "the policy of " + r.Of
-	}
-	return "the policy " + protocol.Quote(p.Name) + " of " + r.Of
-}
+// Check returns LimitExceeded if the actor's rights, or its limits, would make requests slow.
+func (a *Actor) Check() error { return cmp.Or(a.checkSize(a.Rights), a.checkSize(a.Limits)) }
 
-// Check returns LimitExceeded if the actor's rights and limits would make requests slow.
-func (a *Actor) Check() error {
+func (a *Actor) checkSize(list []Rights) error {
 	var size, cost, grants int
-	for _, r := range slices.Concat(a.Rights, a.Limits) {
+	for _, r := range list {
 		grants += len(r.Grants)
 		for _, p := range r.Policies {
-			size, cost = size+p.Policy.size, cost+p.Policy.cost
+			if p.Policy != nil {
+				size, cost = size+p.Policy.size, cost+p.Policy.cost
+			}
 		}
 	}
 	if size <= MaxActorSize && cost <= MaxActorCost && grants <= MaxActorGrants {

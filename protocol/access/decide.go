@@ -132,8 +132,8 @@ type Decision struct {
 	Statement *Statement
 	Grant     Grant
 	Entry     ACLEntry
-	// Of says for people whose grant, policy or limit has decided about an Actor, such as `the policy "read" of the group "devs"`.
-	Of string
+	// Of is that of the Rights or the limit that has decided about an Actor, and Policy the name of its policy, if any.
+	Of, Policy string
 }
 
 // String gives the reason, such as "the grant read:docs allows it".
@@ -156,7 +156,10 @@ func (d Decision) String() string {
 		}
 		return fmt.Sprintf("the grant %s %s", d.Grant, effect)
 	case ByPolicy:
-		return fmt.Sprintf("%s of %s %s", d.Statement, d.Of, effect)
+		if d.Policy != "" {
+			return fmt.Sprintf("%s of the policy %s of %s %s", d.Statement, protocol.Quote(d.Policy), d.Of, effect)
+		}
+		return fmt.Sprintf("%s of the policy of %s %s", d.Statement, d.Of, effect)
 	case ByLimit:
 		return fmt.Sprintf("it is beyond the limit of %s", d.Of)
 	case ByOwnRights:
@@ -269,7 +272,7 @@ func (r *Rights) decideBy(named NamedPolicy, s *Statement) Decision {
 	if r.Of == "" {
 		return Decision{Allowed: !s.Denies, By: ByKeyPolicy, Statement: s}
 	}
-	return Decision{Allowed: !s.Denies, By: ByPolicy, Statement: s, Of: r.describe(named)}
+	return Decision{Allowed: !s.Denies, By: ByPolicy, Statement: s, Of: r.Of, Policy: named.Name}
 }
 
 // applyLimits returns d, unless it allows what a limit does not.

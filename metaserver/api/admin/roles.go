@@ -114,7 +114,7 @@ func nameSender(ctx context.Context, cmd *record.Command) {
 	secured, _ := conn.(*trust.Conn)
 	cmd.ByCertificate = secured.Holder()
 	if holder, ok := ctx.Value(holderKey{}).(*keys.Holder); ok {
-		cmd.ByKey, cmd.KeyChecked = holder.ID, state.VersionToPB(holder.Checked)
+		cmd.ByKey, cmd.Actor, cmd.KeyChecked = holder.ID, holder.Describe(), state.VersionToPB(holder.Checked)
 	}
 }
 

@@ -58,9 +58,10 @@ func (v *Verbs) findAt(ctx context.Context, level pb.Level, id string, check fun
 		if err := check(k, now); err != nil {
 			return err
 		}
-		v.uses.note(id, k.UsedUnixMs, now.UnixMs)
-		h = v.HolderOf(k, state.PresentVersion(cluster))
-		return nil
+		if h, err = v.resolveKey(r, cluster, k, now); err == nil {
+			v.uses.note(id, k.UsedUnixMs, now.UnixMs)
+		}
+		return err
 	})
 	return h, err
 }

@@ -2,10 +2,13 @@ package keys
 
 import (
 	"cmp"
+	"slices"
 
+	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
 )
 
 // Holder is the key or the session that a request came with, after it was found valid.
@@ -20,17 +23,60 @@ type Holder struct {
 	Checked protocol.Version
 	// Actor has the rights of a user's key or of a session. Grants is then empty, or admin in the console.
 	Actor *access.Actor
+	// Session is nil for a key.
+	Session *Session
+
+	// provider is the id of the provider at which the user signs in, if any.
+	provider string
 }
 
-// KeyID returns the id of the key, for which all of its requests count (rpc.NamedKey).
-func (h *Holder) KeyID() string { return h.ID }
+// KeyID returns the id for which all of its requests count (rpc.NamedKey). Sessions cost nothing, so they count for their
+// key, or else their role or user.
+func (h *Holder) KeyID() string {
+	if h.Actor != nil {
+		return cmp.Or(h.Actor.Key, h.Actor.ID)
+	}
+	return h.ID
+}
 
 // Principal returns the holder as policies see it.
 func (h *Holder) Principal() access.Principal {
 	return access.Principal{Key: h.ID, Owner: cmp.Or(h.Owner, protocol.DefaultOwner), Grants: h.Grants, Policy: h.Policy, Actor: h.Actor}
 }
 
-// HolderOf describes a key that was read from the state at the version checked.
+// Describe returns the user or the session as commands and logs name it. It is nil for a key without a user.
+func (h *Holder) Describe() *pb.Actor {
+	if h == nil || h.Actor == nil {
+		return nil
+	}
+	a := &pb.Actor{Parent: "key/" + h.Actor.Key, Owner: cmp.Or(h.Owner, protocol.DefaultOwner), Key: h.Actor.Key}
+	switch {
+	case h.Actor.Role != "":
+		a.Parent = nameIdentity(identities.Role, h.Actor.Role)
+	case h.Actor.User != "":
+		a.Parent = nameIdentity(identities.User, h.Actor.User)
+	}
+	ids := []string{h.Actor.ID, h.provider}
+	if s := h.Session; s != nil {
+		a.Session, a.Subject, a.Issued = s.Name, s.Subject, state.VersionToPB(s.Issued)
+		ids = append(ids, s.Parents...)
+		for _, limit := range s.Limits {
+			ids = append(ids, limit.Attached...)
+		}
+	}
+	for _, id := range ids {
+		if _, isBuiltin := access.BuiltinPolicy(id); id != "" && !isBuiltin && !slices.Contains(a.Ids, id) {
+			a.Ids = append(a.Ids, id)
+		}
+	}
+	return a
+}
+
+// HolderOf describes a key that was read from the state at the version checked. The key of a user gets no rights: its
+// own are only a limit.
 func (v *Verbs) HolderOf(k state.ClientKey, checked protocol.Version) *Holder {
+	if k.UserId != "" {
+		return &Holder{ID: k.ID, Owner: k.Owner, Checked: checked, Actor: &access.Actor{Key: k.ID, Limits: []access.Rights{{Of: "key/" + k.ID}}}}
+	}
 	return &Holder{ID: k.ID, Grants: state.GrantsFromPB(k.Grants), Owner: k.Owner, Policy: v.policies.parse(k.Policy), Checked: checked}
 }

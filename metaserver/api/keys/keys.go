@@ -35,6 +35,7 @@ type Verbs struct {
 	cfg      Config
 	uses     uses
 	policies policies
+	rights   cache[*knownRights]
 	tickets  checkedTickets
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/ashlar/ashlar/metaserver/state"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -13,36 +12,22 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// maxPolicies bounds the policies of keys that a metaserver keeps parsed.
-const maxPolicies = 1024
-
 // policies has parsed policies by their text.
-type policies struct {
-	mu     sync.Mutex
-	parsed map[string]*access.Policy
-}
+type policies struct{ parsed cache[*access.Policy] }
 
 // parse returns nil for an empty text. A policy that this build cannot read denies everything.
 func (c *policies) parse(text string) *access.Policy {
 	if text == "" {
 		return nil
 	}
-	c.mu.Lock()
-	p := c.parsed[text]
-	c.mu.Unlock()
-	if p != nil {
+	if p := c.parsed.find(text); p != nil {
 		return p
 	}
 	p, err := access.ParseKeyPolicy([]byte(text))
 	if err != nil {
 		p = access.DenyAll()
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.parsed == nil || len(c.parsed) >= maxPolicies {
-		c.parsed = map[string]*access.Policy{}
-	}
-	c.parsed[text] = p
+	c.parsed.add(text, p, len(text))
 	return p
 }
 
