@@ -72,6 +72,7 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 	add(protocol.PathLayout, reads, &pb.LayoutRequest{})
 	add(protocol.PathPrepare, reads, &pb.PrepareRequest{Bucket: b, Hashes: make([]byte, protocol.HashSize)})
 	add(protocol.PathKeyTicket, reads, &pb.KeyTicketRequest{}, &pb.KeyTicketRequest{Id: "control"})
+	add(protocol.PathQuery, reads, &pb.QueryRequest{Service: "sts", Query: "Action=GetSessionToken"}, &pb.QueryRequest{Service: "iam", Query: "Action=ListUsers"})
 	add(protocol.PathKeyExport, reads, &pb.KeyExportRequest{}, &pb.KeyExportRequest{Id: "control"})
 	add(protocol.PathKeyOwners, reads, &pb.KeyOwnersRequest{Owners: []string{victim}})
 	add(protocol.PathCertificateUpdate, reads, &pb.CertificateUpdateRequest{})

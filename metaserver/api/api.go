@@ -180,6 +180,10 @@ func New(cfg Config) *API {
 	if cfg.ProposeTimeout <= 0 {
 		cfg.ProposeTimeout = DefaultProposeTimeout
 	}
+	var leadershipAge func() (int64, uint64) // Group has it too, but costs too much for each request
+	if log, ok := cfg.Log.(interface{ LeadershipAge() (int64, uint64) }); ok {
+		leadershipAge = log.LeadershipAge
+	}
 	if cfg.ReadTimeout > 0 {
 		cfg.Log = impatientLog{cfg.Log, cfg.ReadTimeout}
 	}
@@ -193,7 +197,7 @@ func New(cfg Config) *API {
 		Applied: func(ctx context.Context) (state.View, error) {
 			return a.cfg.Log.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
 		},
-		Propose: a.propose, Sealer: cfg.Sealer, Now: cfg.Now,
+		Propose: a.propose, Sealer: cfg.Sealer, Now: cfg.Now, LeadershipAge: leadershipAge,
 	})
 	return a
 }

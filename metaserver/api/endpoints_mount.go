@@ -179,7 +179,7 @@ func KeyNeeds(path string) string {
 	switch e := endpoints[i]; {
 	case path == protocol.PathBatch:
 		return "as each request"
-	case path == protocol.PathKeyTicket || path == protocol.PathKeyOwners:
+	case path == protocol.PathKeyTicket || path == protocol.PathKeyOwners || path == protocol.PathQuery:
 		return "gateway or admin"
 	case path == protocol.PathKeyExport:
 		return "secrets or admin"

@@ -31,7 +31,7 @@ func TestEveryRouteHasAnAction(t *testing.T) {
 		protocol.PathBatch, protocol.PathPrefixList, protocol.PathPrefixCancel, protocol.PathUploadCreate, protocol.PathUploadAppend,
 		protocol.PathUploadAbort, protocol.PathPrepare, protocol.PathClaims, protocol.PathReport, protocol.PathHoldRelease,
 		protocol.PathSessionOpen, protocol.PathSessionClose, protocol.PathClusterStatus, protocol.PathLayout, protocol.PathCertificateUpdate,
-		protocol.PathKeyTicket, protocol.PathKeyOwners, protocol.PathKeyExport, protocol.PathFailure,
+		protocol.PathKeyTicket, protocol.PathQuery, protocol.PathKeyOwners, protocol.PathKeyExport, protocol.PathFailure,
 	}
 	if len(Roles) != len(endpoints) {
 		t.Errorf("%d lines have %d paths", len(endpoints), len(Roles))

@@ -2,7 +2,6 @@ package keys
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,21 +12,22 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// CheckProof finds the key of an Authorization header. binding is that of the connection. The
+// CheckProof finds the key or session of an Authorization header. binding is that of the connection. The
 // error is Unauthorized if the proof is wrong or the key has expired or was revoked.
 func (v *Verbs) CheckProof(ctx context.Context, header string, binding []byte) (*Holder, error) {
+	header, token := access.CutToken(header)
 	id, proof, err := access.ParseHeader(header)
 	if err != nil {
 		return nil, err
 	}
-	return v.find(ctx, id, func(k state.ClientKey, now state.KeyTimes) error {
-		secrets, err := v.openSecrets(k, now)
-		if err != nil || slices.ContainsFunc(secrets, func(s access.Key) bool { return s.Secret.IsProven(id, binding, proof) }) {
-			return err
-		}
-		return protocol.RefusedKey.Errorf("the secret of the key %s is wrong; it may have been rotated", id)
-	})
+	signer, err := v.findSigner(ctx, credentials{id: id, token: token}, errNotProven, func(s access.Key, _ state.KeyTimes) bool { return s.Secret.IsProven(id, binding, proof) })
+	if err == errNotProven {
+		err = protocol.RefusedKey.Errorf("the secret of the key %s is wrong; it may have been rotated", id)
+	}
+	return signer.Holder, err
 }
+
+var errNotProven error = protocol.RefusedKey.Errorf("the proof is wrong")
 
 // CheckNamed finds the key that a certificate names.
 func (v *Verbs) CheckNamed(ctx context.Context, id string) (*Holder, error) {

@@ -29,6 +29,13 @@
 // decides what changes, and the command names the version of the key that it has seen. A revoked id has a
 // tombstone, so a server that imports its key at each start does not bring it back.
 //
+// # Sessions
+//
+// Temporary credentials have no row. Their token is a sealed [Session], and their secret derives from it. A request with a
+// token is checked like one with a key: the rows that the session names are read, and whatever ends one of them also
+// refuses the commands that are on their way. The token's key depends on an epoch in the log, so all tokens can be
+// ended although the file never changes.
+//
 // # How a request is checked
 //
 // A request comes with a key in one of two ways: a certificate of the role client names the key's id,

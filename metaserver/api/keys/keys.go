@@ -14,7 +14,7 @@ import (
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
-// Config connects Verbs to its server. Every field is required.
+// Config connects Verbs to its server. Every field but the last is required.
 type Config struct {
 	// View returns a view of the state at a consistency level. The caller closes it.
 	View func(ctx context.Context, level pb.Level) (state.View, error)
@@ -28,6 +28,8 @@ type Config struct {
 	Sealer func() (*Sealer, error)
 	// Now is the wall clock.
 	Now func() time.Time
+	// LeadershipAge says for how many milliseconds this metaserver has led, and in which term. It may be nil.
+	LeadershipAge func() (ms int64, term uint64)
 }
 
 // Verbs serves the requests of this package, and checks keys. Make it with New.

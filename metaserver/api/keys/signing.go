@@ -65,13 +65,19 @@ func (v *Verbs) Signing(ctx context.Context, q *pb.KeySigningRequest) (*pb.KeySi
 // refuseForOldGateway keeps a key from gateways that know only its grants. They would give it what its owner or its
 // policy takes away.
 func refuseForOldGateway(k state.ClientKey) error {
-	if k.Policy == "" && k.Owner == "" {
+	switch {
+	case k.UserId != "":
+		return protocol.Errorf(protocol.Unsupported, "the key %s belongs to a user, whose rights this gateway would ignore; upgrade the gateway", k.ID)
+	case k.Policy == "" && k.Owner == "":
 		return nil
 	}
 	return protocol.Errorf(protocol.Unsupported, "the key %s has an owner or a policy, which this gateway would ignore; upgrade the gateway", k.ID)
 }
 
 var errNotSigned = errors.New("the signature does not match the key; check the secret")
+
+// errWrongSignature has the kind for which find asks the newest state before it gives up: the key may have a new secret.
+var errWrongSignature error = protocol.Errorf(protocol.Unauthorized, "%w", errNotSigned)
 
 // Verify says whether a key has made an S3 signature of version 2. It returns Unauthorized if the key has expired or was revoked
 // or does not exist.
@@ -86,8 +92,7 @@ func (v *Verbs) Verify(ctx context.Context, q *pb.KeyVerifyRequest) (*pb.KeyVeri
 		secrets, err := v.openSecrets(k, now)
 		hasSigned := func(s access.Key) bool { return access.HasSignedV2(s.SecretText(), q.GetTexts(), q.GetSignature()) }
 		if err == nil && !slices.ContainsFunc(secrets, hasSigned) {
-			// With this kind, find asks the newest state before it gives up: the key may have a new secret.
-			return protocol.Errorf(protocol.Unauthorized, "%w", errNotSigned)
+			return errWrongSignature
 		}
 		return err
 	})

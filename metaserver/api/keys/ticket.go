@@ -2,8 +2,6 @@ package keys
 
 import (
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
 	"errors"
 	"slices"
 	"strings"
@@ -25,7 +23,7 @@ const (
 	maxCheckedTickets = 4096
 )
 
-// Ticket gives a gateway a ticket for the key that has made a signature. It also gives the signing key of version 4 that
+// Ticket gives a gateway a ticket for the key or session that has made a signature. It also gives the signing key of version 4 that
 // belongs to this signature, and no other.
 func (v *Verbs) Ticket(ctx context.Context, gateway *access.Principal, q *pb.KeyTicketRequest) (*pb.KeyTicketAnswer, error) {
 	if err := checkSignedTexts(q.GetTexts()); err != nil {
@@ -37,38 +35,35 @@ func (v *Verbs) Ticket(ctx context.Context, gateway *access.Principal, q *pb.Key
 		}
 	}
 	ans := &pb.KeyTicketAnswer{}
-	holder, err := v.find(ctx, q.GetId(), func(k state.ClientKey, now state.KeyTimes) error {
-		secrets, err := v.openSecrets(k, now)
-		if err != nil {
-			return err
+	signer, err := v.findSigner(ctx, credentials{id: q.GetId(), token: access.Token(q.GetToken())}, errWrongSignature, func(secret access.Key, now state.KeyTimes) bool {
+		text, signingKey := findSignedText(secret, q)
+		// An operator could make any key, and its gateway has always accepted forms of any age.
+		if at := time.UnixMilli(now.UnixMs); text != nil && (gateway.IsOperator() || !at.After(lastUse(q.GetDay(), text))) {
+			ans.Ticket, ans.SigningKey = []byte(secret.GiveTicket(gateway.Key, at.Add(access.TicketLifetime))), signingKey
 		}
-		for _, secret := range secrets {
-			text, signingKey := findSignedText(secret, q)
-			if text == nil {
-				continue
-			}
-			// An operator could make any key, and its gateway has always accepted forms of any age.
-			if at := time.UnixMilli(now.UnixMs); gateway.IsOperator() || !at.After(lastUse(q.GetDay(), text)) {
-				ans.Ticket, ans.SigningKey = []byte(secret.GiveTicket(gateway.Key, at.Add(access.TicketLifetime))), signingKey
-				ans.Owner, ans.Grants = k.Owner, k.Grants
-			}
-			return nil
-		}
-		// With this kind, find asks the newest state before it gives up: the key may have a new secret.
-		return protocol.Errorf(protocol.Unauthorized, "%w", errNotSigned)
+		return text != nil
 	})
 	switch {
 	case errors.Is(err, errNotSigned):
-		ans.Outcome = pb.KeyTicketAnswer_WRONG_SIGNATURE
+		return &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_WRONG_SIGNATURE}, nil
+	case errors.Is(err, errSessionEnded):
+		return &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_EXPIRED_TOKEN, Detail: protocol.AsError(err).Detail}, nil
+	case errors.Is(err, errInvalidToken):
+		return &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_INVALID_TOKEN, Detail: protocol.AsError(err).Detail}, nil
 	case protocol.KindOf(err) == protocol.Unauthorized:
-		ans.Outcome = pb.KeyTicketAnswer_NO_KEY
+		return &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_NO_KEY}, nil
 	case err != nil:
 		return nil, err
 	case ans.Ticket == nil:
-		ans.Outcome = pb.KeyTicketAnswer_OLD_SIGNATURE
-	default:
-		ans.Outcome, ans.Version = pb.KeyTicketAnswer_GIVEN, state.VersionToPB(holder.Checked)
+		return &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_OLD_SIGNATURE}, nil
 	}
+	ans.Outcome, ans.Version = pb.KeyTicketAnswer_GIVEN, state.VersionToPB(signer.Checked)
+	ans.Owner, ans.SessionLeftMs = storedOwner(signer.Owner), uint64(signer.left.Milliseconds())
+	for _, g := range signer.Grants { // users and sessions have none that hold by themselves
+		ans.Grants = append(ans.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+	}
+	actor := signer.Describe()
+	ans.Parent, ans.Session, ans.Subject = actor.GetParent(), actor.GetSession(), actor.GetSubject()
 	return ans, nil
 }
 
@@ -81,9 +76,7 @@ func findSignedText(secret access.Key, q *pb.KeyTicketRequest) (text, signingKey
 		if signingKey == nil {
 			return access.HasSignedV2(secret.SecretText(), [][]byte{text}, q.GetSignature())
 		}
-		mac := hmac.New(sha256.New, signingKey)
-		mac.Write(text)
-		return hmac.Equal(mac.Sum(nil), q.GetSignature())
+		return hasSignedV4(signingKey, text, q.GetSignature())
 	})
 	if i < 0 {
 		return nil, nil
@@ -110,20 +103,17 @@ func (v *Verbs) CheckTicket(ctx context.Context, t access.Ticket, gateway string
 			return h, nil
 		}
 	}
-	h, err := v.find(ctx, strings.Clone(id), func(k state.ClientKey, now state.KeyTimes) error {
-		secrets, err := v.openSecrets(k, now)
-		if err == nil && !slices.ContainsFunc(secrets, func(s access.Key) bool { return s.HasGiven(t, gateway) }) {
-			err = protocol.Errorf(protocol.Unauthorized, "the ticket for the key %s is for another gateway, or for a secret that has expired", id)
-		}
-		return err
-	})
+	// A request that has begun within its session may finish.
+	c := credentials{id: strings.Clone(id), token: t.Token(), grace: access.TicketLifetime}
+	wrong := protocol.Errorf(protocol.Unauthorized, "the ticket for the key %s is for another gateway, or for a secret that has expired", id)
+	signer, err := v.findSigner(ctx, c, wrong, func(s access.Key, _ state.KeyTimes) bool { return s.HasGiven(t, gateway) })
 	if protocol.KindOf(err) == protocol.Unauthorized {
 		return nil, protocol.Errorf(protocol.TicketRefused, "%s", protocol.AsError(err).Detail)
 	}
 	if err == nil {
-		v.tickets.add(shown, h, now)
+		v.tickets.add(shown, signer.Holder, now)
 	}
-	return h, err
+	return signer.Holder, err
 }
 
 type shownTicket struct {
@@ -154,8 +144,14 @@ func (c *checkedTickets) find(shown shownTicket, now time.Time) *Holder {
 func (c *checkedTickets) add(shown shownTicket, h *Holder, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.valid == nil || len(c.valid) >= maxCheckedTickets {
+	if c.valid == nil {
 		c.valid = map[shownTicket]checkedTicket{}
+	}
+	for other := range c.valid { // a full cache loses one at random
+		if len(c.valid) < maxCheckedTickets {
+			break
+		}
+		delete(c.valid, other)
 	}
 	shown.ticket = access.Ticket(strings.Clone(string(shown.ticket))) // it is part of a larger text
 	c.valid[shown] = checkedTicket{h, now}

@@ -1,0 +1,90 @@
+package keys
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/awsquery"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	stampLayout = "20060102T150405Z"
+	// maxCanonicalRequest has room for the largest query, with each byte escaped, and for the headers.
+	maxCanonicalRequest = 3*awsquery.MaxSize + maxSignedText
+)
+
+// CheckQuery checks a signed request of STS or IAM that a gateway has forwarded. It returns who has signed it, and the
+// parameters that the signature covers. Refusals are of the type *awsquery.Error.
+//
+// A gateway gets signing keys only for the service s3, so it cannot sign such a request itself.
+func (v *Verbs) CheckQuery(ctx context.Context, q *pb.QueryRequest) (Signer, awsquery.Params, error) {
+	query, err := checkCanonicalRequest(q, v.cfg.Now())
+	if err != nil {
+		return Signer{}, nil, err
+	}
+	day := q.GetStamp()[:len(dayLayout)]
+	text := fmt.Appendf(nil, "AWS4-HMAC-SHA256\n%s\n%s/%s/%s/aws4_request\n%x", q.GetStamp(), day, q.GetRegion(), q.GetService(), sha256.Sum256(q.GetCanonicalRequest()))
+	signer, err := v.findSigner(ctx, credentials{id: q.GetKeyId(), token: access.Token(q.GetToken())}, errWrongSignature, func(secret access.Key, _ state.KeyTimes) bool {
+		return hasSignedV4(secret.SigningKey(day, q.GetRegion(), q.GetService()), text, q.GetSignature())
+	})
+	switch {
+	case errors.Is(err, errNotSigned):
+		return Signer{}, nil, refuseSignature("the signature is wrong; check the secret key, and that no proxy changes the path, the query or the Host header")
+	case errors.Is(err, errSessionEnded):
+		return Signer{}, nil, awsquery.Errorf(http.StatusForbidden, "ExpiredToken", "%s", protocol.AsError(err).Detail)
+	case protocol.KindOf(err) == protocol.Unauthorized:
+		return Signer{}, nil, errUnknownSigner
+	case err != nil:
+		return Signer{}, nil, err
+	}
+	params, err := awsquery.Parse(query, string(q.GetBody()))
+	return signer, params, err
+}
+
+var errUnknownSigner = awsquery.Errorf(http.StatusForbidden, "InvalidClientTokenId", "the access key does not exist or is no longer valid, or its session token is missing or damaged")
+
+func refuseSignature(why string) error {
+	return awsquery.Errorf(http.StatusForbidden, "SignatureDoesNotMatch", "%s", why)
+}
+
+// checkCanonicalRequest returns the signed query, if the request is recent and its signature would cover the body.
+func checkCanonicalRequest(q *pb.QueryRequest, now time.Time) (query string, err error) {
+	signed, err := time.Parse(stampLayout, q.GetStamp())
+	switch {
+	case q.GetService() != awsquery.STS && q.GetService() != awsquery.IAM:
+		return "", refuseSignature("the request must be signed for the service sts or iam")
+	case err != nil || len(q.GetRegion()) > maxSigningPart || len(q.GetCanonicalRequest()) > maxCanonicalRequest:
+		return "", awsquery.Errorf(http.StatusBadRequest, "IncompleteSignature", "a signature has a time like %s, and a region of at most %d bytes", stampLayout, maxSigningPart)
+	case now.Sub(signed).Abs() > maxSkew:
+		return "", awsquery.Errorf(http.StatusBadRequest, "RequestExpired", "the request was signed at %s, and this metaserver's clock says %s; they may differ by %d minutes", stamp(signed.UnixMilli()), stamp(now.UnixMilli()), int(maxSkew.Minutes()))
+	case access.CheckAnyID(q.GetKeyId()) != nil:
+		return "", errUnknownSigner
+	}
+	// The lines are the method, the path, the query, each header, an empty one, the names of the headers and the hash of the body.
+	canonical := string(q.GetCanonicalRequest())
+	lines := strings.SplitN(canonical, "\n", 4)
+	if len(lines) < 4 || lines[1] != "/" {
+		return "", refuseSignature("the signature must be for the path /")
+	}
+	payload := canonical[strings.LastIndexByte(canonical, '\n')+1:]
+	if payload != fmt.Sprintf("%x", sha256.Sum256(q.GetBody())) && (payload != "UNSIGNED-PAYLOAD" || len(q.GetBody()) > 0) {
+		return "", refuseSignature("the signature must cover the SHA-256 of the body")
+	}
+	return lines[2], nil
+}
+
+func hasSignedV4(signingKey, text, signature []byte) bool {
+	mac := hmac.New(sha256.New, signingKey)
+	mac.Write(text)
+	return hmac.Equal(mac.Sum(nil), signature)
+}

@@ -1,0 +1,169 @@
+package keys
+
+import (
+	"context"
+	"crypto/sha256"
+	"time"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// maxSkew is how far the clocks of a client and of the metaservers may differ.
+const maxSkew = 15 * time.Minute
+
+// credentials are what a request names: a key, or a session with its token.
+type credentials struct {
+	id    string
+	token access.Token
+	// grace is for how long a session is accepted after its time is over.
+	grace time.Duration
+}
+
+// Signer is a key or a session that has proven its secret.
+type Signer struct {
+	*Holder
+	// sealed is that secret, if it is a key's.
+	sealed []byte
+	// left is for how long a session still lasts.
+	left time.Duration
+}
+
+// findSigner is find for keys and sessions. proves is asked for each valid secret, the current one first. If it accepts
+// none, the error is wrong.
+func (v *Verbs) findSigner(ctx context.Context, c credentials, wrong error, proves func(secret access.Key, now state.KeyTimes) bool) (s Signer, err error) {
+	if c.token != "" && access.IsSessionID(c.id) {
+		if s, err = v.findSessionAt(ctx, pb.Level_LEVEL_STALE, c, wrong, proves); protocol.KindOf(err) == protocol.Unauthorized {
+			return v.findSessionAt(ctx, pb.Level_LEVEL_LINEARIZABLE, c, wrong, proves)
+		}
+		return s, err
+	}
+	s.Holder, err = v.find(ctx, c.id, func(k state.ClientKey, now state.KeyTimes) error {
+		secrets, err := v.openSecrets(k, now)
+		if err != nil {
+			return err
+		}
+		for i, secret := range secrets {
+			if proves(secret, now) {
+				s.sealed = [...][]byte{k.Sealed, k.OldSealed}[i]
+				return nil
+			}
+		}
+		return wrong
+	})
+	return s, err
+}
+
+func (v *Verbs) findSessionAt(ctx context.Context, level pb.Level, c credentials, wrong error, proves func(access.Key, state.KeyTimes) bool) (found Signer, err error) {
+	sealer, err := v.cfg.Sealer()
+	if err != nil {
+		return found, err
+	}
+	err = v.read(ctx, level, func(r state.Reader, cluster *record.Cluster, now state.KeyTimes) error {
+		s, secret, err := sealer.openSession(cluster.GetSessionEpoch(), c.id, c.token)
+		if err != nil {
+			return err
+		}
+		if !proves(secret, now) {
+			return wrong
+		}
+		if found.left, err = s.checkTime(v.countToNow(cluster, now), c.grace); err != nil {
+			return err
+		}
+		if err := v.checkParents(r, cluster, s, now); err != nil {
+			return err
+		}
+		found.Holder, err = v.resolveSession(r, cluster, s, now)
+		return err
+	})
+	return found, err
+}
+
+// countToNow adds the time since the last command, which only the leader knows. An idle cluster has no commands, and
+// neither issuing a session nor reading with it makes one.
+func (v *Verbs) countToNow(cluster *record.Cluster, now state.KeyTimes) state.KeyTimes {
+	if v.cfg.LeadershipAge != nil {
+		led, term := v.cfg.LeadershipAge()
+		now.ElapsedMs = state.Elapsed(cluster, led, term)
+	}
+	return now
+}
+
+// checkTime returns for how long the session still lasts.
+func (s *Session) checkTime(now state.KeyTimes, grace time.Duration) (time.Duration, error) {
+	byDate := s.ends.UnixMs - now.UnixMs
+	left := time.Duration(min(byDate, s.ends.ElapsedMs-now.ElapsedMs, s.lastsMs)) * time.Millisecond
+	switch {
+	case byDate > s.lastsMs+maxSkew.Milliseconds():
+		return 0, sessionEnded("it began at %s, and this metaserver's clock says %s, so a clock is or was wrong", stamp(s.ends.UnixMs-s.lastsMs), stamp(now.UnixMs))
+	case left <= -grace:
+		return 0, sessionEnded("it was valid for %s, until %s, and this metaserver's clock says %s", time.Duration(s.lastsMs)*time.Millisecond, stamp(s.ends.UnixMs), stamp(now.UnixMs))
+	}
+	return left, nil
+}
+
+// checkParents fails if something has ended on which the session depends.
+func (v *Verbs) checkParents(r state.Reader, cluster *record.Cluster, s *Session, now state.KeyTimes) error {
+	if s.Issued.Less(state.VersionFromPB(cluster.GetSessionsEnded())) {
+		return sessionEnded("all sessions were revoked")
+	}
+	if s.Key != "" {
+		if err := v.checkParentKey(r, cluster, s, now); err != nil {
+			return explainEnd(err)
+		}
+	}
+	for _, id := range s.Parents {
+		row, err := state.IdentityByID(r, id)
+		if protocol.KindOf(err) == protocol.NotFound {
+			return sessionEnded("its user, role or provider was deleted")
+		}
+		if err == nil {
+			err = state.CheckEnabled(r, row)
+		}
+		if err != nil {
+			return explainEnd(err)
+		}
+		if s.Issued.Less(state.VersionFromPB(row.GetSessionsEnded())) || s.Issued.Less(state.VersionFromPB(row.GetCreated())) {
+			return sessionEnded("the sessions of %s were revoked", protocol.Quote(row.GetName()))
+		}
+	}
+	return nil
+}
+
+// checkParentKey lets a session last as long as the secret that has begun it. During a rotation, the old secret could
+// begin another one anyway.
+func (v *Verbs) checkParentKey(r state.Reader, cluster *record.Cluster, s *Session, now state.KeyTimes) error {
+	k, err := state.FindKey(r, s.Key)
+	switch {
+	case err != nil:
+		return err
+	case k.HasEnded(now):
+		return protocol.RefusedKey.Errorf("its key %s has expired", k.ID)
+	case s.keyMark != markSecret(k.Sealed) && (!k.HasOldSecret(now) || s.keyMark != markSecret(k.OldSealed)):
+		return protocol.RefusedKey.Errorf("its key %s has another secret", k.ID)
+	case k.UserId != "":
+		if _, err := state.UserOfKey(r, cluster, k, now); err != nil {
+			return err
+		}
+	}
+	v.uses.note(k.ID, k.UsedUnixMs, now.UnixMs)
+	return nil
+}
+
+// markSecret names a sealed secret. Sealing draws a nonce, so a key that is imported again has another mark.
+func markSecret(sealed []byte) string {
+	const markSize = 8
+	sum := sha256.Sum256(sealed)
+	return string(sum[:markSize])
+}
+
+// explainEnd turns the refusal of a parent into the end of its session.
+func explainEnd(err error) error {
+	if kind := protocol.KindOf(err); kind == protocol.Unauthorized || kind == protocol.NotFound {
+		return sessionEnded("%s", protocol.AsError(err).Detail)
+	}
+	return err
+}

@@ -1,0 +1,85 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const epochSize = 32
+
+// NewSession returns a session with the rights and limits of s, which ends with all that s ends with.
+func (s Signer) NewSession() Session {
+	if s.Session == nil {
+		return Session{Owner: cmp.Or(s.Owner, protocol.DefaultOwner), Key: s.ID, keyMark: markSecret(s.sealed)}
+	}
+	next := *s.Session
+	next.Limits, next.Parents = slices.Clone(next.Limits), slices.Clone(next.Parents)
+	next.Console, next.Chained = false, true
+	return next
+}
+
+// Issue returns the credentials of a session, and when they expire. The caller has allowed it in a linearizable read at
+// the version s.Issued. Issue adds the rows that s names to its Parents. It writes nothing to the log, except for the
+// first token of an epoch.
+func (v *Verbs) Issue(ctx context.Context, s Session, lasts time.Duration) (key access.Key, ends time.Time, err error) {
+	sealer, err := v.cfg.Sealer()
+	if err != nil {
+		return key, ends, err
+	}
+	var epoch []byte
+	prepare := func(r state.Reader, cluster *record.Cluster, now state.KeyTimes) error {
+		now, s.lastsMs = v.countToNow(cluster, now), lasts.Milliseconds()
+		// Clients learn the end in whole seconds.
+		s.ends = state.KeyTimes{UnixMs: (now.UnixMs + s.lastsMs) / 1000 * 1000, ElapsedMs: now.ElapsedMs + s.lastsMs}
+		epoch = slices.Clone(cluster.GetSessionEpoch())
+		return s.addParents(r)
+	}
+	if err = v.read(ctx, pb.Level_LEVEL_STALE, prepare); err == nil && len(epoch) == 0 {
+		begin := &record.BeginEpoch{Epoch: draw.Bytes(epochSize)}
+		if _, err = v.cfg.Propose(ctx, &record.Command{Body: &record.Command_BeginEpoch{BeginEpoch: begin}}); err == nil {
+			err = v.read(ctx, pb.Level_LEVEL_STALE, prepare)
+		}
+	}
+	switch {
+	case protocol.KindOf(err) == protocol.NotFound, err == nil && len(epoch) == 0:
+		return key, ends, protocol.Errorf(protocol.Busy, "something was revoked while the request was on its way; send it again")
+	case err != nil:
+		return key, ends, err
+	}
+	key, err = sealer.sealSession(epoch, draw.Bytes(saltSize), &s)
+	return key, time.UnixMilli(s.ends.UnixMs).UTC(), err
+}
+
+func (s *Session) addParents(r state.Reader) error {
+	user := s.User
+	if s.Key != "" {
+		k, err := state.FindKey(r, s.Key)
+		if err != nil {
+			return err
+		}
+		user = k.UserId
+	}
+	ids := []string{user, s.Role, s.Provider}
+	if user != "" {
+		row, err := state.IdentityByID(r, user)
+		if err != nil {
+			return err
+		}
+		ids = append(ids, row.GetAccount().GetProviderId())
+	}
+	for _, id := range ids {
+		if id != "" && !slices.Contains(s.Parents, id) {
+			s.Parents = append(slices.Clip(s.Parents), id)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,107 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/ashlar/ashlar/internal/awsquery"
+	"github.com/ashlar/ashlar/metaserver/api/keys"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
+)
+
+// query serves a request of STS or IAM that a gateway has forwarded. It runs as a direct request of whoever has signed
+// it. A ticket counts for nothing here, and neither do the gateway's own rights.
+func (a *API) query(ctx context.Context, q *pb.QueryRequest) (*pb.QueryAnswer, error) {
+	if sender := senderOf(ctx); !sender.IsGateway() {
+		return nil, protocol.RefusedGrant.Errorf("only a key with the grant gateway, or an operator, may forward requests of STS and IAM")
+	}
+	ans := &pb.QueryAnswer{Status: http.StatusOK}
+	result, err := a.runQuery(ctx, q, ans)
+	if err == nil {
+		ans.Body, err = awsquery.EncodeResult(q.GetService(), ans.Action, rpc.RequestID(ctx), result)
+		return ans, err
+	}
+	refusal := awsquery.AsRefusal(err)
+	if refusal == nil {
+		return nil, err
+	}
+	ans.Status, ans.Code, ans.Body = uint32(refusal.Status), refusal.Code, refusal.Encode(q.GetService(), rpc.RequestID(ctx))
+	return ans, nil
+}
+
+// runQuery notes in ans what the access log needs. The action becomes a label of metrics, so it is noted only if it exists.
+func (a *API) runQuery(ctx context.Context, q *pb.QueryRequest, ans *pb.QueryAnswer) (result any, err error) {
+	if err := a.requireSessions(ctx); err != nil {
+		return nil, err
+	}
+	c := &stsCall{facts: factsOfQuery(q)}
+	if q.GetKeyId() == "" {
+		c.params, err = awsquery.Parse(q.GetQuery(), string(q.GetBody()))
+	} else {
+		c.signer, c.params, err = a.keys.CheckQuery(ctx, q)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if c.signer.Holder != nil {
+		actor := c.signer.Describe()
+		ans.KeyId, ans.Parent, ans.Session, ans.Subject = c.signer.ID, actor.GetParent(), actor.GetSession(), actor.GetSubject()
+		if ctx, err = a.actAs(ctx, *c.signer.Holder, c.facts); err != nil {
+			return nil, err
+		}
+	}
+	action := c.params["Action"]
+	switch {
+	case action == "":
+		return nil, awsquery.Errorf(http.StatusBadRequest, "MissingAction", "the parameter Action is missing")
+	case c.signer.Holder == nil && (q.GetService() != awsquery.STS || action != actionWebIdentity):
+		return nil, awsquery.Errorf(http.StatusForbidden, "MissingAuthenticationToken", "the request is not signed; only %s needs no key", actionWebIdentity)
+	case q.GetService() == awsquery.STS:
+		return a.serveSTS(ctx, action, c, ans)
+	}
+	return nil, awsquery.Errorf(http.StatusBadRequest, "InvalidAction", "Ashlar does not have the IAM action %.64q", action)
+}
+
+// actAs returns a context in which signer has sent the request. A command in it is refused if the signer or the gateway
+// was revoked meanwhile.
+func (a *API) actAs(ctx context.Context, signer keys.Holder, facts access.Facts) (context.Context, error) {
+	if checked, ok := findKeysChecked(ctx); ok && checked.Less(signer.Checked) {
+		signer.Checked = checked
+	}
+	d, err := a.newDecider(rpc.WithKey(ctx, &signer), false)
+	d.effects, d.caller.Facts = deciderOf(ctx).effects, facts
+	return d, err
+}
+
+// factsOfQuery returns what the gateway knows about its client's connection. It cannot state other facts.
+func factsOfQuery(q *pb.QueryRequest) access.Facts {
+	facts := access.Facts{}
+	for _, key := range []string{access.KeySecureTransport, access.KeyTLSVersion, access.KeySourceIP} {
+		if at := slices.IndexFunc(q.GetFacts(), func(f *pb.Meta) bool { return f.GetKey() == key }); at >= 0 {
+			facts = append(facts, access.Fact{Key: key, Value: q.GetFacts()[at].GetValue()})
+		}
+	}
+	return facts
+}
+
+// requireSessions fails while some metaserver may not know sessions. Only the newest state can say so.
+func (a *API) requireSessions(ctx context.Context) (err error) {
+	for _, level := range []pb.Level{pb.Level_LEVEL_STALE, pb.Level_LEVEL_LINEARIZABLE} {
+		_, err = readAnyway(ctx, a, level, nil, struct{}{}, func(r state.Reader, _ struct{}) (none struct{}, err error) {
+			cluster, err := state.ClusterRow(r)
+			if level := cluster.GetSettings().GetFeatureLevel(); err == nil && level < 4 {
+				err = protocol.Errorf(protocol.Unsupported, "STS and IAM need feature level 4, and the cluster is at %d; upgrade all metaservers", level)
+			}
+			return none, err
+		})
+		if protocol.KindOf(err) != protocol.Unsupported {
+			break
+		}
+	}
+	return err
+}

@@ -1,0 +1,111 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/internal/awsquery"
+	"github.com/ashlar/ashlar/metaserver/internal/oidc"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// assumeWithWebIdentity gives a role to whoever has a JWT that its trust policy accepts. Verifying that may take a request
+// to the provider, during which no view is open. So the role is decided in a second read.
+func (a *API) assumeWithWebIdentity(ctx context.Context, c *stsCall, q *sessionRequest, ans *pb.QueryAnswer) (any, error) {
+	if err := c.params.Require("RoleArn", "WebIdentityToken"); err != nil {
+		return nil, err
+	}
+	if q.role == nil {
+		return nil, awsquery.Invalid("a web identity has no rights of its own; name a role in RoleArn")
+	}
+	token := strings.TrimSpace(c.params["WebIdentityToken"]) // files end with a line end
+	issuer, err := oidc.IssuerOf(token)
+	if err != nil {
+		return nil, refuseJWT(err)
+	}
+	provider, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, *q.role, func(r state.Reader, role access.ARN) (state.Identity, error) {
+		return findProviderOf(r, role, issuer)
+	})
+	if err != nil {
+		return nil, err
+	}
+	who, err := a.oidc.Verify(ctx, provider.GetProvider(), token)
+	if err != nil {
+		return nil, refuseJWT(err)
+	}
+	ans.Session, ans.Subject = q.name, who.Subject
+	plan, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q, func(r state.Reader, q *sessionRequest) (*sessionPlan, error) {
+		if err := checkProviderKept(r, provider); err != nil {
+			return nil, err
+		}
+		return c.planWebSession(r, q, provider, who)
+	})
+	if err != nil {
+		return nil, err
+	}
+	result, err := a.issue(ctx, plan)
+	ans.KeyId, ans.Parent = result.Credentials.AccessKeyID, "role/"+plan.principal.Actor.Role
+	result.SubjectFromWebIdentityToken, result.Audience, result.Provider = who.Subject, who.Audience, issuer
+	return result, err
+}
+
+// findProviderOf returns the provider with this issuer that the role's owner has.
+func findProviderOf(r state.Reader, role access.ARN, issuer string) (provider state.Identity, err error) {
+	owner, err := findOwnerOf(r, role)
+	if err == nil {
+		provider, err = state.FindProvider(r, owner, issuer)
+	}
+	if protocol.KindOf(err) == protocol.NotFound || err == nil && provider.GetDisabled() {
+		err = awsquery.Errorf(http.StatusBadRequest, "InvalidIdentityToken", "the role's owner has no enabled provider with the issuer %.200q; `ashlar provider list` shows them", issuer)
+	}
+	return provider, err
+}
+
+// checkProviderKept returns Busy if the provider has changed since the JWT was verified by its settings.
+func checkProviderKept(r state.Reader, verified state.Identity) error {
+	row, err := state.IdentityByID(r, verified.GetId())
+	if protocol.KindOf(err) == protocol.NotFound || err == nil && state.VersionFromPB(row.GetVersion()) != state.VersionFromPB(verified.GetVersion()) {
+		return protocol.Errorf(protocol.Busy, "the provider was changed while the request was on its way; send it again")
+	}
+	return err
+}
+
+func (c *stsCall) planWebSession(r state.Reader, q *sessionRequest, provider state.Identity, who *oidc.Identity) (*sessionPlan, error) {
+	refusal := protocol.RefusedGrant.Errorf("the subject %.300q may not assume %s: there is no such role, it is disabled, or its trust policy does not accept the token", who.Subject, protocol.Quote(q.role.String()))
+	row, role, err := findRole(r, *q.role, refusal)
+	if err != nil {
+		return nil, err
+	}
+	web := &access.WebIdentity{Owner: provider.GetOwner(), Issuer: provider.GetProvider().GetIssuer()}
+	for _, name := range slices.Sorted(maps.Keys(who.Claims)) {
+		for _, value := range who.Claims[name] {
+			web.Claims = append(web.Claims, access.Fact{Key: name, Value: value})
+		}
+	}
+	if !access.DecideWebIdentity(web, role, q.facts(c.facts)).Allowed {
+		return nil, refusal
+	}
+	plan := &sessionPlan{}
+	plan.takeRole(row)
+	plan.Provider, plan.Subject, plan.Claims = provider.GetId(), who.Subject, maps.Clone(who.Claims)
+	maps.DeleteFunc(plan.Claims, func(name string, _ []string) bool { return !slices.Contains(provider.GetProvider().GetClaims(), name) })
+	return plan, plan.complete(r, q, int(row.GetMaxSessionSeconds()))
+}
+
+func refuseJWT(err error) error {
+	code := "InvalidIdentityToken"
+	switch {
+	case errors.Is(err, oidc.ErrExpired):
+		code = "ExpiredTokenException"
+	case errors.Is(err, oidc.ErrUnreachable):
+		code = "IDPCommunicationError"
+	}
+	return awsquery.Errorf(http.StatusBadRequest, code, "%s", protocol.AsError(err).Detail)
+}
