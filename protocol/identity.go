@@ -20,8 +20,6 @@ const (
 	MaxIdentityTags = 50
 	// MaxIdentitySize bounds one identity with its documents, in bytes.
 	MaxIdentitySize = 128 << 10
-	// MaxRightsSize bounds the bytes of all policies that hold for one user or role.
-	MaxRightsSize = 256 << 10
 	// MaxIdentityPage bounds the identities of one response.
 	MaxIdentityPage = 1000
 

@@ -1,4 +1,4 @@
-// Package admin is the SDK for operators: nodes, the layout, metaservers, and the jobs
+// Package admin is the SDK for operators: nodes, the layout, metaservers, keys, identities, and the jobs
 // that move blocks.
 //
 // A layout (which node stores which blocks) is changed in two steps. [Client.Plan] shows

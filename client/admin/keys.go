@@ -13,8 +13,11 @@ import (
 )
 
 // CreateKey makes a key for clients, and generates its id and its secret. The secret is only in this response. An owner,
-// a policy or a verb outside of all needs feature level 3. A policy that is refused fails with [protocol.MalformedPolicy].
+// a policy or a verb outside of all needs feature level 3, and a user level 4. A policy that is refused fails with [protocol.MalformedPolicy].
 func (a *Client) CreateKey(ctx context.Context, q *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error) {
+	if err := a.checkLevelOfKey(ctx, q.GetUser() != "", q.GetGrants()); err != nil {
+		return nil, err
+	}
 	if slices.ContainsFunc(q.GetGrants(), func(g *pb.Grant) bool { return access.Verbs(g.GetVerbs())&access.OfSite != 0 }) {
 		status, err := a.c.Status(ctx)
 		if err == nil && status.GetFeatureLevel() < 4 {
@@ -37,19 +40,35 @@ func (a *Client) CreateKey(ctx context.Context, q *pb.KeyCreateRequest) (*pb.Key
 	}
 	return call[pb.KeyCreateAnswer](ctx, a, protocol.PathKeyCreate, &pb.KeyCreateRequest{
 		Name: q.GetName(), Grants: q.GetGrants(), KeepMs: q.GetKeepMs(), Id: access.MakeID([10]byte(draw.Bytes(10))), Secret: drawSecret(),
-		Owner: q.GetOwner(), Policy: q.GetPolicy(),
+		Owner: q.GetOwner(), Policy: q.GetPolicy(), User: q.GetUser(),
 	})
+}
+
+// checkLevelOfKey refuses a user and the grant identity below feature level 4. A leader of an earlier release would make
+// the key without its user, and what should limit it would be its rights.
+func (a *Client) checkLevelOfKey(ctx context.Context, hasUser bool, grants []*pb.Grant) error {
+	if hasUser || slices.ContainsFunc(grants, func(g *pb.Grant) bool { return access.Verbs(g.GetVerbs())&access.Identity != 0 }) {
+		return a.requireIdentities(ctx)
+	}
+	return nil
 }
 
 // ImportKey adds a key whose id and secret a program already has. It changes nothing if the key exists as q describes
 // it. It fails with [protocol.PreconditionFailed] if the key exists otherwise or was revoked, unless q allows that
 // change. With Update and no secret, it changes a key that exists. The cluster needs feature level 3.
 func (a *Client) ImportKey(ctx context.Context, q *pb.KeyImportRequest) (*pb.KeyImportAnswer, error) {
+	if err := a.checkLevelOfKey(ctx, q.GetUser() != "" || q.GetInactive(), q.GetGrants()); err != nil {
+		return nil, err
+	}
 	return call[pb.KeyImportAnswer](ctx, a, protocol.PathKeyImport, q)
 }
 
 // KeyCan says how the metaservers would decide a request of a key, and by which statement, grant or ACL entry.
 func (a *Client) KeyCan(ctx context.Context, q *pb.KeyCanRequest) (*pb.KeyCanAnswer, error) {
+	// An earlier release would decide for an anonymous client, or without the session's policy.
+	if err := a.checkLevelOfKey(ctx, q.GetUser()+q.GetRole()+q.GetSessionPolicy() != "", nil); err != nil {
+		return nil, err
+	}
 	return call[pb.KeyCanAnswer](ctx, a, protocol.PathKeyCan, q)
 }
 
@@ -73,22 +92,23 @@ func (a *Client) Keys(ctx context.Context) iter.Seq2[*pb.KeyInfo, error] { retur
 
 // KeysAfter is Keys for the ids that sort after a given one.
 func (a *Client) KeysAfter(ctx context.Context, id string) iter.Seq2[*pb.KeyInfo, error] {
-	return func(yield func(*pb.KeyInfo, error) bool) {
-		q := &pb.KeyListRequest{After: id}
-		for {
-			resp, err := call[pb.KeyListAnswer](ctx, a, protocol.PathKeyList, q)
-			if err != nil {
-				yield(nil, err)
+	return func(yield func(*pb.KeyInfo, error) bool) { a.listKeys(ctx, &pb.KeyListRequest{After: id}, yield) }
+}
+
+func (a *Client) listKeys(ctx context.Context, q *pb.KeyListRequest, yield func(*pb.KeyInfo, error) bool) {
+	for {
+		resp, err := call[pb.KeyListAnswer](ctx, a, protocol.PathKeyList, q)
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		for _, k := range resp.GetKeys() {
+			if q.After = k.GetId(); !yield(k, nil) {
 				return
 			}
-			for _, k := range resp.GetKeys() {
-				if q.After = k.GetId(); !yield(k, nil) {
-					return
-				}
-			}
-			if !resp.GetMore() {
-				return
-			}
+		}
+		if !resp.GetMore() {
+			return
 		}
 	}
 }

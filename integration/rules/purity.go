@@ -8,7 +8,7 @@ import (
 )
 
 // PureRooms are the folders of the Purity rule, without the folders below them.
-var PureRooms = []string{"internal/pbversion", "internal/text", "protocol", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/state/placement", "metaserver/schedule", "metaserver/dispatch/nodememory", "metaserver/internal/suffrage"}
+var PureRooms = []string{"internal/identities", "internal/pbversion", "internal/text", "protocol", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/state/placement", "metaserver/schedule", "metaserver/dispatch/nodememory", "metaserver/internal/suffrage"}
 
 // pureStd are the packages of the standard library that pure code may use, because they
 // only compute. All others are refused.
@@ -56,7 +56,7 @@ func CheckPurity(t *Tree, p *Package, info *types.Info) []Finding {
 
 func isPureImport(imported string) bool {
 	if ours, ok := strings.CutPrefix(imported, Module+"/"); ok {
-		return isInAny(ours, []string{"protocol/pb", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/schedule", "internal/pbversion", "internal/text"}) || ours == "protocol"
+		return isInAny(ours, []string{"protocol/pb", "protocol/access", "protocol/lifecycle", "protocol/retention", "metaserver/state", "metaserver/schedule", "internal/identities", "internal/pbversion", "internal/text"}) || ours == "protocol"
 	}
 	return pureStd[imported] || isInAny(imported, pureForeign)
 }

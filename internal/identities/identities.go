@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
@@ -74,11 +73,6 @@ func CheckName(kind pb.IdentityKind, name string) error {
 // MakeID returns the id that is made of these random bytes: four letters for the kind, and 16 letters and digits.
 func MakeID(kind pb.IdentityKind, random [RandomSize]byte) string {
 	return kinds[known(kind)].idPrefix + base32.StdEncoding.EncodeToString(random[:])
-}
-
-// NewID returns a random id.
-func NewID(kind pb.IdentityKind) string {
-	return MakeID(kind, [RandomSize]byte(draw.Bytes(RandomSize)))
 }
 
 // KindOfID returns the kind of the identities that have such ids, or 0 if id is not that of an identity.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ashlar/ashlar/internal/yield"
 	"github.com/ashlar/ashlar/metaserver/api/fleet"
+	"github.com/ashlar/ashlar/metaserver/api/identity"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/metaserver/dispatch"
 	"github.com/ashlar/ashlar/metaserver/dispatch/notify"
@@ -145,6 +146,8 @@ type API struct {
 	oidc    *oidc.Providers
 	clocks  clocks
 	joins   joins
+	// identities also serves the requests that manage keys.
+	identities *identity.Verbs
 	// rules has the rules of access of the buckets that were used lately.
 	rules rulesCache
 	// blockKeys are the keys that protect blocks, as long as they are fresh.
@@ -192,12 +195,14 @@ func New(cfg Config) *API {
 		View:    func(ctx context.Context, level pb.Level) (state.View, error) { return a.view(ctx, level, nil) },
 		Propose: a.propose, Leader: a.cfg.Work, CheckKeepsRunning: a.checkKeepsRunning,
 	})
-	a.keys = keys.New(keys.Config{
+	ofKeys := keys.Config{
 		View: func(ctx context.Context, level pb.Level) (state.View, error) { return a.view(ctx, level, nil) },
 		Applied: func(ctx context.Context) (state.View, error) {
 			return a.cfg.Log.View(ctx, pb.Level_LEVEL_STALE, protocol.Version{})
 		},
 		Propose: a.propose, Sealer: cfg.Sealer, Now: cfg.Now, LeadershipAge: leadershipAge,
-	})
+	}
+	a.keys = keys.New(ofKeys)
+	a.identities = identity.New(identity.Config{Config: ofKeys, Keys: a.keys, Sender: senderOf})
 	return a
 }

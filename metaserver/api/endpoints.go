@@ -2,6 +2,7 @@ package api
 
 import (
 	"github.com/ashlar/ashlar/metaserver/api/fleet"
+	"github.com/ashlar/ashlar/metaserver/api/identity"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -15,6 +16,12 @@ type effects = access.Effects
 var (
 	inspects = effects{Reveals: access.Cluster}
 	operates = effects{Reveals: access.Cluster, Changes: access.Cluster}
+)
+
+// The effects of the routes for identities and keys. Only operators reach those of other owners, and keys without a user.
+var (
+	readsIdentities   = effects{Reveals: access.Identities, MayReveal: access.Cluster}
+	managesIdentities = effects{Reveals: access.Identities, Changes: access.Identities, MayReveal: access.Cluster, MayChange: access.Cluster}
 )
 
 // endpoints lists every path of the client port, with its handler, its action, what it reveals and changes, and what it
@@ -132,13 +139,22 @@ var endpoints = []endpoint{
 	forOperators(protocol.PathJobList, inFleet((*fleet.Verbs).JobList), inspects),
 	forOperators(protocol.PathJobCancel, inFleet((*fleet.Verbs).JobCancel), operates),
 
+	// Users, groups, roles, named policies and providers.
+	forManagers(protocol.PathIdentityPut, (*identity.Verbs).Put, managesIdentities),
+	forManagers(protocol.PathIdentityGet, (*identity.Verbs).Get, readsIdentities),
+	forManagers(protocol.PathIdentityList, (*identity.Verbs).List, readsIdentities),
+	forManagers(protocol.PathIdentityDelete, (*identity.Verbs).Delete, managesIdentities),
+	forManagers(protocol.PathSessionsRevoke, (*identity.Verbs).RevokeSessions, managesIdentities),
+	forOperators(protocol.PathIdentitySettings, inIdentities((*identity.Verbs).Settings), operates),
+
 	// Keys.
-	forOperators(protocol.PathKeyCreate, inKeys((*keys.Verbs).Create), operates),
+	forManagers(protocol.PathKeyCreate, (*identity.Verbs).CreateKey, managesIdentities),
 	forOperators(protocol.PathKeyImport, inKeys((*keys.Verbs).Import), operates),
-	forOperators(protocol.PathKeyList, inKeys((*keys.Verbs).List), inspects),
-	forOperators(protocol.PathKeyRotate, inKeys((*keys.Verbs).Rotate), operates),
+	forManagers(protocol.PathKeyList, (*identity.Verbs).ListKeys, readsIdentities),
+	forManagers(protocol.PathKeyRotate, (*identity.Verbs).RotateKey, managesIdentities),
 	forOperators(protocol.PathKeyCan, (*API).keyCan, inspects),
-	forOperators(protocol.PathKeyRevoke, inKeys((*keys.Verbs).Revoke), operates),
+	forManagers(protocol.PathKeyRevoke, (*identity.Verbs).RevokeKey, managesIdentities),
+	forManagers(protocol.PathKeySet, (*identity.Verbs).SetKey, managesIdentities),
 	forOperators(protocol.PathKeySigning, inKeys((*keys.Verbs).Signing), inspects),
 	forOperators(protocol.PathKeyVerify, inKeys((*keys.Verbs).Verify), inspects),
 	// For a second site: the first at its source, only with the grant secrets; the others at the site.

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ashlar/ashlar/metaserver/api/fleet"
+	"github.com/ashlar/ashlar/metaserver/api/identity"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -125,6 +126,16 @@ func inKeys[Q, A any](handler func(*keys.Verbs, context.Context, Q) (A, error)) 
 	return func(a *API, ctx context.Context, q Q) (A, error) { return handler(a.keys, ctx, q) }
 }
 
+// forManagers returns an endpoint of package identity. It takes an operator, or the grant identity.
+func forManagers[Q any, PQ request[Q], A rpc.Message](path string, handler func(*identity.Verbs, context.Context, PQ) (A, error), does effects) endpoint {
+	return forClients(path, inIdentities(handler), access.ManageIdentities, does, nil)
+}
+
+// inIdentities adapts a handler of package identity.
+func inIdentities[Q, A any](handler func(*identity.Verbs, context.Context, Q) (A, error)) func(*API, context.Context, Q) (A, error) {
+	return func(a *API, ctx context.Context, q Q) (A, error) { return handler(a.identities, ctx, q) }
+}
+
 func (e endpoint) route() access.Route {
 	return access.Route{Name: e.path, Action: e.action, Effects: e.effects}
 }
@@ -183,6 +194,8 @@ func KeyNeeds(path string) string {
 		return "gateway or admin"
 	case path == protocol.PathKeyExport:
 		return "secrets or admin"
+	case e.action == access.ManageIdentities:
+		return "identity or admin"
 	case e.action.Verbs() == 0:
 		return "any key"
 	case e.action == access.Operate:

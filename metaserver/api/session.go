@@ -69,7 +69,7 @@ func (a *API) sessionClose(ctx context.Context, q *pb.SessionCloseRequest) (*pb.
 func (a *API) checkOwner(ctx context.Context, session []byte) error {
 	sender := &record.Command{}
 	nameSender(ctx, sender)
-	name := cmp.Or(sender.ByKey, sender.ByCertificate)
+	name := cmp.Or(state.ClientOf(sender.Actor), sender.ByKey, sender.ByCertificate)
 	if name == "" || isOperator(ctx) {
 		return nil
 	}

@@ -37,7 +37,9 @@ type asked struct {
 
 // owner names the client, to compare it with others: by its key, else its certificate, else its address.
 func (a asked) owner() string {
-	switch {
+	switch client := ClientOf(a.actor); {
+	case client != "":
+		return client
 	case a.key != "":
 		return a.key
 	case a.certificate != "":

@@ -58,6 +58,9 @@ func checkIdentities(w *world) error {
 	}
 	for _, k := range w.clientKeys {
 		if k.row.UserId == "" {
+			if len(rowsWithPrefix(w.people.index, keyByUserName(string(k.key), "")[1:])) > 0 {
+				return brokenInvariant("identities", "a user is named like the key %s, which has no user", k.key)
+			}
 			continue
 		}
 		owner := cmp.Or(k.row.Owner, protocol.DefaultOwner)
@@ -95,9 +98,6 @@ func checkIdentity(w *world, row *record.Identity) error {
 	created, version, present := VersionFromPB(x.Created), VersionFromPB(x.Version), PresentVersion(w.cluster)
 	if created.IsZero() || version.Less(created) || present.Less(version.Max(VersionFromPB(x.RightsChanged)).Max(VersionFromPB(x.SessionsEnded))) {
 		return invalidIdentity("it was made at %s and changed at %s, and the present is %s", created, version, present)
-	}
-	if k, found := findRow(w.clientKeys, []byte(x.Name)); found && x.Kind == identities.User && k.UserId == "" {
-		return invalidIdentity("it is named like a key without a user")
 	}
 	described, err := d.describe(Identity{Identity: x})
 	return cmp.Or(err, validatePutIdentity(&record.PutIdentity{Identity: described, SealedSecret: row.SealedSecret}))

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/metaserver/state/record"
@@ -61,6 +62,18 @@ func (a *applier) guardNewKey(id string, k *record.Key) error {
 		return protocol.Errorf(protocol.LimitExceeded, "users have at most %d keys, and those of one owner %d; revoke those that nobody uses", protocol.MaxUserKeys, protocol.MaxUserKeysOfOwner)
 	}
 	return nil
+}
+
+// hasPlainKeyLike reports whether the id of a key without a user is begun, followed by rest in any case of its letters.
+// It follows only spellings with which some id begins.
+func (a *applier) hasPlainKeyLike(begun, rest string) bool {
+	if rest == "" {
+		key := &record.Key{}
+		return a.load(keyClientKey(begun), key) && key.UserId == ""
+	}
+	return slices.ContainsFunc(slices.Compact([]string{strings.ToUpper(rest[:1]), strings.ToLower(rest[:1])}), func(letter string) bool {
+		return a.hasRows(keyClientKey(begun+letter)) && a.hasPlainKeyLike(begun+letter, rest[1:])
+	})
 }
 
 func (a *applier) keyIDsOfUser(user string) (ids []string) {

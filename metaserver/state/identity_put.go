@@ -161,8 +161,10 @@ func (a *applier) guardIdentity(old, next *pb.Identity) error {
 	if size := next.SizeVT(); size > protocol.MaxIdentitySize {
 		return protocol.Errorf(protocol.LimitExceeded, "the %s would have %d bytes, and the limit is %d; move inline policies into named ones", identities.Title(next), size, protocol.MaxIdentitySize)
 	}
-	if err := a.guardIdentityName(next); err != nil {
-		return err
+	if next.Name != old.GetName() {
+		if err := a.guardIdentityName(next); err != nil {
+			return err
+		}
 	}
 	var unique []byte
 	var what string
@@ -190,14 +192,13 @@ func (a *applier) guardIdentity(old, next *pb.Identity) error {
 
 func (a *applier) guardIdentityName(x *pb.Identity) error {
 	other := a.indexedID(keyByName(x.Kind, x.Owner, x.Name))
-	key := &record.Key{}
 	switch {
 	case other != "" && other != x.Id:
 		return protocol.Errorf(protocol.PreconditionFailed, "there is a %s already", identities.Title(a.loadIdentity(other).Identity))
 	case x.Kind == identities.Policy && findBuiltinPolicy(x.Name) != "":
 		return protocol.Errorf(protocol.PreconditionFailed, "the policy %s is built in; choose another name", findBuiltinPolicy(x.Name))
-	case x.Kind == identities.User && a.load(keyClientKey(x.Name), key) && key.UserId == "": // aws:username would be the same
-		return protocol.Errorf(protocol.PreconditionFailed, "a key without a user has the id %s, and policies could not tell the two apart; choose another name", protocol.Quote(x.Name))
+	case x.Kind == identities.User && a.hasPlainKeyLike("", x.Name): // their ARN or aws:username would be the same
+		return protocol.Errorf(protocol.PreconditionFailed, "a key without a user has an id like %s, and policies could not tell the two apart; choose another name", protocol.Quote(x.Name))
 	}
 	return nil
 }

@@ -45,6 +45,14 @@ func (a *applier) removeJoinTokensOfPeople() {
 	a.removeJoinTokens(func(t *record.JoinToken) bool { return identities.KindOfID(t.MadeWith) == identities.User })
 }
 
+// ClientOf returns what all sessions of an actor count as: their key, else their user or role. It is "" for nil.
+func ClientOf(actor *pb.Actor) string {
+	if ids := actor.GetIds(); actor.GetKey() == "" && len(ids) > 0 {
+		return ids[0]
+	}
+	return actor.GetKey()
+}
+
 // maker returns what a join token of this sender ends with: the user of a sign-in, else the key.
 func (a asked) maker() string {
 	for _, id := range a.actor.GetIds() {

@@ -19,7 +19,7 @@ import (
 //
 //	'n' kind owner 0x00 name         the identity; the name is in lower case
 //	'r' id, id of a referrer         the referrer: a member, what a policy is attached to, a user or mirror of a provider
-//	'u' name 0x00 id                 a user of any owner, since no key without a user may be named like one
+//	'u' name 0x00 id                 a user of any owner, in lower case: no key without a user may be named like one
 //	's' provider's id, subject       the user of a person
 //	'c' provider's id, group 0x00 id a user whose provider has claimed this group
 //	'm' provider's id, group         the group that mirrors it
@@ -39,7 +39,7 @@ func keyByName(kind pb.IdentityKind, owner, name string) []byte {
 }
 
 func keyOfReferrer(id, referrer string) []byte  { return keyInIndex('r', id, referrer) }
-func keyByUserName(name, id string) []byte      { return keyInIndex('u', name, "\x00", id) }
+func keyByUserName(name, id string) []byte      { return keyInIndex('u', lowerASCII(name), "\x00", id) }
 func keyBySubject(provider, sub string) []byte  { return keyInIndex('s', provider, sub) }
 func keyByMirror(provider, group string) []byte { return keyInIndex('m', provider, group) }
 func keyOfUserKey(user, key string) []byte      { return keyInIndex('k', user, key) }

@@ -104,7 +104,10 @@ func (a *applier) draftPerson(q *record.SignIn, owner string) (*pb.Identity, err
 	var err error
 	for _, name := range slices.Concat(q.Names, []string{user.Id}) {
 		user.Name = name
-		if err = cmp.Or(identities.CheckName(identities.User, name), a.guardIdentityName(user)); err == nil {
+		if identities.CheckName(identities.User, name) != nil {
+			continue
+		}
+		if err = a.guardIdentityName(user); err == nil {
 			break
 		}
 	}

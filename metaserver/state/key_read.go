@@ -12,21 +12,33 @@ type ClientKey struct {
 }
 
 // FindKey returns the key with this id. It returns NotFound if there is none.
-func FindKey(r Reader, id string) (ClientKey, error) {
-	row := &record.Key{}
-	found, err := load(r, keyClientKey(id), row)
-	if err == nil && !found {
-		err = protocol.Errorf(protocol.NotFound, "there is no key %s; it may have been revoked", protocol.Quote(id))
+func FindKey(r Reader, id string) (ClientKey, error) { return FindKeyIf(r, id, anyKey) }
+
+func anyKey(ClientKey) bool { return true }
+
+// FindKeyIf is FindKey for a client that sees only some keys. Any other is missing, with the same error.
+func FindKeyIf(r Reader, id string, sees func(ClientKey) bool) (ClientKey, error) {
+	k := ClientKey{id, &record.Key{}}
+	found, err := load(r, keyClientKey(id), k.Key)
+	if err == nil && (!found || !sees(k)) {
+		k.Key, err = &record.Key{}, protocol.Errorf(protocol.NotFound, "there is no key %s; it may have been revoked", protocol.Quote(id))
 	}
-	return ClientKey{id, row}, err
+	return k, err
 }
 
 // ListKeys returns up to limit keys whose ids are above after, and whether there are more.
 func ListKeys(r Reader, after string, limit int) (keys []ClientKey, more bool, err error) {
+	return ListKeysIf(r, after, limit, anyKey)
+}
+
+// ListKeysIf is ListKeys for a client that sees only some keys.
+func ListKeysIf(r Reader, after string, limit int, sees func(ClientKey) bool) (keys []ClientKey, more bool, err error) {
 	lower := append(keyClientKey(after), 0)
-	err = scanRowsBetween(r, lower, prefixEnd([]byte{tableClientKeys}), func(key []byte, k *record.Key) bool {
-		if more = len(keys) == limit; !more {
-			keys = append(keys, ClientKey{string(key[1:]), k})
+	err = scanRowsBetween(r, lower, prefixEnd([]byte{tableClientKeys}), func(key []byte, row *record.Key) bool {
+		if k := (ClientKey{string(key[1:]), row}); sees(k) {
+			if more = len(keys) == limit; !more {
+				keys = append(keys, k)
+			}
 		}
 		return !more
 	})

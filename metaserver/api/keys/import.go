@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -26,11 +27,13 @@ func (v *Verbs) Import(ctx context.Context, q *pb.KeyImportRequest) (ans *pb.Key
 }
 
 func (v *Verbs) tryImport(ctx context.Context, q *pb.KeyImportRequest) (*pb.KeyImportAnswer, error) {
-	if err := checkPolicy(q.GetPolicy()); err != nil {
+	user, err := v.findUser(ctx, q.GetOwner(), q.GetUser())
+	if err != nil {
 		return nil, err
 	}
 	cmd := &record.ImportKey{
 		Id: q.GetId(), Name: q.GetName(), Grants: q.GetGrants(), Owner: storedOwner(q.GetOwner()), Policy: q.GetPolicy(), KeepMs: q.GetKeepMs(), Revive: q.GetReplace(),
+		UserId: user.GetId(), Inactive: q.GetInactive(),
 	}
 	key, err := v.sealImported(q, cmd)
 	if err != nil {
@@ -45,8 +48,9 @@ func (v *Verbs) tryImport(ctx context.Context, q *pb.KeyImportRequest) (*pb.KeyI
 		k, err := state.FindKey(r, cmd.Id)
 		switch {
 		case err == nil:
-			ans.Before = describeKey(k, now)
-			ans.Changed, err = v.compareImport(q, key, k, cmd)
+			if ans.Before, err = describeWithUser(r, cluster, k, now); err == nil {
+				ans.Changed, err = v.compareImport(q, key, k, cmd)
+			}
 		case protocol.KindOf(err) != protocol.NotFound || q.GetSecret() == "":
 		case q.GetReplace():
 			err = nil
@@ -56,7 +60,7 @@ func (v *Verbs) tryImport(ctx context.Context, q *pb.KeyImportRequest) (*pb.KeyI
 		return err
 	})
 	change := &record.Command{Body: &record.Command_ImportKey{ImportKey: cmd}}
-	if err == nil {
+	if err = cmp.Or(checkKeyPolicy(q.GetPolicy(), cmd.UserId), err); err == nil {
 		err = state.Validate(change)
 	}
 	if err != nil {
@@ -94,19 +98,22 @@ func (v *Verbs) sealImported(q *pb.KeyImportRequest, cmd *record.ImportKey) (acc
 func (v *Verbs) compareImport(q *pb.KeyImportRequest, key access.Key, k state.ClientKey, cmd *record.ImportKey) (differs bool, err error) {
 	cmd.IfVersion = k.Version
 	keepUnnamed(q, k, cmd)
+	if err := keepUser(q, k, cmd); err != nil {
+		return false, err
+	}
 	if len(cmd.Sealed) > 0 && v.hasSecret(k, key.Secret) {
 		cmd.Sealed = nil
 	}
 	// The same request must not move the end each time, and only Replace gives an expired key more time.
 	cmd.SetsEnd = q.GetKeepMs() > 0 && k.DueUnixMs == 0 || q.GetReplace() && k.DueUnixMs > 0
-	otherRights := cmd.SetsEnd || cmd.Name != k.Name || cmd.Owner != k.Owner || cmd.Policy != k.Policy ||
+	otherRights := cmd.SetsEnd || cmd.Name != k.Name || cmd.Owner != k.Owner || cmd.Policy != k.Policy || cmd.Inactive != k.Inactive ||
 		!slices.Equal(state.GrantsFromPB(cmd.Grants), state.GrantsFromPB(k.Grants))
 	switch {
 	case q.GetReplace():
 	case len(cmd.Sealed) > 0:
 		err = protocol.Errorf(protocol.PreconditionFailed, "the key %s exists with another secret", k.ID)
 	case otherRights && !q.GetUpdate():
-		err = protocol.Errorf(protocol.PreconditionFailed, "the key %s exists with this secret, but with another name, owner or policy, other grants or no expiry", k.ID)
+		err = protocol.Errorf(protocol.PreconditionFailed, "the key %s exists with this secret, but with another name, owner, policy or state, other grants or no expiry", k.ID)
 	}
 	return otherRights || len(cmd.Sealed) > 0, err
 }

@@ -82,6 +82,15 @@ func (v *Verbs) seal(id, drawn string) (secret access.Secret, sealed []byte, err
 
 // Create adds a key. The response has its secret, which cannot be read again.
 func (v *Verbs) Create(ctx context.Context, q *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error) {
+	user, err := v.findUser(ctx, q.GetOwner(), q.GetUser())
+	if err != nil {
+		return nil, err
+	}
+	return v.create(ctx, q, &record.PutKey{Owner: storedOwner(q.GetOwner()), UserId: user.GetId()})
+}
+
+// create adds the key that q describes. put says whose it is.
+func (v *Verbs) create(ctx context.Context, q *pb.KeyCreateRequest, put *record.PutKey) (*pb.KeyCreateAnswer, error) {
 	id := q.GetId()
 	if id == "" {
 		id = access.MakeID([10]byte(draw.Bytes(10)))
@@ -90,8 +99,8 @@ func (v *Verbs) Create(ctx context.Context, q *pb.KeyCreateRequest) (*pb.KeyCrea
 	if err != nil {
 		return nil, err
 	}
-	put := &record.PutKey{Id: id, Name: q.GetName(), Grants: q.GetGrants(), Owner: storedOwner(q.GetOwner()), Policy: q.GetPolicy(), Sealed: sealed, KeepMs: q.GetKeepMs()}
-	if err := cmp.Or(checkPolicy(put.Policy), v.checkLevelOfRights(ctx, put)); err != nil {
+	put.Id, put.Name, put.Grants, put.Policy, put.Sealed, put.KeepMs = id, q.GetName(), q.GetGrants(), q.GetPolicy(), sealed, q.GetKeepMs()
+	if err := cmp.Or(checkKeyPolicy(put.Policy, put.UserId), v.checkLevelOfRights(ctx, put)); err != nil {
 		return nil, err
 	}
 	info, at, err := v.giveSecret(ctx, id, secret, &record.Command{Body: &record.Command_PutKey{PutKey: put}})
@@ -140,8 +149,9 @@ func (v *Verbs) describeApplied(ctx context.Context, id string, accept func(stat
 		if accept != nil && !accept(k) {
 			return protocol.Errorf(protocol.NotFound, "the key %s is another one", id)
 		}
-		info, at = describeKey(k, now), state.VersionToPB(state.PresentVersion(cluster))
-		return nil
+		at = state.VersionToPB(state.PresentVersion(cluster))
+		info, err = describeWithUser(r, cluster, k, now)
+		return err
 	})
 	return info, at, err
 }
@@ -165,8 +175,16 @@ func (v *Verbs) Revoke(ctx context.Context, q *pb.KeyRevokeRequest) (*pb.KeyRevo
 	return &pb.KeyRevokeAnswer{Version: res.GetVersion()}, nil
 }
 
-// List returns one page of keys, without their secrets.
+// List returns one page of keys, without their secrets. With an owner and no user, it lists the keys of that owner's users.
 func (v *Verbs) List(ctx context.Context, q *pb.KeyListRequest) (*pb.KeyListAnswer, error) {
+	user, err := v.findUser(ctx, q.GetOwner(), q.GetUser())
+	if err != nil {
+		return nil, err
+	}
+	return v.list(ctx, q, keyFilter{userID: user.GetId(), owner: q.GetOwner()})
+}
+
+func (v *Verbs) list(ctx context.Context, q *pb.KeyListRequest, filter keyFilter) (*pb.KeyListAnswer, error) {
 	if q.GetId() != "" {
 		if err := access.CheckAnyID(q.GetId()); err != nil {
 			return nil, err
@@ -179,15 +197,15 @@ func (v *Verbs) List(ctx context.Context, q *pb.KeyListRequest) (*pb.KeyListAnsw
 	ans := &pb.KeyListAnswer{}
 	err := v.read(ctx, pb.Level_LEVEL_LINEARIZABLE, func(r state.Reader, cluster *record.Cluster, now state.KeyTimes) (err error) {
 		ans.Version = state.VersionToPB(state.PresentVersion(cluster))
-		var found []state.ClientKey
+		found := make([]state.ClientKey, 1)
 		if q.GetId() != "" {
-			k, err := state.FindKey(r, q.GetId())
-			ans.Keys = []*pb.KeyInfo{describeKey(k, now)}
-			return err
+			found[0], err = state.FindKeyIf(r, q.GetId(), filter.matches)
+		} else {
+			found, ans.More, err = filter.page(r, q.GetAfter(), limit)
 		}
-		found, ans.More, err = state.ListKeys(r, q.GetAfter(), limit)
-		for _, k := range found {
-			ans.Keys = append(ans.Keys, describeKey(k, now))
+		ans.Keys = make([]*pb.KeyInfo, len(found))
+		for i := 0; i < len(found) && err == nil; i++ {
+			ans.Keys[i], err = describeWithUser(r, cluster, found[i], now)
 		}
 		return err
 	})
@@ -201,6 +219,7 @@ func describeKey(k state.ClientKey, now state.KeyTimes) *pb.KeyInfo {
 	info := &pb.KeyInfo{
 		Id: k.ID, Name: k.Name, Grants: k.Grants, Owner: k.Owner, Policy: k.Policy, Version: k.Version, Created: k.Created,
 		CreatedUnixMs: k.CreatedUnixMs, UsedUnixMs: k.UsedUnixMs, EndsUnixMs: k.DueUnixMs, Ended: k.HasEnded(now),
+		UserId: k.UserId, Inactive: k.Inactive, SelfMade: k.SelfMade,
 	}
 	if k.HasOldSecret(now) {
 		info.OldSecretEndsUnixMs = k.OldDueUnixMs

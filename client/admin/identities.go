@@ -1,0 +1,132 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"iter"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
+)
+
+// maxUpdateTries bounds how often UpdateIdentity begins again because another client has changed the same identity.
+const maxUpdateTries = 100
+
+// requireIdentities returns Unsupported below feature level 4.
+func (a *Client) requireIdentities(ctx context.Context) error {
+	status, err := a.c.Status(ctx)
+	if err == nil && status.GetFeatureLevel() < 4 {
+		err = protocol.Errorf(protocol.Unsupported, "users, groups, roles and providers need feature level 4, and the cluster is at %d; upgrade all metaservers", status.GetFeatureLevel())
+	}
+	return err
+}
+
+// callIdentities is call for a route that a metaserver of an earlier release does not find.
+func callIdentities[A any, PA response[A]](ctx context.Context, a *Client, path string, q rpc.Message) (PA, error) {
+	resp, err := call[A, PA](ctx, a, path, q)
+	if kind := protocol.KindOf(err); kind == protocol.NotFound || kind == protocol.Unauthorized {
+		if tooOld := a.requireIdentities(ctx); protocol.KindOf(tooOld) == protocol.Unsupported {
+			return nil, tooOld
+		}
+	}
+	return resp, err
+}
+
+// PutIdentity creates a user, group, role, named policy or provider. With IfVersion it replaces one, and fails with
+// [protocol.Changed] if that has another version. It fails with [protocol.PreconditionFailed] if the name is taken, with
+// [protocol.NotFound] if a group or policy that it names is missing, and with [protocol.MalformedPolicy] for a document
+// that is refused. Like all calls about identities, it needs feature level 4, and an operator or the grant identity.
+func (a *Client) PutIdentity(ctx context.Context, q *pb.IdentityPutRequest) (*pb.IdentityPutAnswer, error) {
+	if x := q.GetIdentity(); x != nil && x.Id == "" && q.IfVersion == nil {
+		q = proto.CloneOf(q) // with an id, a request that is sent again finds its own work
+		q.Identity.Id = identities.MakeID(x.Kind, [identities.RandomSize]byte(draw.Bytes(identities.RandomSize)))
+	}
+	return callIdentities[pb.IdentityPutAnswer](ctx, a, protocol.PathIdentityPut, q)
+}
+
+// Identity returns one identity, or a built-in policy. It fails with [protocol.NotFound] if there is none.
+func (a *Client) Identity(ctx context.Context, ref *pb.IdentityRef) (*pb.Identity, error) {
+	resp, err := callIdentities[pb.IdentityGetAnswer](ctx, a, protocol.PathIdentityGet, &pb.IdentityGetRequest{Identity: ref})
+	return resp.GetIdentity(), err
+}
+
+// Identities iterates over the identities that q chooses. An error ends the iteration and comes with a nil identity.
+func (a *Client) Identities(ctx context.Context, q *pb.IdentityListRequest) iter.Seq2[*pb.Identity, error] {
+	return func(yield func(*pb.Identity, error) bool) {
+		q := cmp.Or(proto.CloneOf(q), &pb.IdentityListRequest{})
+		for {
+			resp, err := callIdentities[pb.IdentityListAnswer](ctx, a, protocol.PathIdentityList, q)
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, x := range resp.Identities {
+				if !yield(x, nil) {
+					return
+				}
+			}
+			if q.After = resp.Next; len(q.After) == 0 {
+				return
+			}
+		}
+	}
+}
+
+// UpdateIdentity reads an identity, lets edit change it, and puts it. If another client has changed it in between, it
+// begins again, so no change is lost, and edit may run more than once.
+func (a *Client) UpdateIdentity(ctx context.Context, ref *pb.IdentityRef, edit func(*pb.Identity) error) (*pb.Identity, error) {
+	for try := 1; ; try++ {
+		x, err := a.Identity(ctx, ref)
+		if err != nil {
+			return nil, err
+		}
+		q := &pb.IdentityPutRequest{Identity: x, IfVersion: cmp.Or(x.GetVersion(), &pb.Version{})}
+		if err := edit(x); err != nil {
+			return nil, err
+		}
+		resp, err := a.PutIdentity(ctx, q)
+		if protocol.KindOf(err) != protocol.Changed || try == maxUpdateTries {
+			return resp.GetIdentity(), err
+		}
+	}
+}
+
+// DeleteIdentity deletes an identity, and revokes the keys of a user. It fails with [protocol.Conflict] while another
+// identity refers to it.
+func (a *Client) DeleteIdentity(ctx context.Context, q *pb.IdentityDeleteRequest) error {
+	_, err := callIdentities[pb.IdentityDeleteAnswer](ctx, a, protocol.PathIdentityDelete, q)
+	return err
+}
+
+// RevokeSessions ends the temporary credentials and sign-ins of a user, role or provider, or all of them.
+func (a *Client) RevokeSessions(ctx context.Context, q *pb.SessionsRevokeRequest) error {
+	_, err := callIdentities[pb.SessionsRevokeAnswer](ctx, a, protocol.PathSessionsRevoke, q)
+	return err
+}
+
+// IdentitySettings changes the settings that q has, and returns them all.
+func (a *Client) IdentitySettings(ctx context.Context, q *pb.IdentitySettingsRequest) (*pb.IdentitySettingsAnswer, error) {
+	return callIdentities[pb.IdentitySettingsAnswer](ctx, a, protocol.PathIdentitySettings, q)
+}
+
+// UserKeys is Keys for those of one user. An empty owner is the caller's.
+func (a *Client) UserKeys(ctx context.Context, owner, user string) iter.Seq2[*pb.KeyInfo, error] {
+	return func(yield func(*pb.KeyInfo, error) bool) {
+		if err := a.requireIdentities(ctx); err != nil { // an earlier release would list all keys
+			yield(nil, err)
+			return
+		}
+		a.listKeys(ctx, &pb.KeyListRequest{Owner: owner, User: user}, yield)
+	}
+}
+
+// SetKeyActive makes the key of a user active or inactive. An inactive key is refused, and its sessions end.
+func (a *Client) SetKeyActive(ctx context.Context, id string, active bool) (*pb.KeyInfo, error) {
+	resp, err := callIdentities[pb.KeySetAnswer](ctx, a, protocol.PathKeySet, &pb.KeySetRequest{Id: id, Inactive: !active})
+	return resp.GetKey(), err
+}

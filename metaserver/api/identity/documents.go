@@ -1,0 +1,188 @@
+package identity
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/metaserver/internal/oidc"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// checkDocuments parses those documents of x that old does not have. A stored one stays even if a new one like it would
+// be refused, so it never stands in the way of another change.
+func checkDocuments(old, x *pb.Identity) error {
+	had := documentsOf(old)
+	for _, document := range documentsOf(x) {
+		if !slices.Contains(had, document) {
+			if err := checkDocument(access.ParseIdentityPolicy, document); err != nil {
+				return err
+			}
+		}
+	}
+	switch {
+	case x.TrustPolicy != old.GetTrustPolicy():
+		return checkDocument(access.ParseTrustPolicy, x.TrustPolicy)
+	case x.Provider != nil:
+		return oidc.Check(x.Provider)
+	}
+	return nil
+}
+
+func checkDocument(parse func([]byte) (*access.Policy, error), document string) error {
+	policy, err := parse([]byte(document))
+	if err != nil {
+		return err
+	}
+	return policy.Check()
+}
+
+func documentsOf(x *pb.Identity) (documents []string) {
+	for _, p := range x.GetInlinePolicies() {
+		documents = append(documents, p.Document)
+	}
+	for _, v := range x.GetPolicyVersions() {
+		documents = append(documents, v.Document)
+	}
+	return documents
+}
+
+// checkTotals refuses a change after which a user or role would have more policies than a decision may read. This tells
+// the manager at once. The bound itself is kept where requests are decided, since a sign-in can pass it too.
+func checkTotals(r state.Reader, old, x *pb.Identity) error {
+	if !addsRights(old, x) {
+		return nil
+	}
+	t := &totals{r: r, old: old, changed: x, parsed: map[string]*access.Policy{}, rights: map[totalsKey]access.Rights{}, seen: map[string]bool{}}
+	if x.Kind == identities.Policy {
+		return t.checkReferrers(x.Id)
+	}
+	return t.check(x)
+}
+
+// addsRights reports whether x has a part that old has not. A change that only takes away is never refused.
+func addsRights(old, x *pb.Identity) bool {
+	hasMore := func(had, has []string) bool {
+		return slices.ContainsFunc(has, func(item string) bool { return !slices.Contains(had, item) })
+	}
+	if x.Kind == identities.Policy {
+		return old != nil && identities.Document(x) != identities.Document(old)
+	}
+	return hasMore(documentsOf(old), documentsOf(x)) || hasMore(old.GetAttached(), x.Attached) || hasMore(old.GetGroups(), x.Groups) ||
+		len(x.InlinePolicies) > len(old.GetInlinePolicies()) || len(x.Grants) > len(old.GetGrants()) || x.Kind == identities.Group && old.GetDisabled() && !x.Disabled
+}
+
+// totals adds up the rights of principals as they would be with changed in place of old.
+type totals struct {
+	r            state.Reader
+	old, changed *pb.Identity
+	parsed       map[string]*access.Policy
+	rights       map[totalsKey]access.Rights
+	seen         map[string]bool
+	err          error
+}
+
+type totalsKey struct {
+	kind pb.IdentityKind
+	name string
+}
+
+// check checks x, and for a group also its members.
+func (t *totals) check(x *pb.Identity) error {
+	if t.seen[x.Id] {
+		return nil
+	}
+	t.seen[x.Id] = true
+	actor := &access.Actor{User: x.Name, Rights: []access.Rights{t.rightsOf(x)}}
+	if x.Kind == identities.Role {
+		actor.User, actor.Role = "", x.Name
+	}
+	for _, group := range slices.Concat(x.Groups, x.Account.GetMirroredGroups()) {
+		actor.Rights = append(actor.Rights, t.rightsNamed(identities.Group, group))
+	}
+	err := actor.Check()
+	switch {
+	case x.Kind != identities.Group:
+	case err != nil:
+		err = protocol.Errorf(protocol.LimitExceeded, "the %s alone has more policies than a user may have; detach some", identities.Title(x))
+	case t.old != nil:
+		err = t.checkReferrers(x.Id)
+	}
+	return cmp.Or(t.err, err)
+}
+
+func (t *totals) checkReferrers(id string) error {
+	for q := (&pb.IdentityListRequest{Using: &pb.IdentityRef{Id: id}}); ; {
+		page, err := state.ListIdentities(t.r, q)
+		if err != nil {
+			return err
+		}
+		for _, x := range page.Identities {
+			if err := t.check(x); err != nil {
+				return err
+			}
+		}
+		if q.After = page.Next; len(q.After) == 0 {
+			return nil
+		}
+	}
+}
+
+func (t *totals) rightsOf(x *pb.Identity) (rights access.Rights) {
+	if x.GetKind() == identities.Group && x.Disabled {
+		return rights
+	}
+	rights.Grants = state.GrantsFromPB(x.GetGrants())
+	for _, p := range x.GetInlinePolicies() {
+		rights.Policies = append(rights.Policies, t.parse(p.Document))
+	}
+	for _, name := range x.GetAttached() {
+		rights.Policies = append(rights.Policies, t.rightsNamed(identities.Policy, name).Policies...)
+	}
+	if x.GetKind() == identities.Policy {
+		rights.Policies = append(rights.Policies, t.parse(identities.Document(x)))
+	}
+	return rights
+}
+
+// rightsNamed returns what a group or policy gives. One that is missing gives nothing here, and the log refuses it.
+func (t *totals) rightsNamed(kind pb.IdentityKind, name string) access.Rights {
+	key := totalsKey{kind, strings.ToLower(name)}
+	rights, known := t.rights[key]
+	if !known {
+		rights = t.rightsOf(t.find(kind, name))
+		t.rights[key] = rights
+	}
+	return rights
+}
+
+func (t *totals) find(kind pb.IdentityKind, name string) *pb.Identity {
+	if policy := findBuiltin(t.changed.Owner, name); policy != nil && kind == identities.Policy {
+		return policy
+	}
+	x, err := state.FindIdentity(t.r, kind, t.changed.Owner, name)
+	if protocol.KindOf(err) == protocol.NotFound {
+		return nil
+	}
+	described := t.changed
+	if err == nil && x.Id != t.changed.Id {
+		described, err = state.DescribeIdentity(t.r, x)
+	}
+	t.err = cmp.Or(t.err, err)
+	return described
+}
+
+func (t *totals) parse(document string) access.NamedPolicy {
+	if t.parsed[document] == nil {
+		policy, err := access.ParseIdentityPolicy([]byte(document))
+		if err != nil {
+			policy = access.DenyAll()
+		}
+		t.parsed[document] = policy
+	}
+	return access.NamedPolicy{Policy: t.parsed[document]}
+}

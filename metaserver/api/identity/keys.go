@@ -1,0 +1,123 @@
+package identity
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// CreateKey adds a key. Only an operator can add one without a user.
+func (v *Verbs) CreateKey(ctx context.Context, q *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error) {
+	m, err := v.findManager(ctx)
+	switch q = proto.CloneOf(q); {
+	case err != nil:
+	case q.User == "":
+		err = m.requireOperator("create a key without a user")
+	default:
+		q.Owner, err = m.chooseOwner(q.Owner)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return v.cfg.Keys.Create(ctx, q)
+}
+
+// ListKeys returns one page of keys. Only an operator sees those without a user.
+func (v *Verbs) ListKeys(ctx context.Context, q *pb.KeyListRequest) (*pb.KeyListAnswer, error) {
+	m, err := v.findManager(ctx)
+	if q = proto.CloneOf(q); err == nil && (!m.isOperator || q.User != "") {
+		q.Owner, err = m.chooseOwner(q.Owner)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return v.cfg.Keys.List(ctx, q)
+}
+
+// RotateKey gives a key a new secret.
+func (v *Verbs) RotateKey(ctx context.Context, q *pb.KeyRotateRequest) (*pb.KeyRotateAnswer, error) {
+	return changeKey(ctx, v, q, v.cfg.Keys.Rotate)
+}
+
+// RevokeKey ends a key.
+func (v *Verbs) RevokeKey(ctx context.Context, q *pb.KeyRevokeRequest) (*pb.KeyRevokeAnswer, error) {
+	return changeKey(ctx, v, q, v.cfg.Keys.Revoke)
+}
+
+// SetKey makes the key of a user inactive, or active again.
+func (v *Verbs) SetKey(ctx context.Context, q *pb.KeySetRequest) (*pb.KeySetAnswer, error) {
+	return changeKey(ctx, v, q, v.cfg.Keys.Set)
+}
+
+// changeKey makes a change if the sender manages its key. Another key cannot take that id unnoticed before the change,
+// because a revocation refuses the commands that are on their way.
+func changeKey[Q interface{ GetId() string }, A any](ctx context.Context, v *Verbs, q Q, change func(context.Context, Q) (A, error)) (none A, err error) {
+	m, err := v.findManager(ctx)
+	if err == nil && !m.isOperator {
+		_, err = v.findKey(ctx, q.GetId(), func(k state.ClientKey) bool { return k.UserId != "" && m.manages(k.Owner) })
+	}
+	if err != nil {
+		return none, err
+	}
+	return paced(v, m, func() (A, error) { return change(ctx, q) })
+}
+
+// findKey returns a key that the sender may see. Any other is missing.
+func (v *Verbs) findKey(ctx context.Context, id string, maySee func(state.ClientKey) bool) (k state.ClientKey, err error) {
+	if err := access.CheckAnyID(id); err != nil {
+		return k, err
+	}
+	_, err = v.read(ctx, func(r state.Reader, _ *record.Cluster) (err error) {
+		k, err = state.FindKeyIf(r, id, maySee)
+		return err
+	})
+	return k, err
+}
+
+// findPerson returns the user with this id, who has signed in.
+func (v *Verbs) findPerson(ctx context.Context, userID string) (user state.Identity, err error) {
+	_, err = v.read(ctx, func(r state.Reader, _ *record.Cluster) (err error) {
+		if user, err = state.IdentityByID(r, userID); err == nil && user.Account == nil {
+			err = protocol.RefusedGrant.Errorf("only people who sign in at a provider have keys of their own")
+		}
+		return err
+	})
+	return user, err
+}
+
+// CreateOwnKey adds a key for the user who has signed in, which pauses without further sign-ins. The caller has checked
+// that the request is from that user, as for the two methods below.
+func (v *Verbs) CreateOwnKey(ctx context.Context, userID string, q *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error) {
+	user, err := v.findPerson(ctx, userID)
+	if err != nil {
+		return nil, err
+	}
+	return v.cfg.Keys.CreateSelfMade(ctx, user, q)
+}
+
+// ListOwnKeys returns one page of all keys of the user who has signed in.
+func (v *Verbs) ListOwnKeys(ctx context.Context, userID string, q *pb.KeyListRequest) (*pb.KeyListAnswer, error) {
+	user, err := v.findPerson(ctx, userID)
+	if err != nil {
+		return nil, err
+	}
+	return v.cfg.Keys.ListOf(ctx, user, q)
+}
+
+// RevokeOwnKey ends a key that the user who has signed in has made.
+func (v *Verbs) RevokeOwnKey(ctx context.Context, userID string, q *pb.KeyRevokeRequest) (*pb.KeyRevokeAnswer, error) {
+	k, err := v.findKey(ctx, q.GetId(), func(k state.ClientKey) bool { return k.UserId != "" && k.UserId == userID })
+	if err == nil && !k.SelfMade {
+		err = protocol.RefusedGrant.Errorf("the key %s was made for you by somebody else; ask them to revoke it", k.ID)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return paced(v, manager{owner: v.cfg.Sender(ctx).Owner}, func() (*pb.KeyRevokeAnswer, error) { return v.cfg.Keys.Revoke(ctx, q) })
+}

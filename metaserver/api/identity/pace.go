@@ -1,0 +1,66 @@
+package identity
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/ashlar/ashlar/protocol"
+)
+
+// A change that may alter a decision makes every client send its running writes again. So the leader limits how often
+// the managers of one owner make such a change. This protects only throughput, so it is not in the log, and a new
+// leader begins anew. Operators have no limit.
+const (
+	changesPerSecond = 10
+	changeBurst      = 100
+	changeInterval   = time.Second / changesPerSecond
+)
+
+// pace has for each owner the time at which its changes so far are paid for.
+type pace struct {
+	mu   sync.Mutex
+	paid map[string]time.Time
+}
+
+// take counts one change of an owner. It returns Busy if there have been too many.
+func (p *pace) take(owner string, now time.Time) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	paid, known := p.paid[owner]
+	if !known {
+		maps.DeleteFunc(p.paid, func(_ string, paid time.Time) bool { return paid.Before(now) })
+	}
+	debt := max(paid.Sub(now), 0) + changeInterval
+	if debt > changeBurst*changeInterval {
+		return protocol.Errorf(protocol.Busy, "the identities and keys of the owner %s change more than %d times a second; send the request again", protocol.Quote(owner), changesPerSecond)
+	}
+	if p.paid == nil {
+		p.paid = map[string]time.Time{}
+	}
+	p.paid[owner] = now.Add(debt)
+	return nil
+}
+
+// giveBack undoes take for a change that has ended nothing.
+func (p *pace) giveBack(owner string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if paid, known := p.paid[owner]; known {
+		p.paid[owner] = paid.Add(-changeInterval)
+	}
+}
+
+// paced makes a change within the limit of m's owner. One that is refused does not count.
+func paced[A any](v *Verbs, m manager, change func() (A, error)) (ans A, err error) {
+	if m.isOperator {
+		return change()
+	}
+	if err := v.pace.take(m.owner, time.Now()); err != nil {
+		return ans, err
+	}
+	if ans, err = change(); err != nil && protocol.KindOf(err) != protocol.UnknownOutcome {
+		v.pace.giveBack(m.owner)
+	}
+	return ans, err
+}

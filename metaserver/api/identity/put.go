@@ -1,0 +1,189 @@
+package identity
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/internal/draw"
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+const (
+	// maxUpdateTries bounds how often Update begins again because another request has changed the same identity.
+	maxUpdateTries = 100
+	// maxClientSecret bounds the client secret of a provider, in bytes.
+	maxClientSecret = 2048
+)
+
+// Put creates an identity, or replaces all of it. After a dry run, the response has the identity as it is, if it exists,
+// and Changed says whether it is new or would get another client secret.
+func (v *Verbs) Put(ctx context.Context, q *pb.IdentityPutRequest) (*pb.IdentityPutAnswer, error) {
+	var put *record.PutIdentity
+	var old state.Identity
+	ans := &pb.IdentityPutAnswer{}
+	m, at, err := v.readAs(ctx, func(m manager, r state.Reader) (err error) {
+		if put, old, err = m.draftPut(r, q); err != nil {
+			return err
+		}
+		if old.Identity != nil {
+			if ans.Identity, err = state.DescribeIdentity(r, old); err != nil {
+				return err
+			}
+		}
+		return v.checkPut(m, r, q, put, state.Identity{Identity: ans.Identity, SealedSecret: old.SealedSecret})
+	})
+	if err != nil {
+		return nil, err
+	}
+	if q.DryRun {
+		ans.Changed, ans.Version = old.Identity == nil || put.SealedSecret != nil, at
+		return ans, nil
+	}
+	result, err := v.proposePut(ctx, m, put)
+	if err != nil {
+		return nil, err
+	}
+	// The sender may just have ended its own rights, and still needs the response.
+	view, err := v.cfg.Applied(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ans.Changed = result.GetChanged()
+	ans.Version, err = readView(view, func(r state.Reader, _ *record.Cluster) error {
+		x, err := state.IdentityByID(r, put.Identity.Id)
+		if err == nil {
+			ans.Identity, err = state.DescribeIdentity(r, x)
+		}
+		return err
+	})
+	return ans, err
+}
+
+// proposePut counts only a change that has ended something for the limit of its owner.
+func (v *Verbs) proposePut(ctx context.Context, m manager, put *record.PutIdentity) (*record.IdentityResult, error) {
+	propose := func() (*record.IdentityResult, error) {
+		res, err := v.cfg.Propose(ctx, &record.Command{Body: &record.Command_PutIdentity{PutIdentity: put}})
+		return res.GetIdentity(), err
+	}
+	if put.IfVersion == nil {
+		return propose()
+	}
+	result, err := paced(v, m, propose)
+	if err == nil && !result.GetEnded() && !m.isOperator {
+		v.pace.giveBack(m.owner)
+	}
+	return result, err
+}
+
+// draftPut fills in what q leaves out. old is the row with the same id; its Identity is nil if there is none.
+func (m manager) draftPut(r state.Reader, q *pb.IdentityPutRequest) (put *record.PutIdentity, old state.Identity, err error) {
+	if err := identities.CheckKind(q.GetIdentity().GetKind()); err != nil {
+		return nil, old, err
+	}
+	x := proto.CloneOf(q.Identity)
+	x.Path = cmp.Or(x.Path, "/")
+	if x.Kind == identities.Role {
+		x.MaxSessionSeconds = cmp.Or(x.MaxSessionSeconds, protocol.DefaultSessionSeconds)
+	}
+	if q.IfVersion != nil {
+		old, err = m.findChangeable(r, identities.Ref(x))
+		x.Id, x.Owner = old.GetId(), old.GetOwner()
+	} else if x.Owner, err = m.chooseOwner(x.Owner); err == nil {
+		x.Id = m.chooseID(x)
+		if old, err = state.IdentityByID(r, x.Id); protocol.KindOf(err) == protocol.NotFound {
+			err = nil
+		}
+	}
+	return &record.PutIdentity{Identity: x, IfVersion: q.IfVersion}, old, err
+}
+
+// chooseID returns the id of a new identity. A tenant's own choice only seeds it. Otherwise a tenant could take the id
+// of another owner's deleted user, which policies may still name.
+func (m manager) chooseID(x *pb.Identity) string {
+	switch {
+	case x.Id == "":
+		return identities.MakeID(x.Kind, [identities.RandomSize]byte(draw.Bytes(identities.RandomSize)))
+	case m.isOperator:
+		return x.Id
+	}
+	sum := sha256.Sum256([]byte(x.Owner + "\x00" + x.Id))
+	return identities.MakeID(x.Kind, [identities.RandomSize]byte(sum[:]))
+}
+
+// checkPut checks what the log cannot: the manager's right, the documents and the client secret, which it seals into put.
+// old has names.
+func (v *Verbs) checkPut(m manager, r state.Reader, q *pb.IdentityPutRequest, put *record.PutIdentity, old state.Identity) (err error) {
+	x := put.Identity
+	if err := m.mayChange(x); err != nil {
+		return err
+	}
+	if had := old.GetAccount(); !m.isOperator {
+		if (x.Account == nil) != (had == nil) || x.Account.GetProvider() != had.GetProvider() || x.Account.GetSubject() != had.GetSubject() {
+			return m.requireOperator("change as whom a user signs in")
+		}
+		x.Account = had
+	}
+	if err := state.Validate(&record.Command{Body: &record.Command_PutIdentity{PutIdentity: put}}); err != nil {
+		return err
+	}
+	if err := checkDocuments(old.Identity, x); err != nil {
+		return err
+	}
+	if put.SealedSecret, err = v.sealClientSecret(q.ClientSecret, old, x.Provider); err != nil {
+		return err
+	}
+	return checkTotals(r, old.Identity, x)
+}
+
+// sealClientSecret returns nil if the provider keeps its secret. A secret belongs to its issuer and client id, so
+// that a change of the issuer cannot send it elsewhere.
+func (v *Verbs) sealClientSecret(secret *string, old state.Identity, p *pb.Provider) ([]byte, error) {
+	hadOne := len(old.SealedSecret) > 0
+	switch {
+	case secret == nil && (!hadOne || p.GetIssuer() == old.Provider.GetIssuer() && p.GetClientId() == old.Provider.GetClientId()):
+		return nil, nil
+	case secret == nil && p.GetClientId() != "":
+		return nil, protocol.Errorf(protocol.InvalidArgument, "the client secret belongs to the former issuer and client ID; give it again")
+	case (secret == nil || *secret == "") && hadOne:
+		return []byte{}, nil
+	case *secret == "":
+		return nil, nil
+	case p.GetClientId() == "" || len(*secret) > maxClientSecret:
+		return nil, protocol.Errorf(protocol.InvalidArgument, "a client secret belongs to a provider with a client ID, and has at most %d bytes", maxClientSecret)
+	}
+	sealer, err := v.cfg.Sealer()
+	if err != nil {
+		return nil, err
+	}
+	if had, err := sealer.OpenClientSecret(p.Issuer, p.ClientId, old.SealedSecret); err == nil && subtle.ConstantTimeCompare([]byte(had), []byte(*secret)) == 1 {
+		return nil, nil
+	}
+	return sealer.SealClientSecret(p.Issuer, p.ClientId, *secret), nil
+}
+
+// Update reads an identity, lets edit change it, and puts it. If another request has changed it in between, Update
+// begins again, so edit may run more than once.
+func (v *Verbs) Update(ctx context.Context, ref *pb.IdentityRef, edit func(*pb.Identity) error) (*pb.Identity, error) {
+	for try := 1; ; try++ {
+		found, err := v.Get(ctx, &pb.IdentityGetRequest{Identity: ref})
+		if err != nil {
+			return nil, err
+		}
+		q := &pb.IdentityPutRequest{Identity: found.Identity, IfVersion: cmp.Or(found.Identity.Version, &pb.Version{})}
+		if err := edit(q.Identity); err != nil {
+			return nil, err
+		}
+		ans, err := v.Put(ctx, q)
+		if protocol.KindOf(err) != protocol.Changed || try == maxUpdateTries {
+			return ans.GetIdentity(), err
+		}
+	}
+}
