@@ -303,7 +303,7 @@ func (d *decider) mayDoSomewhere(p *access.Principal, action access.Action) (boo
 
 // limitedHolder names the sender as passes do, if any rule may keep it from reading some object; "" otherwise. The
 // digest in a listing can be the hash of a block, so a pass to all blocks would get around that rule. Gateways are trusted
-// with all blocks.
+// with all blocks. Users, roles and sessions never are.
 func (d *decider) limitedHolder() (string, error) {
 	p := d.caller.sender()
 	if p.IsGateway() {

@@ -62,6 +62,10 @@ func (a *API) keyOwners(ctx context.Context, q *pb.KeyOwnersRequest) (*pb.KeyOwn
 		return nil, protocol.Errorf(protocol.TooLarge, "a request names at most %d owners", protocol.MaxACLEntries)
 	}
 	return read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, q.GetOwners(), func(r state.Reader, unknown []string) (*pb.KeyOwnersAnswer, error) {
+		unknown = slices.DeleteFunc(unknown, func(owner string) bool { // an owner may have only roles
+			known, err := state.OwnerOfAccount(r, access.AccountOf(owner))
+			return err == nil && known == owner
+		})
 		for after, more := "", true; more && len(unknown) > 0; {
 			keys, next, err := state.ListKeys(r, after, protocol.MaxListPage)
 			if err != nil {

@@ -71,7 +71,7 @@ func (d *decider) inTrash(bucket string, former bool, decide func() error) error
 // an earlier bucket. Keys of the default owner see it anyway, because the adoption of their implicit bucket is a creation too.
 func (d *decider) requireJob(j *pb.PrefixJobInfo) error {
 	for _, bucket := range []string{j.GetBucket(), j.GetCopy().GetToBucket()} {
-		if bucket == "" || j.GetEnded() == nil || d.caller.Owner == protocol.DefaultOwner {
+		if bucket == "" || j.GetEnded() == nil || d.caller.Owner == protocol.DefaultOwner && !d.caller.IsUserOrRole() {
 			continue
 		}
 		row, err := state.BucketRow(d.view, bucket)

@@ -156,11 +156,11 @@ func (c *condition) limitsSubjects() bool {
 		}
 		// The subjects of GitHub and GitLab begin alike. What follows is the organization.
 		for _, common := range []string{"repo:", "project_path:"} {
-			if len(p) > 1 && len(p[0]) > 0 && strings.HasPrefix(common, p[0][0].text) {
+			if len(p) > 1 && p[0].String() == common {
 				return true
 			}
 		}
-		return len(p) > 1 && !slices.ContainsFunc(p, func(s segment) bool { return strings.Trim(s.String(), ":/") != "" })
+		return !slices.ContainsFunc(p, func(s segment) bool { return strings.Trim(s.String(), ":/") != "" })
 	})
 }
 
