@@ -178,6 +178,14 @@ const (
 	PathQuery = "/v1/query"
 	// PathKeySet makes the key of a user inactive, or active again.
 	PathKeySet = "/v1/key/set"
+	// The keys that a person makes in the console.
+	PathOwnKeyCreate = "/v1/own-key/create"
+	PathOwnKeyList   = "/v1/own-key/list"
+	PathOwnKeyRevoke = "/v1/own-key/revoke"
+	// A sign-in to the console at an OIDC provider.
+	PathSignInList   = "/v1/sign-in/list"
+	PathSignInBegin  = "/v1/sign-in/begin"
+	PathSignInFinish = "/v1/sign-in/finish"
 	// PathKeyCan says whether a key may do something, and why.
 	PathKeyCan = "/v1/key/can"
 

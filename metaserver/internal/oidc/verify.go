@@ -43,6 +43,13 @@ type Identity struct {
 	Claims map[string][]string
 }
 
+// Pick returns the claims with these names.
+func (who *Identity) Pick(names []string) map[string][]string {
+	picked := maps.Clone(who.Claims)
+	maps.DeleteFunc(picked, func(name string, _ []string) bool { return !slices.Contains(names, name) })
+	return picked
+}
+
 func refuse(format string, args ...any) error {
 	return protocol.Errorf(protocol.InvalidArgument, format, args...)
 }

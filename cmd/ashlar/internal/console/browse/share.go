@@ -27,7 +27,7 @@ func explainNoSharing(r *web.Request) string {
 	switch {
 	case r.S3.Endpoint == "":
 		return "A presigned URL leads to an S3 gateway, and this console knows none. `ashlar share --gateway URL` makes one for any gateway."
-	case r.S3.Key.ID == "" && !r.Who.Operator:
+	case r.S3.Key.ID == "" && !r.Who.Operator && r.Who.User == "":
 		return "A presigned URL is signed with a key. Sign in with one that may read this object."
 	}
 	return ""
@@ -45,16 +45,19 @@ func share(r *web.Request) error {
 	if err != nil {
 		return protocol.Errorf(protocol.InvalidArgument, "%w", err)
 	}
-	key := r.S3.Key
+	key, create, revoke := r.S3.Key, r.Admin.CreateKey, r.Admin.RevokeKey
+	if r.Who.User != "" && !r.Who.Operator {
+		create, revoke = r.Admin.CreateOwnKey, r.Admin.RevokeOwnKey
+	}
 	if key.ID == "" {
-		if key, err = createShareKey(r, v, valid); err != nil {
+		if key, err = createShareKey(r, v, valid, create); err != nil {
 			return err
 		}
 	}
 	url, err := s3.Share(r.Context(), r.S3.HTTP, r.S3.Endpoint, key, v.Bucket, v.Name, valid)
 	if err != nil {
 		if key != r.S3.Key {
-			_ = r.Admin.RevokeKey(context.WithoutCancel(r.Context()), key.ID) // otherwise it expires
+			_ = revoke(context.WithoutCancel(r.Context()), key.ID) // otherwise it expires
 		}
 		return err
 	}
@@ -62,14 +65,14 @@ func share(r *web.Request) error {
 	return v.render(r)
 }
 
-// createShareKey is for an operator who has signed in with a link. The new key expires with the URL. Nobody learns its
+// createShareKey is for those who have signed in with a link or at a provider. The new key expires with the URL. Nobody learns its
 // secret, so it opens only this object, although its grant is for a prefix.
-func createShareKey(r *web.Request, v objectView, valid time.Duration) (s3.OneKey, error) {
+func createShareKey(r *web.Request, v objectView, valid time.Duration, create func(context.Context, *pb.KeyCreateRequest) (*pb.KeyCreateAnswer, error)) (s3.OneKey, error) {
 	prefix := v.Name
 	if at := strings.IndexFunc(prefix, unicode.IsControl); at >= 0 { // no grant has these
 		prefix = prefix[:at]
 	}
-	made, err := r.Admin.CreateKey(r.Context(), &pb.KeyCreateRequest{
+	made, err := create(r.Context(), &pb.KeyCreateRequest{
 		Name: shareKeyName, Owner: v.Settings.Owner, KeepMs: uint64(min(max(valid, time.Second), s3.MaxShare).Milliseconds()),
 		Grants: []*pb.Grant{{Verbs: uint32(access.Read), Bucket: v.Bucket, Prefix: prefix}},
 	})

@@ -41,5 +41,9 @@ func invite(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	return r.Render("add.html", newPage("Add a machine", addView{Line: line, Valid: metaserver.InvitationTime, KeyID: r.Who.Key.ID, KeyIsTemporary: r.Who.KeyIsTemporary}))
+	v := addView{Line: line, Valid: metaserver.InvitationTime, KeyIsTemporary: r.Who.KeyIsTemporary}
+	if r.Who.User == "" { // a person's token does not end with the sign-in
+		v.KeyID = r.Who.Key.ID
+	}
+	return r.Render("add.html", newPage("Add a machine", v))
 }

@@ -1,5 +1,5 @@
 // Package keys has the console's pages for access keys: the list, one key, and the forms that create, edit, rotate and
-// revoke a key. They are for operators, and do what `ashlar key` does.
+// revoke a key. They are for operators, and do what `ashlar key` does. People have a page for their own keys.
 //
 // A secret is shown once. It is only in the response to the POST that made it: the console keeps no copy, no address
 // has it, and the page removes it when the browser leaves, so that the Back button cannot show it again.
@@ -23,5 +23,8 @@ func Section() web.Section {
 		{Pattern: "POST /keys/edit", Handle: editKey, Operator: true},
 		{Pattern: "POST /keys/rotate", Handle: rotateKey, Operator: true},
 		{Pattern: "POST /keys/revoke", Handle: revokeKey, Operator: true},
+		{Pattern: "GET /my-keys", Handle: forPeople(listOwnKeys)},
+		{Pattern: "POST /my-keys", Handle: forPeople(createOwnKey)},
+		{Pattern: "POST /my-keys/revoke", Handle: forPeople(revokeOwnKey)},
 	}}
 }

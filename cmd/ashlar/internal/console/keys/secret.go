@@ -17,7 +17,7 @@ const unknownEndpoint = "https://GATEWAY"
 
 type secretView struct {
 	Key    key
-	Secret string
+	Secret, DoneURL string
 	// AWS, Rclone and Restic are lines for a POSIX shell.
 	AWS, Rclone, Restic     string
 	KnowsGateway, UsesHTTPS bool
@@ -26,8 +26,17 @@ type secretView struct {
 }
 
 func showSecret(r *web.Request, info *pb.KeyInfo, secret string) error {
+	return describeSecret(r, info, secret).render(r, web.Link{Text: "Keys", URL: "/keys"})
+}
+
+func (v secretView) render(r *web.Request, list web.Link) error {
+	return r.Render("secret.html", web.Page{Title: "Copy the secret now", Nav: list.Text, Crumbs: []web.Link{list}, Data: v})
+}
+
+func describeSecret(r *web.Request, info *pb.KeyInfo, secret string) secretView {
 	endpoint := cmp.Or(strings.TrimSuffix(r.S3.Endpoint, "/"), unknownEndpoint)
 	v := secretView{Key: describeKey(r, info), Secret: secret, KnowsGateway: r.S3.Endpoint != "", UsesHTTPS: strings.HasPrefix(endpoint, "https:")}
+	v.DoneURL = v.Key.URL()
 	if policy, err := access.ParseKeyPolicy([]byte(info.GetPolicy())); err == nil {
 		v.Notes = apply.WarnOfKeyPolicy(policy)
 	}
@@ -39,7 +48,7 @@ func showSecret(r *web.Request, info *pb.KeyInfo, secret string) error {
 		quoteForShell(endpoint), region, place.GetPrefix() != "", id, quoteForShell(secret))
 	repository := "s3:" + endpoint + "/" + cmp.Or(place.GetBucket(), "backups") + strings.TrimSuffix("/"+place.GetPrefix(), "/")
 	v.Restic = fmt.Sprintf("export RESTIC_REPOSITORY=%s\n%s", quoteForShell(repository), exports)
-	return r.Render("secret.html", web.Page{Title: "Copy the secret now", Nav: "keys", Crumbs: []web.Link{{Text: "Keys", URL: "/keys"}}, Data: v})
+	return v
 }
 
 // choosePlace returns the first grant that writes, or else the first one, or nil.

@@ -88,7 +88,7 @@ func (d *delegate) RenewTicket(ctx context.Context) error {
 	day, text := time.Now().UTC().Format("20060102"), []byte("ashlar console")
 	mac := hmac.New(sha256.New, d.key.SigningKey(day, s3.DefaultRegion, "s3"))
 	mac.Write(text)
-	resp, err := d.gateway.Ticket(ctx, &pb.KeyTicketRequest{Id: d.key.ID, Day: day, Region: s3.DefaultRegion, Texts: [][]byte{text}, Signature: mac.Sum(nil)})
+	resp, err := d.gateway.Ticket(ctx, &pb.KeyTicketRequest{Id: d.key.ID, Token: string(d.key.Token), Day: day, Region: s3.DefaultRegion, Texts: [][]byte{text}, Signature: mac.Sum(nil)})
 	switch outcome := resp.GetOutcome(); {
 	case err != nil:
 		return err

@@ -120,11 +120,16 @@ func listPlaces(who Identity, current string) (places []place) {
 	for _, p := range []place{
 		{Link{Text: "Overview", URL: "/"}, "overview"},
 		{Link{Text: "Buckets", URL: "/buckets"}, "bucket"},
+		{Link{Text: "My keys", URL: "/my-keys"}, "key"},
 		{Link{Text: "Keys", URL: "/keys"}, "key"},
 		{Link{Text: "Cluster", URL: "/cluster"}, "cluster"},
 		{Link{Text: "Audit", URL: "/audit"}, "audit"},
 	} {
-		if p.Current = strings.EqualFold(p.Text, current); who.Operator || p.URL == "/buckets" {
+		isShown := who.Operator || p.URL == "/buckets"
+		if p.URL == "/my-keys" {
+			isShown = who.User != ""
+		}
+		if p.Current = strings.EqualFold(p.Text, current); isShown {
 			places = append(places, p)
 		}
 	}

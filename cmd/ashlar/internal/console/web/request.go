@@ -16,11 +16,16 @@ import (
 	"github.com/ashlar/ashlar/protocol/rpc"
 )
 
+// Person is the user of somebody who has signed in at a provider.
+type Person struct{ User, Owner string }
+
 // Identity says who has signed in.
 type Identity struct {
 	// Key is zero if a certificate gives the rights, or the cluster has no TLS.
 	Key      access.Key
 	Operator bool
+	// Person is zero after a sign-in with a key or a link.
+	Person
 	// KeyIsTemporary is set if Key was made for this sign-in, and is revoked when that ends.
 	KeyIsTemporary bool
 }

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"html/template"
 	"io/fs"
 	"log/slog"
@@ -96,6 +97,8 @@ type Server struct {
 	signIns  signIns
 	links    links
 	failures failures
+	// attemptSecret authenticates the sign-ins that have begun at a provider.
+	attemptSecret string
 }
 
 // New makes a console with these pages. Close it when it has stopped serving.
@@ -105,7 +108,7 @@ func New(cfg Config, sections ...Section) (s *Server, err error) {
 	}
 	cfg.CheckTimeout = cmp.Or(cfg.CheckTimeout, defaultCheckTimeout)
 	cfg.S3.Region = cmp.Or(cfg.S3.Region, s3.DefaultRegion)
-	s = &Server{cfg: cfg, mux: http.NewServeMux(), assets: assets{}}
+	s = &Server{cfg: cfg, mux: http.NewServeMux(), assets: assets{}, attemptSecret: rand.Text()}
 	if s.url, err = ParseURL(cfg.URL); err != nil {
 		return nil, err
 	}
@@ -124,6 +127,8 @@ func New(cfg Config, sections ...Section) (s *Server, err error) {
 	for _, route := range []Route{
 		{Pattern: "GET /signin", Handle: s.showSignIn},
 		{Pattern: "POST /signin", Handle: s.signIn},
+		{Pattern: "GET /signin/oidc/{owner}/{provider}", Handle: s.beginAtProvider},
+		{Pattern: "GET /signin/oidc/{owner}/{provider}/callback", Handle: s.finishAtProvider},
 		{Pattern: "POST /signout", Handle: s.signOut},
 		{Pattern: "GET /assets/{name}", Handle: s.assets.serve},
 	} {
@@ -217,11 +222,11 @@ func (s *Server) behindSignIn(route Route) func(*Request) error {
 		}
 		// After other errors the page is tried, because it may need no leader. The metaservers check the key anyway.
 		r.signIn, r.Client, r.Direct, r.Admin = in, in.client, in.client, admin.New(in.client)
-		r.Who = Identity{Key: in.key, Operator: in.isOperator.Load(), KeyIsTemporary: in.revokeKey != nil}
+		r.Who = Identity{Key: in.key, Operator: in.isOperator.Load(), Person: in.person, KeyIsTemporary: in.revokeKey != nil}
 		switch r.S3 = s.cfg.S3; {
 		case in.key.ID == "":
 			r.S3.Key = s.cfg.OwnKey
-		case !r.Who.KeyIsTemporary:
+		case !r.Who.KeyIsTemporary && in.key.Token == "":
 			r.S3.Key = s3.OneKey{ID: in.key.ID, Secret: in.key.SecretText()}
 		}
 		if r.Who.Operator && err == nil {

@@ -17,13 +17,16 @@ const openTimeout = 10 * time.Second
 
 type signInView struct {
 	ChecksKeys, HasOwnKey, HasEnded bool
-	Next                            string
+	Next string
+	// Providers has a link for each. IsSilent is set if the cluster has not told them.
+	Providers []Link
+	IsSilent bool
 }
 
 func (s *Server) showSignIn(r *Request) error {
-	return r.Render("signin.html", Page{Title: "Sign in", Data: signInView{
-		ChecksKeys: s.cfg.OpenWithKey != nil, HasOwnKey: s.cfg.OwnKey.ID != "", HasEnded: r.FormValue("ended") != "", Next: localAddress(r.FormValue("next")),
-	}})
+	v := signInView{ChecksKeys: s.cfg.OpenWithKey != nil, HasOwnKey: s.cfg.OwnKey.ID != "", HasEnded: r.FormValue("ended") != "", Next: localAddress(r.FormValue("next"))}
+	v.Providers, v.IsSilent = s.listProviders(r.Context(), v.Next)
+	return r.Render("signin.html", Page{Title: "Sign in", Data: v})
 }
 
 // askForSignIn leads to the sign-in, and from there back to this page.
@@ -55,12 +58,21 @@ func (s *Server) signIn(r *Request) error {
 	if err != nil {
 		return err
 	}
+	http.SetCookie(r.W, newCookie(r.Request, s.admit(r, in)))
+	return r.Done(localAddress(r.FormValue("next")), "")
+}
+
+// admit replaces the browser's sign-in, if it has one. It returns the value of the cookie.
+func (s *Server) admit(r *Request, in *signIn) string {
 	if old := s.signIns.find(readCookie(r.Request), s.cfg.Now()); old != nil {
 		s.signIns.end(old)
 	}
-	http.SetCookie(r.W, newCookie(r.Request, s.signIns.add(in, s.cfg.Now())))
-	s.cfg.Logger.Info("somebody has signed in to the console", "from", s.clientAddress(r.Request), "key", in.key.ID, "operator", in.isOperator.Load())
-	return r.Done(localAddress(r.FormValue("next")), "")
+	logger := s.cfg.Logger
+	if in.person != (Person{}) {
+		logger = logger.With("user", in.person.User, "owner", in.person.Owner)
+	}
+	logger.Info("somebody has signed in to the console", "from", s.clientAddress(r.Request), "key", in.key.ID, "operator", in.isOperator.Load())
+	return s.signIns.add(in, s.cfg.Now())
 }
 
 func (s *Server) authenticate(r *Request) (in *signIn, err error) {
@@ -109,6 +121,10 @@ func (s *Server) openWithKey(ctx context.Context, id, secret string) (*signIn, e
 	if err != nil || key.ID == "" || s.cfg.OpenWithKey == nil {
 		return nil, protocol.RefusedKey.Errorf("this is not a key of the cluster; sign in with one from `ashlar key create`")
 	}
+	return s.open(ctx, key)
+}
+
+func (s *Server) open(ctx context.Context, key access.Key) (*signIn, error) {
 	opening, cancel := context.WithTimeout(ctx, s.stretch(openTimeout))
 	defer cancel()
 	c, err := s.cfg.OpenWithKey(opening, key)

@@ -19,7 +19,7 @@ import (
 const (
 	// SignInLifetime is how long a sign-in lasts, unless its key expires before.
 	SignInLifetime = 12 * time.Hour
-	// maxSignIns bounds all sign-ins, and maxSignInsPerKey those of one key or of links. A new one ends the oldest.
+	// maxSignIns bounds all sign-ins, and maxSignInsPerKey those of one key, of one person or of links. A new one ends the oldest.
 	maxSignIns, maxSignInsPerKey = 256, 16
 )
 
@@ -32,6 +32,8 @@ func digestOf(token string) digest { return sha256.Sum256([]byte(token)) }
 type signIn struct {
 	client *client.Client
 	key    access.Key
+	// person is set after a sign-in at a provider. Then key is temporary, and no other process has it.
+	person Person
 	// ownsClient is false if client is Config.Client.
 	ownsClient bool
 	// life ends with the sign-in.
@@ -48,6 +50,10 @@ type signIn struct {
 }
 
 func (in *signIn) hasExpired(now time.Time) bool { return now.Sub(in.began) >= SignInLifetime }
+
+func (in *signIn) hasHolderOf(other *signIn) bool {
+	return in.person == other.person && (in.person != Person{} || in.key.ID == other.key.ID)
+}
 
 // check asks the cluster about the rights of the sign-in. Unauthorized means that its key has expired or was revoked.
 func (in *signIn) check(ctx context.Context, timeout time.Duration) error {
@@ -83,7 +89,7 @@ func (s *signIns) add(in *signIn, now time.Time) (token string) {
 	in.life, in.endLife = context.WithCancel(context.Background())
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	rivals := slices.DeleteFunc(slices.Clone(s.all), func(other *signIn) bool { return other.key.ID != in.key.ID })
+	rivals := slices.DeleteFunc(slices.Clone(s.all), func(other *signIn) bool { return !other.hasHolderOf(in) })
 	switch {
 	case len(rivals) >= maxSignInsPerKey:
 		s.endLocked(rivals[0])

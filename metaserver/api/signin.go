@@ -1,0 +1,174 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/metaserver/api/identity"
+	"github.com/ashlar/ashlar/metaserver/api/keys"
+	"github.com/ashlar/ashlar/metaserver/internal/oidc"
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/metaserver/state/record"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/pb"
+	"github.com/ashlar/ashlar/protocol/rpc"
+)
+
+// This file signs people in to the console. The console talks to the browser, and the leader to the provider, so the
+// client secret and the ID token never leave the leader.
+
+const (
+	// signInSession is the name of the session of a sign-in.
+	signInSession      = "console"
+	defaultGroupsClaim = "groups"
+	// maxSignInProviders bounds the providers on the sign-in page.
+	maxSignInProviders = 100
+	// maxClaimedName leaves space for a suffix within IAM's 64 characters.
+	maxClaimedName = 55
+)
+
+// signInList serves a page that strangers can load, so it reads stale.
+func (a *API) signInList(ctx context.Context, _ *pb.SignInListRequest) (*pb.SignInListAnswer, error) {
+	return read(ctx, a, pb.Level_LEVEL_STALE, nil, &pb.IdentityListRequest{Kind: identities.Provider, AllOwners: true}, listSignInProviders)
+}
+
+func listSignInProviders(r state.Reader, q *pb.IdentityListRequest) (*pb.SignInListAnswer, error) {
+	ans := &pb.SignInListAnswer{}
+	for more := true; more; more = len(q.After) > 0 {
+		page, err := state.ListIdentities(r, q)
+		if err != nil {
+			return nil, err
+		}
+		for _, row := range page.GetIdentities() {
+			if offersSignIn(row) && len(ans.Providers) < maxSignInProviders {
+				ans.Providers = append(ans.Providers, &pb.SignInProvider{Owner: row.Owner, Name: row.Name, DisplayName: row.GetProvider().GetDisplayName()})
+			}
+		}
+		q.After = page.GetNext()
+	}
+	return ans, nil
+}
+
+func offersSignIn(provider *pb.Identity) bool {
+	return !provider.GetDisabled() && provider.GetProvider().GetClientId() != ""
+}
+
+// findSignInProvider also returns the version of the state that it has read.
+func (a *API) findSignInProvider(ctx context.Context, owner, name string) (provider state.Identity, at *pb.Version, err error) {
+	provider, err = read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, name, func(r state.Reader, name string) (state.Identity, error) {
+		cluster, err := state.ClusterRow(r)
+		if err != nil {
+			return state.Identity{}, err
+		}
+		at = state.VersionToPB(state.PresentVersion(cluster))
+		return state.FindIdentity(r, identities.Provider, cmp.Or(owner, protocol.DefaultOwner), name)
+	})
+	if protocol.KindOf(err) == protocol.NotFound || err == nil && !offersSignIn(provider.Identity) {
+		err = protocol.Errorf(protocol.NotFound, "there is no sign-in at a provider %s; choose one on the sign-in page", protocol.Quote(name))
+	}
+	return provider, at, err
+}
+
+func (a *API) signInBegin(ctx context.Context, q *pb.SignInBeginRequest) (*pb.SignInBeginAnswer, error) {
+	provider, _, err := a.findSignInProvider(ctx, q.GetOwner(), q.GetProvider())
+	if err != nil {
+		return nil, err
+	}
+	url, err := a.oidc.Begin(ctx, provider.GetProvider(), oidc.Attempt{RedirectURL: q.GetRedirectUrl(), Nonce: q.GetNonce(), Verifier: q.GetVerifier()}, q.GetState())
+	return &pb.SignInBeginAnswer{Url: url}, err
+}
+
+// signInFinish cannot be repeated, because a code works once. After a lost response, the person signs in again.
+func (a *API) signInFinish(ctx context.Context, q *pb.SignInFinishRequest) (*pb.SignInFinishAnswer, error) {
+	provider, at, err := a.findSignInProvider(ctx, q.GetOwner(), q.GetProvider())
+	if err != nil {
+		return nil, err
+	}
+	who, err := a.redeemCode(ctx, provider, q)
+	if err != nil {
+		return nil, err
+	}
+	groupsClaim := cmp.Or(provider.GetProvider().GetGroupsClaim(), defaultGroupsClaim)
+	res, err := a.propose(ctx, &record.Command{Body: &record.Command_SignIn{SignIn: &record.SignIn{
+		ProviderId: provider.Id, Subject: who.Subject, ClaimedGroups: who.Claims[groupsClaim],
+		NewUserId: identities.NewID(identities.User), Names: chooseUserNames(provider.Identity, who), Verified: at,
+	}}})
+	switch {
+	case err != nil:
+		return nil, err
+	case res.GetIdentity().GetId() == "":
+		claims, err := json.Marshal(who.Claims)
+		return &pb.SignInFinishAnswer{NoGroup: true, GroupsClaim: groupsClaim, Claims: string(claims)}, err
+	}
+	user, err := read(ctx, a, pb.Level_LEVEL_LINEARIZABLE, nil, res.GetIdentity().GetId(), state.IdentityByID)
+	if err != nil {
+		return nil, err
+	}
+	key, ends, err := a.keys.Issue(ctx, keys.Session{
+		Name: signInSession, Subject: who.Subject, Owner: user.Owner, User: user.Id, Provider: provider.Id,
+		Claims: who.Pick(provider.GetProvider().GetClaims()), Console: true, Issued: state.VersionFromPB(res.GetVersion()),
+	}, protocol.MaxSessionSeconds*time.Second)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.SignInFinishAnswer{KeyId: key.ID, Secret: key.SecretText(), Token: string(key.Token), EndsUnixMs: ends.UnixMilli(), Owner: user.Owner, User: user.Name}, nil
+}
+
+func (a *API) redeemCode(ctx context.Context, provider state.Identity, q *pb.SignInFinishRequest) (*oidc.Identity, error) {
+	p, secret := provider.GetProvider(), ""
+	if len(provider.SealedSecret) > 0 {
+		sealer, err := a.cfg.Sealer()
+		if err == nil {
+			secret, err = sealer.OpenClientSecret(p.GetIssuer(), p.GetClientId(), provider.SealedSecret)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return a.oidc.Redeem(ctx, p, oidc.Attempt{RedirectURL: q.GetRedirectUrl(), Nonce: q.GetNonce(), Verifier: q.GetVerifier()}, secret, q.GetCode())
+}
+
+// chooseUserNames returns the names for a new user. It gets the first free one: a name never leads to an existing user.
+func chooseUserNames(provider *pb.Identity, who *oidc.Identity) []string {
+	sum := sha256.Sum256([]byte(provider.GetId() + "\x00" + who.Subject))
+	suffix := "-" + hex.EncodeToString(sum[:4])
+	claims := []string{"preferred_username", "email"}
+	if chosen := provider.GetProvider().GetNameClaim(); chosen != "" {
+		claims = []string{chosen}
+	}
+	for _, claim := range claims {
+		claimed := strings.Join(who.Claims[claim], ",")
+		name := strings.Map(func(r rune) rune {
+			if identities.CheckName(identities.User, "a"+string(r)) != nil {
+				return '_'
+			}
+			return r
+		}, claimed)
+		switch name = name[:min(len(name), maxClaimedName)]; {
+		case strings.Trim(name, "_.") == "" || identities.CheckName(identities.User, name) != nil:
+		case name == claimed:
+			return []string{name, name + suffix}
+		default: // what was left of it may be the name of somebody who has not signed in yet
+			return []string{name + suffix}
+		}
+	}
+	return []string{"user" + suffix}
+}
+
+// asSignedIn adapts a handler of a person's own keys. A user's key and other sessions are refused, so a stolen one
+// cannot outlast its revocation.
+func asSignedIn[Q, A any](handler func(*identity.Verbs, context.Context, string, Q) (A, error)) func(*API, context.Context, Q) (A, error) {
+	return func(a *API, ctx context.Context, q Q) (none A, err error) {
+		holder, ok := rpc.KeyOf(ctx).(*keys.Holder)
+		if !ok || holder.Session == nil || !holder.Session.Console || rpc.DelegationOf(ctx) != "" {
+			return none, protocol.RefusedGrant.Errorf("only people who have signed in to the console at a provider have keys of their own; use `ashlar key`")
+		}
+		return handler(a.identities, ctx, holder.Session.User, q)
+	}
+}
