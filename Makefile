@@ -48,7 +48,7 @@ RELEASE  := ASHLAR_TIER=release $(GO) test -count=1 -v
 FUZZED    = $(shell git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u)
 
 .PHONY: help build install static dist demo test ci full release-check long race lint fmt api rules sim s3-tests mutants torture campaign races product \
-	scale powercut codes spec fuzz fuzz-build bench table peers integration outside faults browser screenshots vuln generate clean
+	scale powercut codes spec fuzz fuzz-build bench table peers integration outside faults browser sign-in screenshots vuln generate clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -80,7 +80,7 @@ full: ## what must pass before an issue is resolved: the full tier, mutants, fau
 
 release-check: ## what must pass before figures in the docs are renewed; takes hours (root, TLA2TOOLS)
 	$(MAKE) spec
-	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(MAKE) long sim scale codes
+	clients=$$(.ci/tools full) && ASHLAR_S3_CLIENTS=$$clients $(MAKE) long sim scale codes sign-in
 	$(RELEASE) -run 'TestRoundTrips|TestSyncsInARow|TestStreamFillsALongLink' ./integration
 	$(MAKE) powercut CUTS=20
 	$(MAKE) campaign
@@ -184,6 +184,9 @@ faults: ## every fault alone on real processes, for minutes (some need root, nft
 
 browser: ## the console in headless Chromium; with ASHLAR_TIER=full also 200 MB and a drain
 	tools=$$(.ci/tools browser) && $(GO) test -count=1 -v -timeout 20m -run TestStory ./integration/browser -tools "$$tools"
+
+sign-in: ## Chromium signs in at a real Keycloak (Maven, Java)
+	tools=$$(.ci/tools browser) && keycloak=$$(.ci/tools keycloak) && $(RELEASE) -run TestKeycloak ./integration/browser -tools "$$tools" -keycloak "$$keycloak"
 
 screenshots: ## the pictures of the console in the README and the manual
 	tools=$$(.ci/tools browser) && $(GO) test -count=1 -v -timeout 20m -run TestScreenshots ./integration/browser -tools "$$tools" -screenshots $(CURDIR)/docs/images

@@ -1,13 +1,13 @@
 // Package browser tests the console in headless Chromium, against real `ashlar server` processes with TLS and keys.
 // It also takes the screenshots of the manual. Run it with `make browser` or `make screenshots`; without the flag
-// -tools, its tests are skipped.
+// -tools, its tests are skipped. `make sign-in` signs in at a real Keycloak.
 //
 // The Go side owns the processes. A script in scripts/ drives the browser with Playwright, and asks the Go side to start
 // a machine, to kill one, or to run a command: one line of JSON on its standard output, one line back.
 //
 // Invariants, by name:
 //
-//   - The browser reaches only loopback. It resolves no name, and a request to another origin fails the test.
+//   - The browser reaches only loopback. It resolves no name, and a request to another origin than the provider's fails the test.
 //   - Every page is checked. The story follows the links that it has seen, so a new page needs no line here.
 //   - The short way asserts no time. It waits for states, and never for a toast, which goes by itself.
 package browser

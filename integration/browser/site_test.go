@@ -18,7 +18,7 @@ import (
 	"github.com/ashlar/ashlar/integration/wait"
 )
 
-// request is what a script asks for. Do is "start", "kill" or "run".
+// request is what a script asks for. Do is "start", "kill", "run" or "keycloak".
 type request struct {
 	Do, Machine string
 	Args        []string
@@ -45,6 +45,8 @@ func (s *site) serve(r request) any {
 		s.machines[r.Machine].Kill()
 	case "run":
 		return s.first.Run(r.Args...)
+	case "keycloak":
+		return s.startKeycloak(r.Args[0])
 	default:
 		s.t.Fatalf("the script asks for %q", r.Do)
 	}
@@ -70,7 +72,7 @@ func writeCertificate(t *testing.T) string {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(t, err)
 	form := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "loopback"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		Subject: pkix.Name{CommonName: "loopback"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.ParseIP(providerHost)},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
 	}
 	certificate, err := x509.CreateCertificate(rand.Reader, form, form, key.Public(), key)

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/ashlar/ashlar/integration/cluster"
@@ -22,13 +23,20 @@ type kubernetes struct {
 	dir string
 }
 
+const kubernetesIssuer = "https://kubernetes.default.svc.cluster.local"
+
 const kubeconfig = `{"apiVersion": "v1", "kind": "Config", "current-context": "test",
 "clusters": [{"name": "test", "cluster": {"server": "https://127.0.0.1:6443", "certificate-authority": "apiserver.crt"}}],
 "users": [{"name": "test", "user": {"token": %q}}],
 "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": "storage"}}]}`
 
+// usualPorts is held by the test whose API server runs.
+var usualPorts sync.Mutex
+
 func startKubernetes(ctx context.Context, t *testing.T) *kubernetes {
 	t.Helper()
+	usualPorts.Lock()
+	t.Cleanup(usualPorts.Unlock)
 	k, token := &kubernetes{t, ctx, t.TempDir()}, rand.Text()
 	k.write("tokens.csv", token+",test,test,system:masters\n")
 	k.write("kubeconfig", fmt.Sprintf(kubeconfig, token))
@@ -36,7 +44,7 @@ func startKubernetes(ctx context.Context, t *testing.T) *kubernetes {
 	k.serve("etcd", "--data-dir etcd --listen-client-urls http://127.0.0.1:2379 --advertise-client-urls http://127.0.0.1:2379 --listen-peer-urls http://127.0.0.1:2380")
 	k.serve("kube-apiserver", "--etcd-servers http://127.0.0.1:2379 --bind-address 127.0.0.1 --advertise-address 127.0.0.1 --endpoint-reconciler-type none "+
 		"--cert-dir . --token-auth-file tokens.csv --service-cluster-ip-range 10.96.0.0/24 "+
-		"--service-account-issuer test --service-account-key-file accounts.key --service-account-signing-key-file accounts.key")
+		"--authorization-mode RBAC --service-account-issuer "+kubernetesIssuer+" --service-account-key-file accounts.key --service-account-signing-key-file accounts.key")
 	wait.Within(t, ctx, "the API server", func() bool {
 		_, err := output(k.command("kubectl", "get --raw /readyz"))
 		return err == nil

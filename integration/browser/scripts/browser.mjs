@@ -18,7 +18,7 @@ export async function withBrowser(script) {
     timeout: limit,
     args: [
       "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
-      "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+      "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE 127.0.0.2",
       `--ignore-certificate-errors-spki-list=${createHash("sha256").update(key).digest("base64")}`,
     ],
   });
@@ -38,6 +38,8 @@ export async function withBrowser(script) {
 // A Tab has cookies of its own. Whatever its pages complain of is a problem.
 export class Tab {
   #refusal;
+  // provider is the origin of an OIDC provider, to which the tab may go. What its pages do is no problem of ours.
+  provider;
 
   static async open(browser, origin, options) {
     const context = await browser.newContext({
@@ -49,14 +51,15 @@ export class Tab {
 
   constructor(page, origin) {
     this.page = page;
-    const report = (text) => problems.push(`${page.url()}: ${text}`);
+    const isProvider = (url) => new URL(url).origin === this.provider;
+    const report = (text) => isProvider(page.url()) || problems.push(`${page.url()}: ${text}`);
     page.on("console", (message) => {
       if (this.#refusal?.test(message.text())) this.#refusal = undefined;
       else if (["error", "warning"].includes(message.type())) report(`the log has: ${message.text()} (${message.location().url})`);
     });
     page.on("pageerror", (error) => report(error.stack));
     page.on("crash", () => report("the tab has crashed"));
-    page.on("request", (request) => new URL(request.url()).origin === origin || report(`it loads ${request.url()}`));
+    page.on("request", (request) => new URL(request.url()).origin === origin || isProvider(request.url()) || report(`it loads ${request.url()}`));
     page.on("dialog", (dialog) => {
       report(`it opens the ${dialog.type()} "${dialog.message()}"`);
       return dialog.accept();

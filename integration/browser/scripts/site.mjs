@@ -16,6 +16,9 @@ async function ask(request) {
 export const start = (machine, ...args) => ask({ do: "start", machine, args });
 export const kill = (machine) => ask({ do: "kill", machine });
 
+// startKeycloak returns the issuer and the file with its CA.
+export const startKeycloak = (console) => ask({ do: "keycloak", args: [console] });
+
 // ashlar runs a command on the first machine, and returns its result.
 export async function ashlar(...args) {
   const text = await ask({ do: "run", args: [...args, "-o", "json"] });

@@ -7,9 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
@@ -256,11 +254,18 @@ func TestOwnKeys(t *testing.T) {
 	}
 	b = c.signIn("one", "staff")
 
-	// The setting applies to sign-ins of the past too. Once the key is seen paused, the period is set to the time
-	// that has passed, so only a new sign-in resumes it.
-	_ = atomic.Int32{}
-	_ = time.Second
-	_ = wait.Limit
+	pauseAfter := func(ms uint64) {
+		_, err := c.operator.IdentitySettings(t.Context(), &pb.IdentitySettingsRequest{PauseKeysAfterMs: &ms})
+		must(t, err)
+	}
+	pauseAfter(1000)
+	if !wait.For(func() bool { return !c.mayRead(key, "docs") }) || !isSignedIn(b) {
+		t.Fatal("the key does not pause, or the sign-in does")
+	}
+	if !wait.For(func() bool { b = c.signIn("one", "staff"); return c.mayRead(key, "docs") }) {
+		t.Fatal("a sign-in does not resume the key")
+	}
+	pauseAfter(0)
 
 	b.Post("/my-keys/revoke?id="+key.ID).Expect(200, "Revoked", "No keys yet")
 	if c.mayRead(key, "docs") {
