@@ -94,8 +94,7 @@ func (c *stsCall) planWebSession(r state.Reader, q *sessionRequest, provider sta
 	}
 	plan := &sessionPlan{}
 	plan.takeRole(row)
-	plan.Provider, plan.Subject, plan.Claims = provider.GetId(), who.Subject, maps.Clone(who.Claims)
-	maps.DeleteFunc(plan.Claims, func(name string, _ []string) bool { return !slices.Contains(provider.GetProvider().GetClaims(), name) })
+	plan.Provider, plan.Subject, plan.Claims = provider.GetId(), who.Subject, who.Pick(provider.GetProvider().GetClaims())
 	return plan, plan.complete(r, q, int(row.GetMaxSessionSeconds()))
 }
 
