@@ -121,7 +121,7 @@ func (a *Client) UserKeys(ctx context.Context, owner, user string) iter.Seq2[*pb
 			yield(nil, err)
 			return
 		}
-		a.listKeys(ctx, &pb.KeyListRequest{Owner: owner, User: user}, yield)
+		a.listKeys(ctx, protocol.PathKeyList, &pb.KeyListRequest{Owner: owner, User: user}, yield)
 	}
 }
 

@@ -92,12 +92,14 @@ func (a *Client) Keys(ctx context.Context) iter.Seq2[*pb.KeyInfo, error] { retur
 
 // KeysAfter is Keys for the ids that sort after a given one.
 func (a *Client) KeysAfter(ctx context.Context, id string) iter.Seq2[*pb.KeyInfo, error] {
-	return func(yield func(*pb.KeyInfo, error) bool) { a.listKeys(ctx, &pb.KeyListRequest{After: id}, yield) }
+	return func(yield func(*pb.KeyInfo, error) bool) {
+		a.listKeys(ctx, protocol.PathKeyList, &pb.KeyListRequest{After: id}, yield)
+	}
 }
 
-func (a *Client) listKeys(ctx context.Context, q *pb.KeyListRequest, yield func(*pb.KeyInfo, error) bool) {
+func (a *Client) listKeys(ctx context.Context, path string, q *pb.KeyListRequest, yield func(*pb.KeyInfo, error) bool) {
 	for {
-		resp, err := call[pb.KeyListAnswer](ctx, a, protocol.PathKeyList, q)
+		resp, err := call[pb.KeyListAnswer](ctx, a, path, q)
 		if err != nil {
 			yield(nil, err)
 			return

@@ -35,9 +35,11 @@ func (a *Client) CreateOwnKey(ctx context.Context, q *pb.KeyCreateRequest) (*pb.
 	})
 }
 
-// OwnKeys is KeysAfter for the keys of CreateOwnKey.
+// OwnKeys is KeysAfter for all keys of the person.
 func (a *Client) OwnKeys(ctx context.Context, after string) iter.Seq2[*pb.KeyInfo, error] {
-	return a.listKeys(ctx, protocol.PathOwnKeyList, &pb.KeyListRequest{After: after})
+	return func(yield func(*pb.KeyInfo, error) bool) {
+		a.listKeys(ctx, protocol.PathOwnKeyList, &pb.KeyListRequest{After: after}, yield)
+	}
 }
 
 // RevokeOwnKey ends a key of CreateOwnKey.

@@ -75,6 +75,7 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 	add(protocol.PathQuery, reads, &pb.QueryRequest{Service: "sts", Query: "Action=GetSessionToken"}, &pb.QueryRequest{Service: "iam", Query: "Action=ListUsers"})
 	add(protocol.PathKeyExport, reads, &pb.KeyExportRequest{}, &pb.KeyExportRequest{Id: "control"})
 	add(protocol.PathKeyOwners, reads, &pb.KeyOwnersRequest{Owners: []string{victim}})
+	add(protocol.PathOwnKeyList, reads, &pb.KeyListRequest{}, &pb.KeyListRequest{Id: "control"})
 	add(protocol.PathCertificateUpdate, reads, &pb.CertificateUpdateRequest{})
 
 	add(protocol.PathCommit, writes, &pb.CommitRequest{Bucket: b, Name: secret})
@@ -112,6 +113,8 @@ func nativeProbes(at *target, own string) (all []nativeProbe) {
 	add(protocol.PathFailure, alters, &pb.ReportRequest{})
 	add(protocol.PathHold, alters, &pb.HoldRequest{Hold: id, Bucket: b, Name: secret, Version: at.version})
 	add(protocol.PathHoldRelease, alters, &pb.HoldReleaseRequest{Hold: id})
+	add(protocol.PathOwnKeyCreate, alters, &pb.KeyCreateRequest{Owner: victim})
+	add(protocol.PathOwnKeyRevoke, alters, &pb.KeyRevokeRequest{Id: "control"})
 	add(protocol.PathSessionOpen, alters, &pb.SessionOpenRequest{Session: id})
 	add(protocol.PathSessionClose, alters, &pb.SessionCloseRequest{Session: id})
 	add(protocol.PathBucketDelete, alters, &pb.BucketDeleteRequest{Bucket: b + "-not"}, &pb.BucketDeleteRequest{Bucket: deleted}, &pb.BucketDeleteRequest{Bucket: plain})

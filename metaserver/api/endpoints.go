@@ -147,6 +147,14 @@ var endpoints = []endpoint{
 	forManagers(protocol.PathSessionsRevoke, (*identity.Verbs).RevokeSessions, managesIdentities),
 	forOperators(protocol.PathIdentitySettings, inIdentities((*identity.Verbs).Settings), operates),
 
+	// People in the console. Only a sign-in has keys of its own (asSignedIn).
+	forOperators(protocol.PathSignInList, (*API).signInList, inspects),
+	forOperators(protocol.PathSignInBegin, (*API).signInBegin, inspects),
+	forOperators(protocol.PathSignInFinish, (*API).signInFinish, operates),
+	forClients(protocol.PathOwnKeyCreate, asSignedIn((*identity.Verbs).CreateOwnKey), access.Connect, effects{MayReveal: access.Identities, MayChange: access.Identities}, nil),
+	forClients(protocol.PathOwnKeyList, asSignedIn((*identity.Verbs).ListOwnKeys), access.Connect, effects{MayReveal: access.Identities}, nil),
+	forClients(protocol.PathOwnKeyRevoke, asSignedIn((*identity.Verbs).RevokeOwnKey), access.Connect, effects{MayChange: access.Identities}, nil),
+
 	// Keys.
 	forManagers(protocol.PathKeyCreate, (*identity.Verbs).CreateKey, managesIdentities),
 	forOperators(protocol.PathKeyImport, inKeys((*keys.Verbs).Import), operates),

@@ -192,6 +192,8 @@ func KeyNeeds(path string) string {
 		return "as each request"
 	case path == protocol.PathKeyTicket || path == protocol.PathKeyOwners || path == protocol.PathQuery:
 		return "gateway or admin"
+	case path == protocol.PathOwnKeyCreate || path == protocol.PathOwnKeyList || path == protocol.PathOwnKeyRevoke:
+		return "a person's sign-in"
 	case path == protocol.PathKeyExport:
 		return "secrets or admin"
 	case e.action == access.ManageIdentities:

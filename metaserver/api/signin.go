@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/internal/draw"
 	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/metaserver/api/identity"
 	"github.com/ashlar/ashlar/metaserver/api/keys"
@@ -97,7 +98,7 @@ func (a *API) signInFinish(ctx context.Context, q *pb.SignInFinishRequest) (*pb.
 	groupsClaim := cmp.Or(provider.GetProvider().GetGroupsClaim(), defaultGroupsClaim)
 	res, err := a.propose(ctx, &record.Command{Body: &record.Command_SignIn{SignIn: &record.SignIn{
 		ProviderId: provider.Id, Subject: who.Subject, ClaimedGroups: who.Claims[groupsClaim],
-		NewUserId: identities.NewID(identities.User), Names: chooseUserNames(provider.Identity, who), Verified: at,
+		NewUserId: identities.MakeID(identities.User, [identities.RandomSize]byte(draw.Bytes(identities.RandomSize))), Names: chooseUserNames(provider.Identity, who), Verified: at,
 	}}})
 	switch {
 	case err != nil:

@@ -97,8 +97,6 @@ func (c *company) mayRead(key access.Key, bucket string) bool {
 	return err == nil
 }
 
-func isSignedIn(b *consoletest.Browser) bool { return b.Get("/buckets").URL == "/buckets" }
-
 func TestSignInAtProvider(t *testing.T) {
 	c := startCompany(t)
 	b := consoletest.NewBrowser(t, c.URL)

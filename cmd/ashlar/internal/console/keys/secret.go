@@ -16,7 +16,7 @@ import (
 const unknownEndpoint = "https://GATEWAY"
 
 type secretView struct {
-	Key    key
+	Key             key
 	Secret, DoneURL string
 	// AWS, Rclone and Restic are lines for a POSIX shell.
 	AWS, Rclone, Restic     string

@@ -17,10 +17,10 @@ const openTimeout = 10 * time.Second
 
 type signInView struct {
 	ChecksKeys, HasOwnKey, HasEnded bool
-	Next string
+	Next                            string
 	// Providers has a link for each. IsSilent is set if the cluster has not told them.
 	Providers []Link
-	IsSilent bool
+	IsSilent  bool
 }
 
 func (s *Server) showSignIn(r *Request) error {
