@@ -133,10 +133,10 @@ func (o operator) writeCertificate() string {
 	return certificateFile
 }
 
-// createKey makes a key of the owner name, which may do everything in that owner's buckets.
+// createKey makes a key of the owner name, which may do everything with that owner's buckets and identities.
 func (o operator) createKey(name string) (id, secret string) {
 	o.t.Helper()
-	o.run("key create --allow all,purge,retain,bypass,configure:* --owner " + name + " --save " + name + ".key")
+	o.run("key create --allow all,purge,retain,bypass,configure:* --allow identity --owner " + name + " --save " + name + ".key")
 	text, err := os.ReadFile(filepath.Join(o.dir, name+".key"))
 	if err != nil {
 		o.t.Fatal(err)

@@ -49,25 +49,37 @@ func TestSuite(t *testing.T) {
 	if *python == "" {
 		*python = t.TempDir()
 	}
-	t.Run("plain", func(t *testing.T) { runSuite(operator{t, binary, t.TempDir()}, false) })
-	t.Run("encryption", func(t *testing.T) { runSuite(operator{t, binary, t.TempDir()}, true) })
+	ofS3, notLeftOut := []string{"test_s3.py", "test_headers.py"}, " and not "+strings.Join(leftOut, " and not ")
+	for _, p := range []part{
+		{"plain", "not " + ofEncryption + notLeftOut, ofS3, false},
+		{"encryption", ofEncryption + notLeftOut, ofS3, true},
+		{"iam", "iam_account", []string{"test_iam.py"}, false},
+	} {
+		t.Run(p.name, func(t *testing.T) { p.run(operator{t, binary, t.TempDir()}) })
+	}
 }
 
-// runSuite runs either the tests about encryption or all others, on a cluster of their own.
-func runSuite(o operator, encrypted bool) {
-	t, marks := o.t, ofEncryption
-	if !encrypted {
-		marks = "not " + marks
-	}
+// part is the tests of some files that have some marks. They run on a cluster of their own.
+type part struct {
+	name, marks string
+	files       []string
+	encrypted   bool
+}
+
+func (p part) run(o operator) {
+	t := o.t
 	prepare := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", `git -C "$1" archive HEAD | tar x
 		[ -e "$2/ready" ] || { python3 -m venv "$2"; "$2/bin/pip" install -q -r requirements.txt pytest-timeout; touch "$2/ready"; }`, "bash", *suite, *python)
 	prepare.Dir = o.dir
 	if out, err := prepare.CombinedOutput(); err != nil {
 		t.Fatalf("could not prepare the suite: %v: %s", err, out)
 	}
-	writeConfig(o, o.startGateway(encrypted), encrypted)
+	writeConfig(o, o.startGateway(p.encrypted), p.encrypted)
 	pytest := o.command(filepath.Join(*python, "bin", "pytest"), "-q", "--tb=line", "--show-capture=no", "--timeout=60", "--junitxml=results.xml",
-		"-m", marks+" and not "+strings.Join(leftOut, " and not "), "-k", *only, "s3tests/functional/test_s3.py", "s3tests/functional/test_headers.py")
+		"-m", p.marks, "-k", *only)
+	for _, file := range p.files {
+		pytest.Args = append(pytest.Args, "s3tests/functional/"+file)
+	}
 	pytest.Env, pytest.Stdout, pytest.Stderr = append(pytest.Env, "S3TEST_CONF=config", "REQUESTS_CA_BUNDLE="+certificateFile), os.Stderr, os.Stderr
 	// Status 1 says that some tests have failed, and 5 that none was chosen.
 	switch err := pytest.Run(); {

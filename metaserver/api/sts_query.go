@@ -64,7 +64,7 @@ func (a *API) runQuery(ctx context.Context, q *pb.QueryRequest, ans *pb.QueryAns
 	case q.GetService() == awsquery.STS:
 		return a.serveSTS(ctx, action, c, ans)
 	}
-	return nil, awsquery.Errorf(http.StatusBadRequest, "InvalidAction", "Ashlar does not have the IAM action %.64q", action)
+	return a.serveIAM(ctx, action, c.params, ans)
 }
 
 // actAs returns a context in which signer has sent the request. A command in it is refused if the signer or the gateway

@@ -1,0 +1,20 @@
+package identity
+
+import (
+	"context"
+
+	"github.com/ashlar/ashlar/metaserver/state"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// Count returns how many identities List has on all its pages.
+func (v *Verbs) Count(ctx context.Context, q *pb.IdentityListRequest) (count int, err error) {
+	_, _, err = v.readAs(ctx, func(m manager, r state.Reader) error {
+		allowed, err := m.narrowList(r, q)
+		if err == nil {
+			count, err = state.CountIdentities(r, allowed)
+		}
+		return err
+	})
+	return count, err
+}

@@ -1,0 +1,26 @@
+package api
+
+import (
+	"context"
+
+	"github.com/ashlar/ashlar/internal/awsquery"
+	"github.com/ashlar/ashlar/metaserver/internal/iam"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// serveIAM notes the action in ans. a.identities checks the signer's right for each call, but some actions make none.
+func (a *API) serveIAM(ctx context.Context, action string, params awsquery.Params, ans *pb.QueryAnswer) (any, error) {
+	if iam.HasAction(action) {
+		ans.Action = action
+	}
+	d := deciderOf(ctx)
+	if err := d.requireSomewhere(access.ManageIdentities); err != nil {
+		return nil, err
+	}
+	caller := iam.Caller{Owner: d.caller.Owner}
+	if actor := d.caller.Actor; actor != nil {
+		caller.User, caller.IsRole = actor.User, actor.Role != ""
+	}
+	return iam.Serve(ctx, a.identities, caller, action, params)
+}
