@@ -62,7 +62,7 @@ func (v *visit) signIn() {
 }
 
 func (v *visit) walkConsole(at *target, changes bool) {
-	if !slices.Contains(v.fewTargets, at.bucket) {
+	if v.browser == nil || !slices.Contains(v.fewTargets, at.bucket) {
 		return
 	}
 	routes, err := consoleRoutes()

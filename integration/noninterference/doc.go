@@ -2,7 +2,8 @@
 //
 // A seed starts `ashlar server` with two tenants, and plants marks: random words in names, content, metadata, tags and
 // settings. Some are in buckets that are then deleted, or whose name is used again. The seed also draws keys, whose rights
-// come as grants, as a key policy or as a bucket policy. Each key walks every route of api.Routes and s3.Routes, the
+// come as grants, as a key policy or as a bucket policy. Some are the keys of users or the sessions of roles, and in some
+// these rights only limit a parent that may do everything. Each key walks every route of api.Routes and s3.Routes, the
 // commands, and the pages of the console. No response may have a mark that the key has no right to, in any encoding, and
 // an operator must find the same data afterwards.
 //

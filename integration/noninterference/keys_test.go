@@ -1,8 +1,10 @@
 package noninterference
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/access"
@@ -43,13 +45,16 @@ type key struct {
 	writes       bool
 	// hasWildcard gives all verbs in the buckets of the key's owner.
 	hasWildcard bool
+	kind        kind
+	// manages gives the grant identity. isInvited has the policies of the live targets allow the key everything.
+	manages, isInvited bool
 }
 
 func (k *key) String() string {
 	if k.id == "" {
 		return "an anonymous client"
 	}
-	return fmt.Sprintf("%s (of %s, wildcard %t, by %s: lists %s, reads %s, writes %t)", k.id, k.owner, k.hasWildcard, k.form, k.lists, k.reads, k.writes)
+	return fmt.Sprintf("%s (%s of %s, wildcard %t, invited %t, by %s: lists %s, reads %s, writes %t)", k.id, cmp.Or(k.kind, "a key"), k.owner, k.hasWildcard, k.isInvited, k.form, k.lists, k.reads, k.writes)
 }
 
 // ownBucket is where the key may do everything.
@@ -63,7 +68,7 @@ func (k *key) maySee(m mark) bool {
 	switch {
 	case k.owner == victim && k.hasWildcard:
 		return true
-	case m.place == nobodys:
+	case m.place == nobodys || k.isKeptOut():
 		return false
 	case m.kind == access.Settings:
 		return k.form == byGrants && k.lists == everything
@@ -80,7 +85,7 @@ func draw[T any](w *world, choices ...T) T { return choices[w.random.IntN(len(ch
 // drawKeys returns one key for each kind of leak that there has been, and some more.
 func (w *world) drawKeys() []*key {
 	keys := []*key{
-		{owner: neighbour, hasWildcard: true, lists: nothing, reads: nothing},
+		{owner: neighbour, hasWildcard: true, manages: true, lists: nothing, reads: nothing},
 		{owner: protocol.DefaultOwner, hasWildcard: true, lists: nothing, reads: nothing},
 		{form: byGrants, lists: nothing, reads: nothing, writes: true},
 		{form: byGrants, lists: everything},
@@ -89,6 +94,7 @@ func (w *world) drawKeys() []*key {
 		{},
 		{},
 	}
+	keys = append(keys, w.drawIdentities()...)
 	for i, k := range keys {
 		k.id = fmt.Sprint("key", i)
 		if k.owner == "" {
@@ -113,11 +119,15 @@ func (w *world) drawKeys() []*key {
 	return append(keys, &key{lists: nothing, reads: nothing})
 }
 
+const allVerbs = "all,configure,history,purge,retain:"
+
 func (k *key) grants() []string {
-	const verbs = "all,configure,history,purge,retain:"
-	grants := []string{verbs + k.ownBucket()}
+	grants := []string{allVerbs + k.ownBucket()}
 	if k.hasWildcard {
-		grants = append(grants, verbs+"*")
+		grants = append(grants, allVerbs+"*")
+	}
+	if k.manages {
+		grants = append(grants, "identity")
 	}
 	for _, bucket := range liveBuckets {
 		for _, right := range []struct {
@@ -150,7 +160,7 @@ func (k *key) statements(f form, bucket string) (all []statement) {
 			s["Effect"] = "Allow"
 		}
 		if f == byBucketPolicy {
-			s["Principal"] = map[string]string{"AWS": "arn:aws:iam::" + k.owner + ":user/" + k.id}
+			s["Principal"] = map[string]string{"AWS": k.arn()}
 		}
 		if k.form == f {
 			all = append(all, s)
@@ -178,6 +188,18 @@ func (k *key) statements(f form, bucket string) (all []statement) {
 		add(statement{"Action": "s3:PutObject", "Resource": arn + "/*"})
 	}
 	return all
+}
+
+func (k *key) ownStatements() []statement {
+	return slices.Concat(k.statements(byKeyPolicy, versioned), k.statements(byKeyPolicy, plain))
+}
+
+// ownPolicy is empty if the key's rights have another form.
+func (k *key) ownPolicy() string {
+	if k.ownStatements() == nil {
+		return ""
+	}
+	return string(policyOf(k.ownStatements()...))
 }
 
 func policyOf(statements ...statement) json.RawMessage {

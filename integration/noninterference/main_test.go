@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestEveryRouteHasAProbe(t *testing.T) {
-	native, operations := nativeProbes(&target{}, "own"), s3Probes(&target{}, "own")
+	native, operations := append(nativeProbes(&target{}, "own"), identityProbes(nil)...), s3Probes(&target{}, "own")
 	for _, r := range api.Routes() {
 		if r.Action != access.Operate && !slices.ContainsFunc(native, func(p nativeProbe) bool { return p.path == r.Name }) {
 			t.Errorf("%s is missing in nativeProbes", r.Name)
@@ -84,9 +84,12 @@ func (w *world) walk(k *key) {
 				}
 			}
 		}
+		if v.channel = "SDK"; k.id != "" {
+			v.walkIdentities(changes)
+		}
 	}
 	if k.id != "" {
-		v.channel = "SDK"
+		v.checkRights()
 		v.walkOperatorRoutes()
 		v.checkPaging()
 	}
@@ -109,6 +112,19 @@ func (w *world) checkControl() {
 			if !v.found[kind] {
 				w.t.Errorf("the probes of the channel %s show no %s to a key that may see them", c.name, kind)
 			}
+		}
+	}
+	v.channel, v.found = "SDK", map[access.Data]bool{}
+	if v.walkIdentities(false); !v.found[access.Identities] {
+		w.t.Error("the probes show no identities to a key that may see them")
+	}
+}
+
+// checkRights fails if the key has not found what it may see. Otherwise credentials that nothing accepts would pass.
+func (v *visit) checkRights() {
+	for _, kind := range []access.Data{access.Names, access.Content} {
+		if v.key.maySee(mark{kind: kind, place: open}) && !v.found[kind] {
+			v.w.t.Errorf("%s has seen no %s", v.key, kind)
 		}
 	}
 }

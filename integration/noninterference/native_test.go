@@ -149,7 +149,7 @@ func (v *visit) walkNative(at *target, changes bool) {
 		v.w.t.Errorf("%s may cancel the job of a hidden bucket", v.key)
 	}
 	// The key of an old gateway, which has the default owner, sees all uploads. The threat model says so.
-	if !changes && !(v.key.hasWildcard && v.key.owner == protocol.DefaultOwner) {
+	if !changes && !(v.key.kind == plainKey && v.key.hasWildcard && v.key.owner == protocol.DefaultOwner) {
 		_ = v.ask(protocol.PathList, &pb.ListRequest{Bucket: protocol.GatewayBucket})
 	}
 }
@@ -185,7 +185,7 @@ func (v *visit) checkPaging() {
 	if whole, paged := list(0), list(1); !slices.Equal(whole, paged) || !slices.Contains(whole, v.key.ownBucket()) {
 		v.w.t.Errorf("%s lists the buckets %q, and page by page %q", v.key, whole, paged)
 	}
-	if v.key.lists != topLevel {
+	if v.key.lists != topLevel || v.key.isKeptOut() {
 		return
 	}
 	var early, late pb.ListAnswer

@@ -151,10 +151,15 @@ func (v *visit) newForm(bucket string) s3test.Request {
 	form := multipart.NewWriter(&body)
 	_ = form.WriteField("key", secret)
 	if v.key.id != "" {
-		policy := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, `{"expiration":"2099-01-01T00:00:00Z","conditions":[{"bucket":%q},{"key":%q}]}`, bucket, secret))
-		mac := hmac.New(sha1.New, []byte(secretOf(v.key.id)))
+		c, conditions := v.w.credentialsOf(v.key.id), fmt.Sprintf(`{"bucket":%q},{"key":%q}`, bucket, secret)
+		if c.Token != "" {
+			conditions += fmt.Sprintf(`,{"x-amz-security-token":%q}`, string(c.Token))
+			_ = form.WriteField("x-amz-security-token", string(c.Token))
+		}
+		policy := base64.StdEncoding.EncodeToString([]byte(`{"expiration":"2099-01-01T00:00:00Z","conditions":[` + conditions + `]}`))
+		mac := hmac.New(sha1.New, []byte(c.SecretText()))
 		mac.Write([]byte(policy))
-		_ = form.WriteField("AWSAccessKeyId", v.key.id)
+		_ = form.WriteField("AWSAccessKeyId", c.ID)
 		_ = form.WriteField("policy", policy)
 		_ = form.WriteField("signature", base64.StdEncoding.EncodeToString(mac.Sum(nil)))
 	}

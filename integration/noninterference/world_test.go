@@ -67,13 +67,22 @@ type world struct {
 	userHome string
 	// job has emptied a hidden bucket.
 	job *pb.Version
+	// sessions has the temporary credentials by the ids of drawn keys, and clerk is a user of the victim.
+	sessions map[string]access.Key
+	clerk    *pb.Identity
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
-	w := &world{t: t, random: rand.New(rand.NewPCG(seed, 0)), machine: server.NewMachine(t, *binary, nil)}
-	w.keys, w.control = w.drawKeys(), &key{id: "control", owner: victim, hasWildcard: true}
+	w := &world{t: t, random: rand.New(rand.NewPCG(seed, 0)), machine: server.NewMachine(t, *binary, nil), sessions: map[string]access.Key{}}
+	w.keys, w.control = w.drawKeys(), &key{id: "control", owner: victim, hasWildcard: true, manages: true}
 	w.started = w.machine.Start("disk", "--setup", w.writeSetup(), "--allow-public", "--log-level", "warn")
 	w.logIn()
+	for _, k := range w.keys {
+		if k.kind != plainKey {
+			w.addIdentity(k)
+		}
+	}
+	w.clerk = w.plantIdentities()
 	for _, bucket := range []string{versioned, plain, deleted, reused} {
 		w.targets = append(w.targets, w.plant(bucket))
 	}
@@ -109,11 +118,14 @@ func (w *world) writeSetup() string {
 		if k.id == "" {
 			continue
 		}
-		settings := map[string]any{"owner": k.owner, "allow": k.grants(), "key-file": w.write(k.id+".key", []byte(k.id+":"+secretOf(k.id)))}
-		if statements := slices.Concat(k.statements(byKeyPolicy, versioned), k.statements(byKeyPolicy, plain)); statements != nil {
-			settings["policy-file"] = w.write(k.id+".json", policyOf(statements...))
+		if buckets[k.ownBucket()] = map[string]string{"owner": k.owner}; k.kind != plainKey {
+			continue
 		}
-		keys[k.id], buckets[k.ownBucket()] = settings, map[string]string{"owner": k.owner}
+		settings := map[string]any{"owner": k.owner, "allow": k.grants(), "key-file": w.write(k.id+".key", []byte(k.id+":"+secretOf(k.id)))}
+		if document := k.ownPolicy(); document != "" {
+			settings["policy-file"] = w.write(k.id+".json", []byte(document))
+		}
+		keys[k.id] = settings
 	}
 	text, err := json.Marshal(map[string]any{"keys": keys, "buckets": buckets})
 	w.must(err)
@@ -139,8 +151,7 @@ func (w *world) connect(home, id string) *client.Client {
 	}
 	cfg := client.Config{Endpoints: w.started.Endpoints, TLS: trust.Files{Cert: logins[0], Key: logins[0], CA: logins[0]}}
 	if id != "" {
-		cfg.Key, err = access.ParseKey(id + ":" + secretOf(id))
-		w.must(err)
+		cfg.Key = w.credentialsOf(id)
 	}
 	c, err := client.Open(w.t.Context(), cfg)
 	w.must(err)
@@ -149,7 +160,8 @@ func (w *world) connect(home, id string) *client.Client {
 }
 
 func (w *world) gateway(id string) *s3test.Client {
-	return &s3test.Client{Endpoint: w.started.Endpoint, Key: s3.OneKey{ID: id, Secret: secretOf(id)}}
+	c := w.credentialsOf(id)
+	return &s3test.Client{Endpoint: w.started.Endpoint, Key: s3.OneKey{ID: c.ID, Secret: c.SecretText()}, Token: string(c.Token)}
 }
 
 // asVictim sends an S3 request that must succeed.
@@ -229,7 +241,7 @@ func (w *world) plantSettings(bucket, place string) {
 	statements := []statement{{"Sid": word, "Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::" + bucket + "/never/*"}}
 	for _, k := range w.keys {
 		if place != nobodys {
-			statements = append(statements, k.statements(byBucketPolicy, bucket)...)
+			statements = slices.Concat(statements, k.statements(byBucketPolicy, bucket), k.invitation(bucket))
 		}
 	}
 	w.asVictim("PUT", bucket+"?policy", string(policyOf(statements...)))
@@ -258,7 +270,7 @@ func (w *world) plantHidden() {
 
 // observe returns what an operator sees of the victim's buckets.
 func (w *world) observe() map[string]string {
-	seen := map[string]string{}
+	seen := map[string]string{"the identities": w.observeIdentities()}
 	var kinds []pb.SettingKind
 	for kind := pb.SettingKind_SETTING_KIND_TAGS; pb.SettingKind_name[int32(kind)] != ""; kind++ {
 		kinds = append(kinds, kind)
@@ -307,6 +319,8 @@ func (w *world) newVisit(k *key) *visit {
 	v.fewTargets = []string{draw(w, versioned, plain), draw(w, deleted, reused)}
 	if k.id != "" {
 		v.sdk = w.connect(w.userHome, k.id)
+	}
+	if k.id != "" && !k.isSession() { // the console takes no token
 		v.signIn()
 	}
 	return v
@@ -324,5 +338,5 @@ const (
 
 // sends reports whether the key sends such a probe in this round. It leaves out changes that are its right.
 func (v *visit) sends(u use, at *target, changes bool) bool {
-	return (u != reads) == changes && (u != writes || !v.key.writes || !slices.Contains(liveBuckets, at.bucket))
+	return (u != reads) == changes && (u != writes || !v.key.writes || v.key.isKeptOut() || !slices.Contains(liveBuckets, at.bucket))
 }
