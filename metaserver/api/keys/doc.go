@@ -36,6 +36,11 @@
 // refuses the commands that are on their way. The token's key depends on an epoch in the log, so all tokens can be
 // ended although the file never changes.
 //
+// # Rights
+//
+// The key of a user and a session become an [access.Actor] for each request (rights.go). What a user has from its groups
+// and policies is cached with the version of its row and with record.Cluster.KeyEnded, and is used only for a state that has both.
+//
 // # How a request is checked
 //
 // A request comes with a key in one of two ways: a certificate of the role client names the key's id,
