@@ -18,7 +18,7 @@ const (
 	MaxPolicyVersions = 5
 	// MaxIdentityTags bounds the tags of an identity.
 	MaxIdentityTags = 50
-	// MaxIdentitySize bounds one identity with its documents, in bytes.
+	// MaxIdentitySize bounds the documents and tags of one identity, in bytes.
 	MaxIdentitySize = 128 << 10
 	// MaxIdentityPage bounds the identities of one response.
 	MaxIdentityPage = 1000

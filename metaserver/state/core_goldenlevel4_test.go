@@ -17,6 +17,7 @@ func sampleLevel4() []*record.Command {
 	all = append(all, sampleZoneLoss())
 	all = append(all, sampleEncryption()...)
 	all = append(all, sampleCopyWithParts())
+	all = append(all, sampleIdentities()...)
 	return all
 }
 
@@ -29,6 +30,7 @@ func sampleRowsLevel4() []sample {
 	all = append(all, sampleRefusedZone())
 	all = append(all, sampleRowsOfEncryption()...)
 	all = append(all, sampleRowsLeftOut()...)
+	all = append(all, sampleRowsOfIdentities()...)
 	return all
 }
 

@@ -109,7 +109,7 @@ func (a *applier) auditKeyOf(kind pb.AuditKind, id string, k *record.Key, change
 
 func validateSetKey(q *record.SetKey) error { return validateKeyID(q.Id) }
 
-// setKey makes the key of a user inactive, or active again. Its sessions and jobs end for good.
+// setKey makes the key of a user inactive, or active again.
 func (a *applier) setKey(q *record.SetKey) *record.Result {
 	row := &record.Key{}
 	if !a.load(keyClientKey(q.Id), row) {

@@ -158,9 +158,6 @@ func (a *applier) draftAccount(asked, old *pb.Account, providerID string) *pb.Ac
 
 // guardIdentity refuses a row that does not fit beside the others. old is nil for a new one.
 func (a *applier) guardIdentity(old, next *pb.Identity) error {
-	if size := next.SizeVT(); size > protocol.MaxIdentitySize {
-		return protocol.Errorf(protocol.LimitExceeded, "the %s would have %d bytes, and the limit is %d; move inline policies into named ones", identities.Title(next), size, protocol.MaxIdentitySize)
-	}
 	if next.Name != old.GetName() {
 		if err := a.guardIdentityName(next); err != nil {
 			return err

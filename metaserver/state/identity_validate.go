@@ -65,7 +65,7 @@ func validatePutIdentity(q *record.PutIdentity) error {
 	if len(q.SealedSecret) > maxSealedClientSecret || len(q.SealedSecret) > 0 && x.Kind != identities.Provider {
 		return invalidIdentity("only a provider has a client secret, of at most %d bytes when it is sealed", maxSealedClientSecret)
 	}
-	for _, check := range []func(*pb.Identity) error{validateParts, validateLabels, validateRights, validateLinks, validateRole, validateVersions, validateProvider} {
+	for _, check := range []func(*pb.Identity) error{validateParts, validateLabels, validateRights, validateLinks, validateRole, validateVersions, validateProvider, validateSize} {
 		if err := check(x); err != nil {
 			return err
 		}
@@ -235,4 +235,20 @@ func validateProvider(x *pb.Identity) error {
 		err = cmp.Or(err, validateText("a setting of a provider", text, 0, maxProviderText))
 	}
 	return err
+}
+
+// validateSize bounds the large parts together, so that every identity fits into a log entry. It leaves out what the
+// cluster writes, or a full identity could not be disabled.
+func validateSize(x *pb.Identity) error {
+	size := (&pb.Identity{Tags: x.Tags, InlinePolicies: x.InlinePolicies, TrustPolicy: x.TrustPolicy}).SizeVT() + len(x.Provider.GetCa()) + len(x.Provider.GetJwks())
+	for _, v := range x.PolicyVersions {
+		size += len(v.Document)
+	}
+	for _, text := range slices.Concat(x.Provider.GetAudiences(), x.Provider.GetClaims(), x.Provider.GetScopes(), x.Provider.GetThumbprints()) {
+		size += len(text)
+	}
+	if size > protocol.MaxIdentitySize {
+		return protocol.Errorf(protocol.LimitExceeded, "the %s has %d bytes of documents and tags, and the limit is %d; shorten them, or move inline policies into named ones", identities.Title(x), size, protocol.MaxIdentitySize)
+	}
+	return nil
 }
