@@ -8,6 +8,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
 	"github.com/ashlar/ashlar/protocol/pb"
 )
 
@@ -93,7 +94,7 @@ func (q *request) authorize(h http.Header) error {
 		if err := q.freshRow(); err != nil {
 			return err
 		}
-		if wanted != ownerOfBucket(q.row) {
+		if !namesOwnerOf(wanted, q.row) {
 			return refuse("AccessDenied", "the bucket's owner differs from x-amz-expected-bucket-owner")
 		}
 	}
@@ -105,6 +106,11 @@ func (q *request) authorize(h http.Header) error {
 		return err
 	}
 	return q.refuseChangeOfSnapshot()
+}
+
+// namesOwnerOf reports whether account is the name or the account number of a bucket's owner. Programs take the number from STS.
+func namesOwnerOf(account string, row client.Bucket) bool {
+	return access.ARN{Account: account}.IsOf(ownerOfBucket(row))
 }
 
 // checkGrant fails unless the caller has the permission need in the bucket, or the metaservers will check it.

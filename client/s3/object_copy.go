@@ -83,7 +83,7 @@ func (q *request) allowCopySource() (bucket, name string, err error) {
 		if err != nil {
 			return "", "", err
 		}
-		if wanted != ownerOfBucket(row) {
+		if !namesOwnerOf(wanted, row) {
 			return "", "", refuse("AccessDenied", "the owner of the copy source's bucket differs from x-amz-source-expected-bucket-owner")
 		}
 	}

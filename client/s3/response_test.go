@@ -14,6 +14,7 @@ import (
 
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/s3"
+	"github.com/ashlar/ashlar/protocol/access"
 )
 
 // TestResponses compares details of responses with those of S3 and RFC 9110. Each part has a bucket of its own.
@@ -77,6 +78,9 @@ func testPlusInCopySource(t *testing.T, w *world) {
 			t.Errorf("%s: %q", source, got.body)
 		}
 	}
+	number := access.AccountOf("ashlar")
+	w.must(200, "PUT", "/plus/copy", "", "X-Amz-Copy-Source", "plus/my+file", "X-Amz-Source-Expected-Bucket-Owner", number, "X-Amz-Expected-Bucket-Owner", number)
+	w.must(403, "GET", "/plus/copy", "", "X-Amz-Expected-Bucket-Owner", access.AccountOf("other"))
 	w.must(403, "PUT", "/plus/copy", "", "X-Amz-Copy-Source", "plus/my+file", "X-Amz-Source-Expected-Bucket-Owner", "other")
 	w.must(400, "PUT", "/plus/copy", "", "X-Amz-Copy-Source", "")
 }

@@ -103,6 +103,11 @@ func (c *cluster) testLimitsBeyondS3(t *testing.T) {
 			t.Errorf("the list of buckets has %q, not %q", names, want)
 		}
 	}
+	for who, want := range map[*client.Client]int{whole: 2, narrow: 0} {
+		if own, err := admin.New(who).Ticket(ctx, &pb.KeyTicketRequest{}); err != nil || len(own.GetGrants()) != want {
+			t.Errorf("a key learns %v, not %d grants: %v", own, want, err)
+		}
+	}
 	wantKind(t, "the bucket of gateways", errorOf(whole.Put(ctx, protocol.GatewayBucket, "a", strings.NewReader(Content))), protocol.Unauthorized)
 }
 

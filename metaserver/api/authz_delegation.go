@@ -27,8 +27,8 @@ func (a *API) keyTicket(ctx context.Context, q *pb.KeyTicketRequest) (ans *pb.Ke
 		return nil, err
 	case !sender.IsGateway():
 		ans = &pb.KeyTicketAnswer{Outcome: pb.KeyTicketAnswer_NOT_A_GATEWAY}
-		if q.GetId() == "" && sender.Policy == nil && sender.Actor == nil { // other rights may allow more
-			for _, g := range sender.Grants {
+		if q.GetId() == "" {
+			for _, g := range listOwnGrants(&sender) {
 				ans.Grants = append(ans.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
 			}
 		}
@@ -42,6 +42,20 @@ func (a *API) keyTicket(ctx context.Context, q *pb.KeyTicketRequest) (ans *pb.Ke
 	}
 	ans.IsOperator = sender.IsOperator()
 	return ans, nil
+}
+
+// listOwnGrants returns nil if grants do not tell all that p may do. The console finds a person's folders by them.
+func listOwnGrants(p *access.Principal) (grants access.Grants) {
+	switch {
+	case p.HasPolicy() || p.IsLimited():
+		return nil
+	case p.Actor == nil:
+		return p.Grants
+	}
+	for _, r := range p.Actor.Rights {
+		grants = append(grants, r.Grants...)
+	}
+	return slices.DeleteFunc(grants, func(g access.Grant) bool { return g.Verbs&access.OfCluster != 0 })
 }
 
 // requireTickets fails while some metaserver may ignore a delegation, and give the client the gateway's own rights.
