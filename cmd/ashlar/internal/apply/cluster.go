@@ -34,6 +34,9 @@ func clusterSettings() []row[*cluster] {
 		},
 		setting[*cluster, time.Duration]{"code-after", expect(ParseCodeWait), text.Duration, (*cluster).codeAfter, (*cluster).setCodeAfter, nil},
 		setting[*cluster, time.Duration]{"recode-within", expect(ParseCodeWait), text.Duration, (*cluster).recodeWithin, (*cluster).setRecodeWithin, nil},
+		setting[*cluster, time.Duration]{
+			"pause-keys-after", expect(parsePause), text.Duration, (*cluster).pauseKeysAfter, (*cluster).setPauseKeysAfter, nil,
+		},
 		setting[*cluster, uint32]{"copies", count, numberOrAutoText, (*cluster).copies, (*cluster).askForCopies, (*cluster).refuseFewerCopies},
 		setting[*cluster, uint32]{"quorum", count, numberOrAutoText, (*cluster).quorum, (*cluster).askForQuorum, nil},
 	}
@@ -99,6 +102,21 @@ func (c *cluster) refuseShorterGrace(_ context.Context, old, next time.Duration)
 		return "", nil
 	}
 	return fmt.Sprintf("garbage collection would delete waiting blocks earlier; to do that on purpose, run `ashlar gc set --grace %s`", text.Duration(next)), nil
+}
+
+func parsePause(word string) (time.Duration, error) {
+	ms, err := ParseKeyTime(word)
+	return time.Duration(ms) * time.Millisecond, err
+}
+
+func (c *cluster) pauseKeysAfter(ctx context.Context) (time.Duration, error) {
+	s, err := admin.New(c.client).IdentitySettings(ctx, &pb.IdentitySettingsRequest{})
+	return time.Duration(s.GetPauseKeysAfterMs()) * time.Millisecond, err
+}
+
+func (c *cluster) setPauseKeysAfter(ctx context.Context, after time.Duration) error {
+	_, err := admin.New(c.client).IdentitySettings(ctx, &pb.IdentitySettingsRequest{PauseKeysAfterMs: new(uint64(after.Milliseconds()))})
+	return err
 }
 
 // automatic stands for a replication factor or a quorum that follows the nodes.

@@ -1,15 +1,15 @@
-// Package apply makes the buckets, the settings and the keys of a cluster what a YAML file, or the flags of a
+// Package apply makes the buckets, the settings, the identities and the keys of a cluster what a YAML file, or the flags of a
 // server, say.
 //
 // It works in three steps. [Parse] checks the whole file and reads the secrets that it names, without a cluster.
 // [Setup.Plan] compares it with the cluster and changes nothing. [Plan.Run] makes the changes.
 //
-// Each setting is one row of bucketsetting.All, bucketSettings or clusterSettings. The row says how to parse, show, read
+// Each setting is one row of bucketsetting.All, bucketSettings or clusterSettings, or a field of identitysetting. The row says how to parse, show, read
 // and write the value. To add a setting, add a row.
 //
 // Invariants:
 //
-//   - What the file does not name stays as it is. No bucket, object or key is ever deleted.
+//   - What the file does not name stays as it is. No bucket, object, identity or key is ever deleted.
 //   - A change that makes the cluster keep less of existing data is refused, with the command that makes it.
 //   - A key that was revoked or rotated stays so.
 //   - Every step is idempotent. Several machines may run the same file at once, and a run that failed half way can

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/identitysetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
 	"github.com/ashlar/ashlar/protocol"
@@ -24,6 +25,8 @@ type Setup struct {
 	buckets  []wantedBucket
 	keys     []wantedKey
 	webhooks []*pb.WebhookSetRequest
+	// identities refer only to earlier ones.
+	identities []wantedIdentity
 }
 
 // Surroundings are where a file finds the secrets that it names.
@@ -71,7 +74,7 @@ func (s *Setup) parse(text string, around Surroundings) error {
 		return err
 	}
 	if root == nil {
-		return errors.New("the file is empty; it needs one of the sections buckets, keys, webhooks and cluster")
+		return errors.New("the file is empty; it needs a section, such as buckets, keys, users or cluster")
 	}
 	if err := checkExpanded(root, 0, new(maxExpanded)); err != nil {
 		return err
@@ -81,7 +84,11 @@ func (s *Setup) parse(text string, around Surroundings) error {
 		return err
 	}
 	entries = slices.DeleteFunc(entries, func(e entry) bool { return strings.HasPrefix(e.key.Value, extensionPrefix) })
-	sections, err := selectFields(entries, []string{"buckets", "keys", "cluster", "webhooks"})
+	known := []string{"buckets", "keys", "cluster", "webhooks"}
+	for _, kind := range identitysetting.All {
+		known = append(known, kind.Plural)
+	}
+	sections, err := selectFields(entries, known)
 	if n, ok := sections["cluster"]; ok {
 		s.cluster, err = parseCluster(n)
 	}
@@ -90,6 +97,9 @@ func (s *Setup) parse(text string, around Surroundings) error {
 	}
 	if n, ok := sections["buckets"]; ok && err == nil {
 		s.buckets, err = parseBuckets(n, around)
+	}
+	if err == nil {
+		s.identities, err = parseIdentities(sections, around)
 	}
 	if n, ok := sections["keys"]; ok && err == nil {
 		s.keys, err = parseKeys(n, around)

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/identitysetting"
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
@@ -34,6 +35,8 @@ type wantedKey struct {
 	grants        []*pb.Grant
 	owner, policy *string
 	keepMs        uint64
+	// user is empty for a key with rights of its own.
+	user string
 	// onlyNew: a key that exists keeps its name and its grants.
 	onlyNew bool
 }
@@ -71,15 +74,15 @@ func parseKey(e entry, around Surroundings) (k wantedKey, err error) {
 	if at := slices.IndexFunc(entries, func(e entry) bool { return e.key.Value == "secret" }); at >= 0 {
 		return k, entries[at].key.errorf("a secret does not belong in this file; name its place with secret-file or secret-env")
 	}
-	fields, err := selectFields(entries, []string{"allow", "expires", "id", "id-env", "secret-env", "secret-file", "key-file", "owner", "policy", "policy-file"})
+	fields, err := selectFields(entries, []string{"allow", "expires", "id", "id-env", "secret-env", "secret-file", "key-file", "owner", "user", "policy", "policy-file"})
 	if err != nil {
 		return k, err
 	}
 	whole := node{e.key.Node, e.value.name}
-	if err := k.parseOwnerAndPolicy(fields, around); err != nil {
+	if err := cmp.Or(k.parseOwnerAndPolicy(fields, around), parseField(fields, "user", &k.user, node.word)); err != nil {
 		return k, err
 	}
-	if _, named := fields["allow"]; named || k.policy == nil || *k.policy == "" {
+	if _, named := fields["allow"]; named || k.user == "" && (k.policy == nil || *k.policy == "") {
 		if k.grants, err = parseGrants(whole, fields); err != nil {
 			return k, err
 		}
@@ -186,15 +189,15 @@ func deriveID(cluster protocol.ID, name string) string {
 	return access.MakeID([10]byte(sum[:]))
 }
 
-func (k wantedKey) plan(ctx context.Context, p *Plan, c *client.Client) error {
+func (k wantedKey) plan(ctx context.Context, p *Plan, s *Setup, c *client.Client) error {
 	operator := admin.New(c)
-	q := &pb.KeyImportRequest{Id: cmp.Or(k.id, deriveID(c.Cluster(), k.name)), Secret: string(k.secret), Name: k.name, Grants: k.grants, KeepMs: k.keepMs, Update: true}
+	q := &pb.KeyImportRequest{Id: cmp.Or(k.id, deriveID(c.Cluster(), k.name)), Secret: string(k.secret), Name: k.name, Grants: k.grants, KeepMs: k.keepMs, User: k.user, Update: true}
 	current, err := operator.Key(ctx, q.Id)
 	if err != nil && protocol.KindOf(err) != protocol.NotFound {
 		return err
 	}
 	q.KeepGrants, q.Owner = k.grants == nil, k.owner
-	if k.policy != nil && PolicyText(*k.policy) != PolicyText(current.GetPolicy()) {
+	if k.policy != nil && report.PolicyText(*k.policy) != report.PolicyText(current.GetPolicy()) {
 		q.Policy = k.policy
 	}
 	made := current == nil && k.secret == ""
@@ -207,10 +210,17 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, c *client.Client) error {
 	if current.GetEnded() {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("the key %s has expired; `ashlar key import --replace` gives it more time", q.Id))
 	}
-	trial := proto.CloneOf(q)
-	trial.DryRun = true
-	resp, err := operator.ImportKey(ctx, trial)
 	subject := Change{Kind: "key", Name: k.name, ID: q.Id}
+	if subject.Refused, err = k.checkUser(ctx, s, operator, current); subject.Refused != "" || err != nil {
+		subject.Setting, subject.Old, subject.New = "user", cmp.Or(current.GetUser(), none), cmp.Or(k.user, none)
+		p.add(nil, subject)
+		return err
+	}
+	trial := proto.CloneOf(q)
+	if trial.DryRun = true; current == nil && k.user != "" { // An earlier step may create the user.
+		trial.User, trial.Grants = "", []*pb.Grant{{Verbs: uint32(access.Read)}}
+	}
+	resp, err := operator.ImportKey(ctx, trial)
 	switch {
 	case protocol.KindOf(err) == protocol.PreconditionFailed:
 		return k.planConflict(ctx, p, operator, subject, current, err)
@@ -240,6 +250,21 @@ func (k wantedKey) plan(ctx context.Context, p *Plan, c *client.Client) error {
 	return nil
 }
 
+// checkUser returns why the key cannot have its user, or "". Without its user, a limit would become a right.
+func (k wantedKey) checkUser(ctx context.Context, s *Setup, operator *admin.Client, current *pb.KeyInfo) (refusal string, err error) {
+	owner := protocol.DefaultOwner
+	if k.owner != nil {
+		owner = *k.owner
+	}
+	switch {
+	case current != nil && !strings.EqualFold(current.GetUser(), k.user):
+		return "a key never changes its user; correct the field user, or give the key another name and id", nil
+	case current != nil || k.user == "":
+		return "", nil
+	}
+	return s.findMissing(ctx, operator, identitysetting.Users, owner, k.user)
+}
+
 // planConflict handles a key that was revoked or has another secret. current is the key as it was a moment earlier.
 func (k wantedKey) planConflict(ctx context.Context, p *Plan, operator *admin.Client, subject Change, current *pb.KeyInfo, conflict error) error {
 	advice := "to accept this secret, run `ashlar key import --replace`"
@@ -260,7 +285,7 @@ func (k wantedKey) planConflict(ctx context.Context, p *Plan, operator *admin.Cl
 // describeChanges returns what q changes of a key; before is nil for a new one.
 func describeChanges(subject Change, before *pb.KeyInfo, q *pb.KeyImportRequest) (changes []Change) {
 	allow := func(grants []*pb.Grant) string {
-		return strings.Join(report.KeyOf(&pb.KeyInfo{Grants: grants}, "").Allow, " ")
+		return strings.Join(report.DescribeGrants(grants), " ")
 	}
 	add := func(setting, old, next string) {
 		if old != next {
@@ -271,6 +296,7 @@ func describeChanges(subject Change, before *pb.KeyInfo, q *pb.KeyImportRequest)
 	}
 	if before == nil {
 		changes = append(changes, subject)
+		add("user", none, cmp.Or(q.GetUser(), none))
 	} else {
 		add("name", before.GetName(), q.GetName())
 	}
@@ -281,7 +307,7 @@ func describeChanges(subject Change, before *pb.KeyInfo, q *pb.KeyImportRequest)
 		add("owner", cmp.Or(before.GetOwner(), protocol.DefaultOwner), q.GetOwner())
 	}
 	if q.Policy != nil {
-		add("policy", PolicyText(before.GetPolicy()), PolicyText(q.GetPolicy()))
+		add("policy", report.PolicyText(before.GetPolicy()), report.PolicyText(q.GetPolicy()))
 	}
 	if q.GetKeepMs() > 0 && before.GetEndsUnixMs() == 0 {
 		add("expires", "never", text.Duration(time.Duration(q.GetKeepMs())*time.Millisecond))

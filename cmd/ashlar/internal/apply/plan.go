@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/internal/sleep"
 	"github.com/ashlar/ashlar/internal/text"
@@ -22,11 +23,11 @@ const (
 
 // Change is one difference between the cluster and the file.
 type Change struct {
-	// Kind is cluster, webhook, bucket or key. Name is empty for the cluster, and ID is that of a key.
+	// Kind is cluster, webhook, bucket, key, or a kind of identity. Name is empty for the cluster, and ID is that of a key.
 	Kind string `json:"kind"`
 	Name string `json:"name,omitempty"`
 	ID   string `json:"id,omitempty"`
-	// Setting is empty if the bucket or the key is made.
+	// Setting is empty if the subject is created.
 	Setting string `json:"setting,omitempty"`
 	Old     string `json:"old,omitempty"`
 	New     string `json:"new,omitempty"`
@@ -123,8 +124,13 @@ func (s *Setup) Plan(ctx context.Context, c *client.Client) (*Plan, error) {
 	if err := planBuckets(ctx, p, c, s.buckets); err != nil {
 		return nil, err
 	}
+	for _, w := range s.identities {
+		if err := w.plan(ctx, p, s, admin.New(c)); err != nil {
+			return nil, err
+		}
+	}
 	for _, k := range s.keys {
-		if err := k.plan(ctx, p, c); err != nil {
+		if err := k.plan(ctx, p, s, c); err != nil {
 			return nil, err
 		}
 	}

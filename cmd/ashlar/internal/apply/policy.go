@@ -2,7 +2,6 @@ package apply
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/client"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/keyfile"
@@ -56,20 +56,6 @@ func readPolicyFile(path string) (string, error) {
 	default:
 		return text, nil
 	}
-}
-
-// PolicyText names a policy in one line. Policies that differ only in their layout have the same name.
-func PolicyText(text string) string {
-	if text == "" {
-		return none
-	}
-	var value any
-	canonical := []byte(strings.TrimPrefix(text, "\uFEFF"))
-	if json.Unmarshal(canonical, &value) == nil {
-		canonical, _ = json.Marshal(value)
-	}
-	sum := sha256.Sum256(canonical)
-	return fmt.Sprintf("policy %x", sum[:6])
 }
 
 // policyCheck is access.ParseKeyPolicy, or access.ParseBucketPolicy for one bucket.
@@ -173,8 +159,8 @@ func quoteJSON(text string) string {
 func policySettings(name string, around Surroundings) []row[bucket] {
 	check := policyCheck(func(text []byte) (*access.Policy, error) { return access.ParseBucketPolicy(text, name) })
 	return []row[bucket]{
-		policyRow{setting[bucket, string]{"policy", check.parse, PolicyText, bucket.policy, bucket.setPolicy, bucket.refuseMistake}, name},
-		policyRow{setting[bucket, string]{"policy-file", check.parseFile(around), PolicyText, bucket.policy, bucket.setPolicy, bucket.refuseMistake}, name},
+		policyRow{setting[bucket, string]{"policy", check.parse, report.PolicyText, bucket.policy, bucket.setPolicy, bucket.refuseMistake}, name},
+		policyRow{setting[bucket, string]{"policy-file", check.parseFile(around), report.PolicyText, bucket.policy, bucket.setPolicy, bucket.refuseMistake}, name},
 	}
 }
 

@@ -23,17 +23,17 @@ buckets:
 
 func TestPolicies(t *testing.T) {
 	w := startWorld(t)
-	w.apply(policyInYAML, "bucket docs: create", "bucket docs: policy: none -> "+PolicyText(samePolicy))
+	w.apply(policyInYAML, "bucket docs: create", "bucket docs: policy: none -> "+report.PolicyText(samePolicy))
 	w.apply("buckets: {docs: {policy: " + samePolicy + "}}")
 	w.apply("buckets: {docs: {policy: '" + samePolicy + "'}}")
-	w.apply("buckets: {docs: {policy: none}}", "bucket docs: policy: "+PolicyText(samePolicy)+" -> none")
+	w.apply("buckets: {docs: {policy: none}}", "bucket docs: policy: "+report.PolicyText(samePolicy)+" -> none")
 
 	w.apply("keys: {app: {id: app, owner: finance, policy: "+keyPolicy+"}}",
-		"key app: create with the id app", "key app: owner: ashlar -> finance", "key app: policy: none -> "+PolicyText(keyPolicy))
+		"key app: create with the id app", "key app: owner: ashlar -> finance", "key app: policy: none -> "+report.PolicyText(keyPolicy))
 	w.apply("keys: {app: {id: app, allow: 'read:docs'}}", "key app: allow: none -> read:docs")
 	w.apply("keys: {app: {id: app, policy: '" + keyPolicy + "'}}")
 	w.apply("keys: {app: {id: app, allow: 'read:docs', owner: ashlar, policy: none}}",
-		"key app: owner: finance -> ashlar", "key app: policy: "+PolicyText(keyPolicy)+" -> none")
+		"key app: owner: finance -> ashlar", "key app: policy: "+report.PolicyText(keyPolicy)+" -> none")
 }
 
 func TestMistakesInPolicies(t *testing.T) {

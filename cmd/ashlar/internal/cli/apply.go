@@ -17,7 +17,7 @@ func applyCommand(a *app.App) *cobra.Command {
 	var dryRun, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "apply FILE",
-		Short: "Create and update buckets, settings and keys from a YAML file",
+		Short: "Create and update buckets, settings, keys, users and roles from a YAML file",
 		Long: "apply creates the buckets and keys of a YAML file, gives them its settings, and prints each change with\n" +
 			"the old and the new value. FILE - is standard input. A second run changes nothing.\n\n" +
 			"What the file does not name stays as it is, and nothing is deleted. apply checks the whole file first.\n" +
@@ -27,11 +27,15 @@ func applyCommand(a *app.App) *cobra.Command {
 			"  keys:\n    app:\n      allow: [\"all:photos\", \"write:logs\"]\n      id: app\n      secret-env: APP_SECRET\n\n" +
 			"A bucket has trash, copies, code, versioning, quota, quota-objects, block-size, lock, retention, feed,\n" +
 			"lifecycle, tags, cors, block-public-access, ownership and acl. The section cluster has gc-grace,\n" +
-			"code-after, recode-within, copies and quorum. A key\n" +
+			"code-after, recode-within, pause-keys-after, copies and quorum. A key\n" +
 			"has allow and expires, and either key-file, or id or id-env with secret-file or secret-env. For a key\n" +
 			"without a secret, apply makes one and prints it once.\n\n" +
 			"The section webhooks has names with url, token-file or token-env, ca-file, buckets and batch. A bucket's\n" +
 			"notifications are a list of rules with webhook, events, prefix, suffix and id.\n\n" +
+			"The sections users, groups, roles, policies and providers have names with owner and the settings of\n" +
+			"`ashlar user create` and its like. The lists are allow, attach, groups, audiences, claims and scopes; each\n" +
+			"replaces what is there. A document is policy, trust or document, or the same with -file. A provider has\n" +
+			"ca-file, jwks-file, and client-secret-file or client-secret-env. A key can name its user.\n\n" +
 			"Buckets and keys can have an owner, and either policy-file or policy, in YAML or JSON. policy: none removes it.",
 		Example: "  ashlar apply setup.yaml --dry-run\n  ashlar apply setup.yaml\n  ashlar apply - --json < setup.yaml",
 		Args:    cobra.ExactArgs(1),

@@ -48,7 +48,10 @@ func commandGroups(a *app.App) []commandGroup {
 		{
 			title: "Access",
 			daily: list{keyCommand(a), loginCommand(a)},
-			rare:  list{logoutCommand(a), tokenCommand(a), certificateCommand(a), rootKeyCommand(a), auditCommand(a)},
+			rare:  list{
+				userCommand(a), groupCommand(a), roleCommand(a), policyCommand(a), providerCommand(a), sessionCommand(a),
+				logoutCommand(a), tokenCommand(a), certificateCommand(a), rootKeyCommand(a), auditCommand(a),
+			},
 		},
 		{
 			title: "Cluster",

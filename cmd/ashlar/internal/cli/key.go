@@ -49,17 +49,19 @@ func keyCreateCommand(a *app.App) *cobra.Command {
 			"history (list and read versions, snapshots and the past). For a second site, --allow replicate reads\n" +
 			"the buckets of all owners, and --allow secrets the secrets of clients' keys.\n\n" +
 			"--policy gives the key a policy in S3's JSON, beside its grants or in their place. --owner puts it into\n" +
-			"a tenant of its own: * then means only the buckets of that owner.",
+			"a tenant of its own: * then means only the buckets of that owner.\n\n" +
+			"With --user, the key has the rights of that user and its groups. --allow and --policy then only limit them.",
 		Example: "  ashlar key create --name backup --allow write,list:backups\n" +
 			"  ashlar key create --allow read:docs/public/ --allow all:docs/inbox/ --expires 30d\n" +
-			"  ashlar key create --allow all:* --save app.key\n  ashlar key create --owner finance --policy readwrite.json",
+			"  ashlar key create --allow all:* --save app.key\n  ashlar key create --owner finance --policy readwrite.json\n" +
+			"  ashlar key create --user ann --name laptop",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r, err := rights.parseNew(a, cmd)
 			if err != nil {
 				return err
 			}
-			q := &pb.KeyCreateRequest{Name: r.Name, Grants: r.Grants, KeepMs: r.KeepMs, Owner: r.GetOwner(), Policy: r.GetPolicy()}
+			q := &pb.KeyCreateRequest{Name: r.Name, Grants: r.Grants, KeepMs: r.KeepMs, Owner: r.GetOwner(), Policy: r.GetPolicy(), User: r.GetUser()}
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				return showSecret(a, save, func() (*pb.KeyInfo, string, error) {
 					resp, err := c.CreateKey(ctx, q)
@@ -79,13 +81,14 @@ func bindSave(cmd *cobra.Command, save *string) {
 
 // keyRights are the flags that describe a key.
 type keyRights struct {
-	name, expires, owner string
+	name, expires, owner, user string
 	allow                []string
 	policies             policyFiles
 }
 
 func (r *keyRights) bind(cmd *cobra.Command) {
 	r.bindChangeable(cmd)
+	cmd.Flags().StringVar(&r.user, "user", "", "the key belongs to the user with this `name`, and has its rights")
 	cmd.Flags().StringVar(&r.expires, "expires", "", "the key expires after this `time`, as in 30d (default: never)")
 }
 
@@ -100,16 +103,19 @@ func (r *keyRights) bindChangeable(cmd *cobra.Command) {
 // parseNew is parse for a new key, which needs some rights.
 func (r *keyRights) parseNew(a *app.App, cmd *cobra.Command) (*pb.KeyImportRequest, error) {
 	q, err := r.parse(a, cmd)
-	if err == nil && q.Grants == nil && q.GetPolicy() == "" && q.GetOwner() == "" {
+	if err == nil && q.Grants == nil && q.GetPolicy() == "" && q.GetOwner() == "" && q.GetUser() == "" {
 		err = protocol.Errorf(protocol.InvalidArgument, "the key would have no rights; say what it may do, for example with --allow read,list:docs")
 	}
 	return q, err
 }
 
-// parse returns what the flags say. An empty --owner or --policy is an error: a script with an unset variable must
+// parse returns what the flags say. An empty --owner, --user or --policy is an error: a script with an unset variable must
 // not make a key with more power.
 func (r *keyRights) parse(a *app.App, cmd *cobra.Command) (q *pb.KeyImportRequest, err error) {
-	q = &pb.KeyImportRequest{Name: r.name}
+	q = &pb.KeyImportRequest{Name: r.name, User: r.user}
+	if r.user == "" && config.IsGiven(cmd, "user") {
+		return nil, protocol.Errorf(protocol.InvalidArgument, "--user is empty; name a user, or leave it out")
+	}
 	for _, text := range r.allow {
 		g, err := apply.ParseGrant(text)
 		if err != nil {
@@ -174,14 +180,21 @@ func showSecret(a *app.App, save string, request func() (*pb.KeyInfo, string, er
 }
 
 func keyListCommand(a *app.App) *cobra.Command {
-	return &cobra.Command{
-		Use: "list", Short: "List the keys", Example: "  ashlar key list", Args: cobra.NoArgs,
+	var user, owner string
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the keys", Example: "  ashlar key list\n  ashlar key list --user ann", Args: cobra.NoArgs,
 		Long: "list shows each key, what it may do, and when it was used last. That time is exact to ten minutes. It\n" +
 			"does not count reads at the consistency levels stale and session.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if user == "" && (config.IsGiven(cmd, "user") || owner != "") {
+				return protocol.Errorf(protocol.InvalidArgument, "name a user with --user, or leave out --user and --owner to list all keys")
+			}
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
-				rows := [][]string{{"ID", "NAME", "LAST USE", "ENDS", "MAY"}}
-				for k, err := range c.Keys(ctx) {
+				rows, keys := [][]string{{"ID", "NAME", "LAST USE", "ENDS", "MAY"}}, c.Keys(ctx)
+				if user != "" {
+					keys = c.UserKeys(ctx, owner, user)
+				}
+				for k, err := range keys {
 					if err != nil {
 						return err
 					}
@@ -192,7 +205,7 @@ func keyListCommand(a *app.App) *cobra.Command {
 						}
 						continue
 					}
-					rows = append(rows, []string{r.ID, text.SafeName(r.Name), dateText(r.UsedUnixMs), keyExpiry(r), keyMay(r) + ofOwner(r)})
+					rows = append(rows, []string{r.ID, text.SafeName(r.Name), dateText(r.UsedUnixMs), keyExpiry(r), keyMay(r) + ofOwner(r) + keyState(r)})
 				}
 				if a.Screen.JSON {
 					return nil
@@ -201,6 +214,9 @@ func keyListCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
+	cmd.Flags().StringVar(&user, "user", "", "only the keys of the user with this `name`")
+	cmd.Flags().StringVar(&owner, "owner", "", "`name` of that user's owner (default: your own)")
+	return cmd
 }
 
 func keyShowCommand(a *app.App) *cobra.Command {
@@ -278,7 +294,7 @@ func printKey(a *app.App, k report.Key) error {
 	if k.Owner != "" {
 		rows = append(rows, []string{"owner", text.SafeName(k.Owner)})
 	}
-	rows = append(rows, []string{"may", keyMay(k)}, []string{"ends", keyExpiry(k)}, []string{"last use", dateText(k.UsedUnixMs)})
+	rows = append(rows, []string{"may", keyMay(k) + keyState(k)}, []string{"ends", keyExpiry(k)}, []string{"last use", dateText(k.UsedUnixMs)})
 	if k.OldSecretEndsUnixMs > 0 {
 		rows = append(rows, []string{"old secret ends", dateText(k.OldSecretEndsUnixMs)})
 	}
@@ -288,9 +304,27 @@ func printKey(a *app.App, k report.Key) error {
 // keyMay names the grants and the policy of a key.
 func keyMay(k report.Key) string {
 	if k.Policy != "" {
-		k.Allow = append(slices.Clip(k.Allow), "("+apply.PolicyText(k.Policy)+")")
+		k.Allow = append(slices.Clip(k.Allow), "("+report.PolicyText(k.Policy)+")")
 	}
-	return textOrDash(strings.Join(k.Allow, " "))
+	own := strings.Join(k.Allow, " ")
+	switch {
+	case k.User == "":
+		return textOrDash(own)
+	case own == "":
+		return "what user " + text.SafeName(k.User) + " may"
+	}
+	return "what user " + text.SafeName(k.User) + " may, within " + own
+}
+
+// keyState says why the key of a user is refused for now.
+func keyState(k report.Key) string {
+	switch {
+	case k.Inactive:
+		return " (inactive)"
+	case k.Paused:
+		return " (paused until the next sign-in)"
+	}
+	return ""
 }
 
 func ofOwner(k report.Key) string {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/config"
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/client/admin"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/app"
 	"github.com/ashlar/ashlar/internal/text"
@@ -24,17 +26,18 @@ var usualActions = map[string]access.Action{"read": access.GetObject, "write": a
 
 func keyCanCommand(a *app.App) *cobra.Command {
 	var facts []string
+	var sessionPolicy string
 	q := &pb.KeyCanRequest{}
 	cmd := &cobra.Command{
-		Use: "can KEY ACTION [BUCKET[/NAME]]", Short: "Say whether a key may do something, and why", Args: cobra.RangeArgs(2, 3),
+		Use: "can KEY ACTION [BUCKET[/NAME]]", Short: "Say whether a key, a user or a role may do something, and why", Args: cobra.RangeArgs(2, 3),
 		Long: "can asks the metaservers how they would decide a request, and prints yes or no with the statement, grant\n" +
 			"or ACL entry that decides. Nothing is done. After a no, the exit code is 1.\n\n" +
-			"KEY is the id or the name of a key, or anonymous. ACTION is an S3 action such as s3:GetObject, or read,\n" +
-			"write, delete or list. For a listing, NAME is its prefix.\n\n" +
+			"KEY is the id or the name of a key, user/NAME, role/NAME, or anonymous. ACTION is an S3 action such as\n" +
+			"s3:GetObject, or read, write, delete or list. For a listing, NAME is its prefix.\n\n" +
 			"--fact gives a condition key its value. aws:SecureTransport is true unless you say otherwise, and other\n" +
 			"keys are missing. The tags of an existing object count by themselves.",
 		Example: "  ashlar key can backup s3:DeleteObject backups/monday.tar\n  ashlar key can anonymous read photos/cat.jpg --fact aws:SourceIp=192.0.2.7\n" +
-			"  ashlar key can app delete logs/2025/ --recursive",
+			"  ashlar key can app delete logs/2025/ --recursive\n  ashlar key can user/ann write docs/plan.txt",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if q.Action = args[1]; usualActions[q.Action] != 0 {
 				q.Action = usualActions[q.Action].String()
@@ -45,8 +48,13 @@ func keyCanCommand(a *app.App) *cobra.Command {
 			if q.Facts, err = parseFacts(facts); err != nil {
 				return err
 			}
-			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) (err error) {
-				if q.Id, err = findKeyID(ctx, c, args[0]); err != nil {
+			if config.IsGiven(cmd, "session-policy") {
+				if q.SessionPolicy, err = apply.ReadPolicy(sessionPolicy); err != nil {
+					return protocol.Errorf(protocol.InvalidArgument, "--session-policy must be %w", err)
+				}
+			}
+			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
+				if err := findPrincipal(ctx, c, args[0], q); err != nil {
 					return err
 				}
 				resp, err := c.KeyCan(ctx, q)
@@ -58,6 +66,8 @@ func keyCanCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringArrayVar(&facts, "fact", nil, "a condition key of the request, as `KEY=VALUE`")
+	cmd.Flags().StringVar(&q.Owner, "owner", "", "`name` of the owner of the user or the role (default: your own)")
+	cmd.Flags().StringVar(&sessionPolicy, "session-policy", "", "decide for a session that the policy in this `file` limits")
 	cmd.Flags().StringVar(&q.VersionId, "version-id", "", "the request names the version with this `id`")
 	cmd.Flags().BoolVarP(&q.IsPrefix, "recursive", "r", false, "ask about all objects that begin with NAME, as for rm -r")
 	return cmd
@@ -75,6 +85,22 @@ func parseFacts(texts []string) (facts []*pb.Meta, err error) {
 		facts = append(facts, &pb.Meta{Key: access.KeySecureTransport, Value: "true"})
 	}
 	return facts, nil
+}
+
+// findPrincipal puts into q whom text names. A key may have a name such as user/ann, and then comes first.
+func findPrincipal(ctx context.Context, c *admin.Client, text string, q *pb.KeyCanRequest) (err error) {
+	if q.Id, err = findKeyID(ctx, c, text); protocol.KindOf(err) != protocol.NotFound {
+		return err
+	}
+	switch kind, name, _ := strings.Cut(text, "/"); {
+	case kind == "user" && name != "":
+		q.User = name
+	case kind == "role" && name != "":
+		q.Role = name
+	default:
+		return app.WithHint(err, "for a user or a role, write user/NAME or role/NAME")
+	}
+	return nil
 }
 
 // findKeyID returns the id of the key with this id or name; "" for anonymous. Its errors do not show text, which may be a secret.
@@ -106,15 +132,17 @@ func printDecision(a *app.App, q *pb.KeyCanRequest, resp *pb.KeyCanAnswer) (err 
 			By        string `json:"by"`
 			Statement uint32 `json:"statement,omitempty"`
 			Sid       string `json:"sid,omitempty"`
+			Holder    string `json:"holder,omitempty"`
+			Policy    string `json:"policy,omitempty"`
 			Reason    string `json:"reason"`
-		}{resp.GetAllowed(), resp.GetBy(), resp.GetStatement(), resp.GetSid(), resp.GetReason()})
+		}{resp.GetAllowed(), resp.GetBy(), resp.GetStatement(), resp.GetSid(), resp.GetHolder(), resp.GetPolicy(), resp.GetReason()})
 	} else {
 		a.Screen.Printf("%s: %s\n", yesNo(resp.GetAllowed()), text.SafeName(resp.GetReason()))
 	}
 	switch {
 	case err == nil && !resp.GetAllowed():
 		return errors.New("the request would be refused")
-	case q.GetId() == "":
+	case q.GetId()+q.GetUser()+q.GetRole() == "":
 		a.Screen.Notef("a gateway serves anonymous requests only with --allow-public")
 	}
 	return err

@@ -14,6 +14,7 @@ import (
 
 func keySetCommand(a *app.App) *cobra.Command {
 	var rights keyRights
+	var inactive bool
 	cmd := &cobra.Command{
 		Use: "set ID", Short: "Change what a key may do", Args: cobra.ExactArgs(1),
 		Long: "set changes what you give and keeps the rest, also the secret. --allow replaces all grants of the key.\n\n" +
@@ -26,8 +27,12 @@ func keySetCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			q.Update, q.KeepName, q.KeepGrants = true, q.Name == "" && !config.IsGiven(cmd, "name"), q.Grants == nil
-			if q.KeepName && q.KeepGrants && q.Owner == nil && q.Policy == nil {
-				return protocol.Errorf(protocol.InvalidArgument, "nothing to change; give one of --allow, --name, --owner, --policy")
+			if config.IsGiven(cmd, "inactive") {
+				q.Inactive = &inactive
+			}
+			keepsRest := q.KeepName && q.KeepGrants && q.Owner == nil && q.Policy == nil
+			if keepsRest && q.Inactive == nil {
+				return protocol.Errorf(protocol.InvalidArgument, "nothing to change; give one of --allow, --name, --owner, --policy, --inactive")
 			}
 			return withAdmin(cmd.Context(), a, func(ctx context.Context, c *admin.Client) error {
 				if q.Id, err = findKeyID(ctx, c, args[0]); err != nil {
@@ -35,6 +40,13 @@ func keySetCommand(a *app.App) *cobra.Command {
 				}
 				if q.Id == "" {
 					return protocol.Errorf(protocol.InvalidArgument, "anonymous clients have no key; give them rights with `ashlar bucket set BUCKET --policy FILE`")
+				}
+				if keepsRest { // This needs no operator.
+					key, err := c.SetKeyActive(ctx, q.Id, !inactive)
+					if err != nil {
+						return err
+					}
+					return printKey(a, report.KeyOf(key, ""))
 				}
 				resp, err := c.ImportKey(ctx, q)
 				if err != nil {
@@ -45,5 +57,6 @@ func keySetCommand(a *app.App) *cobra.Command {
 		},
 	}
 	rights.bindChangeable(cmd)
+	cmd.Flags().BoolVar(&inactive, "inactive", false, "refuse this key of a user until --inactive=false")
 	return cmd
 }

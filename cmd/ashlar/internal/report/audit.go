@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/internal/text"
 	"github.com/ashlar/ashlar/protocol"
 	"github.com/ashlar/ashlar/protocol/pb"
@@ -47,6 +48,9 @@ type Audit struct {
 	ByCertificate string `json:"by_certificate,omitempty"`
 	// ForKey is the key of the S3 client for which a gateway sent the request.
 	ForKey string `json:"for_key,omitempty"`
+	// Actor is the user or session behind the request. Identity is the one that the row is about, or the user of its key.
+	Actor    *AuditActor    `json:"actor,omitempty"`
+	Identity *AuditIdentity `json:"identity,omitempty"`
 	// Settings are those that were changed, and Changes those of nodes in the layout.
 	Settings []AuditSetting `json:"settings,omitempty"`
 	Changes  []Change       `json:"changes,omitempty"`
@@ -62,6 +66,45 @@ type Audit struct {
 	ToPrefix string `json:"to_prefix,omitempty"`
 	// Address is that of the server that was added or removed.
 	Address string `json:"address,omitempty"`
+}
+
+// AuditActor is a user or a session.
+type AuditActor struct {
+	// Name says whose rights it has, as in user/ann, role/ci or key/ID.
+	Name  string `json:"name"`
+	Owner string `json:"owner"`
+	// Session is the name of a session, and Subject the claim sub of the token that it began with.
+	Session string `json:"session,omitempty"`
+	Subject string `json:"subject,omitempty"`
+	// Key is the user's key, or the key that began the session.
+	Key string `json:"key,omitempty"`
+}
+
+// Text names the actor in a few words.
+func (a AuditActor) Text() string {
+	words := strings.Replace(a.Name, "/", " ", 1) + ofOwner(a.Owner)
+	if a.Session != "" {
+		words += ", session " + a.Session
+	}
+	if a.Subject != "" {
+		words += ", subject " + a.Subject
+	}
+	return words
+}
+
+func ofOwner(owner string) string {
+	if owner == "" || owner == protocol.DefaultOwner {
+		return ""
+	}
+	return " of " + owner
+}
+
+// AuditIdentity is a user, group, role, named policy or provider.
+type AuditIdentity struct {
+	Kind  string `json:"kind"`
+	Owner string `json:"owner"`
+	Name  string `json:"name"`
+	ID    string `json:"id"`
 }
 
 // AuditSetting is a setting that was changed. A setting that is on has the value 1.
@@ -136,6 +179,12 @@ func AuditOf(r *pb.AuditRow) Audit {
 		Upload: hex.EncodeToString(r.GetUpload()), AcceptLoss: r.GetAcceptLoss(), CriticalBlocks: r.GetCriticalBlocks(),
 		Key: r.GetKey(), ByKey: r.GetByKey(), ByCertificate: r.GetByCertificate(), ForKey: r.GetForKey(), Role: r.GetRole(),
 		Token: r.GetToken(), Address: r.GetAddress(), ToBucket: r.GetToBucket(), ToPrefix: r.GetToPrefix(), Changed: r.GetChanged(), Rule: r.GetRule(),
+	}
+	if a := r.GetActor(); a != nil {
+		out.Actor = &AuditActor{a.GetParent(), a.GetOwner(), a.GetSession(), a.GetSubject(), a.GetKey()}
+	}
+	if x := r.GetIdentity(); x != nil {
+		out.Identity = &AuditIdentity{identities.KindName(x.GetKind()), x.GetOwner(), x.GetName(), x.GetId()}
 	}
 	if from, ok := netip.AddrFromSlice(r.GetFrom()); ok {
 		out.From = from.String()

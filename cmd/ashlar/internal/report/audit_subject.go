@@ -28,6 +28,11 @@ func (r Audit) Subject() string {
 	case r.Bucket != "":
 		parts = append(parts, text.SafeName(r.Bucket+"/"+r.Prefix))
 	}
+	if x := r.Identity; x != nil {
+		parts = append(parts, text.SafeName(x.Kind+" "+x.Name+ofOwner(x.Owner)))
+	} else if r.Kind == "sessions-revoked" {
+		parts = append(parts, "all sessions")
+	}
 	if len(r.Hashes) > 0 {
 		parts = append(parts, listSome(blockNames(r), "blocks"))
 	}
@@ -70,6 +75,9 @@ func (r Audit) Subject() string {
 	}
 	if r.Address != "" {
 		parts = append(parts, "at "+text.SafeName(r.Address))
+	}
+	if r.Actor != nil {
+		parts = append(parts, "by "+text.SafeName(r.Actor.Text()))
 	}
 	if r.ByKey != "" {
 		parts = append(parts, "with the key "+r.ByKey)

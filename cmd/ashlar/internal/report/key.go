@@ -1,9 +1,6 @@
 package report
 
-import (
-	"github.com/ashlar/ashlar/protocol/access"
-	"github.com/ashlar/ashlar/protocol/pb"
-)
+import "github.com/ashlar/ashlar/protocol/pb"
 
 // Key is what `ashlar key show -o json` prints.
 type Key struct {
@@ -14,6 +11,12 @@ type Key struct {
 	// Owner is missing for the default owner, and Policy if the key has none.
 	Owner  string `json:"owner,omitempty"`
 	Policy string `json:"policy,omitempty"`
+	// A key with a User has that user's rights, which Allow and Policy only limit.
+	User     string `json:"user,omitempty"`
+	Inactive bool   `json:"inactive,omitempty"`
+	// A key that a person has made is Paused if the last sign-in is too long ago.
+	SelfMade bool `json:"self_made,omitempty"`
+	Paused   bool `json:"paused,omitempty"`
 	// Times are in milliseconds since 1970; 0 means never.
 	CreatedUnixMs       int64 `json:"created_unix_ms"`
 	UsedUnixMs          int64 `json:"used_unix_ms"`
@@ -26,13 +29,10 @@ type Key struct {
 
 // KeyOf converts the response of a metaserver.
 func KeyOf(k *pb.KeyInfo, secret string) Key {
-	out := Key{
+	return Key{
 		ID: k.GetId(), Name: k.GetName(), CreatedUnixMs: k.GetCreatedUnixMs(), UsedUnixMs: k.GetUsedUnixMs(),
 		EndsUnixMs: k.GetEndsUnixMs(), OldSecretEndsUnixMs: k.GetOldSecretEndsUnixMs(), Ended: k.GetEnded(), Secret: secret,
-		Owner: k.GetOwner(), Policy: k.GetPolicy(), Allow: []string{},
+		Owner: k.GetOwner(), Policy: k.GetPolicy(), Allow: DescribeGrants(k.GetGrants()),
+		User: k.GetUser(), Inactive: k.GetInactive(), SelfMade: k.GetSelfMade(), Paused: k.GetPaused(),
 	}
-	for _, g := range k.GetGrants() {
-		out.Allow = append(out.Allow, access.Grant{Verbs: access.Verbs(g.GetVerbs()), Bucket: g.GetBucket(), Prefix: g.GetPrefix()}.String())
-	}
-	return out
 }

@@ -44,7 +44,7 @@ type row struct {
 
 // About leaves out who has sent the request, which has a column of its own.
 func (r row) About() string {
-	r.ByKey, r.ByCertificate, r.ForKey = "", "", ""
+	r.ByKey, r.ByCertificate, r.ForKey, r.Actor = "", "", "", nil
 	return r.Subject()
 }
 

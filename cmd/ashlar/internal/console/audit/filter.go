@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ashlar/ashlar/internal/identities"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/protocol"
@@ -11,11 +12,11 @@ import (
 )
 
 // filter has the fields of the form.
-type filter struct{ Bucket, Name, Kind, Key, Hash string }
+type filter struct{ Bucket, Name, Kind, Key, Who, Hash string }
 
 func readFilter(r *web.Request) filter {
 	trimmed := func(field string) string { return strings.TrimSpace(r.FormValue(field)) }
-	return filter{Bucket: trimmed("bucket"), Name: r.FormValue("name"), Kind: trimmed("kind"), Key: trimmed("key"), Hash: trimmed("hash")}
+	return filter{Bucket: trimmed("bucket"), Name: r.FormValue("name"), Kind: trimmed("kind"), Key: trimmed("key"), Who: trimmed("who"), Hash: trimmed("hash")}
 }
 
 func (f filter) IsSet() bool { return f != filter{} }
@@ -54,5 +55,17 @@ func (f filter) keeps(r *pb.AuditRow) bool {
 	if f.Kind == "" && f.Hash == "" && slices.Contains(routineKinds, r.GetKind()) {
 		return false
 	}
-	return f.Key == "" || f.Key == r.GetKey() || f.Key == r.GetByKey() || f.Key == r.GetForKey()
+	return (f.Key == "" || slices.Contains([]string{r.GetKey(), r.GetByKey(), r.GetForKey(), r.GetActor().GetKey()}, f.Key)) && (f.Who == "" || f.namesWho(r))
+}
+
+// namesWho reports whether a row is by or about the identity, which is written as user/ann or as ann.
+func (f filter) namesWho(r *pb.AuditRow) bool {
+	names := []string{r.GetActor().GetParent()}
+	if x := r.GetIdentity(); x != nil {
+		names = append(names, identities.KindName(x.GetKind())+"/"+x.GetName())
+	}
+	return slices.ContainsFunc(names, func(whole string) bool {
+		_, name, _ := strings.Cut(whole, "/")
+		return strings.EqualFold(whole, f.Who) || strings.EqualFold(name, f.Who)
+	})
 }

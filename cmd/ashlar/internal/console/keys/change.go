@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/apply"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/bucketsetting"
 	"github.com/ashlar/ashlar/cmd/ashlar/internal/console/web"
@@ -56,7 +57,7 @@ func editKey(r *web.Request) error {
 		return protocol.Errorf(protocol.InvalidArgument, "the owner must be %w", err)
 	}
 	// Another text would cancel the key's jobs, even if only its white space differs.
-	if policy := readPolicy(r); apply.PolicyText(policy) != apply.PolicyText(k.Policy) {
+	if policy := readPolicy(r); report.PolicyText(policy) != report.PolicyText(k.Policy) {
 		q.Policy = &policy
 	}
 	resp, err := r.Admin.ImportKey(r.Context(), q)

@@ -1,0 +1,189 @@
+package identitysetting
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// None is how people write an empty value.
+const None = "none"
+
+// Shape says how people give the value of a field.
+type Shape string
+
+// The shapes. A document, a file and a secret come from a file.
+const (
+	Word     Shape = "word"
+	Switch   Shape = "switch"
+	List     Shape = "list"
+	Document Shape = "document"
+	File     Shape = "file"
+	Secret   Shape = "secret"
+)
+
+// Field is one setting of an identity.
+type Field struct {
+	// Name is that of the field in a setup file and in a form, and Label what a page calls it.
+	Name, Label string
+	// Usage is the help of its flag.
+	Usage string
+	Shape Shape
+	// flag is the name of the flag, if that is another.
+	flag string
+	// Undo is the flag that removes items from the list. If it is set, the field's own flag adds them.
+	Undo string
+	// IsNeeded: the value cannot be empty. IsLater: the field changes an identity that exists, and no file has it.
+	IsNeeded, IsLater bool
+	// ParsePolicy reads a Document.
+	ParsePolicy func([]byte) (*access.Policy, error)
+	// ignoresCase is for lists of names.
+	ignoresCase bool
+	get         func(*pb.Identity) []string
+	set         func(*pb.IdentityPutRequest, []string) error
+}
+
+// Flag is the name of the field's flag.
+func (f *Field) Flag() string { return cmp.Or(f.flag, f.Name) }
+
+// Get returns the value that x has, as Parse takes it. A secret is only hinted at.
+func (f *Field) Get(x *pb.Identity) []string { return f.get(x) }
+
+// Show is Get for people: the groups of a person include the mirrored ones.
+func (f *Field) Show(x *pb.Identity) []string {
+	if f == groups {
+		return slices.Concat(x.GetGroups(), x.GetAccount().GetMirroredGroups())
+	}
+	return f.get(x)
+}
+
+// Describe returns the value that x has in one line. Values that mean the same have the same text.
+func (f *Field) Describe(x *pb.Identity) string {
+	texts := f.get(x)
+	switch {
+	case f.Shape == Switch:
+		return fmt.Sprint(len(texts) > 0)
+	case len(texts) == 0:
+		return None
+	case f.Shape == Document:
+		return report.PolicyText(texts[0])
+	case f.Shape == File:
+		sum := sha256.Sum256([]byte(strings.Join(strings.Fields(texts[0]), " ")))
+		return fmt.Sprintf("file %x", sum[:6])
+	}
+	return strings.Join(texts, " ")
+}
+
+func (f *Field) isSame(a, b *pb.Identity) bool {
+	if f.Shape != List {
+		return f.Describe(a) == f.Describe(b) && len(f.get(a)) == len(f.get(b))
+	}
+	return slices.Equal(f.sortItems(a), f.sortItems(b))
+}
+
+func (f *Field) sortItems(x *pb.Identity) (items []string) {
+	for _, item := range f.get(x) {
+		if f.ignoresCase {
+			item = strings.ToLower(item)
+		}
+		items = append(items, item)
+	}
+	slices.Sort(items)
+	return slices.Compact(items)
+}
+
+// Value is a checked value of a field.
+type Value struct {
+	Field *Field
+	// Warnings name the parts of a document that have no effect.
+	Warnings []string
+	texts    []string
+	// adds and removes: texts change a list, and do not replace it.
+	adds, removes bool
+}
+
+// Parse checks a value. Without texts, the value is empty. The error does not name the field.
+func (f *Field) Parse(texts ...string) (Value, error) {
+	v := Value{Field: f, texts: texts}
+	switch {
+	case len(texts) == 0 && f.IsNeeded:
+		return v, errors.New("it cannot be empty")
+	case slices.Contains(texts, ""):
+		return v, errors.New("the value is empty")
+	case len(texts) > 0 && f.Shape == Document:
+		policy, err := f.ParsePolicy([]byte(texts[0]))
+		if err != nil {
+			return v, err
+		}
+		v.Warnings = policy.Warnings()
+	}
+	return v, f.set(&pb.IdentityPutRequest{Identity: &pb.Identity{}}, texts)
+}
+
+// Adding returns the value that adds the items of v to the list.
+func (v Value) Adding() Value { v.adds = true; return v }
+
+// Removing returns the value that removes the items of v from the list.
+func (v Value) Removing() Value { v.removes = true; return v }
+
+// FindAbsent returns an item that v removes and x does not have, or "". A mistyped name would leave a right in place.
+func (v Value) FindAbsent(x *pb.Identity) string {
+	for _, item := range v.texts {
+		if v.removes && !hasName(v.Field.get(x), item) {
+			return item
+		}
+	}
+	return ""
+}
+
+func hasName(names []string, name string) bool {
+	return slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) })
+}
+
+func (v Value) resultFor(x *pb.Identity) []string {
+	if !v.adds && !v.removes {
+		return v.texts
+	}
+	kept := slices.DeleteFunc(slices.Clone(v.Field.get(x)), func(item string) bool { return hasName(v.texts, item) })
+	if v.adds {
+		return append(kept, v.texts...)
+	}
+	return kept
+}
+
+// Change is a difference in one field.
+type Change struct {
+	Setting string `json:"setting"`
+	Old     string `json:"old"`
+	New     string `json:"new"`
+	// Warnings are those of the new value.
+	Warnings []string `json:"-"`
+}
+
+// Edit returns the request that gives x the values, unless somebody changes x first. If x has no version, the request
+// creates it. Nobody can read a secret, so one that is given is always among the changes.
+func Edit(x *pb.Identity, values []Value) (q *pb.IdentityPutRequest, changes []Change) {
+	q = &pb.IdentityPutRequest{Identity: proto.CloneOf(x), IfVersion: x.GetVersion()}
+	for _, v := range values {
+		f, next := v.Field, proto.CloneOf(q)
+		_ = f.set(next, v.resultFor(q.Identity)) // Parse has tried it
+		change := Change{Setting: f.Name, Old: f.Describe(q.Identity), New: f.Describe(next.Identity), Warnings: v.Warnings}
+		switch {
+		case f.Shape == Secret && change.Old == change.New && len(v.texts) > 0:
+			change.New = "(another secret)"
+		case f.isSame(q.Identity, next.Identity): // Another text would cancel jobs, even if only its white space differs.
+			continue
+		}
+		q, changes = next, append(changes, change)
+	}
+	return q, changes
+}

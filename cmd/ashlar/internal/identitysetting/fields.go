@@ -1,0 +1,256 @@
+package identitysetting
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ashlar/ashlar/cmd/ashlar/internal/report"
+	"github.com/ashlar/ashlar/internal/identities"
+	"github.com/ashlar/ashlar/internal/text"
+	"github.com/ashlar/ashlar/protocol"
+	"github.com/ashlar/ashlar/protocol/access"
+	"github.com/ashlar/ashlar/protocol/pb"
+)
+
+// DefaultInline is the name of an inline policy for which none is given.
+const DefaultInline = "inline"
+
+var (
+	name = word(Field{Name: "name", Label: "name", Usage: "new `name`; policies that name the old one no longer match", IsLater: true},
+		func(x *pb.Identity) *string { return &x.Name })
+	description = word(Field{Name: "description", Label: "description", Usage: "a `text` for people"},
+		func(x *pb.Identity) *string { return &x.Description })
+	groups = list(Field{Name: "groups", flag: "group", Undo: "leave", Label: "groups", Usage: "make it a member of this `group`", ignoresCase: true},
+		func(x *pb.Identity) *[]string { return &x.Groups })
+	attach = list(Field{Name: "attach", Undo: "detach", Label: "attached policies", Usage: "attach this named or built-in `policy`, such as readonly", ignoresCase: true},
+		func(x *pb.Identity) *[]string { return &x.Attached })
+	trust = word(Field{Name: "trust", Label: "trust policy", Usage: "`file` with the policy that says who may assume it", Shape: Document, IsNeeded: true, ParsePolicy: checked(access.ParseTrustPolicy)},
+		func(x *pb.Identity) *string { return &x.TrustPolicy })
+
+	issuer = word(Field{Name: "issuer", Label: "issuer", Usage: "`URL` in the claim iss of its tokens, exactly", IsNeeded: true},
+		func(x *pb.Identity) *string { return &providerOf(x).Issuer })
+	audiences = list(Field{Name: "audiences", flag: "audience", Label: "audiences", Usage: "accept tokens with this `value` of the claim aud"},
+		func(x *pb.Identity) *[]string { return &providerOf(x).Audiences })
+	ca = file(Field{Name: "ca", Label: "CA certificates", Usage: "`file` with the CA certificates of its addresses, in PEM (default: the system's)"},
+		func(x *pb.Identity) *[]byte { return &providerOf(x).Ca })
+	jwksURL = word(Field{Name: "jwks-url", Label: "JWKS URL", Usage: "`URL` of its public keys (default: found by discovery)"},
+		func(x *pb.Identity) *string { return &providerOf(x).JwksUrl })
+	jwks = file(Field{Name: "jwks", Label: "JWKS", Usage: "`file` with its public keys, if the metaservers cannot fetch them"},
+		func(x *pb.Identity) *[]byte { return &providerOf(x).Jwks })
+	claims = list(Field{Name: "claims", flag: "claim", Label: "claims for policies", Usage: "let policies use this `claim` as ${jwt:CLAIM}"},
+		func(x *pb.Identity) *[]string { return &providerOf(x).Claims })
+	clientID = word(Field{Name: "client-id", Label: "client id", Usage: "the console's `id` at the provider; with it, the console offers a sign-in"},
+		func(x *pb.Identity) *string { return &providerOf(x).ClientId })
+	scopes = list(Field{Name: "scopes", flag: "scope", Label: "scopes", Usage: "ask for this `scope` at a sign-in"},
+		func(x *pb.Identity) *[]string { return &providerOf(x).Scopes })
+	groupsClaim = word(Field{Name: "groups-claim", Label: "groups claim", Usage: "`claim` with a person's groups"},
+		func(x *pb.Identity) *string { return &providerOf(x).GroupsClaim })
+	nameClaim = word(Field{Name: "name-claim", Label: "name claim", Usage: "`claim` that names a new user"},
+		func(x *pb.Identity) *string { return &providerOf(x).NameClaim })
+	displayName = word(Field{Name: "display-name", Label: "display name", Usage: "`text` for its link on the sign-in page"},
+		func(x *pb.Identity) *string { return &providerOf(x).DisplayName })
+)
+
+// ClientSecret is the one field that nobody can read.
+var ClientSecret = &Field{
+	Name: "client-secret", flag: "client-secret-file", Label: "client secret", Usage: "`file` with the console's secret at the provider", Shape: Secret,
+	get: func(x *pb.Identity) []string { return onlyIf(x.GetProvider().GetHasClientSecret(), "(secret)") },
+	set: func(q *pb.IdentityPutRequest, texts []string) error {
+		q.ClientSecret, providerOf(q.Identity).HasClientSecret = new(cmp.Or(texts...)), len(texts) > 0
+		return nil
+	},
+}
+
+var allow = &Field{
+	Name: "allow", Label: "permissions", Usage: "what it may do, as `VERBS:PLACE`", Shape: List,
+	get: func(x *pb.Identity) []string { return report.DescribeGrants(x.GetGrants()) },
+	set: func(q *pb.IdentityPutRequest, texts []string) error {
+		q.Identity.Grants = nil
+		for _, text := range texts {
+			g, err := access.ParseGrant(text)
+			if err != nil {
+				return err
+			}
+			q.Identity.Grants = append(q.Identity.Grants, &pb.Grant{Verbs: uint32(g.Verbs), Bucket: g.Bucket, Prefix: g.Prefix})
+		}
+		return nil
+	},
+}
+
+var disabled = &Field{
+	Name: "disabled", Label: "disabled", Usage: "it stays, and gives no access; --disabled=false enables it again", Shape: Switch,
+	get: func(x *pb.Identity) []string { return onlyIf(x.GetDisabled(), "true") },
+	set: func(q *pb.IdentityPutRequest, texts []string) (err error) {
+		if q.Identity.Disabled, err = strconv.ParseBool(cmp.Or(cmp.Or(texts...), "false")); err != nil {
+			return fmt.Errorf("expected true or false, not %s", protocol.Quote(texts[0]))
+		}
+		return nil
+	},
+}
+
+var mirror = &Field{
+	Name: "mirror", Label: "mirror", Usage: "its members are those who sign in with this group of a provider, as `PROVIDER:GROUP`", Shape: Word,
+	get: func(x *pb.Identity) []string { return onlyIf(x.GetMirror() != nil, report.DescribeMirror(x.GetMirror())) },
+	set: func(q *pb.IdentityPutRequest, texts []string) error {
+		// A provider that IAM has named after its URL may have a colon before its port.
+		known := q.Identity.GetMirror().GetProvider()
+		if q.Identity.Mirror = nil; len(texts) == 0 {
+			return nil
+		}
+		provider, group := splitMirror(texts[0], known)
+		if provider == "" || group == "" {
+			return fmt.Errorf("expected PROVIDER:GROUP, as in company:admins, not %s", protocol.Quote(texts[0]))
+		}
+		q.Identity.Mirror = &pb.Mirror{Provider: provider, Group: group}
+		return nil
+	},
+}
+
+func splitMirror(text, known string) (provider, group string) {
+	if group, found := strings.CutPrefix(text, known+":"); found && known != "" {
+		return known, group
+	}
+	provider, group, _ = strings.Cut(text, ":")
+	return provider, group
+}
+
+var maxSession = &Field{
+	Name: "max-session", Label: "longest session", Usage: "its sessions last this `time` at most, from 1h to 12h (default: 1h)", Shape: Word,
+	get: func(x *pb.Identity) []string {
+		return []string{text.Duration(time.Duration(cmp.Or(x.GetMaxSessionSeconds(), protocol.DefaultSessionSeconds)) * time.Second)}
+	},
+	set: func(q *pb.IdentityPutRequest, texts []string) error {
+		if q.Identity.MaxSessionSeconds = protocol.DefaultSessionSeconds; len(texts) == 0 {
+			return nil
+		}
+		d, err := text.ParseDuration(texts[0])
+		if err != nil || d < protocol.DefaultSessionSeconds*time.Second || d > protocol.MaxSessionSeconds*time.Second {
+			return fmt.Errorf("expected a time from 1h to 12h, not %s", protocol.Quote(texts[0]))
+		}
+		q.Identity.MaxSessionSeconds = uint32(d / time.Second)
+		return nil
+	},
+}
+
+var document = &Field{
+	Name: "document", Label: "document", Usage: "`file` with the policy in S3's JSON; a change makes a new version, and five are kept",
+	Shape: Document, IsNeeded: true, ParsePolicy: checked(access.ParseIdentityPolicy),
+	get: func(x *pb.Identity) []string { return nonEmpty(identities.Document(x)) },
+	set: func(q *pb.IdentityPutRequest, texts []string) error {
+		identities.SetDocument(q.Identity, texts[0])
+		return nil
+	},
+}
+
+var defaultVersion = &Field{
+	Name: "default-version", Label: "version in force", Usage: "put the version with this `number` in force again", Shape: Word, IsLater: true,
+	get: func(x *pb.Identity) []string { return onlyIf(x.GetDefaultVersion() > 0, fmt.Sprint(x.GetDefaultVersion())) },
+	set: func(q *pb.IdentityPutRequest, texts []string) error {
+		n, err := strconv.ParseUint(strings.TrimPrefix(cmp.Or(texts...), "v"), 10, 32)
+		if q.Identity.DefaultVersion = uint32(n); err != nil || n == 0 {
+			return errors.New("expected the number of a version; `ashlar policy show` lists them")
+		}
+		return nil
+	},
+}
+
+// Inline returns the field for the inline policy with this name.
+func Inline(name string) *Field {
+	f := &Field{
+		Name: "policy", flag: "policy", Label: "inline policy", Usage: "`file` with a policy of its own, in S3's JSON",
+		Shape: Document, ParsePolicy: checked(access.ParseIdentityPolicy),
+	}
+	if !strings.EqualFold(name, DefaultInline) {
+		f.Name, f.Label = f.Name+" "+name, f.Label+" "+name
+	}
+	f.get = func(x *pb.Identity) []string {
+		if at := slices.IndexFunc(x.GetInlinePolicies(), isInline(name)); at >= 0 {
+			return []string{x.GetInlinePolicies()[at].GetDocument()}
+		}
+		return nil
+	}
+	f.set = func(q *pb.IdentityPutRequest, texts []string) error {
+		all := &q.Identity.InlinePolicies
+		switch at := slices.IndexFunc(*all, isInline(name)); {
+		case len(texts) == 0:
+			*all = slices.DeleteFunc(*all, isInline(name))
+		case at >= 0:
+			(*all)[at].Document = texts[0]
+		default:
+			*all = append(*all, &pb.InlinePolicy{Name: name, Document: texts[0]})
+		}
+		return nil
+	}
+	return f
+}
+
+func isInline(name string) func(*pb.InlinePolicy) bool {
+	return func(p *pb.InlinePolicy) bool { return strings.EqualFold(p.GetName(), name) }
+}
+
+// checked also refuses the mistakes that a new policy must not have.
+func checked(parse func([]byte) (*access.Policy, error)) func([]byte) (*access.Policy, error) {
+	return func(text []byte) (*access.Policy, error) {
+		policy, err := parse(text)
+		if err == nil {
+			err = policy.Check()
+		}
+		return policy, err
+	}
+}
+
+func word(f Field, at func(*pb.Identity) *string) *Field {
+	f.Shape = cmp.Or(f.Shape, Word)
+	f.get = func(x *pb.Identity) []string { return nonEmpty(*at(x)) }
+	f.set = func(q *pb.IdentityPutRequest, texts []string) error { *at(q.Identity) = cmp.Or(texts...); return nil }
+	return &f
+}
+
+func list(f Field, at func(*pb.Identity) *[]string) *Field {
+	f.Shape = List
+	f.get = func(x *pb.Identity) []string { return *at(x) }
+	f.set = func(q *pb.IdentityPutRequest, texts []string) error {
+		var items []string
+		for _, item := range texts {
+			if !slices.Contains(items, item) && (!f.ignoresCase || !hasName(items, item)) {
+				items = append(items, item)
+			}
+		}
+		*at(q.Identity) = items
+		return nil
+	}
+	return &f
+}
+
+func file(f Field, at func(*pb.Identity) *[]byte) *Field {
+	f.Shape = File
+	f.get = func(x *pb.Identity) []string { return nonEmpty(string(*at(x))) }
+	f.set = func(q *pb.IdentityPutRequest, texts []string) error {
+		if *at(q.Identity) = []byte(cmp.Or(texts...)); strings.Contains(cmp.Or(texts...), "PRIVATE KEY") {
+			return errors.New("it has a private key; give only the public part")
+		}
+		return nil
+	}
+	return &f
+}
+
+func providerOf(x *pb.Identity) *pb.Provider {
+	if x.Provider == nil {
+		x.Provider = &pb.Provider{}
+	}
+	return x.Provider
+}
+
+func nonEmpty(text string) []string { return onlyIf(text != "", text) }
+
+func onlyIf(is bool, text string) []string {
+	if !is {
+		return nil
+	}
+	return []string{text}
+}

@@ -1,0 +1,22 @@
+package report
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"strings"
+)
+
+// PolicyText names a policy in one line. Policies that differ only in their layout have the same name.
+func PolicyText(text string) string {
+	if text == "" {
+		return "none"
+	}
+	var value any
+	canonical := []byte(strings.TrimPrefix(text, "\uFEFF"))
+	if json.Unmarshal(canonical, &value) == nil {
+		canonical, _ = json.Marshal(value)
+	}
+	sum := sha256.Sum256(canonical)
+	return fmt.Sprintf("policy %x", sum[:6])
+}
